@@ -10,9 +10,9 @@ use std::fs;
 use std::path::Path;
 
 use crate::event::upstream::kubeadm;
-use crate::plan::Request;
+use crate::plan::PlanOptions;
 use crate::runner::Replay;
-use crate::sys::process::{Lines, Pipe};
+use crate::sys::process::{LineSplitter, Pipe};
 use crate::sys::redact::Redactor;
 use crate::{agent, kinder, record, report};
 
@@ -20,7 +20,7 @@ use crate::{agent, kinder, record, report};
 pub fn workflow(input: &[u8]) {
     let text = String::from_utf8_lossy(input);
     if let Err(problems) =
-        kinder::plans_of_text(Path::new("workflow.yaml"), &text, &Request::default())
+        kinder::plan_workflow_text(Path::new("workflow.yaml"), &text, &PlanOptions::default())
     {
         assert!(!problems.to_string().is_empty());
     }
@@ -29,7 +29,7 @@ pub fn workflow(input: &[u8]) {
 /// A workflow of kinder's, which is also written in version 2.
 pub fn kinder_workflow(input: &[u8]) {
     with_file("workflow.yaml", input, |_, file| {
-        if let Err(problems) = kinder::migrate(file, &Request::default()) {
+        if let Err(problems) = kinder::migrate_workflow(file, &PlanOptions::default()) {
             assert!(!problems.to_string().is_empty());
         }
     });
@@ -38,9 +38,10 @@ pub fn kinder_workflow(input: &[u8]) {
 /// `events.jsonl`: all reports are made of it, and it is judged again.
 pub fn events(input: &[u8]) {
     with_file("events.jsonl", input, |folder, _| {
-        if report::rebuild(folder).is_ok() {
+        if report::rebuild_report(folder).is_ok() {
             let mut replay = Replay::default();
-            record::events(folder, |entry| drop(replay.apply(entry))).expect("it was read before");
+            record::read_events(folder, |entry| drop(replay.apply(entry)))
+                .expect("it was read before");
         }
     });
 }
@@ -48,8 +49,8 @@ pub fn events(input: &[u8]) {
 /// A ledger gives a table or a warning.
 pub fn ledger(input: &[u8]) {
     with_file("rounds.jsonl", input, |_, file| {
-        if let Ok(merged) = crate::ledger::merge(&[file.to_owned()]) {
-            assert!(!merged.table.is_empty() || !merged.doubts.is_empty());
+        if let Ok(merged) = crate::ledger::merge_ledgers(&[file.to_owned()]) {
+            assert!(!merged.table.is_empty() || !merged.warnings.is_empty());
         }
     });
 }
@@ -64,20 +65,21 @@ pub fn kubeadm_output(input: &[u8]) {
     let redactor = Redactor::default();
     let mut redacted_lines = redactor.lines();
     let mut output = Vec::new();
-    let mut on_line =
-        |line: String, continues| output.push((Pipe::Err, redacted_lines.piece(&line, continues)));
+    let mut on_line = |line: String, continues| {
+        output.push((Pipe::Err, redacted_lines.apply_to_piece(&line, continues)))
+    };
 
-    let mut lines = Lines::default();
+    let mut lines = LineSplitter::default();
     lines.feed(input, &mut on_line);
-    lines.end(&mut on_line);
+    lines.flush(&mut on_line);
 
     for (_, line) in &output {
-        kubeadm::part(line);
-        kubeadm::phase(line);
+        kubeadm::span_begun_by(line);
+        kubeadm::parse_phase(line);
     }
-    if let Some(error) = kubeadm::error(&output) {
+    if let Some(error) = kubeadm::find_error(&output) {
         kubeadm::failed_phase(&error);
-        assert!(error.ends_with(kubeadm::reason(&error)));
+        assert!(error.ends_with(kubeadm::strip_phase(&error)));
     }
 }
 

@@ -12,7 +12,7 @@ use thiserror::Error;
 
 use super::file_error::FileError;
 use super::procfs_reader::{Component, ProcFs};
-use crate::event::Usage;
+use crate::event::ResourceUsage;
 
 #[derive(Debug, Error)]
 pub(super) enum CgroupError {
@@ -59,7 +59,7 @@ impl CgroupFs {
     }
 
     /// What all processes in the node have used.
-    pub(super) fn node_usage(&self, proc: &ProcFs) -> Result<Usage, CgroupError> {
+    pub(super) fn node_usage(&self, proc: &ProcFs) -> Result<ResourceUsage, CgroupError> {
         let usage = if self.is_v2() {
             read_v2_usage(&self.root)?
         } else {
@@ -67,7 +67,7 @@ impl CgroupFs {
         };
 
         let traffic = proc.network_traffic();
-        Ok(Usage {
+        Ok(ResourceUsage {
             net_received: traffic.received,
             net_sent: traffic.sent,
             ..usage
@@ -75,7 +75,7 @@ impl CgroupFs {
     }
 
     /// What a component has used. Where its cgroup has no value, that of its process is used.
-    pub(super) fn component_usage(&self, proc: &ProcFs, component: &Component) -> Usage {
+    pub(super) fn component_usage(&self, proc: &ProcFs, component: &Component) -> ResourceUsage {
         let cgroups = proc.cgroups(component.pid);
         let mut usage = self.dedicated_cgroup_usage(&cgroups).unwrap_or_default();
         let process = proc.usage(component.pid);
@@ -99,7 +99,7 @@ impl CgroupFs {
     }
 
     /// The usage of the cgroup that systemd has created for a process with these cgroups.
-    fn dedicated_cgroup_usage(&self, cgroups: &[ProcessCGroup]) -> Option<Usage> {
+    fn dedicated_cgroup_usage(&self, cgroups: &[ProcessCGroup]) -> Option<ResourceUsage> {
         let dedicated = cgroups
             .iter()
             .find(|cgroup| is_managed_by_systemd(cgroup))?;
@@ -147,13 +147,13 @@ fn find_by_controller<'a>(
 }
 
 /// In cgroup v2, one folder has all values of a cgroup.
-fn read_v2_usage(dir: &Path) -> Result<Usage, CgroupError> {
+fn read_v2_usage(dir: &Path) -> Result<ResourceUsage, CgroupError> {
     let cpu_stat = read_text(&dir.join("cpu.stat"))?;
     let memory = read_number(&dir.join("memory.current"))?;
     let memory_stat = read_text(&dir.join("memory.stat")).unwrap_or_default();
     let io_stat = read_text(&dir.join("io.stat")).unwrap_or_default();
 
-    Ok(Usage {
+    Ok(ResourceUsage {
         cpu_us: find_field(&cpu_stat, "usage_usec").ok_or(CgroupError::NoCpuUsage)?,
         memory,
         memory_peak: read_number(&dir.join("memory.peak")).unwrap_or(0),
@@ -161,13 +161,13 @@ fn read_v2_usage(dir: &Path) -> Result<Usage, CgroupError> {
         working_set: working_set(memory, find_field(&memory_stat, "inactive_file")),
         io_read: sum_v2_io(&io_stat, "rbytes="),
         io_write: sum_v2_io(&io_stat, "wbytes="),
-        ..Usage::default()
+        ..ResourceUsage::default()
     })
 }
 
 /// In cgroup v1, a cgroup has a folder for each controller; `dir_of` returns it, if there is one.
-fn read_v1_usage(dir_of: impl Fn(&str) -> Option<PathBuf>) -> Result<Usage, CgroupError> {
-    let mut usage = Usage::default();
+fn read_v1_usage(dir_of: impl Fn(&str) -> Option<PathBuf>) -> Result<ResourceUsage, CgroupError> {
+    let mut usage = ResourceUsage::default();
 
     if let Some(dir) = dir_of("cpuacct") {
         usage.cpu_us = read_number(&dir.join("cpuacct.usage"))? / 1_000;
@@ -385,11 +385,11 @@ mod tests {
             Self::new(&[files, &stats].concat())
         }
 
-        fn usage(&self) -> Result<Usage, CgroupError> {
+        fn usage(&self) -> Result<ResourceUsage, CgroupError> {
             self.cgroups.node_usage(&self.proc)
         }
 
-        fn usage_of(&self, name: &str) -> Option<Usage> {
+        fn usage_of(&self, name: &str) -> Option<ResourceUsage> {
             let component = self.proc.find_oldest(&[name]).pop()?;
             Some(self.cgroups.component_usage(&self.proc, &component))
         }
@@ -408,7 +408,7 @@ mod tests {
 
     #[test]
     fn both_versions_give_the_same_units() {
-        let node = Usage {
+        let node = ResourceUsage {
             cpu_us: 1_500,
             memory: 4096,
             memory_peak: 8192,
@@ -420,7 +420,7 @@ mod tests {
             net_sent: 34,
         };
         // neither has its own peak here, and the first kernel does not count bytes of disk I/O: use the values of the process
-        let etcd = Usage {
+        let etcd = ResourceUsage {
             cpu_us: 500,
             memory: 1000,
             memory_peak: 5 << 10,
@@ -428,7 +428,7 @@ mod tests {
             working_set: 700,
             io_read: 7,
             io_write: 70,
-            ..Usage::default()
+            ..ResourceUsage::default()
         };
 
         for files in [V1_FILES, V2_FILES] {

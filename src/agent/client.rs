@@ -13,9 +13,9 @@ use tokio_util::sync::CancellationToken;
 
 use super::protocol::{Call, CallResult, NO_CALL_ID, Request, write_message};
 use super::reply_router::{ReplyDecoder, ReplyRouter};
-use crate::sys::clock::human;
+use crate::sys::clock::human_duration;
 use crate::sys::process::Pipe;
-use crate::sys::wait::{extended, timeout};
+use crate::sys::wait::{extend_by_patience, timeout};
 
 /// No more of an agent's standard error is collected above this size.
 const STDERR_LIMIT_BYTES: usize = 16 << 10;
@@ -33,15 +33,10 @@ pub enum AgentError {
         detail: String,
     },
     /// The agent reported an error.
-    #[error("{node}: {why}")]
-    Refused {
-        node: String,
-        // RENAME: reason
-        why: String,
-    },
-    #[error("{node}: the agent did not answer in {}", human(extended(*limit)))]
-    // RENAME: TimedOut
-    Late { node: String, limit: Duration },
+    #[error("{node}: {reason}")]
+    Refused { node: String, reason: String },
+    #[error("{node}: the agent did not answer in {}", human_duration(extend_by_patience(*limit)))]
+    TimedOut { node: String, limit: Duration },
 }
 
 fn after_colon(detail: &str) -> String {
@@ -67,8 +62,7 @@ pub struct Agent {
 
 impl Agent {
     /// Connects to an agent over its standard input and output.
-    // RENAME: connect
-    pub fn over(
+    pub fn connect(
         node: &str,
         input: impl AsyncWrite + Unpin + Send + 'static,
         output: impl Stream<Item = OutputChunk> + Unpin + Send + 'static,
@@ -112,12 +106,11 @@ impl Agent {
     }
 
     /// Makes a call that has one reply.
-    // RENAME: request
-    pub async fn ask(&self, call: Call, limit: Duration) -> Result<CallResult, AgentError> {
+    pub async fn request(&self, call: Call, limit: Duration) -> Result<CallResult, AgentError> {
         let mut replies = self.call(call);
         timeout(limit, replies.next())
             .await
-            .map_err(|_| AgentError::Late {
+            .map_err(|_| AgentError::TimedOut {
                 node: self.node.clone(),
                 limit,
             })?
@@ -188,9 +181,9 @@ impl Replies {
     /// [`AgentError::Refused`] if it is [`CallResult::Failed`], [`AgentError::Lost`] if no more can come.
     pub async fn next(&mut self) -> Result<CallResult, AgentError> {
         match self.receiver.recv().await {
-            Some(CallResult::Failed { why }) => Err(AgentError::Refused {
+            Some(CallResult::Failed { reason: why }) => Err(AgentError::Refused {
                 node: self.node.clone(),
-                why,
+                reason: why,
             }),
             Some(result) => Ok(result),
             None => Err(AgentError::Lost {
@@ -204,7 +197,7 @@ impl Replies {
     pub fn cancel(&self) {
         let _ = self.requests.send(Request {
             id: NO_CALL_ID,
-            call: Call::Cancel { of: self.id },
+            call: Call::Cancel { call_id: self.id },
         });
     }
 }
@@ -259,7 +252,7 @@ mod tests {
         }
 
         fn reply(&self, id: u64, result: CallResult) {
-            let line = serde_json::to_string(&Reply { id, said: result }).expect("JSON") + "\n";
+            let line = serde_json::to_string(&Reply { id, result }).expect("JSON") + "\n";
             // in two pieces, since an engine does not send whole lines
             let (front, back) = line.as_bytes().split_at(line.len() / 2);
             self.write(Pipe::Out, front);
@@ -276,7 +269,7 @@ mod tests {
             requests: BufReader::new(requests).lines(),
             output,
         };
-        (Agent::over("cp-1", input, chunks), node)
+        (Agent::connect("cp-1", input, chunks), node)
     }
 
     fn run_call() -> Call {
@@ -332,9 +325,9 @@ mod tests {
             id,
             CallResult::Line {
                 pipe: Pipe::Out,
-                seen: Stamp::now(),
+                time: Stamp::now(),
                 text: long.clone(),
-                more: false,
+                continues: false,
             },
         );
         assert!(
@@ -378,7 +371,7 @@ mod tests {
         );
 
         let error = agent
-            .ask(Call::Hello, REPLY_TIMEOUT)
+            .request(Call::Hello, REPLY_TIMEOUT)
             .await
             .expect_err("it stays lost");
         assert!(matches!(error, AgentError::Lost { .. }), "{error}");
@@ -409,14 +402,14 @@ mod tests {
     async fn a_timeout_and_a_refusal_are_different_errors() {
         let (agent, mut node) = connect();
         let error = agent
-            .ask(Call::Usage, REPLY_TIMEOUT)
+            .request(Call::Usage, REPLY_TIMEOUT)
             .await
             .expect_err("no answer");
         assert_eq!(error.to_string(), "cp-1: the agent did not answer in 5.0s");
 
         let timed_out = node.next_request().await.id;
         assert!(
-            matches!(node.next_request().await.call, Call::Cancel { of: id } if id == timed_out),
+            matches!(node.next_request().await.call, Call::Cancel { call_id: id } if id == timed_out),
             "a call without a receiver is cancelled"
         );
 
@@ -426,11 +419,11 @@ mod tests {
             node.reply(
                 id,
                 CallResult::Failed {
-                    why: "no etcd".into(),
+                    reason: "no etcd".into(),
                 },
             );
         };
-        let (result, ()) = tokio::join!(agent.ask(Call::Usage, REPLY_TIMEOUT), refuse);
+        let (result, ()) = tokio::join!(agent.request(Call::Usage, REPLY_TIMEOUT), refuse);
         assert_eq!(result.expect_err("refused").to_string(), "cp-1: no etcd");
     }
 
@@ -448,7 +441,7 @@ mod tests {
         drop(running);
 
         assert!(
-            matches!(node.next_request().await.call, Call::Cancel { of: id } if id == running_id),
+            matches!(node.next_request().await.call, Call::Cancel { call_id: id } if id == running_id),
             "the one that had ended is not cancelled"
         );
     }
@@ -473,7 +466,7 @@ mod tests {
             node.next_request().await;
             node.next_request().await;
             assert!(
-                matches!(node.next_request().await.call, Call::Cancel { of: 1 }),
+                matches!(node.next_request().await.call, Call::Cancel { call_id: 1 }),
                 "the process must not run on"
             );
         }
@@ -487,7 +480,7 @@ mod tests {
         node.reply(
             NO_CALL_ID,
             CallResult::Failed {
-                why: format!("not a request: unknown variant: {request}"),
+                reason: format!("not a request: unknown variant: {request}"),
             },
         );
 

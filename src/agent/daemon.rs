@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 use super::file_error::FileError;
 use super::procfs_reader::{Component, ProcFs};
 use super::spawn::{GroupCommand, ProcessError};
-use crate::sys::wait::{Attempt, Patience, WaitError, wait};
+use crate::sys::wait::{Attempt, WaitError, WaitOptions, wait};
 
 /// Before it exits, etcd transfers its leadership, which may take some seconds.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(20);
@@ -58,7 +58,7 @@ pub(super) async fn start(
     let child = command.spawn(stdout.into(), stderr.into())?;
 
     // the kernel may name the new process a moment later; until then it has the name of the thread that started it
-    let options = Patience::without_stop(NAME_TIMEOUT, NAME_POLL_INTERVAL);
+    let options = WaitOptions::without_stop(NAME_TIMEOUT, NAME_POLL_INTERVAL);
     wait(format!("name of {}", command.program), &options, || async {
         let name = child.id().and_then(|pid| read_name(&pid.to_string()));
         if name.is_some() && name == parent_name {
@@ -104,9 +104,9 @@ pub(super) async fn end(
     })?;
 
     let proc = ProcFs::of_node();
-    let options = Patience {
+    let options = WaitOptions {
         limit: EXIT_TIMEOUT,
-        every: EXIT_POLL_INTERVAL,
+        interval: EXIT_POLL_INTERVAL,
         stop: stop.clone(),
     };
     wait(format!("end of {program}"), &options, || async {
@@ -168,7 +168,7 @@ mod tests {
         let env = BTreeMap::from([("WORD".into(), "out".into())]);
         start(&argv, &env, &log).await.expect("started");
 
-        let options = Patience::without_stop(Duration::from_secs(20), Duration::from_millis(10));
+        let options = WaitOptions::without_stop(Duration::from_secs(20), Duration::from_millis(10));
         let text = wait("both lines", &options, || async {
             match fs::read_to_string(&log).expect("it exists") {
                 text if text.ends_with("err\n") => Attempt::Done(text),

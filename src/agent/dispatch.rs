@@ -60,7 +60,7 @@ impl CallHandler {
         let last_reply = match self.execute_until_cancelled(call).await {
             Ok(result) => result,
             Err(error) => CallResult::Failed {
-                why: error.to_string(),
+                reason: error.to_string(),
             },
         };
         self.responder.send(last_reply);
@@ -88,30 +88,30 @@ impl CallHandler {
                 let exit = run_process(&argv, &env, responder, &self.stop, self.process_grace);
                 return Ok(exit.await?);
             }
-            Call::Get { server, path } => {
+            Call::ApiGet { server, path } => {
                 let client = ApiClient::admin(Some(&server));
                 return Ok(http_reply(client.request(Method::Get, &path).await?));
             }
             Call::Metrics => return Ok(http_reply(fetch_etcd_metrics().await?)),
             Call::Usage => {
                 let usage = CgroupFs::of_node().node_usage(&ProcFs::of_node())?;
-                return Ok(CallResult::Used { usage });
+                return Ok(CallResult::Usage { usage });
             }
             Call::Members { etcd } => {
                 let members = etcd_calls::read_members(&etcd).await?;
                 return Ok(CallResult::Members { members });
             }
-            Call::Change { etcd, change } => {
+            Call::ChangeMembers { etcd, change } => {
                 return Ok(etcd_calls::change_members(&etcd, &change).await);
             }
-            Call::Put {
+            Call::Fill {
                 etcd,
                 entries,
                 size,
             } => return Ok(etcd_calls::fill(&etcd, entries, size).await),
-            Call::Kept { etcd, prefix, node } => {
+            Call::FinalRead { etcd, prefix, node } => {
                 let final_read = load::read_final_state(&etcd, &prefix, &node).await?;
-                return Ok(CallResult::Kept { kept: final_read });
+                return Ok(CallResult::FinalRead { final_read });
             }
             Call::Inspect { options } => {
                 let inspection = Box::new(Box::pin(inspect::inspect_node(&options)).await?);
@@ -127,15 +127,23 @@ impl CallHandler {
             }
 
             // The last reply to the other calls only says that they are done.
-            Call::Cri { socket } => cri::check_ready(&socket).await?,
-            Call::Watch { etcd, every, busy } => sample_etcd(etcd, every, busy, responder).await,
-            Call::Meter { node, every, log } => sample_node(&node, log, every, responder).await,
+            Call::CheckCri { socket } => cri::check_ready(&socket).await?,
+            Call::SampleEtcd {
+                etcd,
+                interval: every,
+                joining_interval: busy,
+            } => sample_etcd(etcd, every, busy, responder).await,
+            Call::SampleNode {
+                node,
+                interval: every,
+                log,
+            } => sample_node(&node, log, every, responder).await,
             Call::DataHash { etcd, revision } => {
                 let hash = etcd_calls::read_data_hash(&etcd, revision).await?;
                 responder.notice(Stamp::now(), hash);
             }
-            Call::Spawn { argv, env, log } => daemon::start(&argv, &env, &log).await?,
-            Call::End { program, kill } => {
+            Call::StartDaemon { argv, env, log } => daemon::start(&argv, &env, &log).await?,
+            Call::StopDaemon { program, kill } => {
                 let signal = if kill {
                     Signal::SIGKILL
                 } else {
@@ -143,12 +151,12 @@ impl CallHandler {
                 };
                 daemon::end(&program, signal, &self.stop).await?;
             }
-            Call::Runs { program } => {
+            Call::CheckDaemon { program } => {
                 daemon::find(&program)?;
             }
             Call::Proxy => self.run_proxy().await?,
-            Call::Disturb { disturb } => self.proxy_faults.add(disturb),
-            Call::Lift { key } => self.proxy_faults.remove(&key),
+            Call::AddFault { fault: disturb } => self.proxy_faults.add(disturb),
+            Call::RemoveFault { key } => self.proxy_faults.remove(&key),
             Call::Load { load } => load::run_client(&load, responder).await,
             Call::Preload {
                 etcd,
@@ -171,11 +179,14 @@ impl CallHandler {
 /// Whether a call must not be dropped when it is cancelled. A process and the proxy have to clean up, and etcd would change the member
 /// list although nobody waits for it.
 fn must_run_to_its_end(call: &Call) -> bool {
-    matches!(call, Call::Run { .. } | Call::Proxy | Call::Change { .. })
+    matches!(
+        call,
+        Call::Run { .. } | Call::Proxy | Call::ChangeMembers { .. }
+    )
 }
 
 fn http_reply(response: HttpResponse) -> CallResult {
-    CallResult::Answer {
+    CallResult::HttpResponse {
         status: response.status,
         body: response.body,
     }

@@ -3,8 +3,7 @@
 use super::protocol::{Call, CallResult, Reply, Request};
 
 /// The reply to one request, as a line; empty if there is none.
-// RENAME: dry_run_reply
-pub fn pretend(request: &str, on_command: impl FnOnce(&[String])) -> String {
+pub fn dry_run_reply(request: &str, on_command: impl FnOnce(&[String])) -> String {
     let Ok(Request { id, call }) = serde_json::from_str(request) else {
         return String::new();
     };
@@ -18,11 +17,11 @@ pub fn pretend(request: &str, on_command: impl FnOnce(&[String])) -> String {
                 signal: None,
             }
         }
-        Call::Get { path, .. } if path == "/api/v1/nodes" => CallResult::Answer {
+        Call::ApiGet { path, .. } if path == "/api/v1/nodes" => CallResult::HttpResponse {
             status: 200,
             body: r#"{"items":[]}"#.into(),
         },
-        Call::Get { .. } => CallResult::Answer {
+        Call::ApiGet { .. } => CallResult::HttpResponse {
             status: 200,
             body: String::new(),
         },
@@ -31,13 +30,13 @@ pub fn pretend(request: &str, on_command: impl FnOnce(&[String])) -> String {
             members: Vec::new(),
         },
         // these run until they are cancelled, and have nothing to report
-        Call::Watch { .. }
-        | Call::Meter { .. }
+        Call::SampleEtcd { .. }
+        | Call::SampleNode { .. }
         | Call::Load { .. }
         | Call::Proxy
         | Call::Cancel { .. } => return String::new(),
         _ => CallResult::Done,
     };
 
-    serde_json::to_string(&Reply { id, said: result }).unwrap_or_default() + "\n"
+    serde_json::to_string(&Reply { id, result }).unwrap_or_default() + "\n"
 }

@@ -6,7 +6,7 @@ use thiserror::Error;
 
 use super::etcd::{Credentials, CredentialsError, EtcdAccess, EtcdClient, EtcdError, MemberChange};
 use super::protocol::CallResult;
-use crate::event::upstream::etcd::{Failure, REQUEST_TIMEOUT};
+use crate::event::upstream::etcd::{CallFailure, REQUEST_TIMEOUT};
 use crate::event::{Member, Notice};
 
 /// kubeadm's etcd clients use 2 s.
@@ -75,11 +75,11 @@ pub(super) async fn fill(etcd: &EtcdAccess, entries: u32, value_size: usize) -> 
 
 fn refusal(error: &EtcdCallError) -> CallResult {
     let failure = match error {
-        EtcdCallError::NoCertificates(_) => Failure::NotSent,
+        EtcdCallError::NoCertificates(_) => CallFailure::NotSent,
         EtcdCallError::Etcd(error) => error.failure,
     };
     CallResult::Refused {
-        why: error.to_string(),
+        reason: error.to_string(),
         failure,
     }
 }

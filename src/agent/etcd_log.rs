@@ -7,7 +7,7 @@ use std::time::SystemTime;
 
 use serde_json::Value;
 
-use crate::event::upstream::etcd::LOG;
+use crate::event::upstream::etcd::LOG_MESSAGES;
 use crate::event::{MemberId, Notice};
 use crate::sys::clock::Stamp;
 
@@ -147,13 +147,16 @@ fn file_name(path: &Path) -> String {
 pub(super) fn parse_line(line: &str) -> Option<LogEntry> {
     let json = &line[line.find('{')?..];
     // most lines are not worth parsing
-    if !LOG.iter().any(|(message, ..)| json.contains(message)) {
+    if !LOG_MESSAGES
+        .iter()
+        .any(|(message, ..)| json.contains(message))
+    {
         return None;
     }
 
     let fields: Value = serde_json::from_str(json.trim_end()).ok()?;
     let message = fields["msg"].as_str()?;
-    let &(_, kind, member_field) = LOG.iter().find(|(known, ..)| *known == message)?;
+    let &(_, kind, member_field) = LOG_MESSAGES.iter().find(|(known, ..)| *known == message)?;
     let member = fields[member_field]
         .as_str()
         .and_then(|id| id.parse::<MemberId>().ok());
@@ -161,7 +164,10 @@ pub(super) fn parse_line(line: &str) -> Option<LogEntry> {
 
     Some(LogEntry {
         time: Stamp::from_wall(wall_time),
-        notice: Notice::EtcdLog { word: kind, member },
+        notice: Notice::EtcdLog {
+            message: kind,
+            member,
+        },
     })
 }
 
@@ -182,7 +188,7 @@ mod tests {
         assert_eq!(
             entry.notice,
             Notice::EtcdLog {
-                word: LogMessage::Added,
+                message: LogMessage::Added,
                 member: Some(MemberId(0xc5fb_9a23_95c2_a7a1))
             }
         );
@@ -222,7 +228,7 @@ mod tests {
         assert_eq!(
             notices,
             [Notice::EtcdLog {
-                word: LogMessage::Serving,
+                message: LogMessage::Serving,
                 member: None
             }]
         );

@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep_until};
 use super::etcd::{EtcdAccess, EtcdClient, EtcdError};
 use super::etcd_calls::{EtcdCallError, READ_TIMEOUT, create_client};
 use super::protocol::{CallResult, Responder};
-use crate::event::upstream::etcd::{Failure, Refusal};
+use crate::event::upstream::etcd::{CallFailure, Refusal};
 use crate::event::{EtcdSample, MemberId};
 use crate::sys::clock::Stamp;
 use crate::sys::wait::timeout;
@@ -57,9 +57,12 @@ pub(super) async fn sample_etcd(
 
 /// Whether there is a learner, or a member that has not started.
 fn is_member_joining(sample: &EtcdSample) -> bool {
-    let is_learner = sample.status.as_ref().is_some_and(|status| status.learner);
+    let is_learner = sample
+        .status
+        .as_ref()
+        .is_some_and(|status| status.is_learner);
     let mut members = sample.members.iter().flatten();
-    is_learner || members.any(|member| member.learner || !member.started())
+    is_learner || members.any(|member| member.is_learner || !member.has_started())
 }
 
 fn count_full_intervals(elapsed: Duration, interval: Duration) -> u32 {
@@ -122,21 +125,21 @@ impl Sampler {
 
 fn empty_sample() -> EtcdSample {
     EtcdSample {
-        seen: Stamp::now(),
+        observed_at: Stamp::now(),
         members: None,
         status: None,
         error: None,
-        gap_ms: None,
-        looks: 0,
-        missed: 0,
+        ms_since_last_list: None,
+        samples_taken: 0,
+        samples_missed: 0,
     }
 }
 
 fn is_refusal_of_learner(error: &EtcdError) -> bool {
     matches!(
         error.failure,
-        Failure::Refused {
-            why: Some(Refusal::Learner),
+        CallFailure::Refused {
+            reason: Some(Refusal::UnsupportedByLearner),
             ..
         }
     )
@@ -167,10 +170,10 @@ impl ChangeReporter {
     fn record(&mut self, mut sample: EtcdSample, missed: u32, responder: &Responder) {
         self.samples_since_report += 1;
         self.missed_since_report += u64::from(missed);
-        sample.looks = self.samples_since_report;
-        sample.missed = self.missed_since_report;
+        sample.samples_taken = self.samples_since_report;
+        sample.samples_missed = self.missed_since_report;
         if sample.members.is_some() {
-            sample.gap_ms = self.record_member_list(&sample);
+            sample.ms_since_last_list = self.record_member_list(&sample);
         }
 
         if self.is_report_due(&sample) {
@@ -190,7 +193,7 @@ impl ChangeReporter {
     fn record_member_list(&mut self, sample: &EtcdSample) -> Option<u64> {
         let current = MemberListRead {
             member: sample.status.as_ref().map(|status| status.id),
-            time: sample.seen,
+            time: sample.observed_at,
         };
         let previous = self.last_member_list.replace(current)?;
         // after a reset this is another member, without an earlier list
@@ -204,7 +207,7 @@ impl ChangeReporter {
 
     fn is_report_due(&self, sample: &EtcdSample) -> bool {
         self.last_report.as_ref().is_none_or(|last| {
-            sample.differs(&last.sample) || last.time.elapsed() >= HEARTBEAT_INTERVAL
+            sample.differs_from(&last.sample) || last.time.elapsed() >= HEARTBEAT_INTERVAL
         })
     }
 }

@@ -7,7 +7,7 @@ use super::protocol::{Reply, Request};
 pub(crate) use super::proxy::fuzzing::check_proxy_frames;
 use super::reply_router::{ReplyDecoder, ReplyRouter};
 use super::{etcd, etcd_log, kubelet_log};
-use crate::event::upstream::etcd::{Alarm, Refusal, Rules};
+use crate::event::upstream::etcd::{Alarm, EtcdRules, Refusal};
 
 pub(crate) fn check_protocol(input: &[u8]) {
     ReplyDecoder::new(ReplyRouter::default()).feed(input);
@@ -38,10 +38,10 @@ pub(crate) fn check_etcd_output(input: &[u8]) {
     for line in text.lines() {
         etcd_log::parse_line(line);
         kubelet_log::certificate_message(line);
-        Alarm::of(line);
-        drop(Rules::of(line));
-        if let Some(refusal) = Refusal::in_text(line) {
-            assert!(line.contains(refusal.text()));
+        Alarm::parse(line);
+        drop(EtcdRules::for_version(line));
+        if let Some(refusal) = Refusal::find_in(line) {
+            assert!(line.contains(refusal.message_part()));
         }
     }
 }

@@ -20,7 +20,7 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
 use super::api_access::{ADMIN_CONF, ApiAccess, KubeconfigError};
-use crate::sys::wait::{extended, timeout};
+use crate::sys::wait::{extend_by_patience, timeout};
 
 /// A starting API server may accept a connection and never answer; the next request will find it ready.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
@@ -97,7 +97,7 @@ impl<'a> ApiClient<'a> {
             .trim_start_matches("https://")
             .trim_end_matches('/');
         let url = format!("{server}{path}");
-        let deadline = Instant::now() + extended(REQUEST_TIMEOUT);
+        let deadline = Instant::now() + extend_by_patience(REQUEST_TIMEOUT);
 
         let stream = match timeout_at(deadline, connect_tls(access.tls, server)).await {
             Ok(Ok(stream)) => stream,

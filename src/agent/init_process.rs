@@ -8,7 +8,7 @@ use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::Pid;
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::sys::wait::{Patience, last_seen};
+use crate::sys::wait::{WaitOptions, sample_until};
 
 /// How long the other processes may take to exit; the engine kills them after 10 s.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(8);
@@ -24,8 +24,7 @@ enum Children {
 ///
 /// # Errors
 /// If it cannot listen for signals.
-// RENAME: run_init_process
-pub async fn idle() -> std::io::Result<()> {
+pub async fn run_init_process() -> std::io::Result<()> {
     let mut child_exits = signal(SignalKind::child())?;
     let mut terminations = signal(SignalKind::terminate())?;
     loop {
@@ -40,8 +39,8 @@ pub async fn idle() -> std::io::Result<()> {
         let _ = kill(Pid::from_raw(-1), Signal::SIGTERM);
     }
 
-    let options = Patience::without_stop(EXIT_TIMEOUT, EXIT_POLL_INTERVAL);
-    last_seen(
+    let options = WaitOptions::without_stop(EXIT_TIMEOUT, EXIT_POLL_INTERVAL);
+    sample_until(
         &options,
         async || reap_children(),
         |children| *children == Children::AllExited,

@@ -49,7 +49,7 @@ async fn report_until_closed(responder: &Responder) -> io::Result<()> {
     while let Some(line) = lines.next_line().await? {
         if let Some(message) = certificate_message(&line) {
             let notice = Notice::CertificateRequest {
-                said: message.to_owned(),
+                message: message.to_owned(),
             };
             responder.notice(Stamp::now(), notice);
         }

@@ -17,14 +17,13 @@ use tokio::time::sleep;
 use tokio_rustls::TlsConnector;
 
 use super::http_client::{Method, request_over};
-use super::init_process::idle;
+use super::init_process::run_init_process;
 use super::tls::anonymous_client;
 use crate::sys::lock;
 use crate::sys::wait::timeout;
 
 /// The API servers, `ADDRESS:PORT NODE` a line. Never empty: it has a comment where there is no backend.
-// RENAME: BACKENDS_FILE
-pub const BACKENDS: &str = "/kind/backends";
+pub const BACKENDS_FILE: &str = "/kind/backends";
 const HEALTH_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const HEALTH_CHECK_TIMEOUT: Duration = Duration::from_secs(1);
 /// A backend is down after this many failed checks in a row.
@@ -36,13 +35,12 @@ const ACCEPT_RETRY_DELAY: Duration = Duration::from_secs(1);
 ///
 /// # Errors
 /// If it cannot listen on the port or for signals.
-// RENAME: run_load_balancer
-pub async fn balance(port: u16) -> io::Result<()> {
+pub async fn run_load_balancer(port: u16) -> io::Result<()> {
     let listener = TcpListener::bind((Ipv4Addr::UNSPECIFIED, port)).await?;
-    let pool = Pool::new(BACKENDS);
+    let pool = Pool::new(BACKENDS_FILE);
 
     tokio::select! {
-        result = idle() => result,
+        result = run_init_process() => result,
         () = run_health_checks(&pool) => Ok(()),
         () = accept_clients(&listener, &pool) => Ok(()),
     }

@@ -36,25 +36,23 @@ mod tls;
 mod usage_sampler;
 
 pub use client::{Agent, AgentError, OutputChunk, Replies};
-pub use dry_run::pretend;
+pub use dry_run::dry_run_reply;
 pub use etcd::{EtcdAccess, MemberChange};
-pub use init_process::idle;
+pub use init_process::run_init_process;
 pub use inspect::InspectOptions;
-pub use load::{Client, Load};
-pub use load_balancer::{BACKENDS, balance};
-pub use node_registration::is_ready;
+pub use load::{LoadClient, LoadSpec};
+pub use load_balancer::{BACKENDS_FILE, run_load_balancer};
+pub use node_registration::is_node_ready;
 pub use protocol::{Call, CallResult, Reply, Request};
-pub use proxy::{Act, Disturb, Side};
-pub use remote_process::{Output, Process};
+pub use proxy::{CallAction, CallFault, CallStage};
+pub use remote_process::{ProcessEvent, RemoteProcess};
 pub use serve::serve;
 
 pub use crate::sys::process::Pipe;
 
 /// Where joinder is installed in a node. Not below `/tmp` or `/run`: they are tmpfs, which the archive API cannot write to.
-// RENAME: PROGRAM_PATH
-pub const PATH: &str = "/kind/joinder";
+pub const PROGRAM_PATH: &str = "/kind/joinder";
 /// The subcommand that runs the agent.
-// RENAME: SUBCOMMAND
-pub const COMMAND: &str = "agent";
+pub const SUBCOMMAND: &str = "agent";
 /// The source address of joinder's connections to etcd that are meant to be refused. It tells them from real ones in etcd's log.
 pub const PROBE_SOURCE: std::net::Ipv4Addr = std::net::Ipv4Addr::new(127, 0, 0, 86);

@@ -60,7 +60,7 @@ pub(super) async fn follow_registration(default_name: &str, responder: &Responde
                 responder.notice(now, Notice::NodeRegistered);
                 awaited = Awaited::Readiness;
             }
-            if is_ready(&serde_json::from_str(&body).unwrap_or_default()) {
+            if is_node_ready(&serde_json::from_str(&body).unwrap_or_default()) {
                 responder.notice(now, Notice::NodeReady);
                 awaited = Awaited::Certificate;
             }
@@ -105,8 +105,7 @@ fn node_name_in_certificate(pem: &[u8]) -> Option<String> {
 }
 
 /// Whether this Node object is Ready.
-// RENAME: is_node_ready
-pub fn is_ready(node: &Value) -> bool {
+pub fn is_node_ready(node: &Value) -> bool {
     let Some(conditions) = node["status"]["conditions"].as_array() else {
         return false;
     };
@@ -120,7 +119,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::agent::pki::{Authority, Leaf, Usage};
+    use crate::agent::pki::{Authority, CertificateSpec, KeyUsage};
 
     fn node_with_ready_status(status: &str) -> Value {
         json!({"status": {"conditions": [
@@ -131,16 +130,16 @@ mod tests {
 
     #[test]
     fn a_node_is_ready_if_its_condition_says_so() {
-        assert!(is_ready(&node_with_ready_status("True")));
-        assert!(!is_ready(&node_with_ready_status("False")));
-        assert!(!is_ready(&Value::Null));
-        assert!(!is_ready(&json!({})));
+        assert!(is_node_ready(&node_with_ready_status("True")));
+        assert!(!is_node_ready(&node_with_ready_status("False")));
+        assert!(!is_node_ready(&Value::Null));
+        assert!(!is_node_ready(&json!({})));
     }
 
     #[test]
     fn the_node_object_has_the_name_in_the_kubelets_certificate() {
-        let (authority, _) = Authority::make("kubernetes").expect("generated");
-        let leaf = Leaf::new("system:node:master-02.lab.example", Usage::Client);
+        let (authority, _) = Authority::generate("kubernetes").expect("generated");
+        let leaf = CertificateSpec::new("system:node:master-02.lab.example", KeyUsage::Client);
         let issued = authority.issue(&leaf).expect("issued");
         let pem = issued.cert + &issued.key;
 

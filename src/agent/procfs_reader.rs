@@ -8,7 +8,7 @@ use procfs::net::InterfaceDeviceStatus;
 use procfs::process::Stat;
 use procfs::{FromRead, ProcessCGroup, ProcessCGroups};
 
-use crate::event::Usage;
+use crate::event::ResourceUsage;
 use crate::sys::clock::Stamp;
 use crate::sys::proc;
 
@@ -92,12 +92,12 @@ impl ProcFs {
     }
 
     /// What a process has used, as far as the kernel counts it for each process.
-    pub(super) fn usage(&self, pid: u32) -> Usage {
+    pub(super) fn usage(&self, pid: u32) -> ResourceUsage {
         let status = self.read_process_file(pid, "status").unwrap_or_default();
         let io = self.read_process_file(pid, "io").unwrap_or_default();
         let resident = status_bytes(&status, "VmRSS:");
 
-        Usage {
+        ResourceUsage {
             cpu_us: self
                 .running_stat(pid)
                 .map_or(0, |stat| proc::cpu_micros(&stat)),
@@ -107,7 +107,7 @@ impl ProcFs {
             working_set: resident,
             io_read: proc::find_number(&io, "read_bytes:").unwrap_or(0),
             io_write: proc::find_number(&io, "write_bytes:").unwrap_or(0),
-            ..Usage::default()
+            ..ResourceUsage::default()
         }
     }
 

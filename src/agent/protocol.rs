@@ -10,11 +10,13 @@ use tokio::sync::mpsc;
 
 use super::etcd::{EtcdAccess, MemberChange};
 use super::inspect::InspectOptions;
-use super::load::Load;
-use super::proxy::Disturb;
-use crate::event::inspection::{AdvertisedUrl, Inspection, Neighbour};
-use crate::event::upstream::etcd::Failure;
-use crate::event::{ClientCall, EtcdCall, EtcdMetrics, EtcdSample, Kept, Member, Notice, Usage};
+use super::load::LoadSpec;
+use super::proxy::CallFault;
+use crate::event::inspection::{AdvertisedUrl, Inspection, NeighbourView};
+use crate::event::upstream::etcd::CallFailure;
+use crate::event::{
+    ClientCall, EtcdCall, EtcdMetrics, EtcdSample, FinalRead, Member, Notice, ResourceUsage,
+};
 use crate::sys::clock::Stamp;
 use crate::sys::process::Pipe;
 
@@ -44,12 +46,10 @@ pub enum Call {
     },
     /// Asks the container runtime at a Unix socket for its version: [`CallResult::Done`] or [`CallResult::Failed`].
     #[serde(rename = "cri")]
-    // RENAME: CheckCri
-    Cri { socket: String },
+    CheckCri { socket: String },
     /// Asks an API server with the administrator's credentials in the node: [`CallResult::Answer`].
     #[serde(rename = "get")]
-    // RENAME: ApiGet
-    Get {
+    ApiGet {
         /// `https://IP:PORT`.
         server: String,
         /// For example `/readyz`.
@@ -57,16 +57,13 @@ pub enum Call {
     },
     /// Samples the member until cancelled: [`CallResult::Sample`] at each change and once a second.
     #[serde(rename = "watch")]
-    // RENAME: SampleEtcd
-    Watch {
+    SampleEtcd {
         etcd: EtcdAccess,
         #[serde(rename = "every")]
-        // RENAME: interval
-        every: Duration,
+        interval: Duration,
         /// The interval while a learner or an unstarted member exists.
         #[serde(rename = "busy")]
-        // RENAME: joining_interval
-        busy: Duration,
+        joining_interval: Duration,
     },
     /// The member list after a linearizable read: [`CallResult::Members`].
     Members { etcd: EtcdAccess },
@@ -78,15 +75,13 @@ pub enum Call {
     },
     /// Changes the member list: [`CallResult::Members`] with the new list, or [`CallResult::Refused`].
     #[serde(rename = "change")]
-    // RENAME: ChangeMembers
-    Change {
+    ChangeMembers {
         etcd: EtcdAccess,
         change: MemberChange,
     },
     /// Writes entries that only fill the store: [`CallResult::Done`] or [`CallResult::Refused`].
     #[serde(rename = "put")]
-    // RENAME: Fill
-    Put {
+    Fill {
         etcd: EtcdAccess,
         entries: u32,
         /// Bytes of each value.
@@ -94,8 +89,7 @@ pub enum Call {
     },
     /// Starts a process that outlives the agent: [`CallResult::Done`].
     #[serde(rename = "spawn")]
-    // RENAME: StartDaemon
-    Spawn {
+    StartDaemon {
         argv: Vec<String>,
         /// In addition to the agent's environment.
         env: BTreeMap<String, String>,
@@ -104,16 +98,14 @@ pub enum Call {
     },
     /// Ends the oldest process of a name: [`CallResult::Done`] after it has exited.
     #[serde(rename = "end")]
-    // RENAME: StopDaemon
-    End {
+    StopDaemon {
         program: String,
         /// SIGKILL instead of SIGTERM.
         kill: bool,
     },
     /// Is a process of this name running? [`CallResult::Done`] or [`CallResult::Failed`].
     #[serde(rename = "runs")]
-    // RENAME: CheckDaemon
-    Runs { program: String },
+    CheckDaemon { program: String },
     /// The metrics of the member, from port 2381, which answers even if the member serves no clients: [`CallResult::Answer`].
     Metrics,
     /// What the node has used: [`CallResult::Used`].
@@ -121,13 +113,11 @@ pub enum Call {
     /// Reports until cancelled what the node and its components use, and what happens in the node: [`CallResult::Metered`] at a constant
     /// rate, [`CallResult::Noticed`] for each event.
     #[serde(rename = "meter")]
-    // RENAME: SampleNode
-    Meter {
+    SampleNode {
         /// The name of its Node object.
         node: String,
         #[serde(rename = "every")]
-        // RENAME: interval
-        every: Duration,
+        interval: Duration,
         /// The file that etcd logs to; default: the log of its pod.
         log: Option<String>,
     },
@@ -136,18 +126,15 @@ pub enum Call {
     Proxy,
     /// Adds a fault to the node's proxy: [`CallResult::Done`].
     #[serde(rename = "disturb")]
-    // RENAME: AddFault
-    Disturb {
+    AddFault {
         #[serde(rename = "disturb")]
-        // RENAME: fault
-        disturb: Disturb,
+        fault: CallFault,
     },
     /// Removes a fault from the proxy, and releases the calls that it holds: [`CallResult::Done`].
     #[serde(rename = "lift")]
-    // RENAME: RemoveFault
-    Lift { key: String },
+    RemoveFault { key: String },
     /// Calls etcd or the API server at a constant rate until cancelled: [`CallResult::Called`] after each call.
-    Load { load: Load },
+    Load { load: LoadSpec },
     /// Writes this many bytes to keys below `prefix`: [`CallResult::Done`].
     Preload {
         etcd: EtcdAccess,
@@ -156,8 +143,7 @@ pub enum Call {
     },
     /// Reads everything that the writers have written below `prefix`: [`CallResult::Kept`].
     #[serde(rename = "kept")]
-    // RENAME: FinalRead
-    Kept {
+    FinalRead {
         etcd: EtcdAccess,
         prefix: String,
         /// The node of the member.
@@ -175,8 +161,7 @@ pub enum Call {
     /// Cancels a running call.
     Cancel {
         #[serde(rename = "of")]
-        // RENAME: call_id
-        of: u64,
+        call_id: u64,
     },
 }
 
@@ -186,8 +171,7 @@ pub struct Reply {
     /// The request's id.
     pub id: u64,
     #[serde(rename = "said")]
-    // RENAME: result
-    pub said: CallResult,
+    pub result: CallResult,
 }
 
 /// The content of a reply. A call may have several; see [`Self::is_last`].
@@ -203,14 +187,12 @@ pub enum CallResult {
         pipe: Pipe,
         /// When the agent read it.
         #[serde(rename = "seen")]
-        // RENAME: time
-        seen: Stamp,
+        time: Stamp,
         /// Without the newline; invalid UTF-8 is written as `\xff`, long lines come in pieces.
         text: String,
         /// Whether the line continues in the next piece.
         #[serde(default, rename = "more")]
-        // RENAME: continues
-        more: bool,
+        continues: bool,
     },
     /// The process has exited with a code, or was ended by a signal.
     Exited {
@@ -219,8 +201,7 @@ pub enum CallResult {
     },
     /// The response of an API server or of etcd's metrics.
     #[serde(rename = "answer")]
-    // RENAME: HttpResponse
-    Answer { status: u16, body: String },
+    HttpResponse { status: u16, body: String },
     /// A sample of the member.
     Sample { sample: EtcdSample },
     /// The member list, sorted by id.
@@ -228,92 +209,75 @@ pub enum CallResult {
     /// etcd has refused the call or not answered.
     Refused {
         #[serde(rename = "why")]
-        // RENAME: reason
-        why: String,
+        reason: String,
         /// Whether the call may have taken effect.
-        failure: Failure,
+        failure: CallFailure,
     },
     /// What the node has used.
     #[serde(rename = "used")]
-    // RENAME: Usage
-    Used { usage: Usage },
+    Usage { usage: ResourceUsage },
     /// What the node and its components have used so far, and its member's metrics.
     #[serde(rename = "metered")]
-    // RENAME: NodeSample
-    Metered {
+    NodeSample {
         #[serde(rename = "seen")]
-        // RENAME: time
-        seen: Stamp,
+        time: Stamp,
         /// By component; `node` is the sum of all processes.
         #[serde(rename = "used")]
-        // RENAME: usage
-        used: BTreeMap<String, Usage>,
+        usage: BTreeMap<String, ResourceUsage>,
         /// Only if they have changed since the last report.
         metrics: Option<EtcdMetrics>,
     },
     /// Something has happened in the node.
     #[serde(rename = "noticed")]
-    // RENAME: Notice
-    Noticed {
+    Notice {
         /// When, as precisely as is known.
         #[serde(rename = "seen")]
-        // RENAME: time
-        seen: Stamp,
+        time: Stamp,
         notice: Notice,
     },
     /// The proxy listens on this port.
     #[serde(rename = "proxying")]
-    // RENAME: ProxyStarted
-    Proxying { port: u16 },
+    ProxyStarted { port: u16 },
     /// kubeadm's call to etcd has ended.
     #[serde(rename = "proxied")]
-    // RENAME: ProxiedCall
-    Proxied { call: EtcdCall },
+    ProxiedCall { call: EtcdCall },
     /// A connection from kubeadm to etcd failed in the proxy.
     #[serde(rename = "unproxied")]
-    // RENAME: ProxyConnectionFailed
-    Unproxied {
+    ProxyConnectionFailed {
         /// The member that kubeadm tried to reach.
         endpoint: String,
         #[serde(rename = "why")]
-        // RENAME: reason
-        why: String,
+        reason: String,
     },
     /// The fault with this key has changed a call.
     #[serde(rename = "disturbed")]
-    // RENAME: FaultApplied
-    Disturbed {
+    FaultApplied {
         key: String,
         /// What happened to the call.
         #[serde(rename = "how")]
-        // RENAME: description
-        how: String,
+        description: String,
         /// Whether the call is held until the fault ends.
         held: bool,
     },
     /// A call of one of joinder's clients has ended.
     #[serde(rename = "called")]
-    // RENAME: ClientCall
-    Called { call: ClientCall },
+    ClientCall { call: ClientCall },
     /// What etcd holds.
     #[serde(rename = "kept")]
-    // RENAME: FinalRead
-    Kept {
+    FinalRead {
         #[serde(rename = "kept")]
-        // RENAME: final_read
-        kept: Kept,
+        final_read: FinalRead,
     },
     /// The inspection of this node.
     Inspected { inspection: Box<Inspection> },
     /// What this node sees of another one.
-    Reached { neighbour: Neighbour },
+    Reached { neighbour: NeighbourView },
     /// The call has succeeded.
     Done,
     /// The call has failed.
     Failed {
         #[serde(rename = "why")]
-        // RENAME: reason
-        why: String,
+        reason: String,
     },
 }
 
@@ -331,20 +295,20 @@ impl CallResult {
             Self::Started { .. }
             | Self::Line { .. }
             | Self::Sample { .. }
-            | Self::Metered { .. }
-            | Self::Noticed { .. }
-            | Self::Proxying { .. }
-            | Self::Proxied { .. }
-            | Self::Unproxied { .. }
-            | Self::Disturbed { .. }
-            | Self::Called { .. } => false,
+            | Self::NodeSample { .. }
+            | Self::Notice { .. }
+            | Self::ProxyStarted { .. }
+            | Self::ProxiedCall { .. }
+            | Self::ProxyConnectionFailed { .. }
+            | Self::FaultApplied { .. }
+            | Self::ClientCall { .. } => false,
             Self::Hello { .. }
             | Self::Exited { .. }
-            | Self::Answer { .. }
+            | Self::HttpResponse { .. }
             | Self::Members { .. }
             | Self::Refused { .. }
-            | Self::Used { .. }
-            | Self::Kept { .. }
+            | Self::Usage { .. }
+            | Self::FinalRead { .. }
             | Self::Inspected { .. }
             | Self::Reached { .. }
             | Self::Done
@@ -369,13 +333,13 @@ impl Responder {
     pub(super) fn send(&self, result: CallResult) {
         let _ = self.replies.send(Reply {
             id: self.id,
-            said: result,
+            result,
         });
     }
 
     /// Reports that something has happened in the node.
     pub(super) fn notice(&self, time: Stamp, notice: Notice) {
-        self.send(CallResult::Noticed { seen: time, notice });
+        self.send(CallResult::Notice { time, notice });
     }
 }
 

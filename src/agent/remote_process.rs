@@ -9,26 +9,22 @@ use crate::sys::process::Pipe;
 use crate::sys::stop::Stop;
 
 /// A process that an agent runs. Dropping it ends the process with its group.
-// RENAME: RemoteProcess
-pub struct Process {
+pub struct RemoteProcess {
     replies: Replies,
     is_stopped: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-// RENAME: ProcessEvent
-pub enum Output {
+pub enum ProcessEvent {
     /// It wrote a line.
     Line {
         pipe: Pipe,
         /// When the agent read it.
-        // RENAME: time
-        seen: Stamp,
+        time: Stamp,
         /// Without the newline; a long line in pieces.
         text: String,
         /// Does the line continue in the next piece?
-        // RENAME: continues
-        more: bool,
+        continues: bool,
     },
     /// It has exited; nothing follows.
     Exited {
@@ -41,27 +37,26 @@ pub enum Output {
 
 impl Agent {
     /// Starts a process in the node.
-    pub fn run(&self, argv: Vec<String>) -> Process {
-        self.run_with(argv, BTreeMap::new())
+    pub fn run(&self, argv: Vec<String>) -> RemoteProcess {
+        self.run_with_env(argv, BTreeMap::new())
     }
 
     /// The same, with additional environment variables.
-    // RENAME: run_with_env
-    pub fn run_with(&self, argv: Vec<String>, env: BTreeMap<String, String>) -> Process {
-        Process {
+    pub fn run_with_env(&self, argv: Vec<String>, env: BTreeMap<String, String>) -> RemoteProcess {
+        RemoteProcess {
             replies: self.call(Call::Run { argv, env }),
             is_stopped: false,
         }
     }
 }
 
-impl Process {
-    /// The next event. After a soft `stop` the process group is asked to end, and [`Output::Exited`] still comes. After a hard one, returns
+impl RemoteProcess {
+    /// The next event. After a soft `stop` the process group is asked to end, and [`ProcessEvent::Exited`] still comes. After a hard one, returns
     /// `None`: the agent kills the group after its grace period.
     ///
     /// # Errors
     /// [`AgentError::Refused`] if it could not be started; [`AgentError::Lost`] if the connection was lost.
-    pub async fn next_or_stop(&mut self, stop: &Stop) -> Option<Result<Output, AgentError>> {
+    pub async fn next_or_stop(&mut self, stop: &Stop) -> Option<Result<ProcessEvent, AgentError>> {
         loop {
             tokio::select! {
                 output = self.next() => return Some(output),
@@ -83,23 +78,25 @@ impl Process {
     ///
     /// # Errors
     /// As [`Self::next_or_stop`].
-    pub async fn next(&mut self) -> Result<Output, AgentError> {
+    pub async fn next(&mut self) -> Result<ProcessEvent, AgentError> {
         loop {
             match self.replies.next().await? {
                 CallResult::Line {
                     pipe,
-                    seen,
+                    time: seen,
                     text,
-                    more,
+                    continues: more,
                 } => {
-                    return Ok(Output::Line {
+                    return Ok(ProcessEvent::Line {
                         pipe,
-                        seen,
+                        time: seen,
                         text,
-                        more,
+                        continues: more,
                     });
                 }
-                CallResult::Exited { code, signal } => return Ok(Output::Exited { code, signal }),
+                CallResult::Exited { code, signal } => {
+                    return Ok(ProcessEvent::Exited { code, signal });
+                }
                 _ => {}
             }
         }

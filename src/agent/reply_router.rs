@@ -71,13 +71,13 @@ impl ReplyRouter {
 
     fn deliver(&self, reply: Reply) {
         let id = call_id(&reply);
-        let is_last = reply.said.is_last();
+        let is_last = reply.result.is_last();
 
         let mut routes = lock(&self.0);
         let Some(caller) = routes.callers.get(&id) else {
             return;
         };
-        let is_abandoned = caller.send(reply.said).is_err();
+        let is_abandoned = caller.send(reply.result).is_err();
         if is_last || is_abandoned {
             routes.callers.remove(&id);
         }
@@ -91,7 +91,7 @@ impl ReplyRouter {
         let mut routes = lock(&self.0);
         match id.and_then(|id| routes.callers.get(&id)) {
             Some(caller) => {
-                let _ = caller.send(CallResult::Failed { why: reason });
+                let _ = caller.send(CallResult::Failed { reason });
             }
             None => routes.stray_line_error = Some(reason),
         }
@@ -128,9 +128,9 @@ impl ReplyDecoder {
 }
 
 fn call_id(reply: &Reply) -> u64 {
-    match &reply.said {
+    match &reply.result {
         // An agent that cannot read a request does not know its id, but quotes the request.
-        CallResult::Failed { why: reason } if reply.id == NO_CALL_ID => {
+        CallResult::Failed { reason } if reply.id == NO_CALL_ID => {
             find_call_id(reason).unwrap_or(NO_CALL_ID)
         }
         _ => reply.id,

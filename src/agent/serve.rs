@@ -105,13 +105,13 @@ impl Server {
     fn handle_line(&mut self, line: &[u8]) {
         match serde_json::from_slice::<Request>(line) {
             Ok(request) => match request.call {
-                Call::Cancel { of: id } => self.cancel_call(id),
+                Call::Cancel { call_id: id } => self.cancel_call(id),
                 call => self.start_call(request.id, call),
             },
             Err(error) => {
                 let reason = format!("not a request: {error}: {}", String::from_utf8_lossy(line));
                 self.responder(NO_CALL_ID)
-                    .send(CallResult::Failed { why: reason });
+                    .send(CallResult::Failed { reason });
             }
         }
     }
@@ -216,7 +216,7 @@ mod tests {
         /// The text of the next line that a process wrote.
         async fn next_line(&mut self) -> String {
             loop {
-                if let CallResult::Line { text, .. } = self.next_reply().await.said {
+                if let CallResult::Line { text, .. } = self.next_reply().await.result {
                     return text;
                 }
             }
@@ -225,7 +225,7 @@ mod tests {
         /// Skips all lines.
         async fn last_result(&mut self) -> CallResult {
             loop {
-                let result = self.next_reply().await.said;
+                let result = self.next_reply().await.result;
                 if result.is_last() {
                     return result;
                 }
@@ -253,7 +253,7 @@ mod tests {
         let exit = loop {
             let reply = host.next_reply().await;
             assert_eq!(reply.id, 7);
-            match reply.said {
+            match reply.result {
                 CallResult::Started { .. } => {}
                 CallResult::Line { pipe, text, .. } => match pipe {
                     Pipe::Out => stdout.push(text),
@@ -281,7 +281,7 @@ mod tests {
 
         let result = host.last_result().await;
         assert!(
-            matches!(&result, CallResult::Failed { why } if why.contains("cannot start /no/such/program")),
+            matches!(&result, CallResult::Failed { reason: why } if why.contains("cannot start /no/such/program")),
             "{result:?}"
         );
     }
@@ -293,7 +293,7 @@ mod tests {
         let child = host.next_line().await;
         assert!(is_running(&child));
 
-        host.send(2, Call::Cancel { of: 1 }).await;
+        host.send(2, Call::Cancel { call_id: 1 }).await;
 
         let result = host.last_result().await;
         assert!(
@@ -316,7 +316,7 @@ mod tests {
         host.run_script(1, &script).await;
         let child = host.next_line().await;
 
-        host.send(2, Call::Cancel { of: 1 }).await;
+        host.send(2, Call::Cancel { call_id: 1 }).await;
 
         let result = host.last_result().await;
         assert!(
@@ -345,7 +345,7 @@ mod tests {
             .await;
         let child = host.next_line().await;
 
-        host.send(2, Call::Cancel { of: 1 }).await;
+        host.send(2, Call::Cancel { call_id: 1 }).await;
         host.last_result().await;
 
         assert_ends_within(&child, EXIT_TIMEOUT).await;
@@ -398,7 +398,7 @@ mod tests {
             host.input.write_all(garbage).await.expect("written");
             let reply = host.next_reply().await;
             assert!(
-                matches!(&reply.said, CallResult::Failed { why } if why.starts_with("not a request")),
+                matches!(&reply.result, CallResult::Failed { reason: why } if why.starts_with("not a request")),
                 "{reply:?}"
             );
         }
@@ -406,7 +406,7 @@ mod tests {
         host.send(5, Call::Hello).await;
         let reply = host.next_reply().await;
         assert_eq!(reply.id, 5);
-        assert!(matches!(reply.said, CallResult::Hello { .. }));
+        assert!(matches!(reply.result, CallResult::Hello { .. }));
         host.hang_up().await;
     }
 

@@ -18,8 +18,8 @@ use tokio_util::sync::CancellationToken;
 
 use super::protocol::{CallResult, Responder};
 use crate::sys::clock::Stamp;
-use crate::sys::process::{Lines, Pipe};
-use crate::sys::wait::{Attempt, Patience, timeout, wait};
+use crate::sys::process::{LineSplitter, Pipe};
+use crate::sys::wait::{Attempt, WaitOptions, timeout, wait};
 
 /// How long to read output after the process has exited: a child that it left behind may keep the pipe open forever.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
@@ -128,7 +128,7 @@ async fn end_group(leader: &mut Child, grace: Duration) -> io::Result<ExitStatus
 }
 
 async fn becomes_empty(group: Pid, limit: Duration) -> bool {
-    let options = Patience::without_stop(limit, GROUP_POLL_INTERVAL);
+    let options = WaitOptions::without_stop(limit, GROUP_POLL_INTERVAL);
     let empty = wait("end of the process group", &options, || async {
         match killpg(group, None) {
             Err(Errno::ESRCH) => Attempt::Done(()),
@@ -139,7 +139,7 @@ async fn becomes_empty(group: Pid, limit: Duration) -> bool {
 }
 
 async fn forward_lines(mut stream: impl AsyncRead + Unpin, pipe: Pipe, responder: Responder) {
-    let mut lines = Lines::default();
+    let mut lines = LineSplitter::default();
     let mut chunk = vec![0; CHUNK_BYTES];
 
     while let Ok(length @ 1..) = stream.read(&mut chunk).await {
@@ -147,14 +147,14 @@ async fn forward_lines(mut stream: impl AsyncRead + Unpin, pipe: Pipe, responder
             send_line(&responder, pipe, text, continues);
         });
     }
-    lines.end(|text, continues| send_line(&responder, pipe, text, continues));
+    lines.flush(|text, continues| send_line(&responder, pipe, text, continues));
 }
 
 fn send_line(responder: &Responder, pipe: Pipe, text: String, continues: bool) {
     responder.send(CallResult::Line {
         pipe,
-        seen: Stamp::now(),
+        time: Stamp::now(),
         text,
-        more: continues,
+        continues,
     });
 }

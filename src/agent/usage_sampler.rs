@@ -14,7 +14,7 @@ use super::manifest::ManifestWatcher;
 use super::node_registration::follow_registration;
 use super::procfs_reader::{Component, ProcFs};
 use super::protocol::{CallResult, Responder};
-use crate::event::{EtcdMetrics, Notice, Usage};
+use crate::event::{EtcdMetrics, Notice, ResourceUsage};
 use crate::sys::clock::Stamp;
 
 /// Where etcd serves its metrics in kubeadm's configuration. It answers even if the member serves no clients.
@@ -55,7 +55,7 @@ async fn sample_usage(interval: Duration, responder: &Responder) {
             let start_time = component.start_time();
             let notice = Notice::ProcessStarted {
                 component: component.name,
-                times: count,
+                start_count: count,
             };
             responder.notice(start_time, notice);
         }
@@ -63,9 +63,9 @@ async fn sample_usage(interval: Duration, responder: &Responder) {
         let usage = read_usage(&cgroups, &proc, &components.running);
         let time = Stamp::now();
         let metrics = fetch_changed_metrics(&mut reported_metrics).await;
-        responder.send(CallResult::Metered {
-            seen: time,
-            used: usage,
+        responder.send(CallResult::NodeSample {
+            time,
+            usage,
             metrics,
         });
 
@@ -78,7 +78,7 @@ fn read_usage(
     cgroups: &CgroupFs,
     proc: &ProcFs,
     components: &[Component],
-) -> BTreeMap<String, Usage> {
+) -> BTreeMap<String, ResourceUsage> {
     let mut usage = BTreeMap::new();
     if let Ok(total) = cgroups.node_usage(proc) {
         usage.insert("node".to_owned(), total);

@@ -14,7 +14,7 @@ use crate::kubeadm::predict::{Advice, Answer};
 use crate::kubeadm::probe;
 use crate::state::Bus;
 use crate::sys::wait::pause;
-use crate::text::plain;
+use crate::text::make_printable;
 
 /// etcd counts a connection between voters only after 5 s. Its age cannot be queried, so wait at most this long.
 const MAX_SAMPLING_TIME: Duration = Duration::from_secs(8);
@@ -32,7 +32,7 @@ pub(super) async fn advise(name: &str, output: Option<WatchOutput>) -> CommandRe
         Some(WatchOutput::Json) => {
             stdout::print_json(&serde_json::to_value(&advice).unwrap_or_default())?
         }
-        None => stdout::print_text(&plain(&describe_advice(name, &advice)))?,
+        None => stdout::print_text(&make_printable(&describe_advice(name, &advice)))?,
     };
     Ok(exit_code(advice.answer))
 }
@@ -49,7 +49,7 @@ fn exit_code(answer: Answer) -> Exit {
 async fn sample_until_clear(name: &str, signals: &Signals) -> anyhow::Result<Option<Advice>> {
     let engine = signals.connect_engine().await?;
     let cluster = attach_cluster(&engine.runtime, name).await?;
-    if cluster.is_etcd_alone() {
+    if cluster.is_etcd_only() {
         anyhow::bail!(EnvironmentError(format!(
             "cluster {name:?} runs only etcd, so no control plane can join it; `joinder watch --name {name}` shows its members"
         )));
@@ -64,7 +64,7 @@ async fn sample_until_clear(name: &str, signals: &Signals) -> anyhow::Result<Opt
     loop {
         let advice = tokio::select! {
             () = stop.cancelled() => return Ok(None),
-            advice = probe::advice(&cluster.nodes, &absent_control_planes, &observer) => advice,
+            advice = probe::advise_now(&cluster.nodes, &absent_control_planes, &observer) => advice,
         };
         if advice.answer != Answer::CannotTell || Instant::now() >= deadline {
             return Ok(Some(advice));
@@ -77,7 +77,7 @@ async fn sample_until_clear(name: &str, signals: &Signals) -> anyhow::Result<Opt
 
 fn describe_advice(name: &str, advice: &Advice) -> String {
     let rule_width = advice
-        .rules
+        .findings
         .iter()
         .map(|finding| finding.rule.len())
         .max()
@@ -86,15 +86,15 @@ fn describe_advice(name: &str, advice: &Advice) -> String {
 
     let mut text = format!(
         "may the next control plane join {name}? {}\n",
-        advice.answer.words()
+        advice.answer.as_str()
     );
-    for finding in &advice.rules {
+    for finding in &advice.findings {
         let _ = writeln!(
             text,
             "  {:<ANSWER_COLUMN_WIDTH$}  {:<rule_width$}  {}",
-            finding.answer.words(),
+            finding.answer.as_str(),
             finding.rule,
-            finding.saw
+            finding.observation
         );
         if finding.answer == Answer::Yes {
             continue;
@@ -122,7 +122,7 @@ mod tests {
         Finding {
             rule,
             answer,
-            saw: actual.into(),
+            observation: actual.into(),
             remedy,
             source: "etcd: too many learner members".into(),
         }
@@ -132,7 +132,7 @@ mod tests {
     fn what_is_wrong_has_its_remedy_and_rule() {
         let advice = Advice {
             answer: Answer::No,
-            rules: vec![
+            findings: vec![
                 finding("quorum", Answer::Yes, "a list"),
                 finding("learner-limit", Answer::No, "1 of 1 learners"),
             ],

@@ -8,8 +8,8 @@ use std::str::FromStr;
 
 use anyhow::{anyhow, bail};
 
-use crate::workflow::limits::ROUNDS;
-use crate::workflow::{NodeVersion, Selector, Span};
+use crate::workflow::limits::ROUNDS_LIMIT;
+use crate::workflow::{DurationSpec, NodeVersion, Selector};
 
 /// etcd's election timeout has a maximum of 50 s.
 const MAX_PATIENCE: u32 = 50;
@@ -56,8 +56,8 @@ impl fmt::Display for Partition {
 
 pub(super) fn parse_rounds(text: &str) -> anyhow::Result<NonZeroU32> {
     match text.parse::<NonZeroU32>() {
-        Ok(rounds) if rounds.get() as usize <= ROUNDS.max => Ok(rounds),
-        _ => bail!("write a number of rounds, from 1 to {}", ROUNDS.max),
+        Ok(rounds) if rounds.get() as usize <= ROUNDS_LIMIT.max => Ok(rounds),
+        _ => bail!("write a number of rounds, from 1 to {}", ROUNDS_LIMIT.max),
     }
 }
 
@@ -69,8 +69,8 @@ pub(super) fn parse_patience(text: &str) -> anyhow::Result<u32> {
     }
 }
 
-pub(super) fn parse_duration(text: &str) -> anyhow::Result<Span> {
-    text.parse::<Span>()
+pub(super) fn parse_duration(text: &str) -> anyhow::Result<DurationSpec> {
+    text.parse::<DurationSpec>()
         .map_err(|error| anyhow!(inline_help(&error)))
 }
 

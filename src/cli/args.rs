@@ -8,7 +8,7 @@ use clap::{Args, ValueEnum};
 
 use super::arg_parsers::{Partition, parse_assignment, parse_patience, parse_rounds, parse_seed};
 use crate::runner::NodeOptions;
-use crate::workflow::Choice;
+use crate::workflow::CaseFilter;
 
 #[derive(Debug, Args)]
 #[command(
@@ -55,7 +55,7 @@ pub(super) enum WatchOutput {
 #[derive(Clone, Debug, Args)]
 pub(super) struct NameArgs {
     /// Name of the cluster
-    #[arg(long, short, default_value = crate::cluster::DEFAULT_NAME)]
+    #[arg(long, short, default_value = crate::cluster::DEFAULT_CLUSTER_NAME)]
     pub(super) name: String,
 }
 
@@ -208,7 +208,7 @@ pub(super) struct VarArgs {
 pub(super) struct SelectArgs {
     /// Run only the cases with these matrix values, as in 'order=parallel,n=3'; can be repeated
     #[arg(long = "case", value_name = "NAME=VALUE,…")]
-    pub(super) cases: Vec<Choice>,
+    pub(super) cases: Vec<CaseFilter>,
     /// Run only this part of the cases, as in 2/6, to split a matrix between jobs
     #[arg(long, value_name = "PART/PARTS")]
     pub(super) partition: Option<Partition>,

@@ -6,7 +6,9 @@ use anyhow::anyhow;
 use clap::Args;
 
 use super::{CommandResult, Exit, Signals, stderr};
-use crate::image::{self, Built, EtcdPlan, ImagePlan, Source, default_versions};
+use crate::image::{
+    self, BinarySource, BuiltImage, EtcdImagePlan, NodeImagePlan, default_versions,
+};
 use crate::sys::env;
 
 #[derive(Debug, Args)]
@@ -16,7 +18,7 @@ use crate::sys::env;
 pub(super) struct NodeImageArgs {
     /// Kubernetes version, downloaded or else compiled, or a folder with the binaries
     #[arg(long, value_name = "VERSION|DIR", default_value = default_versions::KUBERNETES)]
-    kubernetes: Source,
+    kubernetes: BinarySource,
     /// etcd version, built from its Go modules
     #[arg(long, value_name = "VERSION", default_value = default_versions::ETCD)]
     pub(super) etcd_version: String,
@@ -65,7 +67,7 @@ pub(super) struct EtcdImageArgs {
 pub(super) struct CapiManagersArgs {
     /// Cluster API version, built from its Go module, or a folder with its source, whose managers get the version `dev`
     #[arg(long, value_name = "VERSION|DIR", default_value = default_versions::CLUSTER_API)]
-    cluster_api: Source,
+    cluster_api: BinarySource,
 }
 
 /// kinder's flags, which are ignored.
@@ -89,10 +91,10 @@ pub(super) fn refuse_base_image() -> CommandResult {
 
 pub(super) async fn build_node_image(args: NodeImageArgs) -> CommandResult {
     let etcd = match args.etcd {
-        Some(path) => Source::Dir(path),
-        None => Source::Go(args.etcd_version),
+        Some(path) => BinarySource::Dir(path),
+        None => BinarySource::Version(args.etcd_version),
     };
-    let plan = ImagePlan::new(&args.kubernetes, &etcd, args.image.as_deref(), args.mirror)
+    let plan = NodeImagePlan::new(&args.kubernetes, &etcd, args.image.as_deref(), args.mirror)
         .map_err(|error| Exit::BadCommandLine.because(error))?;
     if args.dry_run {
         stderr::print(&plan.to_string());
@@ -101,7 +103,7 @@ pub(super) async fn build_node_image(args: NodeImageArgs) -> CommandResult {
 
     let signals = Signals::listen();
     let runtime = signals.connect_runtime().await?;
-    let result = image::build(
+    let result = image::build_node_image(
         &plan,
         runtime.as_ref(),
         &env::cache_dir(),
@@ -115,9 +117,12 @@ pub(super) async fn build_node_image(args: NodeImageArgs) -> CommandResult {
 pub(super) async fn build_etcd_image(args: EtcdImageArgs) -> CommandResult {
     let name = args.image.as_deref();
     let plan = match args.source.as_str() {
-        "go" => EtcdPlan::new(&Source::Go(args.etcd_version), name),
-        "debian" => EtcdPlan::of_debian(name),
-        path => EtcdPlan::new(&Source::Dir(path.trim_start_matches("path:").into()), name),
+        "go" => EtcdImagePlan::new(&BinarySource::Version(args.etcd_version), name),
+        "debian" => EtcdImagePlan::from_debian(name),
+        path => EtcdImagePlan::new(
+            &BinarySource::Dir(path.trim_start_matches("path:").into()),
+            name,
+        ),
     };
     let plan = plan.map_err(|error| Exit::BadCommandLine.because(error))?;
     if args.dry_run {
@@ -127,7 +132,7 @@ pub(super) async fn build_etcd_image(args: EtcdImageArgs) -> CommandResult {
 
     let signals = Signals::listen();
     let runtime = signals.connect_runtime().await?;
-    let result = image::build_etcd(
+    let result = image::build_etcd_image(
         &plan,
         runtime.as_ref(),
         &env::cache_dir(),
@@ -141,7 +146,7 @@ pub(super) async fn build_etcd_image(args: EtcdImageArgs) -> CommandResult {
 pub(super) async fn build_capi_managers(args: &CapiManagersArgs) -> CommandResult {
     let signals = Signals::listen();
     let runtime = signals.connect_runtime().await?;
-    let result = image::build_cluster_api(
+    let result = image::build_cluster_api_image(
         &args.cluster_api,
         runtime.as_ref(),
         &env::cache_dir(),
@@ -152,12 +157,12 @@ pub(super) async fn build_capi_managers(args: &CapiManagersArgs) -> CommandResul
     Ok(report_built_image(&signals.apply_to_result(result)?))
 }
 
-fn report_built_image(image: &Built) -> Exit {
-    let status = if image.reused {
+fn report_built_image(image: &BuiltImage) -> Exit {
+    let status = if image.already_existed {
         "already exists"
     } else {
         "is built"
     };
     stderr::print(&format!("{} {status}", image.name));
-    stderr::report_leftovers(&image.left)
+    stderr::report_leftovers(&image.leftovers)
 }

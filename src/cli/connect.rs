@@ -5,34 +5,34 @@ use std::time::Duration;
 
 use crate::cluster::{self, Cluster};
 use crate::engine::docker::DockerEngine;
-use crate::engine::timeouts::{Deadline, SHORT, limited};
-use crate::engine::{Runtime, RuntimeError};
+use crate::engine::timeouts::{QUERY_TIMEOUT, TimeoutEngine, call_with_timeout};
+use crate::engine::{ContainerEngine, EngineError};
 use crate::runner::ConnectedEngine;
 
 /// Time limit for finding a cluster's nodes and connecting to their agents.
 const ATTACH_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Connects to the engine. Every call has a time limit, also this one.
-pub(super) async fn connect_runtime() -> Result<Arc<dyn Runtime>, RuntimeError> {
-    let docker = limited(
-        SHORT,
+pub(super) async fn connect_runtime() -> Result<Arc<dyn ContainerEngine>, EngineError> {
+    let docker = call_with_timeout(
+        QUERY_TIMEOUT,
         "reach",
         "the container engine",
         DockerEngine::connect(),
     )
     .await?;
-    Ok(Arc::new(Deadline::new(Arc::new(docker))))
+    Ok(Arc::new(TimeoutEngine::new(Arc::new(docker))))
 }
 
 /// Connects to the engine, and asks it for its description.
-pub(super) async fn connect_engine() -> Result<ConnectedEngine, RuntimeError> {
+pub(super) async fn connect_engine() -> Result<ConnectedEngine, EngineError> {
     let runtime = connect_runtime().await?;
-    let info = runtime.engine().await?;
+    let info = runtime.info().await?;
     Ok(ConnectedEngine { runtime, info })
 }
 
 pub(super) async fn attach_cluster(
-    runtime: &Arc<dyn Runtime>,
+    runtime: &Arc<dyn ContainerEngine>,
     name: &str,
 ) -> anyhow::Result<Cluster> {
     Ok(cluster::attach(runtime, name, ATTACH_TIMEOUT).await?)

@@ -10,7 +10,7 @@ use super::select_nodes::{select_container_without_agent, select_nodes};
 use super::{CommandResult, EnvironmentError, Exit, Signals, UsageError, stderr};
 use crate::cluster;
 use crate::cluster::node::{self, Node};
-use crate::engine::Runtime;
+use crate::engine::ContainerEngine;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Direction {
@@ -134,11 +134,11 @@ async fn select_and_copy(
 }
 
 async fn select_targets(
-    runtime: &Arc<dyn Runtime>,
+    runtime: &Arc<dyn ContainerEngine>,
     cluster_name: &str,
     selector: &str,
 ) -> anyhow::Result<Vec<Target>> {
-    let containers = cluster::find(runtime.as_ref(), cluster_name).await?;
+    let containers = cluster::find_cluster(runtime.as_ref(), cluster_name).await?;
     if let Some(container) = select_container_without_agent(&containers, selector)? {
         return Ok(vec![Target::Container(container)]);
     }
@@ -154,7 +154,7 @@ async fn select_targets(
 async fn copy_each(
     transfer: &Transfer<'_>,
     targets: &[Target],
-    runtime: &dyn Runtime,
+    runtime: &dyn ContainerEngine,
 ) -> anyhow::Result<()> {
     let local = Path::new(transfer.local);
     let remote = transfer.remote.path;

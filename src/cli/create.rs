@@ -15,15 +15,15 @@ use super::{
     CommandResult, Exit, Failure, InvokedAs, Signals, doctor, dry_run, kinder, kubeconfig, stderr,
     stdout,
 };
-use crate::cluster::{self, Extras, Topology};
-use crate::engine::Runtime;
+use crate::cluster::{self, KinderOptions, Topology};
+use crate::engine::ContainerEngine;
 use crate::engine::label::Lifetime;
 use crate::expect::{Expectations, NodesReady};
 use crate::image::ImageProvider;
 use crate::image::version::{Version, VersionRequest};
 use crate::invariant::Invariants;
 use crate::plan::{Plan, Step, Task};
-use crate::report::{Artifacts, Reporter};
+use crate::report::{ArtifactsWriter, Reporter};
 use crate::runner::{
     self, CasePaths, CaseStart, ContextBuilder, Recording, RunFolder, ScheduledCase,
 };
@@ -33,9 +33,9 @@ use crate::sys::clock::Stamp;
 use crate::sys::random;
 use crate::sys::shell::quoted;
 use crate::sys::stop::Stop;
-use crate::sys::wait::multiply_limits;
-use crate::text::plain;
-use crate::workflow::{ClusterSpec, Compare, EtcdSpec, Load, NodeVersion, Span};
+use crate::sys::wait::set_patience_factor;
+use crate::text::make_printable;
+use crate::workflow::{Bounds, ClusterSpec, DurationSpec, EtcdSpec, Load, NodeVersion};
 
 const STEP_TIMEOUT: Duration = Duration::from_mins(15);
 
@@ -121,7 +121,7 @@ impl CreateArgs {
             VersionRequest::parse(version)?;
         }
         if let Some(version) = &self.etcd_version {
-            Version::etcd(version)?;
+            Version::parse_etcd(version)?;
         }
         Ok(())
     }
@@ -149,11 +149,11 @@ impl CreateArgs {
 
 pub(super) async fn create_cluster(args: CreateArgs, invoked_as: InvokedAs) -> CommandResult {
     let args = args.adapt_to(invoked_as);
-    multiply_limits(args.nodes.patience);
+    set_patience_factor(args.nodes.patience);
 
     let plan = plan_cluster(&args)?;
     if args.dry_run {
-        return stdout::print_text(&plain(&dry_run::describe_plan(&plan)));
+        return stdout::print_text(&make_printable(&dry_run::describe_plan(&plan)));
     }
 
     let signals = Signals::listen();
@@ -187,20 +187,21 @@ fn plan_cluster(args: &CreateArgs) -> Result<Plan, Failure> {
 }
 
 fn plan_topology(args: &CreateArgs, spec: &ClusterSpec) -> Result<Topology, Failure> {
-    let mut topology = Topology::of(spec, args.nodes.name.as_deref()).map_err(|problems| {
-        let lines: Vec<String> = problems
-            .iter()
-            .map(|problem| format!("error: {problem}"))
-            .collect();
-        Failure {
-            exit: Exit::BadCommandLine,
-            message: lines.join("\n"),
-        }
-    })?;
+    let mut topology =
+        Topology::from_spec(spec, args.nodes.name.as_deref()).map_err(|problems| {
+            let lines: Vec<String> = problems
+                .iter()
+                .map(|problem| format!("error: {problem}"))
+                .collect();
+            Failure {
+                exit: Exit::BadCommandLine,
+                message: lines.join("\n"),
+            }
+        })?;
 
-    topology.extras = Extras {
-        compat: args.compat,
-        external_etcd: None,
+    topology.kinder = KinderOptions {
+        add_kind_labels: args.compat,
+        external_etcd_image: None,
         binds: args.volume.clone(),
     };
     Ok(topology)
@@ -219,7 +220,7 @@ fn plan_tasks(args: &CreateArgs, node_count: usize) -> Vec<Task> {
 
     for (task, index) in tasks.iter_mut().zip(1..) {
         task.index = index;
-        task.timeout = Span(STEP_TIMEOUT);
+        task.timeout = DurationSpec(STEP_TIMEOUT);
     }
     tasks
 }
@@ -240,7 +241,7 @@ fn join_task(order: JoinOrder) -> Task {
 
 fn ready_task(node_count: usize) -> Task {
     let all_ready = NodesReady {
-        ready: Compare::just(node_count),
+        ready: Bounds::exactly(node_count),
         within: None,
         when: None,
     };
@@ -265,7 +266,7 @@ async fn execute(
     let seed = random::seed()?;
     if args.external_etcd {
         let image = provide_external_etcd(args, &plan, engine.runtime.as_ref(), stop).await?;
-        plan.topology.extras.external_etcd = Some(image);
+        plan.topology.kinder.external_etcd_image = Some(image);
     }
     let case = ScheduledCase::single(plan, seed);
     let name = &case.plan.topology.name;
@@ -288,7 +289,7 @@ async fn execute(
     let builder = ContextBuilder {
         run_id: &run_id,
         nodes: &nodes,
-        lifetime: Lifetime::Kept,
+        lifetime: Lifetime::UntilDeleted,
         engine: &engine,
         events: &events,
         stop,
@@ -312,7 +313,7 @@ async fn execute(
 
     let result =
         runner::run_and_keep_on_success(&case.plan, &mut context, stop, args.nodes.retain).await;
-    let exit = signals.apply_to_exit(Exit::of(&result.case, None));
+    let exit = signals.apply_to_exit(Exit::of_case(&result.case, None));
     recording
         .finish(exit.code(), Stamp::now().since(started))
         .await;
@@ -326,7 +327,7 @@ async fn execute(
 async fn provide_external_etcd(
     args: &CreateArgs,
     plan: &Plan,
-    runtime: &dyn Runtime,
+    runtime: &dyn ContainerEngine,
     stop: &Stop,
 ) -> anyhow::Result<String> {
     doctor::preflight(runtime, &plan.topology).await?;
@@ -336,9 +337,9 @@ async fn provide_external_etcd(
     Ok(runner::external_etcd_image(plan, &args.nodes.options(), version, &provider).await?)
 }
 
-fn create_artifacts(folder: &RunFolder) -> anyhow::Result<Artifacts> {
+fn create_artifacts(folder: &RunFolder) -> anyhow::Result<ArtifactsWriter> {
     folder.create_root()?;
-    let artifacts = Artifacts::create(folder.path())?;
+    let artifacts = ArtifactsWriter::create(folder.path())?;
     folder.update_latest_link();
     Ok(artifacts)
 }
@@ -378,7 +379,7 @@ fn next_commands(
     invoked_as: InvokedAs,
 ) -> String {
     let (program, default_name) = match invoked_as {
-        InvokedAs::Joinder => ("joinder", cluster::DEFAULT_NAME),
+        InvokedAs::Joinder => ("joinder", cluster::DEFAULT_CLUSTER_NAME),
         InvokedAs::Kinder => ("kinder", kinder::DEFAULT_CLUSTER_NAME),
     };
     let name_flag = if name == default_name {

@@ -20,7 +20,7 @@ pub(super) async fn delete_cluster(
     let runtime = signals.connect_runtime().await?;
 
     let labels = [format!("{}={name}", label::CLUSTER)];
-    let removal = cluster::remove(
+    let removal = cluster::remove_by_labels(
         runtime.as_ref(),
         &labels,
         REMOVAL_TIMEOUT,
@@ -41,7 +41,7 @@ pub(super) async fn delete_cluster(
     let result = kubeconfig::remove_entries(&invoked_as.context_name(name), kubeconfig_file)
         .await
         .context("the cluster was deleted, but not its entries in the kubeconfig")
-        .map_err(|error| Exit::Left.because(error));
+        .map_err(|error| Exit::Leftovers.because(error));
     signals.apply_to_result(result)?;
     Ok(signals.apply_to_exit(Exit::Passed))
 }
@@ -64,6 +64,6 @@ pub(super) async fn delete_clusters(
 
 pub(super) async fn all_cluster_names() -> anyhow::Result<Vec<String>> {
     let runtime = connect_runtime().await?;
-    let clusters = cluster::clusters(runtime.as_ref()).await?;
+    let clusters = cluster::list_clusters(runtime.as_ref()).await?;
     Ok(clusters.into_iter().map(|cluster| cluster.name).collect())
 }

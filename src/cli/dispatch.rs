@@ -15,9 +15,9 @@ use super::{
     stderr, version, watch,
 };
 use crate::agent;
-use crate::report::printable;
+use crate::report::sanitize_for_output;
 use crate::sys::secret;
-use crate::sys::wait::multiply_limits;
+use crate::sys::wait::set_patience_factor;
 
 /// logrus' names.
 const LOG_LEVELS: [&str; 8] = [
@@ -59,7 +59,7 @@ fn run_to_completion(cli: Cli, invoked_as: InvokedAs) -> CommandResult {
 /// Prints the help, or an error of the command line. That quotes the user's words, and loses its colours if they are not safe to show.
 fn report_parse_error(error: &clap::Error) -> Exit {
     let text = error.to_string();
-    if error.use_stderr() && printable(&text) != text {
+    if error.use_stderr() && sanitize_for_output(&text) != text {
         stderr::print(text.trim_end());
         return Exit::BadCommandLine;
     }
@@ -142,7 +142,7 @@ async fn dispatch(command: Command, invoked_as: InvokedAs) -> CommandResult {
             balance,
             patience,
         } => {
-            multiply_limits(patience);
+            set_patience_factor(patience);
             run_agent(idle, balance).await
         }
     }
@@ -166,7 +166,7 @@ async fn dispatch_get(command: Get, invoked_as: InvokedAs) -> CommandResult {
         Get::Workflows {
             name: Some(name), ..
         } => get::print_example(&name),
-        Get::Workflows { name: None, output } => get::list_examples(output.format(is_kinder)),
+        Get::Workflows { name: None, output } => get::print_examples(output.format(is_kinder)),
         Get::Runs { dir, output } => runs::list_runs(&dir, output.format(is_kinder)),
         Get::BuildArtifacts(args) => variant::get_artifacts(&args).await,
         Get::KubeconfigPath { cluster } => kinder::print_kubeconfig_path(&cluster.name),
@@ -223,8 +223,8 @@ async fn dispatch_build(command: Build, invoked_as: InvokedAs) -> CommandResult 
 
 async fn run_agent(idle: bool, load_balancer_port: Option<u16>) -> CommandResult {
     let result = match load_balancer_port {
-        Some(port) => agent::balance(port).await,
-        None if idle => agent::idle().await,
+        Some(port) => agent::run_load_balancer(port).await,
+        None if idle => agent::run_init_process().await,
         None => agent::serve(tokio::io::stdin(), tokio::io::stdout()).await,
     };
 

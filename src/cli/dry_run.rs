@@ -5,8 +5,8 @@ use std::fmt::Write;
 use crate::cluster::Topology;
 use crate::image::default_versions;
 use crate::plan::{Language, Plan, Task};
-use crate::sys::clock::human;
-use crate::workflow::{Choice, Discovery, Load};
+use crate::sys::clock::human_duration;
+use crate::workflow::{CaseFilter, Discovery, Load};
 
 /// A workflow with its cluster, tasks and expectations.
 pub(super) fn describe_plan(plan: &Plan) -> String {
@@ -36,8 +36,8 @@ pub(super) fn describe_plan(plan: &Plan) -> String {
 
 fn title(plan: &Plan) -> String {
     let mut title = plan.file.clone();
-    if !plan.choice.is_empty() {
-        let _ = write!(title, " [{}]", Choice::of(&plan.choice));
+    if !plan.matrix_values.is_empty() {
+        let _ = write!(title, " [{}]", CaseFilter::from_pairs(&plan.matrix_values));
     }
     if !plan.summary.trim().is_empty() {
         let _ = write!(title, ": {}", plan.summary.trim_end());
@@ -49,7 +49,7 @@ fn write_cluster(plan: &Plan, text: &mut String) {
     let _ = writeln!(text, "  {}", describe_versions(plan));
     let _ = writeln!(text, "  nodes: {}", container_names(&plan.topology));
 
-    if let Some(etcd) = &plan.topology.etcd {
+    if let Some(etcd) = &plan.topology.etcd_only {
         for (flag, value) in &etcd.args {
             let _ = writeln!(text, "  etcd --{flag}={value}");
         }
@@ -81,7 +81,7 @@ fn describe_versions(plan: &Plan) -> String {
         Some(name) => format!(", image {name}"),
         None => String::new(),
     };
-    if plan.topology.etcd.is_some() {
+    if plan.topology.etcd_only.is_some() {
         let version = spec
             .etcd
             .version
@@ -113,7 +113,7 @@ fn container_names(topology: &Topology) -> String {
         .map(|node| node.name.as_str())
         .collect();
     let mut names = nodes.join(" ");
-    if topology.load_balancer {
+    if topology.has_load_balancer {
         let _ = write!(names, " {}", topology.load_balancer_name());
     }
     names
@@ -130,8 +130,8 @@ fn describe_load(load: &Load) -> Option<String> {
 
     let mut text = format!(
         "{} writes per second and writer, values of {}",
-        load.writes(),
-        load.value()
+        load.write_rate(),
+        load.effective_value_size()
     );
     if let Some(size) = load.preload {
         let _ = write!(text, ", {size} written in advance");
@@ -157,13 +157,13 @@ fn write_task(task: &Task, indent: &str, text: &mut String) {
     for expectation in task.expect.describe() {
         let _ = writeln!(text, "{indent}expect {expectation}");
     }
-    for inner_task in task.tasks() {
+    for inner_task in task.group_tasks() {
         write_task(inner_task, &indent, text);
     }
 }
 
 fn describe_task_options(task: &Task) -> String {
-    let mut text = format!("at most {}", human(task.timeout.0));
+    let mut text = format!("at most {}", human_duration(task.timeout.0));
     if task.force {
         text += ", also after a failure";
     }

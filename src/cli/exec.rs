@@ -12,10 +12,10 @@ use super::{
     CommandResult, EnvironmentError, Exit, InvokedAs, OutputError, Signals, UsageError, stderr,
     stdout, terminal,
 };
-use crate::agent::{AgentError, Output};
+use crate::agent::{AgentError, ProcessEvent};
 use crate::cluster::node::Node;
-use crate::cluster::{self, Absent};
-use crate::engine::Runtime;
+use crate::cluster::{self, AbsentNode};
+use crate::engine::ContainerEngine;
 use crate::sys::stop::Stop;
 
 /// As in a shell: for a program that was ended by a signal, this plus the signal's number.
@@ -49,7 +49,7 @@ async fn select_and_run(
     signals: &Signals,
 ) -> anyhow::Result<Exit> {
     let runtime = signals.connect_engine().await?.runtime;
-    let containers = cluster::find(runtime.as_ref(), &args.cluster.name).await?;
+    let containers = cluster::find_cluster(runtime.as_ref(), &args.cluster.name).await?;
     if let Some(container) = select_container_without_agent(&containers, &args.node)? {
         let code = run_through_engine(runtime.as_ref(), &container, args, &signals.stop).await?;
         return Ok(Exit::Remote(code));
@@ -67,7 +67,7 @@ async fn select_and_run(
 
 /// The engine cannot stop such a command.
 async fn run_through_engine(
-    runtime: &dyn Runtime,
+    runtime: &dyn ContainerEngine,
     container: &str,
     args: &ExecArgs,
     stop: &Stop,
@@ -117,7 +117,7 @@ async fn run_in_each_node(
 }
 
 /// A failed command takes precedence over nodes that did not answer.
-fn overall_exit(code: u8, absent: &[Absent]) -> Exit {
+fn overall_exit(code: u8, absent: &[AbsentNode]) -> Exit {
     if code == 0 && !absent.is_empty() {
         Exit::BadEnvironment
     } else {
@@ -127,20 +127,20 @@ fn overall_exit(code: u8, absent: &[Absent]) -> Exit {
 
 /// Passes on the command's output, and returns its exit code.
 async fn run_in_node(node: &Node, command: &[String], stop: &Stop) -> anyhow::Result<u8> {
-    let mut process = node.command(command.to_vec(), BTreeMap::new());
+    let mut process = node.spawn(command.to_vec(), BTreeMap::new());
     while let Some(output) = process.next_or_stop(stop).await {
         match output {
-            Ok(Output::Line {
+            Ok(ProcessEvent::Line {
                 pipe,
                 text,
-                more: continues,
+                continues,
                 ..
             }) => {
                 let line_end = if continues { "" } else { "\n" };
                 stdout::forward(pipe, format!("{text}{line_end}").as_bytes())
                     .map_err(OutputError)?;
             }
-            Ok(Output::Exited { code, signal }) => return Ok(shell_exit_code(code, signal)),
+            Ok(ProcessEvent::Exited { code, signal }) => return Ok(shell_exit_code(code, signal)),
             Err(error @ AgentError::Refused { .. }) => {
                 stderr::print(&format!("error: {error}"));
                 return Ok(NOT_FOUND_EXIT_CODE);
@@ -167,7 +167,7 @@ mod tests {
 
     #[test]
     fn a_node_that_does_not_run_is_no_pass() {
-        let absent = [Absent {
+        let absent = [AbsentNode {
             name: "c-worker-1".into(),
             role: Role::Worker,
             index: 2,

@@ -8,21 +8,21 @@ use std::process::ExitCode;
 use crate::agent::AgentError;
 use crate::cluster::node::NodeError;
 use crate::cluster::{CreateError, ForkError, InventoryError, KubeconfigError, SelectError};
-use crate::engine::RuntimeError;
+use crate::engine::EngineError;
 use crate::image::ImageError;
 use crate::qualify::QualifyError;
-use crate::record::RebuildError;
+use crate::record::RecordError;
 use crate::runner::{
     CaseResult, Conclusion, InconclusivePolicy, LoadError, RunError, SetupError, TooManyRounds,
 };
-use crate::sys::signal::Caught;
+use crate::sys::signal::CaughtSignal;
 use crate::sys::wait::WaitError;
 
 /// The result of a command. The order of the variants is the order of precedence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Exit {
     /// Stopped by a signal, after cleanup.
-    Signal(Caught),
+    Signal(CaughtSignal),
     /// An unexpected error in joinder; when called as kinder, any failure.
     Unexpected,
     /// The command line is wrong.
@@ -36,8 +36,7 @@ pub enum Exit {
     /// Something could not be observed.
     Inconclusive,
     /// All passed, but something could not be cleaned up.
-    // RENAME: Leftovers
-    Left,
+    Leftovers,
     /// All passed.
     Passed,
     /// The exit code of a command that ran in a node.
@@ -46,8 +45,7 @@ pub enum Exit {
 
 impl Exit {
     /// The exit code of a run with one case: the first that applies.
-    // RENAME: of_case
-    pub fn of(result: &CaseResult, signal: Option<Caught>) -> Self {
+    pub fn of_case(result: &CaseResult, signal: Option<CaughtSignal>) -> Self {
         match signal {
             Some(signal) => Self::Signal(signal),
             None => result.conclusion(InconclusivePolicy::Report).into(),
@@ -74,15 +72,15 @@ impl Exit {
 
     pub fn code(self) -> u8 {
         match self {
-            Self::Signal(Caught::Interrupt) => 130,
-            Self::Signal(Caught::Terminate) => 143,
+            Self::Signal(CaughtSignal::Interrupt) => 130,
+            Self::Signal(CaughtSignal::Terminate) => 143,
             Self::Unexpected => 1,
             Self::BadCommandLine => 2,
             Self::BadFile => 3,
             Self::BadEnvironment => 4,
             Self::Failed => 100,
             Self::Inconclusive => 102,
-            Self::Left => 101,
+            Self::Leftovers => 101,
             Self::Passed => 0,
             Self::Remote(code) => code,
         }
@@ -99,7 +97,7 @@ impl From<Conclusion> for Exit {
     fn from(conclusion: Conclusion) -> Self {
         match conclusion {
             Conclusion::Passed => Self::Passed,
-            Conclusion::Leftovers => Self::Left,
+            Conclusion::Leftovers => Self::Leftovers,
             Conclusion::Inconclusive => Self::Inconclusive,
             Conclusion::Failed => Self::Failed,
         }
@@ -236,8 +234,8 @@ fn is_from_environment(error: &(dyn Error + 'static)) -> bool {
     let is_from_system = error.is::<io::Error>()
         || error.is::<nix::Error>()
         || error.is::<WaitError>()
-        || error.is::<RebuildError>();
-    let is_from_engine = error.is::<RuntimeError>() || error.is::<ImageError>();
+        || error.is::<RecordError>();
+    let is_from_engine = error.is::<EngineError>() || error.is::<ImageError>();
     let is_from_node =
         error.is::<NodeError>() || error.is::<AgentError>() || error.is::<SelectError>();
     let is_from_cluster = error.is::<InventoryError>()
@@ -254,15 +252,15 @@ mod tests {
 
     /// All except [`Exit::Remote`], in order.
     const ALL: [Exit; 10] = [
-        Exit::Signal(Caught::Interrupt),
-        Exit::Signal(Caught::Terminate),
+        Exit::Signal(CaughtSignal::Interrupt),
+        Exit::Signal(CaughtSignal::Terminate),
         Exit::Unexpected,
         Exit::BadCommandLine,
         Exit::BadFile,
         Exit::BadEnvironment,
         Exit::Failed,
         Exit::Inconclusive,
-        Exit::Left,
+        Exit::Leftovers,
         Exit::Passed,
     ];
 
@@ -285,7 +283,7 @@ mod tests {
     fn the_first_that_applies_from_the_top_decides() {
         let passed = CaseResult::default();
         let with_leftovers = CaseResult {
-            left: true,
+            has_leftovers: true,
             ..passed.clone()
         };
         let inconclusive = CaseResult {
@@ -293,7 +291,7 @@ mod tests {
             ..with_leftovers.clone()
         };
         let failed = CaseResult {
-            failed: Some("join".to_owned()),
+            first_failure: Some("join".to_owned()),
             ..with_leftovers.clone()
         };
         let failed_and_inconclusive = CaseResult {
@@ -306,11 +304,11 @@ mod tests {
             (&with_leftovers, None, 101),
             (&inconclusive, None, 102),
             (&failed_and_inconclusive, None, 100),
-            (&failed, Some(Caught::Interrupt), 130),
-            (&passed, Some(Caught::Terminate), 143),
+            (&failed, Some(CaughtSignal::Interrupt), 130),
+            (&passed, Some(CaughtSignal::Terminate), 143),
         ] {
             assert_eq!(
-                Exit::of(result, signal).code(),
+                Exit::of_case(result, signal).code(),
                 code,
                 "{result:?} {signal:?}"
             );
@@ -339,7 +337,7 @@ mod tests {
                 4,
             ),
             (
-                InventoryError::NoSuch {
+                InventoryError::NoSuchCluster {
                     name: "a".into(),
                     others: Vec::new(),
                 }

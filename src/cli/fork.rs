@@ -13,13 +13,13 @@ use super::args::NameArgs;
 use super::connect::attach_cluster;
 use super::run::RUN_ID_LENGTH;
 use super::{CommandResult, Exit, Failure, InvokedAs, Signals, doctor, kubeconfig, stderr};
-use crate::cluster::node::Overrides;
-use crate::cluster::{self, Creation, Saved};
-use crate::engine::Runtime;
+use crate::cluster::node::FileOverrides;
+use crate::cluster::{self, CreateOptions, SavedCluster};
+use crate::engine::ContainerEngine;
 use crate::engine::label::{self, Lifetime};
 use crate::runner::REMOVAL_TIMEOUT;
 use crate::state::Bus;
-use crate::sys::clock::{Stamp, human};
+use crate::sys::clock::{Stamp, human_duration};
 use crate::sys::random;
 use crate::sys::shell::quoted;
 use crate::sys::stop::Stop;
@@ -61,7 +61,7 @@ pub(super) async fn save(args: &SaveArgs) -> CommandResult {
     let signals = Signals::listen();
     let runtime = signals.connect_runtime().await?;
     let cluster = attach_cluster(&runtime, name).await?;
-    let saved = Saved::describe(&cluster, runtime.as_ref()).await?;
+    let saved = SavedCluster::describe(&cluster, runtime.as_ref()).await?;
 
     let unfinished =
         create_private_folder(&args.dir).with_context(|| format!("cannot create {dir}"))?;
@@ -95,7 +95,7 @@ fn create_private_folder(dir: &Path) -> std::io::Result<tempfile::TempDir> {
 }
 
 pub(super) async fn fork(args: &ForkArgs, invoked_as: InvokedAs) -> CommandResult {
-    let saved = Saved::read(&args.dir).map_err(|error| {
+    let saved = SavedCluster::read(&args.dir).map_err(|error| {
         Exit::BadFile.because(anyhow!(
             "{error}\nhint: `joinder save DIR` writes a folder to fork"
         ))
@@ -104,7 +104,7 @@ pub(super) async fn fork(args: &ForkArgs, invoked_as: InvokedAs) -> CommandResul
     let started = Stamp::now();
     let signals = Signals::listen();
     let runtime = signals.connect_runtime().await?;
-    let (topology, images) = saved.plan(runtime.as_ref()).await?;
+    let (topology, images) = saved.plan_fork(runtime.as_ref()).await?;
     doctor::preflight(runtime.as_ref(), &topology).await?;
 
     stderr::print(&format!(
@@ -112,15 +112,15 @@ pub(super) async fn fork(args: &ForkArgs, invoked_as: InvokedAs) -> CommandResul
         saved.name, saved.kubernetes, saved.time
     ));
     let run_id = format!("fork-{}", random::word(RUN_ID_LENGTH)?);
-    let options = Creation {
+    let options = CreateOptions {
         topology: &topology,
         images: &images,
-        overrides: &Overrides {
-            saved: Some(args.dir.clone()),
-            ..Overrides::default()
+        overrides: &FileOverrides {
+            saved_cluster: Some(args.dir.clone()),
+            ..FileOverrides::default()
         },
-        run: &run_id,
-        lifetime: Lifetime::Kept,
+        run_id: &run_id,
+        lifetime: Lifetime::UntilDeleted,
         kubeconfig: None,
         runtime: &runtime,
         events: &Bus::new(),
@@ -134,22 +134,22 @@ pub(super) async fn fork(args: &ForkArgs, invoked_as: InvokedAs) -> CommandResul
 
     stderr::print(&format!(
         "the fork is ready after {}; its API answered after {}",
-        human(Stamp::now().since(started)),
-        human(api_ready.since(started))
+        human_duration(Stamp::now().since(started)),
+        human_duration(api_ready.since(started))
     ));
     export_kubeconfig(&saved.name, args.kubeconfig.as_deref(), invoked_as).await
 }
 
 /// Waits until the fork is ready, and returns the time at which an API server first was.
-async fn start_fork(saved: &Saved, options: &Creation<'_>) -> anyhow::Result<Stamp> {
+async fn start_fork(saved: &SavedCluster, options: &CreateOptions<'_>) -> anyhow::Result<Stamp> {
     let cluster = cluster::create(options).await?;
-    cluster.balance().await?;
+    cluster.sync_backends().await?;
     Ok(saved.wait_until_ready(&cluster, options.stop).await?)
 }
 
-async fn remove_failed_fork(runtime: &dyn Runtime, run_id: &str, stop: &Stop) {
+async fn remove_failed_fork(runtime: &dyn ContainerEngine, run_id: &str, stop: &Stop) {
     let labels = [format!("{}={run_id}", label::RUN)];
-    let removal = cluster::remove(runtime, &labels, REMOVAL_TIMEOUT, &stop.hard).await;
+    let removal = cluster::remove_by_labels(runtime, &labels, REMOVAL_TIMEOUT, &stop.hard).await;
     stderr::report_leftovers(&removal.left);
 }
 

@@ -4,7 +4,7 @@ use async_trait::async_trait;
 
 use super::{doctor, stderr};
 use crate::cluster::Topology;
-use crate::engine::{Engine, Runtime};
+use crate::engine::{ContainerEngine, EngineInfo};
 use crate::runner::{Frontend, PreflightError};
 
 pub(super) struct CliFrontend;
@@ -17,13 +17,13 @@ impl Frontend for CliFrontend {
 
     async fn preflight(
         &self,
-        runtime: &dyn Runtime,
+        runtime: &dyn ContainerEngine,
         topology: &Topology,
     ) -> Result<(), PreflightError> {
         Ok(doctor::preflight(runtime, topology).await?)
     }
 
-    fn capacity_warning(&self, engine: &Engine, node_count: usize) -> Option<String> {
+    fn capacity_warning(&self, engine: &EngineInfo, node_count: usize) -> Option<String> {
         doctor::inotify_warning(engine, node_count)
     }
 }

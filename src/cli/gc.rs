@@ -37,7 +37,7 @@ fn describe_uncertain(uncertain: &UncertainRun) -> String {
     };
     format!(
         "left alone: {objects} of run {}, which may still be going: {}\n  if you know that it has ended:\n    {}",
-        uncertain.run,
+        uncertain.run_id,
         uncertain.reason,
         removal_commands(uncertain).join("\n    ")
     )
@@ -67,7 +67,7 @@ mod tests {
 
     fn uncertain_run(cluster: Option<&str>) -> UncertainRun {
         UncertainRun {
-            run: "r1".into(),
+            run_id: "r1".into(),
             cluster: cluster.map(str::to_owned),
             labels: ["run=r1".into(), "owner=a b".into()],
             reason: Uncertainty::OtherKernel,

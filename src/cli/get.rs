@@ -9,15 +9,15 @@ use serde_json::{Value, json};
 use super::connect::{attach_cluster, connect_runtime};
 use super::stdout::Printout;
 use super::{CommandResult, Exit, InvokedAs, OutputFormat, stderr, stdout};
-use crate::cluster::{self, Found};
+use crate::cluster::{self, ExistingCluster};
 use crate::engine::{Container, label};
-use crate::image::Published;
+use crate::image::PublishedImages;
 use crate::runner::{base_request, load_workflows, unpublished_needs};
-use crate::workflow::{example, examples};
+use crate::workflow::{find_example, list_examples};
 
 pub(super) async fn list_clusters(format: OutputFormat) -> CommandResult {
     let runtime = connect_runtime().await?;
-    let clusters = cluster::clusters(runtime.as_ref()).await?;
+    let clusters = cluster::list_clusters(runtime.as_ref()).await?;
     if clusters.is_empty() && format.is_text() {
         stderr::print("no clusters");
     }
@@ -27,7 +27,7 @@ pub(super) async fn list_clusters(format: OutputFormat) -> CommandResult {
     Printout::table(["NAME", "NODES", "STATE", "RUN"], rows, data).print(format)
 }
 
-fn cluster_row(cluster: &Found) -> [String; 4] {
+fn cluster_row(cluster: &ExistingCluster) -> [String; 4] {
     let running = cluster
         .nodes
         .iter()
@@ -37,13 +37,13 @@ fn cluster_row(cluster: &Found) -> [String; 4] {
         cluster.name.clone(),
         cluster.nodes.len().to_string(),
         format!("{running} running"),
-        cluster.run.clone(),
+        cluster.run_id.clone(),
     ]
 }
 
-fn cluster_json(cluster: &Found) -> Value {
+fn cluster_json(cluster: &ExistingCluster) -> Value {
     let nodes: Vec<Value> = cluster.nodes.iter().map(node_json).collect();
-    json!({"name": cluster.name, "run": cluster.run, "owner": cluster.owner, "nodes": nodes})
+    json!({"name": cluster.name, "run": cluster.run_id, "owner": cluster.owner, "nodes": nodes})
 }
 
 pub(super) async fn list_nodes(
@@ -52,12 +52,12 @@ pub(super) async fn list_nodes(
     invoked_as: InvokedAs,
 ) -> CommandResult {
     let runtime = connect_runtime().await?;
-    let Found {
+    let ExistingCluster {
         nodes,
         load_balancer,
         external_etcd,
         ..
-    } = cluster::find(runtime.as_ref(), name).await?;
+    } = cluster::find_cluster(runtime.as_ref(), name).await?;
     let containers: Vec<Container> = match invoked_as {
         InvokedAs::Joinder => nodes
             .into_iter()
@@ -110,7 +110,7 @@ pub(super) async fn print_kubeconfig(name: &str, internal: bool) -> CommandResul
 }
 
 pub(super) fn print_example(name: &Path) -> CommandResult {
-    match example(name) {
+    match find_example(name) {
         Ok(text) => stdout::print_verbatim(&text),
         Err(hint) => {
             Err(Exit::BadCommandLine.because(anyhow!("no example {}; {hint}", name.display())))
@@ -140,7 +140,7 @@ impl Example {
     }
 }
 
-pub(super) fn list_examples(format: OutputFormat) -> CommandResult {
+pub(super) fn print_examples(format: OutputFormat) -> CommandResult {
     let examples = load_examples()?;
     let rows = examples.iter().map(Example::row).collect();
     let data = examples.iter().map(Example::json).collect();
@@ -156,11 +156,11 @@ pub(super) fn list_examples(format: OutputFormat) -> CommandResult {
 }
 
 fn load_examples() -> anyhow::Result<Vec<Example>> {
-    let published = Published::load()?;
+    let published = PublishedImages::load()?;
     let request = base_request(&[]);
 
     let mut loaded = Vec::new();
-    for (name, text) in examples() {
+    for (name, text) in list_examples() {
         let summary = text.lines().find_map(|line| line.strip_prefix("summary: "));
         let files = load_workflows(&[name.clone().into()], &request)?;
         let plans = files.iter().flat_map(|file| &file.contents.plans);

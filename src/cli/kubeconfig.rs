@@ -13,8 +13,8 @@ use tokio_util::sync::CancellationToken;
 
 use super::connect::{attach_cluster, connect_runtime};
 use super::{EnvironmentError, InvokedAs, stderr};
-use crate::sys::file::{replaceable, write_atomic};
-use crate::sys::wait::{Attempt, Patience, wait};
+use crate::sys::file::{check_replaceable, write_atomic};
+use crate::sys::wait::{Attempt, WaitOptions, wait};
 use crate::sys::{env, input};
 
 /// A kubeconfig with thousands of clusters is smaller.
@@ -135,9 +135,9 @@ impl LockFile {
         let mut path = kubeconfig.to_owned();
         path.as_mut_os_string().push(".lock");
 
-        let options = Patience {
+        let options = WaitOptions {
             limit: LOCK_TIMEOUT,
-            every: LOCK_INTERVAL,
+            interval: LOCK_INTERVAL,
             stop: CancellationToken::new(),
         };
         wait(format!("lock {}", path.display()), &options, || async {
@@ -177,7 +177,7 @@ async fn edit_file(
     edit: impl FnOnce(Value) -> anyhow::Result<Option<Value>>,
 ) -> anyhow::Result<()> {
     // Checked before the lock is created: otherwise /dev could get a lock file, or reading a FIFO would hold the lock forever.
-    replaceable(path).with_context(|| format!("cannot write {}", path.display()))?;
+    check_replaceable(path).with_context(|| format!("cannot write {}", path.display()))?;
     let _lock = LockFile::acquire(path).await?;
 
     let config = read_config(path)?;

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use super::args::VarArgs;
 use super::{CommandResult, stderr, stdout};
 use crate::runner::{WorkflowFile, base_request, load_workflows};
-use crate::text::plain;
+use crate::text::make_printable;
 
 pub(super) fn lint(paths: &[PathBuf], vars: &VarArgs) -> CommandResult {
     let files = load_workflows(paths, &base_request(&vars.vars))?;
@@ -42,7 +42,7 @@ fn print_warnings(file: &WorkflowFile) {
         } else {
             format!("warning: {path}: {warning}")
         };
-        stderr::print(&plain(&message));
+        stderr::print(&make_printable(&message));
     }
 }
 

@@ -16,7 +16,7 @@ pub(super) fn list_cases(plans: &[&Plan], format: OutputFormat) -> CommandResult
 /// The matrix values, as `--case` accepts them.
 pub(super) fn format_choice(plan: &Plan) -> String {
     let pairs: Vec<String> = plan
-        .choice
+        .matrix_values
         .iter()
         .map(|(axis, value)| format!("{axis}={value}"))
         .collect();
@@ -35,7 +35,7 @@ fn case_row(plan: &Plan) -> [String; 4] {
 
 fn case_json(plan: &Plan) -> Value {
     let choice: Map<String, Value> = plan
-        .choice
+        .matrix_values
         .iter()
         .map(|(axis, value)| (axis.clone(), json!(value)))
         .collect();

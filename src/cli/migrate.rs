@@ -24,7 +24,7 @@ pub(super) struct MigrateArgs {
 pub(super) fn migrate(args: &MigrateArgs) -> CommandResult {
     let file = args.file.display();
     let migration =
-        kinder::migrate(&args.file, &base_request(&[])).map_err(|problems| Failure {
+        kinder::migrate_workflow(&args.file, &base_request(&[])).map_err(|problems| Failure {
             exit: Exit::BadFile,
             message: problems.to_string(),
         })?;

@@ -16,7 +16,7 @@ use super::commands::{Build, Cli, Command, Get};
 use super::migrate::MigrateArgs;
 use super::pflag::{is_help_or_version, parse_matches};
 use super::{InvokedAs, help, runs};
-use crate::image::{Origin, Source};
+use crate::image::{BinarySource, ReleaseSource};
 
 const MIGRATE: &str = "migrate";
 const COMPARE: &str = "compare";
@@ -203,7 +203,7 @@ fn names_folder_of_runs(cli: &Cli) -> bool {
     let Command::Get(Get::Runs { dir, .. }) = &cli.command else {
         return false;
     };
-    let is_local = matches!(dir.to_string_lossy().parse(), Ok(Origin::Local(_)));
+    let is_local = matches!(dir.to_string_lossy().parse(), Ok(ReleaseSource::Local(_)));
 
     is_local && !dir.join("kubeadm").is_file() && runs::has_runs(dir)
 }
@@ -215,16 +215,16 @@ fn read_etcd_as_source(args: &mut NodeImageArgs) {
         return;
     }
     let Some(text) = path.to_str() else { return };
-    let Ok(source) = text.parse::<Source>();
+    let Ok(source) = text.parse::<BinarySource>();
 
     match source {
-        Source::Dir(path) => args.etcd = Some(path),
-        Source::Go(version) if begins_like_a_version(&version) => {
+        BinarySource::Dir(path) => args.etcd = Some(path),
+        BinarySource::Version(version) if begins_like_a_version(&version) => {
             args.etcd = None;
             args.etcd_version = version;
         }
         // a misspelt path keeps its error
-        Source::Go(_) => {}
+        BinarySource::Version(_) => {}
     }
 }
 

@@ -19,7 +19,7 @@ use crate::qualify::{
     Test, VersionPair, next_round,
 };
 use crate::runner::ARTIFACTS_ROOT;
-use crate::workflow::Span;
+use crate::workflow::DurationSpec;
 
 const AFTER_HELP: &str = "\
 Runs the most valuable tests first: joins, known bugs, the upgrade from the old version, faults, recovery. Each release gets the etcd that its \
@@ -52,7 +52,7 @@ pub(super) struct QualifyArgs {
     against_image: Option<String>,
     /// Start no more tests after this time
     #[arg(long, value_name = "TIME", default_value = "2h", value_parser = parse_duration)]
-    budget: Span,
+    budget: DurationSpec,
     /// Run only this part of the tests, as in 2/6, to share them between machines
     #[arg(long, value_name = "PART/PARTS")]
     partition: Option<Partition>,
@@ -252,7 +252,7 @@ async fn provide_images(
 fn describe_remaining_work(
     comparison: &Comparison,
     folder: &ComparisonFolder,
-    budget: Span,
+    budget: DurationSpec,
 ) -> String {
     let mut text = String::new();
     let _ = writeln!(

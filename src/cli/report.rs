@@ -4,13 +4,13 @@ use std::path::{Path, PathBuf};
 
 use super::{CommandResult, EnvironmentError, Exit, stderr, stdout};
 use crate::ledger;
-use crate::record::{self, RebuildError, events_file};
+use crate::record::{self, RecordError, events_file};
 use crate::report;
 use crate::runner::Replay;
 
 pub(super) fn print_ledger_table(ledgers: &[PathBuf]) -> CommandResult {
-    let summary = ledger::merge(ledgers)?;
-    stderr::warn_each(&summary.doubts);
+    let summary = ledger::merge_ledgers(ledgers)?;
+    stderr::warn_each(&summary.warnings);
 
     if summary.table.is_empty() {
         let message = "these files contain no rounds; --rounds takes the ledgers that `joinder run --repeat` writes";
@@ -20,7 +20,7 @@ pub(super) fn print_ledger_table(ledgers: &[PathBuf]) -> CommandResult {
 }
 
 pub(super) fn print_issue(run: &Path) -> CommandResult {
-    let (text, warnings) = report::issue(run_folder(run)?)?;
+    let (text, warnings) = report::render_issue(run_folder(run)?)?;
     stderr::warn_each(&warnings);
     stdout::print_document(&text)
 }
@@ -28,25 +28,25 @@ pub(super) fn print_issue(run: &Path) -> CommandResult {
 /// Prints the path of the run's page, or of the page that compares it with `other_run`.
 pub(super) fn rebuild_report(run: &Path, other_run: Option<&Path>) -> CommandResult {
     let folder = run_folder(run)?;
-    let rebuilt = report::rebuild(folder)?;
+    let rebuilt = report::rebuild_report(folder)?;
     stderr::print(rebuilt.summary.trim_matches('\n'));
-    stderr::warn_each(&rebuilt.doubts);
+    stderr::warn_each(&rebuilt.warnings);
     warn_of_changed_verdicts(folder)?;
 
     let mut page = rebuilt.page;
     if let Some(other_run) = other_run {
-        let comparison = report::compare(folder, other_run)
+        let comparison = report::compare_runs(folder, other_run)
             .map_err(|error| Exit::BadEnvironment.because(error))?;
-        stderr::warn_each(&comparison.doubts);
+        stderr::warn_each(&comparison.warnings);
         page = comparison.page;
     }
     stdout::print_text(&format!("{}\n", page.display()))
 }
 
 /// This version may judge better than the one that recorded the run.
-fn warn_of_changed_verdicts(folder: &Path) -> Result<(), RebuildError> {
+fn warn_of_changed_verdicts(folder: &Path) -> Result<(), RecordError> {
     let mut replay = Replay::default();
-    record::events(folder, |entry| {
+    record::read_events(folder, |entry| {
         if let Some(difference) = replay.apply(entry) {
             stderr::warn(format!("judged again, {difference}"));
         }

@@ -6,27 +6,27 @@ use anyhow::anyhow;
 
 use super::args::RunArgs;
 use super::{Exit, Failure, stderr};
-use crate::plan::{Plan, Request};
+use crate::plan::{Plan, PlanOptions};
 use crate::record::{self, FailedCase};
 use crate::runner::{SeededCase, load_workflows};
 use crate::sys::secret::{MASK, mask};
-use crate::text::plain;
-use crate::workflow::{Choice, example};
+use crate::text::make_printable;
+use crate::workflow::{CaseFilter, find_example};
 
 /// The cases of the run in `dir` that failed or were inconclusive, with their seeds, planned again from their files.
 pub(super) fn plan_failed_cases(
     dir: &Path,
-    request: &Request,
+    request: &PlanOptions,
     args: &RunArgs,
 ) -> Result<Vec<SeededCase>, Failure> {
-    let (failed_cases, warnings) = record::failed_cases(dir)
+    let (failed_cases, warnings) = record::read_failed_cases(dir)
         .map_err(|error| Exit::BadFile.because(anyhow!("--rerun-failed: {error}")))?;
     for warning in warnings {
         stderr::warn(format!("--rerun-failed {}: {warning}", dir.display()));
     }
     // all cases of a run have the same flags
     if let Some(case) = failed_cases.first() {
-        warn_of_missing_flags(&case.repeat, args);
+        warn_of_missing_flags(&case.repeat_command, args);
     }
 
     let mut cases = Vec::new();
@@ -58,31 +58,31 @@ fn warn_of_missing_flags(earlier_command: &str, args: &RunArgs) {
     stderr::warn(format!(
         "that run used {}, this one does not, so that failures may not occur again. Its command was\n  {}",
         missing.join(" and "),
-        plain(earlier_command)
+        make_printable(earlier_command)
     ));
 }
 
 fn has_masked_choice(case: &FailedCase) -> bool {
-    case.choice
+    case.matrix_values
         .iter()
         .any(|(_axis, value)| value.contains(MASK))
 }
 
 fn looks_the_same(case: &FailedCase, other: &FailedCase) -> bool {
-    case.file == other.file && case.choice == other.choice && case.seed == other.seed
+    case.file == other.file && case.matrix_values == other.matrix_values && case.seed == other.seed
 }
 
 /// All cases of its file that the recorded case may have been.
 fn plan_again(
     case: &FailedCase,
     dir: &Path,
-    request: &Request,
+    request: &PlanOptions,
 ) -> Result<Vec<SeededCase>, Failure> {
     if case.file.is_empty() {
         return Err(cannot_plan(case, dir, "it did not come from a file"));
     }
     let path = Path::new(&case.file);
-    if !path.is_file() && example(path).is_err() {
+    if !path.is_file() && find_example(path).is_err() {
         return Err(cannot_plan(
             case,
             dir,
@@ -90,7 +90,7 @@ fn plan_again(
         ));
     }
 
-    let request = Request {
+    let request = PlanOptions {
         vars: merge_variables(case, dir, &request.vars)?,
         cases: visible_choice(case),
         ..request.clone()
@@ -99,7 +99,7 @@ fn plan_again(
 
     let plans = files.into_iter().flat_map(|file| file.contents.plans);
     let cases: Vec<SeededCase> = plans
-        .filter(|plan| has_choice(plan, &case.choice))
+        .filter(|plan| has_choice(plan, &case.matrix_values))
         .map(|plan| SeededCase::new(plan, case.seed))
         .collect();
     if cases.is_empty() {
@@ -113,7 +113,7 @@ fn plan_again(
 }
 
 fn cannot_plan(case: &FailedCase, dir: &Path, reason: &str) -> Failure {
-    let problem = plain(&format!("case {}: {reason}", case.name));
+    let problem = make_printable(&format!("case {}: {reason}", case.name));
     Exit::BadFile.because(anyhow!("--rerun-failed {}: {problem}", dir.display()))
 }
 
@@ -142,23 +142,23 @@ fn merge_variables(
 }
 
 /// Selects by the matrix values that were not masked; empty, which selects all cases, if there are none.
-fn visible_choice(case: &FailedCase) -> Vec<Choice> {
-    let mut visible = case.choice.clone();
+fn visible_choice(case: &FailedCase) -> Vec<CaseFilter> {
+    let mut visible = case.matrix_values.clone();
     visible.retain(|(_axis, value)| !value.contains(MASK));
 
     if visible.is_empty() {
         Vec::new()
     } else {
-        vec![Choice::of(&visible)]
+        vec![CaseFilter::from_pairs(&visible)]
     }
 }
 
 /// Whether a case's matrix values are the recorded ones, as far as masks let one see.
 fn has_choice(plan: &Plan, recorded: &[(String, String)]) -> bool {
     let masked: Vec<(String, String)> = plan
-        .choice
+        .matrix_values
         .iter()
         .map(|(axis, value)| (axis.clone(), mask(value).into_owned()))
         .collect();
-    plan.choice == recorded || masked == recorded
+    plan.matrix_values == recorded || masked == recorded
 }

@@ -12,7 +12,7 @@ use super::select_cases::load_selected_cases;
 use super::{
     CommandResult, Exit, Failure, InvokedAs, Signals, dry_run, list, rerun, stderr, stdout,
 };
-use crate::plan::{Artifacts, Language, Plan, Request};
+use crate::plan::{ArtifactsLocation, Language, Plan, PlanOptions};
 use crate::runner::{
     ConnectedEngine, FolderLayout, InconclusivePolicy, LATEST_LINK, RoundOptions, Run, RunFolder,
     RunOptions, RunSummary, ScheduledCase, SeededCase, base_request, schedule_rounds,
@@ -21,10 +21,10 @@ use crate::state::Bus;
 use crate::sys::clock::Stamp;
 use crate::sys::random;
 use crate::sys::secret::mask;
-use crate::sys::self_usage::Cost;
+use crate::sys::self_usage::ProcessUsage;
 use crate::sys::shell::{self, quoted};
-use crate::sys::wait::multiply_limits;
-use crate::text::plain;
+use crate::sys::wait::set_patience_factor;
+use crate::text::make_printable;
 
 pub(super) const RUN_ID_LENGTH: usize = 8;
 
@@ -38,7 +38,7 @@ pub(super) enum OutputStyle {
 }
 
 pub(super) async fn run(args: &RunArgs, style: OutputStyle) -> CommandResult {
-    multiply_limits(args.nodes.patience);
+    set_patience_factor(args.nodes.patience);
     let run_id = random::word(RUN_ID_LENGTH)?;
     let options = run_options(args, style, &run_id);
 
@@ -74,8 +74,8 @@ pub(super) async fn run(args: &RunArgs, style: OutputStyle) -> CommandResult {
 
 fn run_options(args: &RunArgs, style: OutputStyle, run_id: &str) -> RunOptions {
     RunOptions {
-        request: Request {
-            name: args.nodes.name.clone(),
+        request: PlanOptions {
+            cluster_name: args.nodes.name.clone(),
             cases: args.select.cases.clone(),
             artifacts: artifacts_for_templates(args, style, run_id),
             ..base_request(&args.vars.vars)
@@ -102,26 +102,26 @@ fn run_options(args: &RunArgs, style: OutputStyle, run_id: &str) -> RunOptions {
 }
 
 /// The folder that a workflow in kinder's language knows as `ARTIFACTS`.
-fn artifacts_for_templates(args: &RunArgs, style: OutputStyle, run_id: &str) -> Artifacts {
+fn artifacts_for_templates(args: &RunArgs, style: OutputStyle, run_id: &str) -> ArtifactsLocation {
     if let Some(folder) = &args.artifacts {
-        return Artifacts::Here(absolute_if_possible(folder));
+        return ArtifactsLocation::Fixed(absolute_if_possible(folder));
     }
     if args.dry_run || args.list {
-        return Artifacts::Else("<tmp-folder>".into());
+        return ArtifactsLocation::Fallback("<tmp-folder>".into());
     }
 
     let default = match style {
         OutputStyle::Joinder => RunFolder::default_path(run_id),
         OutputStyle::Kinder => PathBuf::from(format!("kinder-test-workflow{run_id}")),
     };
-    Artifacts::Else(absolute_if_possible(&default))
+    ArtifactsLocation::Fallback(absolute_if_possible(&default))
 }
 
 fn absolute_if_possible(path: &Path) -> PathBuf {
     absolute(path).unwrap_or_else(|_| path.to_owned())
 }
 
-fn load_cases(args: &RunArgs, request: &Request) -> Result<Vec<SeededCase>, Failure> {
+fn load_cases(args: &RunArgs, request: &PlanOptions) -> Result<Vec<SeededCase>, Failure> {
     if let Some(dir) = &args.rounds.rerun_failed {
         return rerun::plan_failed_cases(dir, request, args);
     }
@@ -156,7 +156,7 @@ fn print_dry_run(plans: &[&Plan], style: OutputStyle) -> CommandResult {
             stderr::warn_each(&plan.topology.warnings);
             text += &output::describe_plan(plan);
         } else {
-            text += &plain(&dry_run::describe_plan(plan));
+            text += &make_printable(&dry_run::describe_plan(plan));
         }
     }
     stdout::print_text(&text)
@@ -199,9 +199,9 @@ impl RunCommand<'_> {
         let exit = self.exit_code(ended.summary, setup_failure.as_ref());
         let took = Stamp::now().since(started);
         if self.args.verbose
-            && let Some(usage) = Cost::of_joinder()
+            && let Some(usage) = ProcessUsage::current()
         {
-            events.note(format!("joinder itself used {}", usage.over(took)));
+            events.note(format!("joinder itself used {}", usage.describe(took)));
         }
         let artifacts_error = ended.recording.finish(exit.code(), took).await;
         if let Some(console) = console {
@@ -276,10 +276,10 @@ fn joinder_repeat_command(args: &RunArgs, case: &ScheduledCase) -> String {
     for (name, value) in &args.vars.vars {
         words.extend(["--var".to_owned(), format!("{name}={value}")]);
     }
-    if !plan.choice.is_empty() {
+    if !plan.matrix_values.is_empty() {
         words.extend(["--case".to_owned(), list::format_choice(plan)]);
     }
-    if case.rounds > 1 || plan.is_random() {
+    if case.rounds > 1 || plan.uses_round_seed() {
         words.extend(["--seed".to_owned(), case.seed.to_string()]);
     }
     for (flag, value) in args.node_flags() {
@@ -289,7 +289,7 @@ fn joinder_repeat_command(args: &RunArgs, case: &ScheduledCase) -> String {
     }
 
     let masked: Vec<String> = words.iter().map(|word| mask(word).into_owned()).collect();
-    shell::line(&masked)
+    shell::command_line(&masked)
 }
 
 fn kinder_repeat_command(args: &RunArgs, plan: &Plan) -> String {
@@ -305,7 +305,7 @@ fn kinder_repeat_command(args: &RunArgs, plan: &Plan) -> String {
 fn cluster_names(schedule: &[ScheduledCase]) -> BTreeSet<String> {
     schedule
         .iter()
-        .filter(|case| case.plan.makes_nodes())
+        .filter(|case| case.plan.creates_nodes())
         .map(|case| case.plan.topology.name.clone())
         .collect()
 }

@@ -5,19 +5,19 @@ use std::path::PathBuf;
 
 use super::UsageError;
 use super::args::SelectArgs;
-use crate::plan::{Plan, Request};
+use crate::plan::{Plan, PlanOptions};
 use crate::runner::{WorkflowFile, load_workflows, suggest_name};
 
 pub(super) fn load_selected_cases(
     paths: &[PathBuf],
-    request: &Request,
+    request: &PlanOptions,
     selection: &SelectArgs,
 ) -> anyhow::Result<Vec<Plan>> {
     let files = load_workflows(paths, request)?;
 
     let known_values = matrix_values(&files);
     for choice in &selection.cases {
-        for (axis, value) in choice.pairs(&known_values) {
+        for (axis, value) in choice.split_pairs(&known_values) {
             check_matrix_value(axis, value, &files)?;
         }
     }

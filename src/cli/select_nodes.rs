@@ -7,17 +7,17 @@ use anyhow::bail;
 use super::arg_parsers::inline_help;
 use super::{EnvironmentError, UsageError};
 use crate::cluster::node::{Node, Role};
-use crate::cluster::{self, Absent, Cluster, Found};
-use crate::workflow::{Pick, Selector};
+use crate::cluster::{self, AbsentNode, Cluster, ExistingCluster};
+use crate::workflow::{Selector, SelectorTerm};
 
 pub(super) struct SelectedNodes {
     pub(super) running: Vec<Arc<Node>>,
-    pub(super) absent: Vec<Absent>,
+    pub(super) absent: Vec<AbsentNode>,
 }
 
 /// The name of the container of `@lb` or `@etcd`, which runs no agent; `None` for any other selector.
 pub(super) fn select_container_without_agent(
-    cluster: &Found,
+    cluster: &ExistingCluster,
     selector: &str,
 ) -> Result<Option<String>, EnvironmentError> {
     let (container, role) = match selector.to_ascii_lowercase().as_str() {
@@ -50,7 +50,7 @@ pub(super) async fn select_nodes(
         .filter(|term| term.depends_on_etcd())
         .cloned()
         .collect();
-    let selected_by_etcd = cluster::select(cluster, &Selector(etcd_terms), true).await?;
+    let selected_by_etcd = cluster::select_nodes(cluster, &Selector(etcd_terms), true).await?;
 
     let mut running = cluster.nodes.clone();
     running.retain(|node| {
@@ -79,7 +79,7 @@ pub(super) async fn select_nodes(
 
 /// Selects as far as that is possible without asking etcd.
 struct NodeMatcher {
-    terms: Vec<Pick>,
+    terms: Vec<SelectorTerm>,
     /// The index of the node that `first` means.
     first_index: u8,
 }
@@ -89,13 +89,13 @@ impl NodeMatcher {
         let is_first = index == self.first_index;
         self.terms
             .iter()
-            .any(|term| cluster::means(term, name, role, is_first) == Some(true))
+            .any(|term| cluster::term_selects(term, name, role, is_first) == Some(true))
     }
 }
 
 /// A stopped node still counts as the first: selecting another one instead would be a surprise.
 fn first_member_index(cluster: &Cluster) -> u8 {
-    let running = cluster.with_member().map(|node| node.index);
+    let running = cluster.member_nodes().map(|node| node.index);
     let absent = cluster
         .absent
         .iter()
@@ -105,11 +105,11 @@ fn first_member_index(cluster: &Cluster) -> u8 {
 }
 
 /// An invalid word is an error: skipping it would run the command in fewer nodes than intended.
-fn parse_selector(cluster: &Cluster, selector: &str) -> Result<Vec<Pick>, UsageError> {
+fn parse_selector(cluster: &Cluster, selector: &str) -> Result<Vec<SelectorTerm>, UsageError> {
     let mut terms = Vec::new();
     for word in selector.split(',').map(str::trim) {
         match find_node_name(cluster, word) {
-            Some(name) => terms.push(Pick::Name(name.clone())),
+            Some(name) => terms.push(SelectorTerm::Name(name.clone())),
             None => terms.push(parse_term(word)?),
         }
     }
@@ -127,7 +127,7 @@ fn find_node_name<'a>(cluster: &'a Cluster, word: &str) -> Option<&'a String> {
         .find(|name| *name == word || **name == with_cluster_name)
 }
 
-fn parse_term(word: &str) -> Result<Pick, UsageError> {
+fn parse_term(word: &str) -> Result<SelectorTerm, UsageError> {
     // kinder's names are not case-sensitive; joinder's own names may be written in the same way
     let lowercase = word.to_ascii_lowercase();
     let normalized: &str = match lowercase.strip_prefix('@') {
@@ -136,7 +136,7 @@ fn parse_term(word: &str) -> Result<Pick, UsageError> {
         None => word,
     };
     normalized
-        .parse::<Pick>()
+        .parse::<SelectorTerm>()
         .map_err(|error| UsageError(inline_help(&error)))
 }
 
@@ -144,7 +144,7 @@ fn parse_term(word: &str) -> Result<Pick, UsageError> {
 mod tests {
     use super::*;
 
-    fn parse_terms(words: &str) -> Result<Vec<Pick>, UsageError> {
+    fn parse_terms(words: &str) -> Result<Vec<SelectorTerm>, UsageError> {
         words.split(',').map(parse_term).collect()
     }
 
@@ -152,15 +152,19 @@ mod tests {
     fn a_misspelt_word_of_a_list_is_an_error() {
         assert_eq!(
             parse_terms("cp1,worker2").expect("fine"),
-            [Pick::ControlPlane(1), Pick::Worker(2)]
+            [SelectorTerm::ControlPlane(1), SelectorTerm::Worker(2)]
         );
         assert_eq!(
             parse_terms("@CP*,@W2,@cpN").expect("fine"),
-            [Pick::ControlPlanes, Pick::Worker(2), Pick::Secondaries]
+            [
+                SelectorTerm::ControlPlanes,
+                SelectorTerm::Worker(2),
+                SelectorTerm::Secondaries
+            ]
         );
         assert_eq!(
             parse_terms("@leader,learner").expect("fine"),
-            [Pick::Leader, Pick::Learner]
+            [SelectorTerm::Leader, SelectorTerm::Learner]
         );
 
         let error = parse_terms("cp1,wrker2").expect_err("no word").to_string();

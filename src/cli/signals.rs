@@ -7,15 +7,15 @@ use tokio::task::JoinSet;
 
 use super::connect::connect_engine;
 use super::{EnvironmentError, Exit, Failure, stderr};
-use crate::engine::Runtime;
+use crate::engine::ContainerEngine;
 use crate::runner::ConnectedEngine;
-use crate::sys::signal::{Caught, Handlers};
+use crate::sys::signal::{CaughtSignal, SignalHandlers};
 use crate::sys::stop::Stop;
 
 pub(super) struct Signals {
     /// The first and the second signal request its two levels.
     pub(super) stop: Stop,
-    first_signal: watch::Receiver<Option<Caught>>,
+    first_signal: watch::Receiver<Option<CaughtSignal>>,
     /// Listens until this is dropped.
     _listener: JoinSet<()>,
 }
@@ -26,7 +26,7 @@ impl Signals {
         let (sender, first_signal) = watch::channel(None);
 
         let mut listener = JoinSet::new();
-        match Handlers::install() {
+        match SignalHandlers::install() {
             Ok(handlers) => {
                 listener.spawn(handlers.listen(stop.clone(), sender));
             }
@@ -51,7 +51,7 @@ impl Signals {
     }
 
     /// Like [`Self::connect_engine`], with [`Self::apply_to_result`] applied.
-    pub(super) async fn connect_runtime(&self) -> Result<Arc<dyn Runtime>, Failure> {
+    pub(super) async fn connect_runtime(&self) -> Result<Arc<dyn ContainerEngine>, Failure> {
         let engine = self.apply_to_result(self.connect_engine().await)?;
         Ok(engine.runtime)
     }

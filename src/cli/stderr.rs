@@ -4,12 +4,12 @@ use std::fmt::Display;
 use std::io::{self, Write};
 
 use super::{CommandResult, Exit, InvokedAs};
-use crate::report::printable;
+use crate::report::sanitize_for_output;
 
 /// Prints one or more lines.
 pub(super) fn print(text: &str) {
     let text = InvokedAs::detect().adapt_text(text);
-    let _ = writeln!(io::stderr().lock(), "{}", printable(&text));
+    let _ = writeln!(io::stderr().lock(), "{}", sanitize_for_output(&text));
 }
 
 pub(super) fn warn(warning: impl Display) {
@@ -39,5 +39,5 @@ pub(super) fn report_leftovers(leftovers: &[String]) -> Exit {
         return Exit::Passed;
     }
     print(&format!("error: could not remove {}", leftovers.join("; ")));
-    Exit::Left
+    Exit::Leftovers
 }

@@ -9,7 +9,7 @@ use anyhow::Context;
 use serde_json::Value;
 
 use super::{CommandResult, Exit, OutputFormat};
-use crate::report::{harmless, harmless_json, printable};
+use crate::report::{escape_ci_commands, escape_ci_commands_in_json, sanitize_for_output};
 use crate::sys::process::Pipe;
 use crate::sys::secret::mask_json;
 
@@ -82,7 +82,7 @@ fn print_lines(lines: &[String]) -> CommandResult {
 
 pub(super) fn print_json(data: &Value) -> CommandResult {
     let indented = format!("{:#}\n", mask_json(data));
-    print_verbatim(&harmless_json(&indented))
+    print_verbatim(&escape_ci_commands_in_json(&indented))
 }
 
 fn print_yaml(data: &Value) -> CommandResult {
@@ -92,12 +92,12 @@ fn print_yaml(data: &Value) -> CommandResult {
 
 /// Prints text for people, without secrets and without commands for a terminal or a CI system.
 pub(super) fn print_text(text: &str) -> CommandResult {
-    print_verbatim(&printable(text))
+    print_verbatim(&sanitize_for_output(text))
 }
 
 /// Prints Markdown or YAML whose values were masked and quoted: masking the whole could break its syntax.
 pub(super) fn print_document(text: &str) -> CommandResult {
-    print_verbatim(&harmless(text))
+    print_verbatim(&escape_ci_commands(text))
 }
 
 /// Prints a file that the user has asked for, such as a kubeconfig, unchanged.

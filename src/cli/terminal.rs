@@ -15,8 +15,8 @@ use tokio::task::JoinSet;
 use super::args::ExecArgs;
 use super::{OutputError, stdout};
 use crate::engine::docker::DockerEngine;
-use crate::engine::timeouts::{SHORT, limited};
-use crate::engine::{Exec, Pieces, Runtime};
+use crate::engine::timeouts::{QUERY_TIMEOUT, call_with_timeout};
+use crate::engine::{ContainerEngine, Exec, ExecOutputStream};
 use crate::sys::stop::Stop;
 
 /// Makes the terminal pass every key on, such as Ctrl-C, until this is dropped.
@@ -58,8 +58,13 @@ pub(super) async fn run_interactively(
         .map(|(name, value)| format!("{name}={value}"))
         .collect();
     let starting = engine.start_exec(container, &args.command, env, args.tty);
-    let Exec { id, input, output } =
-        limited(SHORT, "run a command in container", container, starting).await?;
+    let Exec { id, input, output } = call_with_timeout(
+        QUERY_TIMEOUT,
+        "run a command in container",
+        container,
+        starting,
+    )
+    .await?;
 
     let _raw_mode = terminal_settings.map(RawMode::enable).transpose()?;
     let mut background_tasks = JoinSet::new();
@@ -80,16 +85,18 @@ async fn forward_input(mut input: impl AsyncWrite + Unpin) {
 async fn forward_terminal_size(engine: Arc<DockerEngine>, exec_id: String, mut resizes: Signal) {
     loop {
         // fails when the command has ended
-        let _ = engine.resize(&exec_id, Term::stdout().size()).await;
+        let _ = engine
+            .resize_terminal(&exec_id, Term::stdout().size())
+            .await;
         resizes.recv().await;
     }
 }
 
 /// Passes on the output of a command that the engine runs, and returns its exit code.
 pub(super) async fn forward_output(
-    runtime: &dyn Runtime,
+    runtime: &dyn ContainerEngine,
     exec_id: &str,
-    mut output: Pieces,
+    mut output: ExecOutputStream,
     container: &str,
     stop: &Stop,
 ) -> anyhow::Result<u8> {
@@ -103,6 +110,6 @@ pub(super) async fn forward_output(
         stdout::forward(pipe, &bytes).map_err(OutputError)?;
     }
 
-    let code = runtime.exec_code(exec_id).await?;
+    let code = runtime.exec_exit_code(exec_id).await?;
     Ok(code.and_then(|code| u8::try_from(code).ok()).unwrap_or(1))
 }

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::connect::connect_engine;
 use super::stdout::Printout;
 use super::{CommandResult, OutputFormat};
-use crate::engine::Engine;
+use crate::engine::EngineInfo;
 use crate::event;
 use crate::image::default_versions;
 use crate::sys::wait::timeout;
@@ -35,43 +35,43 @@ pub(super) async fn print_version(format: Option<OutputFormat>) -> CommandResult
     printout.print(format)
 }
 
-async fn ask_engine() -> Option<Engine> {
+async fn ask_engine() -> Option<EngineInfo> {
     match timeout(ENGINE_TIMEOUT, connect_engine()).await {
         Ok(Ok(engine)) => Some(engine.info),
         _ => None,
     }
 }
 
-fn versions_text(engine: Option<&Engine>) -> String {
+fn versions_text(engine: Option<&EngineInfo>) -> String {
     let commit = COMMIT
         .map(|commit| format!(", commit {commit}"))
         .unwrap_or_default();
-    let engine = engine.map_or_else(|| "not reached".to_owned(), Engine::describe);
+    let engine = engine.map_or_else(|| "not reached".to_owned(), EngineInfo::describe);
 
     format!(
         "joinder {VERSION}{commit}, {TARGET}\nby default: Kubernetes {}, etcd {}\nevents: format {}\nengine: {engine}\n",
         default_versions::KUBERNETES,
         default_versions::ETCD,
-        event::FORMAT,
+        event::EVENT_FORMAT,
     )
 }
 
-fn versions_json(engine: Option<&Engine>) -> Value {
+fn versions_json(engine: Option<&EngineInfo>) -> Value {
     json!({
         "version": VERSION,
         "commit": COMMIT,
         "target": TARGET,
         "kubernetes": default_versions::KUBERNETES,
         "etcd": default_versions::ETCD,
-        "events": event::FORMAT,
+        "events": event::EVENT_FORMAT,
         "engine": engine.map(engine_json),
     })
 }
 
-fn engine_json(engine: &Engine) -> Value {
+fn engine_json(engine: &EngineInfo) -> Value {
     json!({
         "name": engine.name,
-        "api": engine.api,
+        "api": engine.api_version,
         "cgroups": engine.cgroup_version,
         "arch": engine.arch,
     })

@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use futures_util::future::OptionFuture;
 
-use super::create_options::Creation;
+use super::create_options::CreateOptions;
 use super::host_port::free_ports;
 use super::load_balancer::LoadBalancer;
-use super::name_clash::refuse_taken;
+use super::name_clash::check_names_are_free;
 use super::node::{self, Node, NodeError, path};
 use super::pod_subnet::PodRanges;
 use super::provision::{Provisioner, join_nodes};
@@ -17,19 +17,19 @@ use super::topology::Topology;
 use super::{etcd_only, network, skew};
 use crate::agent::pki::{Authority, PkiError};
 use crate::engine::api::Subnet;
-use crate::engine::{RuntimeError, label};
-use crate::event::Work;
+use crate::engine::{EngineError, label};
+use crate::event::Operation;
 use crate::sys::clock::Stamp;
 
 /// Creates the network and the containers of a cluster. kubeadm does not run yet.
 ///
 /// # Errors
 /// The first error, after all other work has ended, so that nothing is created after the return.
-pub async fn create(options: &Creation<'_>) -> Result<Cluster, CreateError> {
+pub async fn create(options: &CreateOptions<'_>) -> Result<Cluster, CreateError> {
     let topology = options.topology;
     let began = Stamp::now();
 
-    refuse_taken(topology, options.runtime.as_ref()).await?;
+    check_names_are_free(topology, options.runtime.as_ref()).await?;
     check_linking(options).await?;
 
     let secrets = Secrets::random()?;
@@ -43,7 +43,7 @@ pub async fn create(options: &Creation<'_>) -> Result<Cluster, CreateError> {
     let kubernetes = find_kubernetes_version(options, &containers.nodes[0]).await?;
     options
         .events
-        .worked(Work::CreateNodes, &topology.name, began);
+        .publish_operation(Operation::CreateNodes, &topology.name, began);
 
     Ok(Cluster {
         name: topology.name.clone(),
@@ -53,7 +53,7 @@ pub async fn create(options: &Creation<'_>) -> Result<Cluster, CreateError> {
         kubernetes,
         skew: skew::versions_by_node(&topology.nodes),
         etcd_tag: options.images.etcd.as_deref().map(etcd_tag),
-        kubeadm: topology.kubeadm.clone(),
+        kubeadm_settings: topology.kubeadm_settings.clone(),
         secrets,
         etcd_starts: Arc::default(),
         absent: Vec::new(),
@@ -64,7 +64,7 @@ pub async fn create(options: &Creation<'_>) -> Result<Cluster, CreateError> {
 }
 
 /// Aborts the command if the running program cannot be the agent of the nodes.
-async fn check_linking(options: &Creation<'_>) -> Result<(), NodeError> {
+async fn check_linking(options: &CreateOptions<'_>) -> Result<(), NodeError> {
     if node::IS_STATIC || options.overrides.joinder.is_some() {
         return Ok(());
     }
@@ -83,7 +83,7 @@ async fn check_linking(options: &Creation<'_>) -> Result<(), NodeError> {
     result
 }
 
-async fn create_network(options: &Creation<'_>) -> Result<Subnet, RuntimeError> {
+async fn create_network(options: &CreateOptions<'_>) -> Result<Subnet, EngineError> {
     let topology = options.topology;
     let labels = label::with_role(options.labels(), "network");
     network::create(
@@ -97,7 +97,7 @@ async fn create_network(options: &Creation<'_>) -> Result<Subnet, RuntimeError> 
 
 /// Only a cluster without Kubernetes needs one: in others, kubeadm makes etcd's certificates.
 fn create_etcd_authority(topology: &Topology) -> Result<Option<Authority>, PkiError> {
-    if topology.etcd.is_none() {
+    if topology.etcd_only.is_none() {
         return Ok(None);
     }
     etcd_only::create_authority(&topology.name).map(Some)
@@ -128,11 +128,11 @@ async fn create_containers(
 
     let node_tasks = provisioner.spawn_nodes(&topology.nodes, node_ports)?;
     let load_balancer = topology
-        .load_balancer
+        .has_load_balancer
         .then(|| provisioner.create_load_balancer(spare_ports[0]));
     let external_etcd = topology
-        .extras
-        .external_etcd
+        .kinder
+        .external_etcd_image
         .as_ref()
         .map(|image| provisioner.create_external_etcd(image));
     let (load_balancer, external_etcd, nodes) = tokio::join!(
@@ -167,12 +167,12 @@ async fn create_containers(
 
 /// From the image's label, or else from a node. Empty if the cluster has no Kubernetes.
 async fn find_kubernetes_version(
-    options: &Creation<'_>,
+    options: &CreateOptions<'_>,
     first_node: &Node,
 ) -> Result<String, NodeError> {
     match &options.images.kubernetes {
         Some(version) => Ok(version.clone()),
-        None if options.topology.etcd.is_some() => Ok(String::new()),
+        None if options.topology.etcd_only.is_some() => Ok(String::new()),
         None => first_node.read_kubernetes_version().await,
     }
 }

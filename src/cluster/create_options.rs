@@ -3,37 +3,35 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use super::images::Images;
-use super::node::Overrides;
+use super::images::ClusterImages;
+use super::node::FileOverrides;
 use super::topology::Topology;
-use crate::engine::Runtime;
+use crate::engine::ContainerEngine;
 use crate::engine::label::{self, Labels, Lifetime};
 use crate::state::Bus;
 use crate::sys::stop::Stop;
 
 /// How to create a cluster.
-// RENAME: CreateOptions
-pub struct Creation<'a> {
+pub struct CreateOptions<'a> {
     pub topology: &'a Topology,
-    pub images: &'a Images,
-    pub overrides: &'a Overrides,
+    pub images: &'a ClusterImages,
+    pub overrides: &'a FileOverrides,
     /// The run that everything is labelled with.
-    // RENAME: run_id
-    pub run: &'a str,
+    pub run_id: &'a str,
     /// Is it removed when this process ends?
     pub lifetime: Lifetime,
     /// The file for its kubeconfig, which is removed with the cluster.
     pub kubeconfig: Option<&'a Path>,
-    pub runtime: &'a Arc<dyn Runtime>,
+    pub runtime: &'a Arc<dyn ContainerEngine>,
     pub events: &'a Bus,
     /// A soft stop ends the creation early.
     pub stop: &'a Stop,
 }
 
-impl Creation<'_> {
+impl CreateOptions<'_> {
     /// The labels that all objects of the cluster have.
     pub(super) fn labels(&self) -> Labels {
-        let mut labels = label::common(self.run, &self.topology.name, self.lifetime);
+        let mut labels = label::for_cluster(self.run_id, &self.topology.name, self.lifetime);
         if let Some(file) = self.kubeconfig
             && let Ok(absolute) = std::path::absolute(file)
         {

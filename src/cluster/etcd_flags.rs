@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::event::upstream::etcd::MAX_LEARNERS;
+use crate::event::upstream::etcd::DEFAULT_MAX_LEARNERS;
 use crate::workflow::ClusterSpec;
 
 /// A flag's name without dashes, and its value.
@@ -47,7 +47,7 @@ pub(super) fn max_learners(flags: &[Flag], env: &BTreeMap<String, String>) -> us
 
     value
         .and_then(|value| value.parse().ok())
-        .unwrap_or(MAX_LEARNERS)
+        .unwrap_or(DEFAULT_MAX_LEARNERS)
 }
 
 /// The environment variable that etcd reads if a flag is not given.

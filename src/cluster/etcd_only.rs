@@ -7,15 +7,15 @@ use jiff::Timestamp;
 
 use super::node::{NodeFile, path};
 use super::running::EtcdStart;
-use super::topology::EtcdAlone;
-use crate::agent::pki::{Authority, Leaf, PkiError, Usage};
+use super::topology::EtcdOnlyOptions;
+use crate::agent::pki::{Authority, CertificateSpec, KeyUsage, PkiError};
 
 /// As long as the CA's own certificate, less a margin for clocks that differ.
 const CERTIFICATE_VALIDITY: Duration = Duration::from_hours(24 * 364);
 
 /// Makes a CA for the members and clients of one cluster.
 pub(super) fn create_authority(cluster: &str) -> Result<Authority, PkiError> {
-    let (authority, _) = Authority::make(&format!("joinder {cluster}"))?;
+    let (authority, _) = Authority::generate(&format!("joinder {cluster}"))?;
     Ok(authority)
 }
 
@@ -26,15 +26,15 @@ pub(super) fn issue_certificates(
     address: Ipv4Addr,
 ) -> Result<Vec<NodeFile>, PkiError> {
     let until = Timestamp::now() + CERTIFICATE_VALIDITY;
-    let server = authority.issue(&Leaf {
-        dns: vec![node.to_owned(), "localhost".to_owned()],
+    let server = authority.issue(&CertificateSpec {
+        dns_names: vec![node.to_owned(), "localhost".to_owned()],
         addresses: [address, Ipv4Addr::LOCALHOST].map(IpAddr::from).into(),
-        until,
-        ..Leaf::new(node, Usage::Both)
+        not_after: until,
+        ..CertificateSpec::new(node, KeyUsage::ServerAndClient)
     })?;
-    let client = authority.issue(&Leaf {
-        until,
-        ..Leaf::new("joinder", Usage::Client)
+    let client = authority.issue(&CertificateSpec {
+        not_after: until,
+        ..CertificateSpec::new("joinder", KeyUsage::Client)
     })?;
 
     Ok(vec![
@@ -51,10 +51,9 @@ pub fn peer_url(address: Ipv4Addr) -> String {
     format!("https://{address}:{}", path::ETCD_PEER_PORT)
 }
 
-impl EtcdAlone {
+impl EtcdOnlyOptions {
     /// The command line of the etcd of the node with this name and address.
-    // RENAME: command_line
-    pub fn argv(&self, name: &str, address: Ipv4Addr, start: &EtcdStart) -> Vec<String> {
+    pub fn command_line(&self, name: &str, address: Ipv4Addr, start: &EtcdStart) -> Vec<String> {
         let client_url = format!("https://{address}:{}", path::ETCD_CLIENT_PORT);
         let peer_url = peer_url(address);
         let cluster_state = if start.is_founder { "new" } else { "existing" };
@@ -69,7 +68,10 @@ impl EtcdAlone {
             ),
             // the default of 3.4 is a log that is not JSON
             "--logger=zap".into(),
-            format!("--listen-client-urls=https://{},{client_url}", path::ETCD),
+            format!(
+                "--listen-client-urls=https://{},{client_url}",
+                path::ETCD_ADDRESS
+            ),
             format!("--advertise-client-urls={client_url}"),
             format!("--listen-peer-urls={peer_url}"),
             format!("--initial-advertise-peer-urls={peer_url}"),
@@ -108,10 +110,10 @@ mod tests {
 
     #[test]
     fn the_users_flags_come_last_and_each_membership_has_its_own_folder() {
-        let etcd = EtcdAlone {
+        let etcd = EtcdOnlyOptions {
             members: 1,
             args: vec![("snapshot-count".into(), "100".into())],
-            ..EtcdAlone::default()
+            ..EtcdOnlyOptions::default()
         };
         let start = EtcdStart {
             initial_cluster: vec!["a=https://10.213.0.11:2380".into()],
@@ -119,7 +121,7 @@ mod tests {
             earlier_memberships: 1,
         };
 
-        let argv = etcd.argv("a", Ipv4Addr::new(10, 213, 0, 11), &start);
+        let argv = etcd.command_line("a", Ipv4Addr::new(10, 213, 0, 11), &start);
 
         assert_eq!(
             argv.last().map(String::as_str),

@@ -12,9 +12,11 @@ const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The member list, after a linearizable read: only a member that has a quorum returns it.
 pub async fn member_list(node: &Node, limit: Duration) -> Result<Vec<Member>, String> {
-    let call = Call::Members { etcd: node.etcd() };
+    let call = Call::Members {
+        etcd: node.etcd_access(),
+    };
 
-    match node.agent().ask(call, limit).await {
+    match node.agent().request(call, limit).await {
         Ok(CallResult::Members { members }) => Ok(members),
         Ok(other) => Err(format!("{}: {other:?}", node.name)),
         Err(error) => Err(error.to_string()),
@@ -22,12 +24,11 @@ pub async fn member_list(node: &Node, limit: Duration) -> Result<Vec<Member>, St
 }
 
 /// The current status of a node's member: the first sample of a new sampler.
-// RENAME: member_status
-pub async fn status(node: &Node) -> Result<MemberStatus, String> {
-    let mut replies = node.agent().call(Call::Watch {
-        etcd: node.etcd(),
-        every: SAMPLE_INTERVAL,
-        busy: SAMPLE_INTERVAL,
+pub async fn member_status(node: &Node) -> Result<MemberStatus, String> {
+    let mut replies = node.agent().call(Call::SampleEtcd {
+        etcd: node.etcd_access(),
+        interval: SAMPLE_INTERVAL,
+        joining_interval: SAMPLE_INTERVAL,
     });
     let Ok(reply) = timeout(STATUS_TIMEOUT, replies.next()).await else {
         return Err("no answer in time".into());

@@ -92,7 +92,7 @@ impl Cluster {
 
 /// Returns what could not be read, with the reason.
 async fn export_node(node: &Node, dir: PathBuf, redactor: &Redactor) -> Vec<String> {
-    if let Ok(Some(state)) = node.trouble().await {
+    if let Ok(Some(state)) = node.container_problem().await {
         return vec![format!("{} {state}", node.name)];
     }
     if let Err(error) = fs::create_dir_all(&dir) {
@@ -125,7 +125,7 @@ async fn export_output(
     file: &Path,
     redactor: &Redactor,
 ) -> Result<(), ExportError> {
-    let output = node.run_quietly(argv, COMMAND_TIMEOUT).await?;
+    let output = node.run(argv, COMMAND_TIMEOUT).await?;
     fs::write(file, redactor.apply(&output))?;
     Ok(())
 }

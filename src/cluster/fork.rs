@@ -16,14 +16,14 @@ use serde_json::Value;
 use thiserror::Error;
 
 use super::fork_readiness::RestartedCluster;
-use super::images::Images;
+use super::images::ClusterImages;
 use super::node::{Node, NodeError, Role, copy_from_container, path, saved_file};
-use super::running::{Absent, Cluster};
-use super::topology::{NodePlace, Topology};
+use super::running::{AbsentNode, Cluster};
+use super::topology::{PlannedNode, Topology};
 use super::{inventory, network};
 use crate::agent::AgentError;
 use crate::engine::api::Subnet;
-use crate::engine::{Container, Image, Runtime, RuntimeError, label};
+use crate::engine::{Container, ContainerEngine, EngineError, Image, label};
 use crate::image::lookup::local_images;
 use crate::sys::clock::Stamp;
 use crate::sys::file::open_regular;
@@ -43,8 +43,7 @@ const CHECK_PACKED_SCRIPT: &str =
 /// The description of a saved cluster. Users store it, so its keys must stay.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(expecting = "struct Saved", rename_all = "camelCase")]
-// RENAME: SavedCluster
-pub struct Saved {
+pub struct SavedCluster {
     format: u32,
     pub name: String,
     /// Its version, `v1.36.3`.
@@ -89,8 +88,8 @@ impl SavedNode {
         Err(ForkError::File(file, error))
     }
 
-    fn to_planned_node(&self) -> NodePlace {
-        NodePlace {
+    fn to_planned_node(&self) -> PlannedNode {
+        PlannedNode {
             name: self.name.clone(),
             role: self.role,
             index: self.index,
@@ -130,7 +129,7 @@ pub enum ForkError {
     #[error("{0}: {1}")]
     File(PathBuf, io::Error),
     #[error(transparent)]
-    Engine(#[from] RuntimeError),
+    Engine(#[from] EngineError),
     #[error(transparent)]
     Node(#[from] NodeError),
     #[error(transparent)]
@@ -150,7 +149,7 @@ pub enum SaveRefusal {
     )]
     BelongsToRun,
     #[error("{0}; start it first")]
-    NodeAbsent(Absent),
+    NodeAbsent(AbsentNode),
     #[error("no API server answers: {0}")]
     NoApiServer(String),
     #[error("its node image was removed")]
@@ -168,18 +167,20 @@ impl ForkError {
 
 type Result<T, E = ForkError> = std::result::Result<T, E>;
 
-impl Saved {
+impl SavedCluster {
     /// Describes a running cluster, and changes nothing.
     ///
     /// # Errors
     /// [`ForkError::CannotSave`] if no fork of it could work.
-    pub async fn describe(cluster: &Cluster, runtime: &dyn Runtime) -> Result<Self> {
-        let first_container = runtime.container(&cluster.first().name).await?;
+    pub async fn describe(cluster: &Cluster, runtime: &dyn ContainerEngine) -> Result<Self> {
+        let first_container = runtime
+            .inspect_container(&cluster.first_node().name)
+            .await?;
         check_can_be_saved(cluster, &first_container)
             .map_err(|reason| ForkError::cannot_save(cluster, reason))?;
 
         let (ready_nodes, _) = cluster
-            .ready_nodes()
+            .node_readiness()
             .await
             .map_err(|error| ForkError::cannot_save(cluster, SaveRefusal::NoApiServer(error)))?;
         let Some(image) = find_image(runtime, first_container).await? else {
@@ -202,9 +203,9 @@ impl Saved {
             name: cluster.name.clone(),
             kubernetes: cluster.kubernetes.clone(),
             time: read_node_time(cluster).await?,
-            image: local_images::reference(&image).to_owned(),
+            image: local_images::image_reference(&image).to_owned(),
             image_id: image.id,
-            network: cluster.subnet().host(0),
+            network: cluster.subnet().address(0),
             load_balancer: cluster.load_balancer.is_some(),
             nodes,
         })
@@ -215,7 +216,7 @@ impl Saved {
     pub async fn write(
         mut self,
         cluster: &Cluster,
-        runtime: &dyn Runtime,
+        runtime: &dyn ContainerEngine,
         dir: &Path,
         stop: &Stop,
     ) -> Result<()> {
@@ -231,7 +232,7 @@ impl Saved {
     async fn save_node_files(
         &mut self,
         cluster: &Cluster,
-        runtime: &dyn Runtime,
+        runtime: &dyn ContainerEngine,
         dir: &Path,
         stop: &Stop,
     ) -> Result<()> {
@@ -280,12 +281,14 @@ impl Saved {
     ///
     /// # Errors
     /// If its name or its addresses are taken, or its image is missing.
-    // RENAME: plan_fork
-    pub async fn plan(&self, runtime: &dyn Runtime) -> Result<(Topology, Images)> {
-        let subnet = Subnet::of(self.network);
+    pub async fn plan_fork(
+        &self,
+        runtime: &dyn ContainerEngine,
+    ) -> Result<(Topology, ClusterImages)> {
+        let subnet = Subnet::containing(self.network);
         self.check_name_is_free(runtime).await?;
         self.check_network_is_free(subnet, runtime).await?;
-        let Some(image) = runtime.image(&self.image_id).await? else {
+        let Some(image) = runtime.inspect_image(&self.image_id).await? else {
             return Err(ForkError::ImageMissing {
                 image: self.image.clone(),
                 id: self.image_id.clone(),
@@ -295,19 +298,19 @@ impl Saved {
         let topology = Topology {
             name: self.name.clone(),
             nodes: self.nodes.iter().map(SavedNode::to_planned_node).collect(),
-            load_balancer: self.load_balancer,
+            has_load_balancer: self.load_balancer,
             subnet: Some(subnet),
             ..Topology::default()
         };
-        let images = Images {
-            node: local_images::reference(&image).to_owned(),
-            ..Images::default()
+        let images = ClusterImages {
+            node: local_images::image_reference(&image).to_owned(),
+            ..ClusterImages::default()
         };
         Ok((topology, images))
     }
 
-    async fn check_name_is_free(&self, runtime: &dyn Runtime) -> Result<()> {
-        let clusters = inventory::clusters(runtime).await?;
+    async fn check_name_is_free(&self, runtime: &dyn ContainerEngine) -> Result<()> {
+        let clusters = inventory::list_clusters(runtime).await?;
         if clusters.iter().any(|cluster| cluster.name == self.name) {
             return Err(ForkError::NameTaken {
                 name: self.name.clone(),
@@ -316,8 +319,12 @@ impl Saved {
         Ok(())
     }
 
-    async fn check_network_is_free(&self, subnet: Subnet, runtime: &dyn Runtime) -> Result<()> {
-        for other in runtime.networks(&[]).await? {
+    async fn check_network_is_free(
+        &self,
+        subnet: Subnet,
+        runtime: &dyn ContainerEngine,
+    ) -> Result<()> {
+        for other in runtime.list_networks(&[]).await? {
             if other.name == self.name || network::overlaps(&other, subnet) {
                 return Err(ForkError::NetworkTaken {
                     name: self.name.clone(),
@@ -348,7 +355,7 @@ impl Saved {
 }
 
 fn check_can_be_saved(cluster: &Cluster, first_container: &Container) -> Result<(), SaveRefusal> {
-    if cluster.is_etcd_alone() || cluster.external_etcd.is_some() {
+    if cluster.is_etcd_only() || cluster.external_etcd.is_some() {
         return Err(SaveRefusal::NoStackedEtcd);
     }
     if first_container.labels.contains_key(label::OWNER) {
@@ -361,15 +368,15 @@ fn check_can_be_saved(cluster: &Cluster, first_container: &Container) -> Result<
 }
 
 /// The image that a container was made from; `None` if it was removed.
-async fn find_image(runtime: &dyn Runtime, container: Container) -> Result<Option<Image>> {
+async fn find_image(runtime: &dyn ContainerEngine, container: Container) -> Result<Option<Image>> {
     // the list has the image's id if its name was given to another image since
-    let containers = runtime.containers(&[]).await?;
+    let containers = runtime.list_containers(&[]).await?;
     let listed = containers
         .into_iter()
         .find(|listed| listed.id == container.id)
         .unwrap_or(container);
 
-    Ok(runtime.image(&listed.image).await?)
+    Ok(runtime.inspect_image(&listed.image).await?)
 }
 
 /// Lets each node pack its files while it starts. All are stopped first, so that the etcd members' data fits together.
@@ -377,17 +384,20 @@ async fn pack_node_files(cluster: &Cluster, stop: &Stop) -> Result<()> {
     let script_path = format!("{}/pack", path::SAVE_DIR);
     let script = include_bytes!("../../images/node/pack");
     on_each_node(cluster, async |node| {
-        node.write(&script_path, 0o755, script).await
+        node.write_file(&script_path, 0o755, script).await
     })
     .await?;
 
     // the first Ctrl-C must not leave the cluster stopped
-    let stopped = on_each_node(cluster, async |node| node.end(None, &stop.hard).await).await;
-    let started = on_each_node(cluster, async |node| node.begin(&stop.hard).await).await;
+    let stopped = on_each_node(cluster, async |node| {
+        node.stop_container(None, &stop.hard).await
+    })
+    .await;
+    let started = on_each_node(cluster, async |node| node.start_container(&stop.hard).await).await;
     stopped.and(started)?;
 
     on_each_node(cluster, async |node| {
-        node.script(CHECK_PACKED_SCRIPT, &[path::SAVE_DIR], COMMAND_TIMEOUT)
+        node.run_script(CHECK_PACKED_SCRIPT, &[path::SAVE_DIR], COMMAND_TIMEOUT)
             .await
     })
     .await
@@ -395,10 +405,7 @@ async fn pack_node_files(cluster: &Cluster, stop: &Stop) -> Result<()> {
 
 async fn remove_packed_files(cluster: &Cluster) -> Result<()> {
     let argv = ["rm", "-rf", path::SAVE_DIR];
-    on_each_node(cluster, async |node| {
-        node.run_quietly(&argv, COMMAND_TIMEOUT).await
-    })
-    .await
+    on_each_node(cluster, async |node| node.run(&argv, COMMAND_TIMEOUT).await).await
 }
 
 /// Works on all nodes in parallel, and returns the first error after all have finished.
@@ -415,8 +422,8 @@ async fn on_each_node<T, E: Into<ForkError>>(
 /// The time in the nodes: the engine may run in a virtual machine with another clock.
 async fn read_node_time(cluster: &Cluster) -> Result<Timestamp> {
     let output = cluster
-        .first()
-        .run_quietly(&["date", "--iso-8601=seconds"], COMMAND_TIMEOUT)
+        .first_node()
+        .run(&["date", "--iso-8601=seconds"], COMMAND_TIMEOUT)
         .await?;
     output.trim().parse().map_err(ForkError::NodeTime)
 }
@@ -435,14 +442,14 @@ mod tests {
     use super::*;
 
     /// Writes the description of a cluster of one node, and reads the folder.
-    fn read_with(dir: &Path, format: u32, index: u8, bytes: u64) -> Result<Saved> {
+    fn read_with(dir: &Path, format: u32, index: u8, bytes: u64) -> Result<SavedCluster> {
         let description = json!({
             "format": format, "name": "a", "kubernetes": "v1.36.3", "time": "2026-12-25T00:00:00Z", "image": "node", "imageId": "sha256:0",
             "network": "10.213.7.0", "loadBalancer": false,
             "nodes": [{"name": "a-control-plane-1", "role": "control-plane", "index": index, "ready": true, "bytes": bytes}],
         });
         fs::write(dir.join(DESCRIPTION_FILE), description.to_string()).expect("written");
-        Saved::read(dir)
+        SavedCluster::read(dir)
     }
 
     #[test]

@@ -12,7 +12,7 @@ use super::node::{Node, path};
 use super::running::Cluster;
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
-use crate::sys::wait::{Attempt, Patience, WaitError, wait};
+use crate::sys::wait::{Attempt, WaitError, WaitOptions, wait};
 
 const READY_TIMEOUT: Duration = Duration::from_mins(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -35,14 +35,14 @@ pub(super) struct RestartedCluster<'a> {
 impl RestartedCluster<'_> {
     /// Waits until it can run pods. Returns when an API server was first ready.
     pub(super) async fn wait_until_ready(&self, stop: &Stop) -> Result<Stamp, WaitError> {
-        let patience = Patience {
+        let patience = WaitOptions {
             limit: READY_TIMEOUT,
-            every: POLL_INTERVAL,
+            interval: POLL_INTERVAL,
             stop: stop.soft.clone(),
         };
 
         let control_plane = wait("an API server", &patience, || async {
-            to_attempt(self.cluster.serving().await)
+            to_attempt(self.cluster.first_ready_control_plane().await)
         })
         .await?;
         let api_ready_at = Stamp::now();
@@ -88,7 +88,7 @@ impl RestartedCluster<'_> {
     async fn check_lease_renewed(&self, namespace: &str, name: &str) -> Result<(), String> {
         let lease_path =
             format!("/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases/{name}");
-        let lease = self.cluster.ask_api(&lease_path).await?;
+        let lease = self.cluster.get_from_api(&lease_path).await?;
 
         if renew_time(&lease).is_none_or(|renewed_at| renewed_at < self.restarted_at) {
             return Err(format!("{name} has not renewed its lease"));
@@ -99,7 +99,7 @@ impl RestartedCluster<'_> {
     async fn check_api_servers(&self) -> Result<(), String> {
         for node in self.cluster.control_planes() {
             if self.expects(node)
-                && let Err(error) = self.cluster.api_server(node).await
+                && let Err(error) = self.cluster.check_api_server(node).await
             {
                 return Err(format!("the API server of {}: {error}", node.name));
             }
@@ -122,7 +122,7 @@ impl RestartedCluster<'_> {
     }
 
     async fn check_nodes_ready(&self) -> Result<(), String> {
-        let (ready_nodes, _) = self.cluster.ready_nodes().await?;
+        let (ready_nodes, _) = self.cluster.node_readiness().await?;
 
         for name in &self.expected_nodes {
             if !ready_nodes.iter().any(|ready| ready == name) {
@@ -153,7 +153,7 @@ async fn delete_leader_leases(control_plane: &Node) {
     ];
     argv.extend(LEADER_LEASES);
 
-    let _ = control_plane.run_quietly(&argv, KUBECTL_TIMEOUT).await;
+    let _ = control_plane.run(&argv, KUBECTL_TIMEOUT).await;
 }
 
 /// Is the pod's container ready, and is that not just its saved status?

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
 
-use super::remove::remove;
+use super::remove::remove_by_labels;
 use crate::engine::label::{self, Labels};
 use crate::engine::ownership::owner_liveness;
-use crate::engine::{Runtime, RuntimeError};
+use crate::engine::{ContainerEngine, EngineError};
 use crate::sys::owner::{Liveness, Uncertainty};
 
 /// The result of [`collect_garbage`].
@@ -25,8 +25,7 @@ pub struct GarbageReport {
 /// A run whose process cannot be seen from here.
 #[derive(Debug, PartialEq, Eq)]
 pub struct UncertainRun {
-    // RENAME: run_id
-    pub run: String,
+    pub run_id: String,
     /// The name of its cluster; `None` for the build of an image.
     pub cluster: Option<String>,
     /// The labels of all its objects, each as `KEY=VALUE`.
@@ -40,14 +39,14 @@ pub struct UncertainRun {
 /// # Errors
 /// If the engine cannot list the objects.
 pub async fn collect_garbage(
-    runtime: &dyn Runtime,
+    runtime: &dyn ContainerEngine,
     limit: Duration,
     hard_stop: &CancellationToken,
-) -> Result<GarbageReport, RuntimeError> {
+) -> Result<GarbageReport, EngineError> {
     let has_owner = [label::OWNER.to_owned()];
-    let containers = runtime.containers(&has_owner).await?;
-    let volumes = runtime.volumes(&has_owner).await?;
-    let networks = runtime.networks(&has_owner).await?;
+    let containers = runtime.list_containers(&has_owner).await?;
+    let volumes = runtime.list_volumes(&has_owner).await?;
+    let networks = runtime.list_networks(&has_owner).await?;
 
     let mut object_labels: Vec<&Labels> = Vec::new();
     object_labels.extend(containers.iter().map(|container| &container.labels));
@@ -58,12 +57,13 @@ pub async fn collect_garbage(
     for (run, labels) in group_by_run(object_labels) {
         match owner_liveness(labels, &containers) {
             Some(Liveness::Ended) => {
-                let removal = remove(runtime, &run.label_filters(), limit, hard_stop).await;
+                let removal =
+                    remove_by_labels(runtime, &run.label_filters(), limit, hard_stop).await;
                 report.removed.extend(removal.removed);
                 report.left.extend(removal.left);
             }
             Some(Liveness::Unknown(reason)) => report.uncertain.push(UncertainRun {
-                run: run.id.to_owned(),
+                run_id: run.id.to_owned(),
                 cluster: cluster_name(labels),
                 labels: run.label_filters(),
                 reason,

@@ -7,7 +7,7 @@ use tokio::net::TcpListener;
 
 use super::node::NodeError;
 use super::running::CreateError;
-use crate::engine::{Fault, Runtime};
+use crate::engine::{ContainerEngine, EngineErrorKind};
 
 const MAX_REPLACEMENTS: usize = 5;
 
@@ -33,14 +33,14 @@ impl HostPort {
         &mut self,
         error: CreateError,
         container: &str,
-        runtime: &dyn Runtime,
+        runtime: &dyn ContainerEngine,
     ) -> Result<(), CreateError> {
         if !is_port_taken(&error) || self.replacements >= MAX_REPLACEMENTS {
             return Err(error);
         }
 
         self.replacements += 1;
-        runtime.remove(container).await?;
+        runtime.remove_container(container).await?;
         self.number = free_port().await?;
         Ok(())
     }
@@ -49,7 +49,7 @@ impl HostPort {
 fn is_port_taken(error: &CreateError) -> bool {
     match error {
         CreateError::Node(NodeError::Engine(error)) | CreateError::Engine(error) => {
-            error.is(Fault::PortTaken)
+            error.has_kind(EngineErrorKind::PortTaken)
         }
         _ => false,
     }

@@ -6,13 +6,11 @@ use crate::event::UsedImage;
 
 /// Images that were chosen for a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-// RENAME: ClusterImages
-pub struct Images {
+pub struct ClusterImages {
     /// The node image's name.
     pub node: String,
     /// Whether it or the image of an upgrade is the user's own build, and not the image of a release.
-    // RENAME: is_custom_build
-    pub is_own: bool,
+    pub is_custom_build: bool,
     /// What the record says of it.
     pub used: Option<UsedImage>,
     /// What the record says of the image that the last upgrade goes to.
@@ -22,11 +20,9 @@ pub struct Images {
     /// Its etcd version, `3.6.16`; `None`: kubeadm's default.
     pub etcd: Option<String>,
     /// Node images for nodes with their own version, by version.
-    // RENAME: skewed_node_images
-    pub others: BTreeMap<String, String>,
+    pub skewed_node_images: BTreeMap<String, String>,
     /// Images for etcd versions that members are started with later, if the cluster is etcd alone.
-    // RENAME: etcd_images
-    pub more_etcd: BTreeMap<String, String>,
+    pub etcd_images: BTreeMap<String, String>,
     /// Node images that later steps upgrade to, by the versions of Kubernetes and etcd that the steps name.
     pub upgrades: BTreeMap<(String, Option<String>), Self>,
     /// The node image with Cluster API's managers.

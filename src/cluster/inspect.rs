@@ -8,8 +8,8 @@ use futures_util::future::join_all;
 use super::node::{Node, path};
 use super::running::Cluster;
 use crate::agent::{Call, CallResult, InspectOptions};
-use crate::event::inspection::{AdvertisedUrl, Neighbour};
-use crate::event::{Collected, Event, Inspection, NotCollected, Work};
+use crate::event::inspection::{AdvertisedUrl, NeighbourView};
+use crate::event::{Collected, Event, Inspection, NotCollected, Operation};
 use crate::state::Bus;
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
@@ -24,7 +24,7 @@ pub struct NewControlPlane<'a> {
     pub cluster: &'a Cluster,
     pub node: &'a Node,
     /// What kubeadm has done: `init` or `join`.
-    pub work: Work,
+    pub work: Operation,
     /// When that began.
     pub began: Stamp,
     /// Whether the node has an etcd member.
@@ -50,7 +50,7 @@ impl NewControlPlane<'_> {
     async fn collect(&self, events: &Bus) -> Collected<Box<Inspection>> {
         // a fault may last until the step ends, so waiting would only delay that
         let is_interrupted =
-            events.state(|state| state.cluster.was_interrupted_since(Stamp::now()));
+            events.read_state(|state| state.cluster.was_interrupted_since(Stamp::now()));
         let retry_for = if is_interrupted {
             Duration::ZERO
         } else {
@@ -61,9 +61,9 @@ impl NewControlPlane<'_> {
             host_name: self.node.name.clone(),
             address: self.node.address,
             config: path::KUBEADM_CONFIG.to_owned(),
-            since: self.began.wall,
-            etcd: self.has_member.then(|| self.node.etcd()),
-            probes: self.work == Work::Join,
+            kubeadm_start: self.began.wall,
+            etcd: self.has_member.then(|| self.node.etcd_access()),
+            probes: self.work == Operation::Join,
             retry_for,
         };
         let reply = call_agent(self.node, Call::Inspect { options }).await?;
@@ -84,7 +84,7 @@ impl NewControlPlane<'_> {
         urls: &BTreeSet<AdvertisedUrl>,
         retry_for: Duration,
         events: &Bus,
-    ) -> BTreeMap<String, Collected<Neighbour>> {
+    ) -> BTreeMap<String, Collected<NeighbourView>> {
         let mut probes = Vec::new();
         for neighbour in self.working_neighbours(events).await {
             probes.push(async move {
@@ -97,7 +97,7 @@ impl NewControlPlane<'_> {
 
     /// The other control planes whose members answer as voters, or with an external etcd those whose API servers are ready.
     async fn working_neighbours(&self, events: &Bus) -> Vec<&Node> {
-        let answering = events.state(|state| state.cluster.answering());
+        let answering = events.read_state(|state| state.cluster.answering_voter_nodes());
 
         let mut neighbours = Vec::new();
         for other in self.cluster.control_planes() {
@@ -107,7 +107,7 @@ impl NewControlPlane<'_> {
             let works = if self.has_member {
                 answering.contains(&other.name)
             } else {
-                self.cluster.api_server(other).await.is_ok()
+                self.cluster.check_api_server(other).await.is_ok()
             };
             if works {
                 neighbours.push(other.as_ref());
@@ -121,10 +121,10 @@ async fn probe_from(
     node: &Node,
     urls: &BTreeSet<AdvertisedUrl>,
     retry_for: Duration,
-) -> Collected<Neighbour> {
+) -> Collected<NeighbourView> {
     let call = Call::Reach {
         urls: urls.clone(),
-        etcd: node.etcd(),
+        etcd: node.etcd_access(),
         retry_for,
     };
 
@@ -136,9 +136,9 @@ async fn probe_from(
 
 async fn call_agent(node: &Node, call: Call) -> Collected<CallResult> {
     node.agent()
-        .ask(call, AGENT_TIMEOUT)
+        .request(call, AGENT_TIMEOUT)
         .await
-        .map_err(NotCollected::because)
+        .map_err(NotCollected::from_error)
 }
 
 fn unexpected_reply(node: &Node) -> NotCollected {

@@ -9,10 +9,10 @@ use thiserror::Error;
 
 use super::load_balancer::LoadBalancer;
 use super::node::{Node, NodeError, NodeIdentity, Role, path};
-use super::running::{Absent, Cluster, Secrets, etcd_tag};
-use super::topology::Settings;
+use super::running::{AbsentNode, Cluster, Secrets, etcd_tag};
+use super::topology::KubeadmSettings;
 use crate::engine::label::{self, Labels};
-use crate::engine::{Container, Runtime, RuntimeError};
+use crate::engine::{Container, ContainerEngine, EngineError};
 
 /// The role label of a load balancer, as in kind and kinder.
 pub(super) const LOAD_BALANCER_ROLE: &str = "external-load-balancer";
@@ -22,12 +22,10 @@ pub(super) const EXTERNAL_ETCD_ROLE: &str = "external-etcd";
 
 /// The containers of an existing cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
-// RENAME: ExistingCluster
-pub struct Found {
+pub struct ExistingCluster {
     pub name: String,
     /// The run that made it.
-    // RENAME: run_id
-    pub run: String,
+    pub run_id: String,
     /// The process that it is removed with, if any.
     pub owner: Option<String>,
     /// By index, control planes first.
@@ -36,12 +34,12 @@ pub struct Found {
     pub external_etcd: Option<Container>,
 }
 
-impl Found {
+impl ExistingCluster {
     /// The cluster that a container with these labels belongs to, still without containers.
     fn from_labels(labels: &Labels) -> Self {
         Self {
             name: label_or_empty(labels, label::CLUSTER),
-            run: label_or_empty(labels, label::RUN),
+            run_id: label_or_empty(labels, label::RUN),
             owner: labels.get(label::OWNER).cloned(),
             nodes: Vec::new(),
             load_balancer: None,
@@ -51,7 +49,7 @@ impl Found {
 
     fn add_container(&mut self, container: Container) {
         match label_or_empty(&container.labels, label::ROLE).as_str() {
-            role if Role::of(role).is_some() => self.nodes.push(container),
+            role if Role::from_name(role).is_some() => self.nodes.push(container),
             LOAD_BALANCER_ROLE => self.load_balancer = Some(container),
             EXTERNAL_ETCD_ROLE => self.external_etcd = Some(container),
             _ => {}
@@ -72,12 +70,12 @@ impl Found {
     async fn find_endpoint_container(
         &self,
         first_node: &Node,
-        runtime: &dyn Runtime,
-    ) -> Result<Container, RuntimeError> {
-        let node_container = runtime.container(&first_node.name).await?;
+        runtime: &dyn ContainerEngine,
+    ) -> Result<Container, EngineError> {
+        let node_container = runtime.inspect_container(&first_node.name).await?;
 
         if let Some(listed) = &self.load_balancer {
-            let load_balancer = runtime.container(&listed.name).await?;
+            let load_balancer = runtime.inspect_container(&listed.name).await?;
             if load_balancer.address.is_some() {
                 return Ok(load_balancer);
             }
@@ -85,8 +83,11 @@ impl Found {
         Ok(node_container)
     }
 
-    async fn find_etcd_tag(&self, runtime: &dyn Runtime) -> Result<Option<String>, RuntimeError> {
-        let Some(image) = runtime.image(&self.nodes[0].image).await? else {
+    async fn find_etcd_tag(
+        &self,
+        runtime: &dyn ContainerEngine,
+    ) -> Result<Option<String>, EngineError> {
+        let Some(image) = runtime.inspect_image(&self.nodes[0].image).await? else {
             return Ok(None);
         };
         Ok(image
@@ -97,12 +98,12 @@ impl Found {
 
     async fn find_external_etcd_url(
         &self,
-        runtime: &dyn Runtime,
-    ) -> Result<Option<String>, RuntimeError> {
+        runtime: &dyn ContainerEngine,
+    ) -> Result<Option<String>, EngineError> {
         let Some(listed) = &self.external_etcd else {
             return Ok(None);
         };
-        let address = runtime.container(&listed.name).await?.address;
+        let address = runtime.inspect_container(&listed.name).await?.address;
         Ok(address.map(external_etcd_url))
     }
 }
@@ -115,8 +116,7 @@ pub(super) fn external_etcd_url(address: Ipv4Addr) -> String {
 #[derive(Debug, Error)]
 pub enum InventoryError {
     #[error("no cluster {name:?}; {}", describe_existing(.others))]
-    // RENAME: NoSuchCluster
-    NoSuch {
+    NoSuchCluster {
         name: String,
         /// The names of the existing clusters.
         others: Vec<String>,
@@ -124,7 +124,7 @@ pub enum InventoryError {
     #[error("cluster {name:?} has no running control plane or etcd node: {states}")]
     Down { name: String, states: String },
     #[error(transparent)]
-    Engine(#[from] RuntimeError),
+    Engine(#[from] EngineError),
     #[error(transparent)]
     Node(#[from] NodeError),
 }
@@ -138,14 +138,18 @@ fn describe_existing(clusters: &[String]) -> String {
 }
 
 /// All clusters, sorted by name.
-// RENAME: list_clusters
-pub async fn clusters(runtime: &dyn Runtime) -> Result<Vec<Found>, RuntimeError> {
+pub async fn list_clusters(
+    runtime: &dyn ContainerEngine,
+) -> Result<Vec<ExistingCluster>, EngineError> {
     let mut by_name = BTreeMap::new();
-    for container in runtime.containers(&[label::CLUSTER.to_owned()]).await? {
+    for container in runtime
+        .list_containers(&[label::CLUSTER.to_owned()])
+        .await?
+    {
         let name = label_or_empty(&container.labels, label::CLUSTER);
         let cluster = by_name
             .entry(name)
-            .or_insert_with(|| Found::from_labels(&container.labels));
+            .or_insert_with(|| ExistingCluster::from_labels(&container.labels));
         cluster.add_container(container);
     }
 
@@ -159,17 +163,19 @@ pub async fn clusters(runtime: &dyn Runtime) -> Result<Vec<Found>, RuntimeError>
 ///
 /// # Errors
 /// [`InventoryError::NoSuch`] with the names of the existing clusters.
-// RENAME: find_cluster
-pub async fn find(runtime: &dyn Runtime, name: &str) -> Result<Found, InventoryError> {
+pub async fn find_cluster(
+    runtime: &dyn ContainerEngine,
+    name: &str,
+) -> Result<ExistingCluster, InventoryError> {
     let mut others = Vec::new();
-    for cluster in clusters(runtime).await? {
+    for cluster in list_clusters(runtime).await? {
         if cluster.name == name {
             return Ok(cluster);
         }
         others.push(cluster.name);
     }
 
-    Err(InventoryError::NoSuch {
+    Err(InventoryError::NoSuchCluster {
         name: name.to_owned(),
         others,
     })
@@ -177,11 +183,11 @@ pub async fn find(runtime: &dyn Runtime, name: &str) -> Result<Found, InventoryE
 
 /// Connects to the running nodes of an existing cluster; the others are listed in [`Cluster::absent`].
 pub async fn attach(
-    runtime: &Arc<dyn Runtime>,
+    runtime: &Arc<dyn ContainerEngine>,
     name: &str,
     limit: Duration,
 ) -> Result<Cluster, InventoryError> {
-    let existing = find(runtime.as_ref(), name).await?;
+    let existing = find_cluster(runtime.as_ref(), name).await?;
 
     let AttachedNodes { nodes, absent } = attach_nodes(runtime, &existing.nodes, limit).await?;
     let Some(first_node) = nodes.first().filter(|node| node.role.has_member()) else {
@@ -216,7 +222,7 @@ pub async fn attach(
         kubernetes,
         skew: BTreeMap::new(),
         etcd_tag,
-        kubeadm: Settings::default(),
+        kubeadm_settings: KubeadmSettings::default(),
         // they are not stored: a later join makes new ones with kubeadm
         secrets: Secrets::default(),
         etcd_starts: Arc::default(),
@@ -230,11 +236,11 @@ pub async fn attach(
 #[derive(Default)]
 struct AttachedNodes {
     nodes: Vec<Arc<Node>>,
-    absent: Vec<Absent>,
+    absent: Vec<AbsentNode>,
 }
 
 async fn attach_nodes(
-    runtime: &Arc<dyn Runtime>,
+    runtime: &Arc<dyn ContainerEngine>,
     containers: &[Container],
     limit: Duration,
 ) -> Result<AttachedNodes, InventoryError> {
@@ -259,11 +265,11 @@ async fn attach_nodes(
 
 /// Connects to a running node container; `None` if it has no address.
 pub(super) async fn attach_node(
-    runtime: &Arc<dyn Runtime>,
+    runtime: &Arc<dyn ContainerEngine>,
     listed: &Container,
     limit: Duration,
 ) -> Result<Option<Node>, InventoryError> {
-    let inspected = runtime.container(&listed.name).await?;
+    let inspected = runtime.inspect_container(&listed.name).await?;
     let Some(address) = inspected.address else {
         return Ok(None);
     };
@@ -278,8 +284,8 @@ pub(super) async fn attach_node(
     Ok(Some(node))
 }
 
-fn absent_node(container: &Container, state: &str) -> Absent {
-    Absent {
+fn absent_node(container: &Container, state: &str) -> AbsentNode {
+    AbsentNode {
         name: container.name.clone(),
         role: node_role(container),
         index: node_index(container),
@@ -292,7 +298,7 @@ pub(super) fn node_role(container: &Container) -> Role {
     container
         .labels
         .get(label::ROLE)
-        .and_then(|role| Role::of(role))
+        .and_then(|role| Role::from_name(role))
         .unwrap_or(Role::ControlPlane)
 }
 

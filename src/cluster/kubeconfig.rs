@@ -12,7 +12,7 @@ use thiserror::Error;
 use super::node::{NodeError, path};
 use super::running::Cluster;
 use crate::agent::AgentError;
-use crate::engine::Fault;
+use crate::engine::EngineErrorKind;
 use crate::engine::label::{KUBECONFIG, Labels, RUN};
 use crate::sys::file::write_atomic;
 
@@ -31,16 +31,16 @@ impl Cluster {
     /// # Errors
     /// The engine's, for example before `kubeadm init`.
     pub async fn kubeconfig(&self, internal: bool) -> Result<String, NodeError> {
-        if self.is_etcd_alone() {
+        if self.is_etcd_only() {
             return Err(NodeError::Agent(AgentError::Refused {
-                node: self.first().name.clone(),
-                why: "there is no kubeconfig: the cluster is etcd alone".into(),
+                node: self.first_node().name.clone(),
+                reason: "there is no kubeconfig: the cluster is etcd alone".into(),
             }));
         }
 
         let bytes = self
-            .first()
-            .read(path::ADMIN_CONF)
+            .first_node()
+            .read_file(path::ADMIN_CONF)
             .await
             .map_err(explain_missing_file)?;
         let text = String::from_utf8_lossy(&bytes).into_owned();
@@ -54,8 +54,7 @@ impl Cluster {
     }
 
     /// Writes the kubeconfig of the cluster that `run` made to `file`, for its owner only.
-    // RENAME: write_kubeconfig
-    pub async fn keep_kubeconfig(&self, run: &str, file: &Path) -> Result<(), KubeconfigError> {
+    pub async fn write_kubeconfig(&self, run: &str, file: &Path) -> Result<(), KubeconfigError> {
         let kubeconfig = self.kubeconfig(false).await?;
         let text = format!("{}\n{kubeconfig}", marker_line(run));
 
@@ -68,9 +67,9 @@ impl Cluster {
 
 fn explain_missing_file(mut error: NodeError) -> NodeError {
     if let NodeError::Engine(engine_error) = &mut error
-        && engine_error.is(Fault::NotFound)
+        && engine_error.has_kind(EngineErrorKind::NotFound)
     {
-        engine_error.said = format!("kubeadm init has not run there ({})", engine_error.said);
+        engine_error.message = format!("kubeadm init has not run there ({})", engine_error.message);
     }
     error
 }

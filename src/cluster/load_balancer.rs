@@ -10,9 +10,9 @@ use std::sync::Arc;
 use tokio::sync::Mutex;
 
 use super::node::path::API_PORT;
-use super::node::{NodeFile, Overrides, archive_with_agent};
-use crate::agent::{self, BACKENDS};
-use crate::engine::{ContainerSpec, Fault, Runtime, RuntimeError, Tar, api};
+use super::node::{FileOverrides, NodeFile, archive_with_agent};
+use crate::agent::{self, BACKENDS_FILE};
+use crate::engine::{ContainerEngine, ContainerSpec, EngineError, EngineErrorKind, Tar, api};
 
 /// How often a change is repeated that another process overwrites.
 const MAX_ATTEMPTS: usize = 5;
@@ -23,7 +23,7 @@ pub(super) type Backends = BTreeMap<String, Ipv4Addr>;
 /// A running load balancer.
 pub(super) struct LoadBalancer {
     name: String,
-    runtime: Arc<dyn Runtime>,
+    runtime: Arc<dyn ContainerEngine>,
     /// `None` if other processes may change the backends.
     cached_backends: Mutex<Option<Backends>>,
 }
@@ -32,33 +32,33 @@ impl LoadBalancer {
     /// Creates and starts it, without backends.
     pub(super) async fn create(
         mut spec: ContainerSpec,
-        overrides: &Overrides,
-        runtime: &Arc<dyn Runtime>,
-    ) -> Result<Self, RuntimeError> {
+        overrides: &FileOverrides,
+        runtime: &Arc<dyn ContainerEngine>,
+    ) -> Result<Self, EngineError> {
         spec.entrypoint = vec![
-            agent::PATH.into(),
-            agent::COMMAND.into(),
+            agent::PROGRAM_PATH.into(),
+            agent::SUBCOMMAND.into(),
             "--balance".into(),
             API_PORT.to_string(),
         ];
         spec.stop_signal = Some("SIGTERM".into());
-        runtime.create(&spec).await?;
+        runtime.create_container(&spec).await?;
 
         let load_balancer = Self {
             name: spec.name.clone(),
             runtime: runtime.clone(),
             cached_backends: Mutex::new(Some(Backends::new())),
         };
-        let backends_file = NodeFile::new(BACKENDS, 0o644, format_backends(&Backends::new()));
+        let backends_file = NodeFile::new(BACKENDS_FILE, 0o644, format_backends(&Backends::new()));
         load_balancer
             .put_files(archive_with_agent(overrides, &[backends_file]))
             .await?;
 
-        runtime.start(&spec.name).await?;
+        runtime.start_container(&spec.name).await?;
         Ok(load_balancer)
     }
 
-    pub(super) fn existing(name: String, runtime: Arc<dyn Runtime>) -> Self {
+    pub(super) fn existing(name: String, runtime: Arc<dyn ContainerEngine>) -> Self {
         Self {
             name,
             runtime,
@@ -70,7 +70,7 @@ impl LoadBalancer {
     pub(super) async fn update_backends(
         &self,
         update: impl Fn(&mut Backends),
-    ) -> Result<(), RuntimeError> {
+    ) -> Result<(), EngineError> {
         let mut cached = self.cached_backends.lock().await;
 
         for _ in 0..MAX_ATTEMPTS {
@@ -98,33 +98,35 @@ impl LoadBalancer {
         ))
     }
 
-    async fn read_backends(&self) -> Result<Backends, RuntimeError> {
+    async fn read_backends(&self) -> Result<Backends, EngineError> {
         let mut tar = Vec::new();
-        self.runtime.get(&self.name, BACKENDS, &mut tar).await?;
+        self.runtime
+            .download_archive(&self.name, BACKENDS_FILE, &mut tar)
+            .await?;
 
-        let contents = api::only_file(&tar)
+        let contents = api::read_single_file(&tar)
             .map_err(|error| self.error("read the backends of", error.to_string()))?;
         Ok(parse_backends(&String::from_utf8_lossy(&contents)))
     }
 
-    async fn write_backends(&self, backends: &Backends) -> Result<(), RuntimeError> {
+    async fn write_backends(&self, backends: &Backends) -> Result<(), EngineError> {
         let text = format_backends(backends);
-        self.put_files(Tar::of_file(BACKENDS, 0o644, text.as_bytes()))
+        self.put_files(Tar::with_single_file(BACKENDS_FILE, 0o644, text.as_bytes()))
             .await
     }
 
-    async fn put_files(&self, archive: io::Result<Tar>) -> Result<(), RuntimeError> {
+    async fn put_files(&self, archive: io::Result<Tar>) -> Result<(), EngineError> {
         let archive =
             archive.map_err(|error| self.error("prepare the files of", error.to_string()))?;
-        self.runtime.put(&self.name, archive).await
+        self.runtime.upload_archive(&self.name, archive).await
     }
 
-    fn error(&self, operation: &'static str, message: String) -> RuntimeError {
-        RuntimeError {
-            op: operation,
+    fn error(&self, operation: &'static str, message: String) -> EngineError {
+        EngineError {
+            action: operation,
             target: self.name.clone(),
-            said: message,
-            fault: Fault::Other,
+            message,
+            kind: EngineErrorKind::Other,
         }
     }
 }

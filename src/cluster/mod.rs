@@ -41,24 +41,28 @@ mod unfreeze;
 mod workload_status;
 
 pub use create::create;
-pub use create_options::Creation;
+pub use create_options::CreateOptions;
 pub use etcd_only::peer_url;
-pub use etcd_queries::{member_list, status};
-pub use fork::{ForkError, SaveRefusal, Saved};
+pub use etcd_queries::{member_list, member_status};
+pub use fork::{ForkError, SaveRefusal, SavedCluster};
 pub use garbage::{GarbageReport, UncertainRun, collect_garbage};
-pub use images::Images;
+pub use images::ClusterImages;
 pub use inspect::NewControlPlane;
-pub use inventory::{Found, InventoryError, attach, clusters, find};
+pub use inventory::{ExistingCluster, InventoryError, attach, find_cluster, list_clusters};
 pub use kubeconfig::KubeconfigError;
-pub use name_clash::refuse_taken;
-pub use network::{RANGE, free_subnets, span};
+pub use name_clash::check_names_are_free;
+pub use network::{NETWORK_RANGE, count_free_subnets, parse_address_range};
 pub use pod_subnet::{PodRanges, PodSubnet, PodSubnetError};
-pub use remove::{RemovalReport, remove, remove_node};
+pub use remove::{RemovalReport, remove_by_labels, remove_node};
 pub(crate) use running::etcd_tag;
-pub use running::{Absent, Cluster, CreateError, EtcdStart, Secrets};
-pub use select::{SelectError, only, select};
-pub use selector_match::means;
-pub(crate) use selector_plan::{Empty, FIRST, look_up, short};
-pub use topology::{DEFAULT_NAME, EtcdAlone, Extras, NodePlace, Settings, Topology};
+pub use running::{AbsentNode, Cluster, CreateError, EtcdStart, Secrets};
+pub use select::{SelectError, select_nodes, select_one_node};
+pub use selector_match::term_selects;
+pub(crate) use selector_plan::{
+    EmptySelection, FIRST_CONTROL_PLANE, check_selector, selector_name,
+};
+pub use topology::{
+    DEFAULT_CLUSTER_NAME, EtcdOnlyOptions, KinderOptions, KubeadmSettings, PlannedNode, Topology,
+};
 pub use topology_error::TopologyError;
-pub use tracker::{Followed, Following};
+pub use tracker::{ClusterTracker, TrackedNode};

@@ -4,17 +4,19 @@ use super::running::CreateError;
 use super::topology::Topology;
 use crate::engine::label::{self, Labels};
 use crate::engine::ownership::owner_liveness;
-use crate::engine::{Container, Runtime};
+use crate::engine::{Container, ContainerEngine};
 use crate::sys::owner::Liveness;
 
 /// Refuses names that are taken by an existing cluster, network or container. Docker before 25 would create a second network
 /// of the same name, and then refuse to use either.
-// RENAME: check_names_are_free
-pub async fn refuse_taken(topology: &Topology, runtime: &dyn Runtime) -> Result<(), CreateError> {
+pub async fn check_names_are_free(
+    topology: &Topology,
+    runtime: &dyn ContainerEngine,
+) -> Result<(), CreateError> {
     let name = &topology.name;
 
     let cluster_containers = runtime
-        .containers(&[format!("{}={name}", label::CLUSTER)])
+        .list_containers(&[format!("{}={name}", label::CLUSTER)])
         .await?;
     if let Some(container) = cluster_containers.first() {
         return Err(CreateError::ClusterExists {
@@ -23,7 +25,7 @@ pub async fn refuse_taken(topology: &Topology, runtime: &dyn Runtime) -> Result<
         });
     }
 
-    for network in runtime.networks(&[]).await? {
+    for network in runtime.list_networks(&[]).await? {
         if network.name == *name {
             return Err(CreateError::NetworkExists {
                 name: network.name,
@@ -33,7 +35,7 @@ pub async fn refuse_taken(topology: &Topology, runtime: &dyn Runtime) -> Result<
     }
 
     let needed_names = topology.container_names();
-    for container in runtime.containers(&[]).await? {
+    for container in runtime.list_containers(&[]).await? {
         if needed_names.contains(&container.name) {
             return Err(CreateError::ContainerExists {
                 name: container.name,

@@ -6,12 +6,11 @@ use sha2::{Digest, Sha256};
 
 use crate::engine::api::Subnet;
 use crate::engine::label::{Labels, OWNER};
-use crate::engine::{Fault, Network, NetworkSpec, Runtime, RuntimeError};
+use crate::engine::{ContainerEngine, EngineError, EngineErrorKind, Network, NetworkSpec};
 
 /// Subnets are taken from this range. It does not overlap with the engine's own pools (172.17–31, 192.168), Kubernetes' services
 /// (10.96/12) and joinder's pods (10.244/16).
-// RENAME: NETWORK_RANGE
-pub const RANGE: &str = "10.213.0.0/16";
+pub const NETWORK_RANGE: &str = "10.213.0.0/16";
 
 /// The subnet of [`RANGE`] with this third byte.
 fn nth_subnet(number: u8) -> Subnet {
@@ -19,8 +18,7 @@ fn nth_subnet(number: u8) -> Subnet {
 }
 
 /// How many subnets of [`RANGE`] are free, next to these networks.
-// RENAME: count_free_subnets
-pub fn free_subnets(networks: &[Network]) -> usize {
+pub fn count_free_subnets(networks: &[Network]) -> usize {
     (0..=u8::MAX)
         .map(nth_subnet)
         .filter(|subnet| is_free(*subnet, networks))
@@ -33,15 +31,14 @@ fn is_free(subnet: Subnet, networks: &[Network]) -> bool {
 
 /// Does the network have addresses of this subnet?
 pub(super) fn overlaps(network: &Network, subnet: Subnet) -> bool {
-    let Some((first, last)) = network.subnet.as_deref().and_then(span) else {
+    let Some((first, last)) = network.subnet.as_deref().and_then(parse_address_range) else {
         return false;
     };
-    first <= u32::from(subnet.host(u8::MAX)) && u32::from(subnet.host(0)) <= last
+    first <= u32::from(subnet.address(u8::MAX)) && u32::from(subnet.address(0)) <= last
 }
 
 /// First and last address of a range such as `10.213.0.0/16`; `None` if the text is not an IPv4 range.
-// RENAME: parse_address_range
-pub fn span(cidr: &str) -> Option<(u32, u32)> {
+pub fn parse_address_range(cidr: &str) -> Option<(u32, u32)> {
     let (address, prefix_len) = cidr.trim().split_once('/')?;
     let address: Ipv4Addr = address.parse().ok()?;
     let prefix_len: u32 = prefix_len.parse().ok()?;
@@ -57,13 +54,13 @@ pub fn span(cidr: &str) -> Option<(u32, u32)> {
 /// Creates the network, in the requested subnet or else in the next free one.
 ///
 /// # Errors
-/// [`Fault::SubnetTaken`] if the requested subnet is taken, naming the network that has it, or if no subnet is free.
+/// [`EngineErrorKind::SubnetTaken`] if the requested subnet is taken, naming the network that has it, or if no subnet is free.
 pub(super) async fn create(
-    runtime: &dyn Runtime,
+    runtime: &dyn ContainerEngine,
     name: &str,
     requested: Option<Subnet>,
     labels: Labels,
-) -> Result<Subnet, RuntimeError> {
+) -> Result<Subnet, EngineError> {
     match requested {
         Some(subnet) => create_in_subnet(runtime, name, subnet, labels).await,
         None => create_in_free_subnet(runtime, name, labels).await,
@@ -71,11 +68,11 @@ pub(super) async fn create(
 }
 
 async fn create_in_free_subnet(
-    runtime: &dyn Runtime,
+    runtime: &dyn ContainerEngine,
     name: &str,
     labels: Labels,
-) -> Result<Subnet, RuntimeError> {
-    let networks = runtime.networks(&[]).await?;
+) -> Result<Subnet, EngineError> {
+    let networks = runtime.list_networks(&[]).await?;
     let taken: Vec<String> = networks
         .into_iter()
         .filter_map(|network| network.subnet)
@@ -91,7 +88,7 @@ async fn create_in_free_subnet(
 
         match create_in_subnet(runtime, name, subnet, labels.clone()).await {
             // another run took it after the list was read, or it overlaps with a larger network
-            Err(error) if error.is(Fault::SubnetTaken) => last_error = Some(error),
+            Err(error) if error.has_kind(EngineErrorKind::SubnetTaken) => last_error = Some(error),
             result => return result,
         }
     }
@@ -107,23 +104,23 @@ fn first_subnet_to_try(name: &str, labels: &Labels) -> u8 {
     }
 }
 
-fn no_free_subnet_error(name: &str) -> RuntimeError {
-    RuntimeError {
-        op: "find a free subnet for network",
+fn no_free_subnet_error(name: &str) -> EngineError {
+    EngineError {
+        action: "find a free subnet for network",
         target: name.to_owned(),
-        said: format!(
-            "all of {RANGE} is taken by other networks: remove some (`joinder gc`, `docker network prune`)"
+        message: format!(
+            "all of {NETWORK_RANGE} is taken by other networks: remove some (`joinder gc`, `docker network prune`)"
         ),
-        fault: Fault::SubnetTaken,
+        kind: EngineErrorKind::SubnetTaken,
     }
 }
 
 async fn create_in_subnet(
-    runtime: &dyn Runtime,
+    runtime: &dyn ContainerEngine,
     name: &str,
     subnet: Subnet,
     labels: Labels,
-) -> Result<Subnet, RuntimeError> {
+) -> Result<Subnet, EngineError> {
     let spec = NetworkSpec {
         name: name.to_owned(),
         subnet,
@@ -133,18 +130,18 @@ async fn create_in_subnet(
         return Ok(subnet);
     };
 
-    if error.is(Fault::SubnetTaken) {
+    if error.has_kind(EngineErrorKind::SubnetTaken) {
         let in_use = describe_subnets_in_use(runtime).await;
-        error.said = format!(
+        error.message = format!(
             "{} (wanted {subnet}; in use: {in_use}): choose another `subnet`, or leave it out",
-            error.said
+            error.message
         );
     }
     Err(error)
 }
 
-async fn describe_subnets_in_use(runtime: &dyn Runtime) -> String {
-    let networks = runtime.networks(&[]).await.unwrap_or_default();
+async fn describe_subnets_in_use(runtime: &dyn ContainerEngine) -> String {
+    let networks = runtime.list_networks(&[]).await.unwrap_or_default();
     let entries: Vec<String> = networks
         .into_iter()
         .filter_map(|network| Some(format!("{} {}", network.name, network.subnet?)))
@@ -178,12 +175,12 @@ mod tests {
             (&["0.0.0.0/0"], 0),
         ] {
             let networks: Vec<Network> = subnets.iter().copied().map(network).collect();
-            assert_eq!(free_subnets(&networks), expected, "{subnets:?}");
+            assert_eq!(count_free_subnets(&networks), expected, "{subnets:?}");
         }
 
         assert_eq!(
-            span(RANGE).map(|(first, _)| first),
-            Some(u32::from(nth_subnet(0).host(0)))
+            parse_address_range(NETWORK_RANGE).map(|(first, _)| first),
+            Some(u32::from(nth_subnet(0).address(0)))
         );
     }
 }

@@ -4,7 +4,7 @@ use std::net::Ipv4Addr;
 
 use serde_json::Value;
 
-use crate::agent::is_ready;
+use crate::agent::is_node_ready;
 
 /// A Node object.
 #[derive(Debug)]
@@ -32,7 +32,7 @@ impl NodeObject {
 
         Some(Self {
             name: object["metadata"]["name"].as_str()?.to_owned(),
-            is_ready: is_ready(object),
+            is_ready: is_node_ready(object),
             addresses,
         })
     }

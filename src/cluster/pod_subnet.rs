@@ -197,7 +197,7 @@ impl PodSubnet {
 
 /// The nodes' network, if it is known and overlaps with this range.
 fn overlapping_network(network: Option<Subnet>, range: Ipv4Net) -> Option<Ipv4Net> {
-    let nodes = Ipv4Net::new_assert(network?.host(0), 24);
+    let nodes = Ipv4Net::new_assert(network?.address(0), 24);
     overlaps(nodes, range).then_some(nodes)
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use tokio::task::JoinSet;
 
-use super::create_options::Creation;
+use super::create_options::CreateOptions;
 use super::etcd_only;
 use super::host_port::HostPort;
 use super::inventory::{EXTERNAL_ETCD_ROLE, LOAD_BALANCER_ROLE, external_etcd_url};
@@ -15,12 +15,12 @@ use super::pod_routes::{NodeAddresses, pod_network};
 use super::pod_subnet::PodRanges;
 use super::running::CreateError;
 use super::skew::SkewedImage;
-use super::topology::{NodePlace, Topology};
+use super::topology::{PlannedNode, Topology};
 use crate::agent::pki::Authority;
 use crate::engine::api::Subnet;
 use crate::engine::label::{self, Labels};
-use crate::engine::{ContainerSpec, Runtime};
-use crate::event::{Event, Work};
+use crate::engine::{ContainerEngine, ContainerSpec};
+use crate::event::{Event, Operation};
 use crate::state::Bus;
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
@@ -40,7 +40,7 @@ pub(super) type NodeTasks = JoinSet<Result<StartedNode, CreateError>>;
 
 /// Creates containers in an existing network.
 pub(super) struct Provisioner<'a> {
-    options: &'a Creation<'a>,
+    options: &'a CreateOptions<'a>,
     labels: Labels,
     subnet: Subnet,
     pod_ranges: &'a PodRanges,
@@ -50,7 +50,7 @@ pub(super) struct Provisioner<'a> {
 
 impl<'a> Provisioner<'a> {
     pub(super) fn new(
-        options: &'a Creation<'a>,
+        options: &'a CreateOptions<'a>,
         subnet: Subnet,
         pod_ranges: &'a PodRanges,
     ) -> Self {
@@ -83,7 +83,7 @@ impl<'a> Provisioner<'a> {
     /// Begins to create these nodes in parallel; [`join_nodes`] waits for them.
     pub(super) fn spawn_nodes(
         &self,
-        nodes: &[NodePlace],
+        nodes: &[PlannedNode],
         host_ports: &[u16],
     ) -> Result<NodeTasks, CreateError> {
         let mut tasks = JoinSet::new();
@@ -95,13 +95,13 @@ impl<'a> Provisioner<'a> {
 
     pub(super) async fn create_node(
         &self,
-        node: &NodePlace,
+        node: &PlannedNode,
         host_port: u16,
     ) -> Result<StartedNode, CreateError> {
         self.node_job(node, host_port)?.run().await
     }
 
-    fn node_job(&self, node: &NodePlace, host_port: u16) -> Result<NodeJob, CreateError> {
+    fn node_job(&self, node: &PlannedNode, host_port: u16) -> Result<NodeJob, CreateError> {
         Ok(NodeJob {
             plan: self.plan_node(node)?,
             host_port: HostPort::new(host_port),
@@ -113,7 +113,7 @@ impl<'a> Provisioner<'a> {
         })
     }
 
-    fn plan_node(&self, node: &NodePlace) -> Result<NodePlan, CreateError> {
+    fn plan_node(&self, node: &PlannedNode) -> Result<NodePlan, CreateError> {
         let address = node.address(self.subnet);
         let files = match &self.etcd_authority {
             Some(authority) => etcd_only::issue_certificates(authority, &node.name, address)?,
@@ -125,7 +125,7 @@ impl<'a> Provisioner<'a> {
             role: node.role,
             index: node.index,
             address,
-            gateway: self.subnet.host(1),
+            gateway: self.subnet.address(1),
             pods: pod_network(node.index, &self.node_addresses(), self.pod_ranges),
             container: self.node_container(node),
             overrides: self.options.overrides.clone(),
@@ -142,7 +142,7 @@ impl<'a> Provisioner<'a> {
             .collect()
     }
 
-    fn node_container(&self, node: &NodePlace) -> ContainerSpec {
+    fn node_container(&self, node: &PlannedNode) -> ContainerSpec {
         let topology = self.options.topology;
         let mut labels = self.container_labels(self.role_label.unwrap_or(node.role.as_str()));
         labels.insert(label::INDEX.into(), node.index.to_string());
@@ -152,7 +152,7 @@ impl<'a> Provisioner<'a> {
             image: self.options.images.node.clone(),
             labels,
             env: vec!["container=docker".into()],
-            binds: topology.extras.binds.clone(),
+            binds: topology.kinder.binds.clone(),
             network: Some((topology.name.clone(), node.address(self.subnet))),
             ..ContainerSpec::default()
         }
@@ -161,8 +161,8 @@ impl<'a> Provisioner<'a> {
     fn container_labels(&self, role: &str) -> Labels {
         let topology = self.options.topology;
         let labels = label::with_role(self.labels.clone(), role);
-        if topology.extras.compat {
-            label::with_kinds(labels, &topology.name, role)
+        if topology.kinder.add_kind_labels {
+            label::with_kind_labels(labels, &topology.name, role)
         } else {
             labels
         }
@@ -195,8 +195,8 @@ impl<'a> Provisioner<'a> {
             ..ContainerSpec::default()
         };
 
-        self.options.runtime.create(&spec).await?;
-        self.options.runtime.start(&name).await?;
+        self.options.runtime.create_container(&spec).await?;
+        self.options.runtime.start_container(&name).await?;
         Ok(url)
     }
 
@@ -204,7 +204,7 @@ impl<'a> Provisioner<'a> {
         &self,
         host_port: u16,
     ) -> Result<StartedLoadBalancer, CreateError> {
-        let Creation {
+        let CreateOptions {
             topology,
             images,
             overrides,
@@ -258,7 +258,7 @@ struct NodeJob {
     host_port: HostPort,
     skewed_image: Option<SkewedImage>,
     cluster_labels: Labels,
-    runtime: Arc<dyn Runtime>,
+    runtime: Arc<dyn ContainerEngine>,
     events: Bus,
     stop: Stop,
 }
@@ -277,9 +277,11 @@ impl NodeJob {
         self.start_container().await?;
 
         let boot_began = Stamp::now();
-        self.events.worked(Work::CreateNode, &self.plan.name, began);
+        self.events
+            .publish_operation(Operation::CreateNode, &self.plan.name, began);
         let node = self.boot().await?;
-        self.events.worked(Work::Boot, &self.plan.name, boot_began);
+        self.events
+            .publish_operation(Operation::Boot, &self.plan.name, boot_began);
 
         self.events.publish(Event::NodeUp {
             node: self.plan.name,

@@ -11,7 +11,7 @@ use super::node::{Node, NodeError, path};
 use super::node_objects::NodeObject;
 use super::running::Cluster;
 use crate::agent::{AgentError, Call, CallResult};
-use crate::sys::wait::{Attempt, Patience, wait};
+use crate::sys::wait::{Attempt, WaitOptions, wait};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -28,8 +28,11 @@ enum ReadyzError {
 
 impl Cluster {
     /// Waits until the node's API server is ready, then adds the node to the load balancer's backends.
-    // RENAME: add_backend_when_ready
-    pub async fn admit(&self, node: &Node, patience: &Patience) -> Result<(), NodeError> {
+    pub async fn add_backend_when_ready(
+        &self,
+        node: &Node,
+        patience: &WaitOptions,
+    ) -> Result<(), NodeError> {
         wait(format!("API server of {}", node.name), patience, || {
             poll_readyz(node)
         })
@@ -46,8 +49,7 @@ impl Cluster {
     }
 
     /// Removes the node from the load balancer's backends.
-    // RENAME: remove_backend
-    pub async fn dismiss(&self, node: &Node) -> Result<(), NodeError> {
+    pub async fn remove_backend(&self, node: &Node) -> Result<(), NodeError> {
         if let Some(load_balancer) = &self.load_balancer {
             load_balancer
                 .update_backends(|backends| {
@@ -62,15 +64,13 @@ impl Cluster {
     ///
     /// # Errors
     /// What it answered instead.
-    // RENAME: check_api_server
-    pub async fn api_server(&self, node: &Node) -> Result<(), String> {
+    pub async fn check_api_server(&self, node: &Node) -> Result<(), String> {
         check_readyz(node).await.map_err(|error| error.to_string())
     }
 
     /// Names of the nodes that are Ready and of those that are not, from the first API server that answers. A Node object that belongs to
     /// a container is listed with the name of the container.
-    // RENAME: node_readiness
-    pub async fn ready_nodes(&self) -> Result<(Vec<String>, Vec<String>), String> {
+    pub async fn node_readiness(&self) -> Result<(Vec<String>, Vec<String>), String> {
         let objects = self.list_node_objects().await?;
 
         let mut ready = Vec::new();
@@ -117,7 +117,7 @@ impl Cluster {
 
     /// [`Cluster::ask_api`], parsed.
     pub(super) async fn get_json(&self, path: &str) -> Result<Value, String> {
-        let body = self.ask_api(path).await?;
+        let body = self.get_from_api(path).await?;
         serde_json::from_str(&body).map_err(|error| error.to_string())
     }
 
@@ -125,13 +125,12 @@ impl Cluster {
     ///
     /// # Errors
     /// What each API server answered instead.
-    // RENAME: get_from_api
-    pub async fn ask_api(&self, path: &str) -> Result<String, String> {
+    pub async fn get_from_api(&self, path: &str) -> Result<String, String> {
         let mut errors = Vec::new();
         for node in self.control_planes() {
             let error = match get_from_node(node, path).await {
-                Ok(CallResult::Answer { status: 200, body }) => return Ok(body),
-                Ok(CallResult::Answer { status, .. }) => format!(
+                Ok(CallResult::HttpResponse { status: 200, body }) => return Ok(body),
+                Ok(CallResult::HttpResponse { status, .. }) => format!(
                     "the API server of {} answered {path} with {status}",
                     node.name
                 ),
@@ -147,11 +146,10 @@ impl Cluster {
     ///
     /// # Errors
     /// What each API server answered instead.
-    // RENAME: first_ready_control_plane
-    pub async fn serving(&self) -> Result<&Arc<Node>, String> {
+    pub async fn first_ready_control_plane(&self) -> Result<&Arc<Node>, String> {
         let mut errors = Vec::new();
         for node in self.control_planes() {
-            match self.api_server(node).await {
+            match self.check_api_server(node).await {
                 Ok(()) => return Ok(node),
                 Err(error) => errors.push(error),
             }
@@ -160,12 +158,11 @@ impl Cluster {
     }
 
     /// The control planes that have an API server, ready or not.
-    // RENAME: nodes_with_api_server
-    pub async fn with_api_server(&self) -> Result<Vec<Arc<Node>>, NodeError> {
+    pub async fn nodes_with_api_server(&self) -> Result<Vec<Arc<Node>>, NodeError> {
         let mut nodes = Vec::new();
         for node in self.control_planes() {
             if node
-                .read_if_there(path::API_SERVER_MANIFEST)
+                .read_file_if_exists(path::API_SERVER_MANIFEST)
                 .await?
                 .is_some()
             {
@@ -177,13 +174,12 @@ impl Cluster {
 
     /// Sets the load balancer's backends to the control planes that have an API server, ready or not; returns their names.
     /// `None` if there is no load balancer.
-    // RENAME: sync_backends
-    pub async fn balance(&self) -> Result<Option<Vec<String>>, NodeError> {
+    pub async fn sync_backends(&self) -> Result<Option<Vec<String>>, NodeError> {
         let Some(load_balancer) = &self.load_balancer else {
             return Ok(None);
         };
 
-        let nodes = self.with_api_server().await?;
+        let nodes = self.nodes_with_api_server().await?;
         let backends: Backends = nodes
             .iter()
             .map(|node| (node.name.clone(), node.address))
@@ -207,17 +203,17 @@ async fn poll_readyz(node: &Node) -> Attempt<()> {
 
 async fn check_readyz(node: &Node) -> Result<(), ReadyzError> {
     match get_from_node(node, "/readyz").await? {
-        CallResult::Answer { status: 200, .. } => Ok(()),
-        CallResult::Answer { status, body } => Err(ReadyzError::Status { status, body }),
+        CallResult::HttpResponse { status: 200, .. } => Ok(()),
+        CallResult::HttpResponse { status, body } => Err(ReadyzError::Status { status, body }),
         other => Err(ReadyzError::UnexpectedReply(Box::new(other))),
     }
 }
 
 /// Sends a GET request to the API server on this node.
 async fn get_from_node(node: &Node, path: &str) -> Result<CallResult, AgentError> {
-    let call = Call::Get {
+    let call = Call::ApiGet {
         server: format!("https://{}:{}", node.address, path::API_PORT),
         path: path.to_owned(),
     };
-    node.agent().ask(call, REQUEST_TIMEOUT).await
+    node.agent().request(call, REQUEST_TIMEOUT).await
 }

@@ -12,9 +12,9 @@ use tokio_util::sync::CancellationToken;
 use super::kubeconfig::KubeconfigFile;
 use super::unfreeze::{CGROUP_ROOT, unfreeze};
 use crate::engine::label::Labels;
-use crate::engine::{Container, Network, Runtime, RuntimeError, Volume};
-use crate::sys::clock::human;
-use crate::sys::wait::{extended, timeout};
+use crate::engine::{Container, ContainerEngine, EngineError, Network, Volume};
+use crate::sys::clock::human_duration;
+use crate::sys::wait::{extend_by_patience, timeout};
 
 const ROUND_INTERVAL: Duration = Duration::from_millis(300);
 /// Everything must stay gone for this long while the engine has calls without an answer: these may still create objects.
@@ -38,9 +38,8 @@ type Leftovers = BTreeMap<String, String>;
 
 /// Removes containers (with their volumes), volumes and networks that have all these labels. Tries until two rounds in a row find
 /// nothing, or until `limit` passes. When `hard_stop` fires, it only lists what is left.
-// RENAME: remove_by_labels
-pub async fn remove(
-    runtime: &dyn Runtime,
+pub async fn remove_by_labels(
+    runtime: &dyn ContainerEngine,
     labels: &[String],
     limit: Duration,
     hard_stop: &CancellationToken,
@@ -71,20 +70,20 @@ pub async fn remove(
 ///
 /// # Errors
 /// That of the last attempt.
-pub async fn remove_node(runtime: &dyn Runtime, name: &str) -> Result<(), RuntimeError> {
+pub async fn remove_node(runtime: &dyn ContainerEngine, name: &str) -> Result<(), EngineError> {
     for _ in 1..NODE_REMOVAL_ATTEMPTS {
-        if let Ok(container) = runtime.container(name).await {
+        if let Ok(container) = runtime.inspect_container(name).await {
             unfreeze(Path::new(CGROUP_ROOT), &container.id);
         }
-        if runtime.remove(name).await.is_ok() {
+        if runtime.remove_container(name).await.is_ok() {
             return Ok(());
         }
     }
-    runtime.remove(name).await
+    runtime.remove_container(name).await
 }
 
 struct Removal<'a> {
-    runtime: &'a dyn Runtime,
+    runtime: &'a dyn ContainerEngine,
     labels: &'a [String],
     removed: BTreeSet<String>,
     /// The files that the objects' labels have named.
@@ -99,9 +98,9 @@ struct Outcome {
 
 #[derive(Debug, Error)]
 enum CallError {
-    #[error("{}", .0.said)]
-    Failed(#[from] RuntimeError),
-    #[error("no answer from the engine in {}", human(CALL_TIMEOUT))]
+    #[error("{}", .0.message)]
+    Failed(#[from] EngineError),
+    #[error("no answer from the engine in {}", human_duration(CALL_TIMEOUT))]
     TimedOut,
 }
 
@@ -111,7 +110,7 @@ impl Removal<'_> {
         limit: Duration,
         hard_stop: &CancellationToken,
     ) -> Leftovers {
-        let deadline = Instant::now() + extended(limit);
+        let deadline = Instant::now() + extend_by_patience(limit);
         let mut empty_since = None;
 
         loop {
@@ -144,7 +143,7 @@ impl Removal<'_> {
 
     /// For how long the rounds must find nothing.
     fn settle_time(&self) -> Duration {
-        if self.runtime.has_open_calls() {
+        if self.runtime.has_unanswered_creations() {
             OPEN_CALLS_SETTLE_TIME
         } else {
             ROUND_INTERVAL
@@ -161,7 +160,7 @@ impl Removal<'_> {
     }
 
     async fn remove_containers(&mut self) -> Vec<Outcome> {
-        let containers = match call_engine(self.runtime.containers(self.labels)).await {
+        let containers = match call_engine(self.runtime.list_containers(self.labels)).await {
             Ok(containers) => containers,
             Err(error) => return vec![Outcome::failed_list("containers", error)],
         };
@@ -172,14 +171,14 @@ impl Removal<'_> {
             unfreeze(Path::new(CGROUP_ROOT), &container.id);
             removals.push(Outcome::of_call(
                 describe_container(container),
-                self.runtime.remove(&container.name),
+                self.runtime.remove_container(&container.name),
             ));
         }
         join_all(removals).await
     }
 
     async fn remove_volumes(&self) -> Vec<Outcome> {
-        let volumes = match call_engine(self.runtime.volumes(self.labels)).await {
+        let volumes = match call_engine(self.runtime.list_volumes(self.labels)).await {
             Ok(volumes) => volumes,
             Err(error) => return vec![Outcome::failed_list("volumes", error)],
         };
@@ -195,7 +194,7 @@ impl Removal<'_> {
     }
 
     async fn remove_networks(&mut self) -> Vec<Outcome> {
-        let networks = match call_engine(self.runtime.networks(self.labels)).await {
+        let networks = match call_engine(self.runtime.list_networks(self.labels)).await {
             Ok(networks) => networks,
             Err(error) => return vec![Outcome::failed_list("networks", error)],
         };
@@ -263,11 +262,11 @@ impl Removal<'_> {
         Leftovers::from([(subject, reason)])
     }
 
-    async fn list_objects(&self) -> Result<Vec<String>, RuntimeError> {
+    async fn list_objects(&self) -> Result<Vec<String>, EngineError> {
         let (containers, volumes, networks) = tokio::try_join!(
-            self.runtime.containers(self.labels),
-            self.runtime.volumes(self.labels),
-            self.runtime.networks(self.labels)
+            self.runtime.list_containers(self.labels),
+            self.runtime.list_volumes(self.labels),
+            self.runtime.list_networks(self.labels)
         )?;
 
         let mut objects: Vec<String> = containers.iter().map(describe_container).collect();
@@ -278,10 +277,7 @@ impl Removal<'_> {
 }
 
 impl Outcome {
-    async fn of_call(
-        subject: String,
-        call: impl Future<Output = Result<(), RuntimeError>>,
-    ) -> Self {
+    async fn of_call(subject: String, call: impl Future<Output = Result<(), EngineError>>) -> Self {
         Self {
             subject,
             result: call_engine(call).await,
@@ -297,7 +293,7 @@ impl Outcome {
 }
 
 async fn call_engine<T>(
-    call: impl Future<Output = Result<T, RuntimeError>>,
+    call: impl Future<Output = Result<T, EngineError>>,
 ) -> Result<T, CallError> {
     match timeout(CALL_TIMEOUT, call).await {
         Ok(result) => Ok(result?),

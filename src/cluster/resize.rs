@@ -3,25 +3,24 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::create_options::Creation;
+use super::create_options::CreateOptions;
 use super::host_port::{free_port, free_ports};
 use super::node::{Node, Role, path};
 use super::pod_subnet::{PodRanges, PodSubnet};
 use super::provision::{Provisioner, StartedNode, join_nodes};
 use super::running::{Cluster, CreateError, Secrets, etcd_tag};
 use super::skew;
-use super::topology::{NodePlace, Settings, Topology};
+use super::topology::{KubeadmSettings, PlannedNode, Topology};
 
 impl Cluster {
     /// Creates these nodes of the options' topology in parallel; returns the cluster with them.
     ///
     /// # Errors
     /// The first error, after all other work has ended. Nodes that were made still exist, with the run's label.
-    // RENAME: add_nodes
-    pub async fn grow(
+    pub async fn add_nodes(
         &self,
-        options: &Creation<'_>,
-        new_nodes: &[NodePlace],
+        options: &CreateOptions<'_>,
+        new_nodes: &[PlannedNode],
     ) -> Result<Self, CreateError> {
         let subnet = self.subnet();
         let pod_ranges = options
@@ -49,13 +48,12 @@ impl Cluster {
     ///
     /// # Errors
     /// As [`Cluster::grow`].
-    // RENAME: create_neighbour
-    pub async fn neighbour(
+    pub async fn create_neighbour(
         &self,
-        options: &Creation<'_>,
+        options: &CreateOptions<'_>,
         role: &'static str,
     ) -> Result<Self, CreateError> {
-        let planned = NodePlace {
+        let planned = PlannedNode {
             name: format!("{}-{role}", self.name),
             role: Role::ControlPlane,
             index: Topology::max_index(),
@@ -79,7 +77,7 @@ impl Cluster {
             etcd_tag: options.images.etcd.as_deref().map(etcd_tag),
             nodes: vec![node],
             skew: BTreeMap::new(),
-            kubeadm: Settings::default(),
+            kubeadm_settings: KubeadmSettings::default(),
             secrets: Secrets::random()?,
             etcd_starts: Arc::default(),
             absent: Vec::new(),
@@ -91,8 +89,7 @@ impl Cluster {
 
     /// The cluster without this node; the caller removes the container.
     #[must_use]
-    // RENAME: without_node
-    pub fn without(&self, name: &str) -> Self {
+    pub fn without_node(&self, name: &str) -> Self {
         let mut cluster = self.clone();
         cluster.nodes.retain(|node| node.name != name);
         cluster.skew.remove(name);
@@ -101,8 +98,7 @@ impl Cluster {
 
     /// The cluster after these nodes have got kubeadm of this version, and kubeadm's configuration names these versions.
     #[must_use]
-    // RENAME: after_upgrade
-    pub fn upgraded(
+    pub fn after_upgrade(
         &self,
         upgraded_nodes: &[Arc<Node>],
         kubernetes: &str,
@@ -113,7 +109,7 @@ impl Cluster {
             let is_upgraded = upgraded_nodes
                 .iter()
                 .any(|upgraded| upgraded.name == node.name);
-            let version = self.kubeadm_on(&node.name);
+            let version = self.kubeadm_version_on(&node.name);
             if !is_upgraded && version != kubernetes {
                 skew.insert(node.name.clone(), version.to_owned());
             }

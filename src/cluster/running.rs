@@ -9,9 +9,9 @@ use thiserror::Error;
 use super::load_balancer::LoadBalancer;
 use super::node::{Node, NodeError, Role};
 use super::pod_subnet::{PodRanges, PodSubnetError};
-use super::topology::Settings;
+use super::topology::KubeadmSettings;
 use crate::agent::pki::PkiError;
-use crate::engine::RuntimeError;
+use crate::engine::EngineError;
 use crate::engine::api::Subnet;
 use crate::sys::{lock, random};
 
@@ -31,13 +31,12 @@ pub struct Cluster {
     pub etcd_tag: Option<String>,
     /// The kubeadm versions of the nodes that do not have the cluster's, by name.
     pub skew: BTreeMap<String, String>,
-    // RENAME: kubeadm_settings
-    pub kubeadm: Settings,
+    pub kubeadm_settings: KubeadmSettings,
     pub secrets: Secrets,
     /// How each node's etcd was last started, if the cluster is etcd alone.
     pub(super) etcd_starts: Arc<Mutex<BTreeMap<String, EtcdStart>>>,
     /// Its nodes that were not running when joinder connected to it.
-    pub absent: Vec<Absent>,
+    pub absent: Vec<AbsentNode>,
     /// Empty if joinder has only connected to the cluster.
     pub(super) pod_ranges: PodRanges,
     pub(super) load_balancer: Option<Arc<LoadBalancer>>,
@@ -76,8 +75,7 @@ pub struct EtcdStart {
 
 /// A node that does not run.
 #[derive(Clone, Debug, PartialEq, Eq)]
-// RENAME: AbsentNode
-pub struct Absent {
+pub struct AbsentNode {
     pub name: String,
     pub role: Role,
     pub index: u8,
@@ -85,7 +83,7 @@ pub struct Absent {
     pub state: String,
 }
 
-impl fmt::Display for Absent {
+impl fmt::Display for AbsentNode {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} does not run: it is {}", self.name, self.state)
     }
@@ -96,44 +94,39 @@ impl Cluster {
     ///
     /// # Panics
     /// Never: a cluster has at least one node.
-    // RENAME: first_node
-    pub fn first(&self) -> &Arc<Node> {
+    pub fn first_node(&self) -> &Arc<Node> {
         &self.nodes[0]
     }
 
     /// The subnet of the nodes' network.
     pub(super) fn subnet(&self) -> Subnet {
-        Subnet::of(self.first().address)
+        Subnet::containing(self.first_node().address)
     }
 
     /// The version of kubeadm on a node.
-    // RENAME: kubeadm_version_on
-    pub fn kubeadm_on(&self, node: &str) -> &str {
+    pub fn kubeadm_version_on(&self, node: &str) -> &str {
         self.skew.get(node).unwrap_or(&self.kubernetes)
     }
 
     /// Is it etcd alone, without Kubernetes?
-    // RENAME: is_etcd_only
-    pub fn is_etcd_alone(&self) -> bool {
-        self.first().role == Role::Etcd
+    pub fn is_etcd_only(&self) -> bool {
+        self.first_node().role == Role::Etcd
     }
 
     /// The nodes that can have an etcd member, in the order of their indexes.
-    // RENAME: member_nodes
-    pub fn with_member(&self) -> impl Iterator<Item = &Arc<Node>> {
+    pub fn member_nodes(&self) -> impl Iterator<Item = &Arc<Node>> {
         self.nodes.iter().filter(|node| node.role.has_member())
     }
 
     /// The nodes whose containers run, and the nodes with a member whose containers do not.
-    // RENAME: running_and_absent_nodes
-    pub async fn running(&self) -> (Vec<Arc<Node>>, Vec<Absent>) {
+    pub async fn running_and_absent_nodes(&self) -> (Vec<Arc<Node>>, Vec<AbsentNode>) {
         let mut running = Vec::new();
         let mut absent = self.absent.clone();
 
         for node in &self.nodes {
-            match node.trouble().await {
+            match node.container_problem().await {
                 Ok(Some(state)) if node.role.has_member() => {
-                    absent.push(Absent {
+                    absent.push(AbsentNode {
                         name: node.name.clone(),
                         role: node.role,
                         index: node.index,
@@ -154,8 +147,7 @@ impl Cluster {
     }
 
     /// Sets the member list for the next start of the node's etcd, which also gets a new data folder.
-    // RENAME: begin_membership
-    pub fn begin_member(&self, node: &str, initial_cluster: Vec<String>, is_founder: bool) {
+    pub fn begin_membership(&self, node: &str, initial_cluster: Vec<String>, is_founder: bool) {
         let mut starts = lock(&self.etcd_starts);
         let earlier_memberships = starts
             .get(node)
@@ -172,8 +164,7 @@ impl Cluster {
     }
 
     /// How the node's etcd starts; `None` if the node was never a member.
-    // RENAME: etcd_start
-    pub fn start_of(&self, node: &str) -> Option<EtcdStart> {
+    pub fn etcd_start(&self, node: &str) -> Option<EtcdStart> {
         lock(&self.etcd_starts).get(node).cloned()
     }
 }
@@ -197,7 +188,7 @@ pub enum CreateError {
     )]
     ContainerExists { name: String, image: String },
     #[error(transparent)]
-    Engine(#[from] RuntimeError),
+    Engine(#[from] EngineError),
     #[error(transparent)]
     Node(#[from] NodeError),
     #[error(transparent)]

@@ -6,12 +6,12 @@ use std::sync::Arc;
 use futures_util::future::join_all;
 use thiserror::Error;
 
-use super::etcd_queries::status;
+use super::etcd_queries::member_status;
 use super::node::Node;
 use super::running::Cluster;
-use super::selector_match::means;
+use super::selector_match::term_selects;
 use crate::event::MemberStatus;
-use crate::workflow::{Pick, Selector};
+use crate::workflow::{Selector, SelectorTerm};
 
 /// Why a selector cannot be used.
 #[derive(Debug, Error)]
@@ -32,8 +32,7 @@ pub enum SelectError {
 
 impl SelectError {
     /// The selector depends on etcd, and no member answered; `replies`: what came instead.
-    // RENAME: no_etcd_answer
-    pub fn unseen(selector: &str, replies: &[String]) -> Self {
+    pub fn no_etcd_answer(selector: &str, replies: &[String]) -> Self {
         Self::NoEtcdAnswer {
             selector: selector.to_owned(),
             replies: replies.to_vec(),
@@ -50,7 +49,7 @@ fn describe_replies(replies: &[String]) -> String {
 }
 
 /// What the member of each node is, as the term that selects it: leader, follower or learner.
-type RaftRoles = BTreeMap<String, Pick>;
+type RaftRoles = BTreeMap<String, SelectorTerm>;
 
 struct NodeStatus {
     node: String,
@@ -61,14 +60,13 @@ struct NodeStatus {
 ///
 /// # Errors
 /// If it selects no node and `allow_empty` is false, or no member knows the leader.
-// RENAME: select_nodes
-pub async fn select(
+pub async fn select_nodes(
     cluster: &Cluster,
     selector: &Selector,
     allow_empty: bool,
 ) -> Result<Vec<Arc<Node>>, SelectError> {
     let terms = &selector.0;
-    let raft_roles = if terms.iter().any(Pick::depends_on_etcd) {
+    let raft_roles = if terms.iter().any(SelectorTerm::depends_on_etcd) {
         fetch_raft_roles(cluster, selector).await?
     } else {
         RaftRoles::new()
@@ -76,7 +74,7 @@ pub async fn select(
 
     let mut selected = Vec::new();
     for node in &cluster.nodes {
-        let is_first = node.index == cluster.first().index;
+        let is_first = node.index == cluster.first_node().index;
         if terms
             .iter()
             .any(|term| selects_node(term, node, is_first, &raft_roles))
@@ -97,9 +95,11 @@ pub async fn select(
 ///
 /// # Errors
 /// As [`select`], and if it selects several.
-// RENAME: select_one_node
-pub async fn only(cluster: &Cluster, selector: &Selector) -> Result<Arc<Node>, SelectError> {
-    let mut nodes = select(cluster, selector, false).await?;
+pub async fn select_one_node(
+    cluster: &Cluster,
+    selector: &Selector,
+) -> Result<Arc<Node>, SelectError> {
+    let mut nodes = select_nodes(cluster, selector, false).await?;
     if nodes.len() > 1 {
         return Err(SelectError::SeveralNodes {
             selector: selector.to_string(),
@@ -109,8 +109,8 @@ pub async fn only(cluster: &Cluster, selector: &Selector) -> Result<Arc<Node>, S
     Ok(nodes.remove(0))
 }
 
-fn selects_node(term: &Pick, node: &Node, is_first: bool, raft_roles: &RaftRoles) -> bool {
-    match means(term, &node.name, node.role, is_first) {
+fn selects_node(term: &SelectorTerm, node: &Node, is_first: bool, raft_roles: &RaftRoles) -> bool {
+    match term_selects(term, &node.name, node.role, is_first) {
         Some(is_selected) => is_selected,
         None => raft_roles.get(&node.name) == Some(term),
     }
@@ -121,8 +121,8 @@ async fn fetch_raft_roles(
     cluster: &Cluster,
     selector: &Selector,
 ) -> Result<RaftRoles, SelectError> {
-    let nodes: Vec<&Arc<Node>> = cluster.with_member().collect();
-    let results = join_all(nodes.iter().map(|node| status(node))).await;
+    let nodes: Vec<&Arc<Node>> = cluster.member_nodes().collect();
+    let results = join_all(nodes.iter().map(|node| member_status(node))).await;
 
     let mut statuses = Vec::new();
     let mut problems = Vec::new();
@@ -141,7 +141,10 @@ async fn fetch_raft_roles(
         for NodeStatus { node, status } in &statuses {
             problems.push(format!("{node}: no leader in term {}", status.term));
         }
-        return Err(SelectError::unseen(&selector.to_string(), &problems));
+        return Err(SelectError::no_etcd_answer(
+            &selector.to_string(),
+            &problems,
+        ));
     }
     Ok(assign_raft_roles(&statuses))
 }
@@ -151,12 +154,12 @@ fn assign_raft_roles(statuses: &[NodeStatus]) -> RaftRoles {
 
     let mut roles = RaftRoles::new();
     for NodeStatus { node, status } in statuses {
-        let role = if status.learner {
-            Pick::Learner
+        let role = if status.is_learner {
+            SelectorTerm::Learner
         } else if leader == Some(node.as_str()) {
-            Pick::Leader
+            SelectorTerm::Leader
         } else {
-            Pick::Followers
+            SelectorTerm::Followers
         };
         roles.insert(node.clone(), role);
     }
@@ -173,7 +176,7 @@ fn find_leader(statuses: &[NodeStatus]) -> Option<&str> {
 }
 
 fn claims_to_lead(status: &MemberStatus) -> bool {
-    status.leader == status.id && !status.learner
+    status.leader == status.id && !status.is_learner
 }
 
 #[cfg(test)]
@@ -197,7 +200,7 @@ mod tests {
     #[test]
     fn each_member_gets_its_role_and_an_old_leader_does_not_lead() {
         let mut learner = voter("d", 4, 2, 3);
-        learner.status.learner = true;
+        learner.status.is_learner = true;
 
         let roles = assign_raft_roles(&[
             voter("a", 1, 1, 2),
@@ -208,14 +211,14 @@ mod tests {
         assert_eq!(
             roles.into_values().collect::<Vec<_>>(),
             [
-                Pick::Followers,
-                Pick::Leader,
-                Pick::Followers,
-                Pick::Learner
+                SelectorTerm::Followers,
+                SelectorTerm::Leader,
+                SelectorTerm::Followers,
+                SelectorTerm::Learner
             ]
         );
 
         let without_leader = assign_raft_roles(&[voter("a", 1, 0, 4)]);
-        assert_eq!(without_leader["a"], Pick::Followers);
+        assert_eq!(without_leader["a"], SelectorTerm::Followers);
     }
 }

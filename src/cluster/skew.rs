@@ -6,16 +6,16 @@ use std::path::Path;
 
 use tempfile::TempDir;
 
-use super::images::Images;
+use super::images::ClusterImages;
 use super::node::{NodeError, NodeFile, NodePlan, copy_from_container, path};
 use super::running::CreateError;
-use super::topology::NodePlace;
+use super::topology::PlannedNode;
 use crate::engine::label::{self, Labels};
-use crate::engine::{ContainerSpec, Runtime};
+use crate::engine::{ContainerEngine, ContainerSpec};
 use crate::sys::random;
 
 /// The versions of those nodes that do not have the cluster's, by name.
-pub(super) fn versions_by_node(nodes: &[NodePlace]) -> BTreeMap<String, String> {
+pub(super) fn versions_by_node(nodes: &[PlannedNode]) -> BTreeMap<String, String> {
     nodes
         .iter()
         .filter_map(|node| Some((node.name.clone(), node.version.clone()?)))
@@ -30,9 +30,9 @@ pub(super) struct SkewedImage {
 
 impl SkewedImage {
     /// `None` if the node has the cluster's version.
-    pub(super) fn for_node(node: &NodePlace, images: &Images) -> Option<Self> {
+    pub(super) fn for_node(node: &PlannedNode, images: &ClusterImages) -> Option<Self> {
         let version = node.version.clone()?;
-        let name = images.others.get(&version)?.clone();
+        let name = images.skewed_node_images.get(&version)?.clone();
         Some(Self { name, version })
     }
 
@@ -41,7 +41,7 @@ impl SkewedImage {
         &self,
         plan: &mut NodePlan,
         labels: &Labels,
-        runtime: &dyn Runtime,
+        runtime: &dyn ContainerEngine,
     ) -> Result<TempDir, CreateError> {
         let dir = tempfile::tempdir().map_err(|source| NodeError::files(&plan.name, source))?;
         self.extract_programs(dir.path(), labels, runtime).await?;
@@ -54,7 +54,7 @@ impl SkewedImage {
             .kubelet
             .get_or_insert_with(|| dir.path().join("kubelet"));
         plan.files.push(NodeFile::new(
-            path::VERSION,
+            path::VERSION_FILE,
             0o644,
             format!("{}\n", self.version),
         ));
@@ -65,7 +65,7 @@ impl SkewedImage {
         &self,
         dir: &Path,
         labels: &Labels,
-        runtime: &dyn Runtime,
+        runtime: &dyn ContainerEngine,
     ) -> Result<(), CreateError> {
         // never started; if it is not removed here, its label lets the normal removal find it
         let container = ContainerSpec {
@@ -75,15 +75,15 @@ impl SkewedImage {
             ..ContainerSpec::default()
         };
 
-        runtime.create(&container).await?;
+        runtime.create_container(&container).await?;
         let copied = copy_programs(runtime, &container.name, dir).await;
-        runtime.remove(&container.name).await?;
+        runtime.remove_container(&container.name).await?;
         Ok(copied?)
     }
 }
 
 async fn copy_programs(
-    runtime: &dyn Runtime,
+    runtime: &dyn ContainerEngine,
     container: &str,
     dir: &Path,
 ) -> Result<(), NodeError> {

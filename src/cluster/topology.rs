@@ -7,14 +7,13 @@ use std::time::Duration;
 use super::etcd_flags::{self, Flag};
 use super::node::Role;
 use super::pod_subnet::{PodRanges, PodSubnet, PodSubnetError};
-use super::selector_match::means;
+use super::selector_match::term_selects;
 use super::topology_error::{NameFlaw, NodeVersionProblem, TopologyError, TopologyProblem};
 use crate::engine::api::Subnet;
-use crate::sys::wait::patience;
+use crate::sys::wait::patience_factor;
 use crate::workflow::{ClusterSpec, Discovery, NodeVersion, Selector};
 
-// RENAME: DEFAULT_CLUSTER_NAME
-pub const DEFAULT_NAME: &str = "joinder";
+pub const DEFAULT_CLUSTER_NAME: &str = "joinder";
 /// `sysconf(HOST_NAME_MAX)` is 64, a DNS label 63.
 const MAX_HOST_NAME_LENGTH: usize = 63;
 
@@ -30,42 +29,34 @@ const NODE_HOST_OFFSET: u8 = 10;
 pub struct Topology {
     pub name: String,
     /// In the order of their indexes, control planes first.
-    pub nodes: Vec<NodePlace>,
-    // RENAME: has_load_balancer
-    pub load_balancer: bool,
+    pub nodes: Vec<PlannedNode>,
+    pub has_load_balancer: bool,
     /// Default: the next free one.
     pub subnet: Option<Subnet>,
     pub pod_subnet: PodSubnet,
     /// How joining nodes find the cluster.
     pub discovery: Discovery,
     /// Set if the cluster is etcd alone, without Kubernetes.
-    // RENAME: etcd_only
-    pub etcd: Option<EtcdAlone>,
-    // RENAME: kinder
-    pub extras: Extras,
-    // RENAME: kubeadm_settings
-    pub kubeadm: Settings,
+    pub etcd_only: Option<EtcdOnlyOptions>,
+    pub kinder: KinderOptions,
+    pub kubeadm_settings: KubeadmSettings,
     /// For the user.
     pub warnings: Vec<String>,
 }
 
 /// Options that only kinder's commands have.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-// RENAME: KinderOptions
-pub struct Extras {
+pub struct KinderOptions {
     /// Add kind's and kinder's labels, so that their commands find the containers.
-    // RENAME: add_kind_labels
-    pub compat: bool,
-    // RENAME: external_etcd_image
-    pub external_etcd: Option<String>,
+    pub add_kind_labels: bool,
+    pub external_etcd_image: Option<String>,
     /// Folders of the engine's machine that are mounted into the nodes.
     pub binds: Vec<String>,
 }
 
 /// Settings for kubeadm, in addition to names and addresses.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-// RENAME: KubeadmSettings
-pub struct Settings {
+pub struct KubeadmSettings {
     /// Timeout of each call to etcd; default: kubeadm's two minutes.
     pub etcd_api_call: Option<Duration>,
     /// Timeout for the kubelet's certificate; default: kubeadm's five minutes.
@@ -75,29 +66,28 @@ pub struct Settings {
     pub etcd_args: Vec<Flag>,
 }
 
-impl Settings {
+impl KubeadmSettings {
     fn from_spec(spec: &ClusterSpec) -> Self {
         let timeouts = &spec.timeouts;
         Self {
             etcd_api_call: timeouts.etcd_api_call.map(|timeout| timeout.0),
             tls_bootstrap: timeouts.tls_bootstrap.map(|timeout| timeout.0),
             discovery: timeouts.discovery.map(|timeout| timeout.0),
-            etcd_args: etcd_flags::from_spec(spec, patience()),
+            etcd_args: etcd_flags::from_spec(spec, patience_factor()),
         }
     }
 }
 
 /// How members run if the cluster is etcd alone.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-// RENAME: EtcdOnlyOptions
-pub struct EtcdAlone {
+pub struct EtcdOnlyOptions {
     /// How many members the cluster begins with: the first nodes.
     pub members: u8,
     pub args: Vec<Flag>,
     pub env: BTreeMap<String, String>,
 }
 
-impl EtcdAlone {
+impl EtcdOnlyOptions {
     /// `None` for a cluster with Kubernetes.
     fn from_spec(spec: &ClusterSpec) -> Option<Self> {
         let members = spec.etcd.members?;
@@ -110,7 +100,7 @@ impl EtcdAlone {
 
         Some(Self {
             members,
-            args: etcd_flags::from_spec(spec, patience()),
+            args: etcd_flags::from_spec(spec, patience_factor()),
             env: env.collect(),
         })
     }
@@ -118,8 +108,7 @@ impl EtcdAlone {
 
 /// A node that a cluster is to have.
 #[derive(Clone, Debug, PartialEq, Eq)]
-// RENAME: PlannedNode
-pub struct NodePlace {
+pub struct PlannedNode {
     /// Container and node name, kinder's: `NAME-control-plane-1`.
     pub name: String,
     pub role: Role,
@@ -129,7 +118,7 @@ pub struct NodePlace {
     pub version: Option<String>,
 }
 
-impl NodePlace {
+impl PlannedNode {
     fn new(cluster: &str, role: Role, number: u8, index: u8) -> Self {
         Self {
             name: format!("{cluster}-{}-{number}", role.as_str()),
@@ -146,7 +135,7 @@ impl NodePlace {
     }
 
     pub fn address(&self, subnet: Subnet) -> Ipv4Addr {
-        subnet.host(NODE_HOST_OFFSET + self.index)
+        subnet.address(NODE_HOST_OFFSET + self.index)
     }
 
     fn set_version(&mut self, version: &str, is_first: bool) -> Result<(), NodeVersionProblem> {
@@ -176,7 +165,7 @@ impl NodePlace {
     ) -> Result<bool, NodeVersionProblem> {
         let mut is_selected = false;
         for term in &selector.0 {
-            match means(term, &self.name, self.role, is_first) {
+            match term_selects(term, &self.name, self.role, is_first) {
                 Some(selects) => is_selected |= selects,
                 None => return Err(NodeVersionProblem::DependsOnEtcd(term.clone())),
             }
@@ -187,19 +176,19 @@ impl NodePlace {
 
 impl Topology {
     /// A /24, minus the addresses below the first node's and the broadcast address.
-    // RENAME: MAX_NODES
-    pub const MOST_NODES: u16 = 240;
+    pub const MAX_NODES: u16 = 240;
 
     /// The highest index that has an address.
     pub(super) fn max_index() -> u8 {
-        u8::try_from(Self::MOST_NODES).unwrap_or(u8::MAX)
+        u8::try_from(Self::MAX_NODES).unwrap_or(u8::MAX)
     }
 
     /// Decides names and addresses, or returns all errors. `name` takes precedence over the one in `spec`.
-    // RENAME: from_spec
-    pub fn of(spec: &ClusterSpec, name: Option<&str>) -> Result<Self, Vec<TopologyError>> {
-        let name = name.or(spec.name.as_deref()).unwrap_or(DEFAULT_NAME);
-        let etcd = EtcdAlone::from_spec(spec);
+    pub fn from_spec(spec: &ClusterSpec, name: Option<&str>) -> Result<Self, Vec<TopologyError>> {
+        let name = name
+            .or(spec.name.as_deref())
+            .unwrap_or(DEFAULT_CLUSTER_NAME);
+        let etcd = EtcdOnlyOptions::from_spec(spec);
         let counts = NodeCounts::from_spec(spec);
         let mut nodes = counts.plan_nodes(name);
 
@@ -230,12 +219,12 @@ impl Topology {
         Ok(Self {
             name: name.to_owned(),
             nodes,
-            load_balancer: etcd.is_none()
+            has_load_balancer: etcd.is_none()
                 && spec.load_balancer.unwrap_or(counts.control_planes > 1),
             subnet,
             discovery: spec.discovery,
-            etcd,
-            kubeadm: Settings::from_spec(spec),
+            etcd_only: etcd,
+            kubeadm_settings: KubeadmSettings::from_spec(spec),
             warnings: collect_warnings(counts.control_planes),
             ..Self::default()
         })
@@ -250,7 +239,7 @@ impl Topology {
         &self,
         control_planes: u8,
         workers: u8,
-    ) -> Result<(Self, Vec<NodePlace>), TopologyError> {
+    ) -> Result<(Self, Vec<PlannedNode>), TopologyError> {
         let counts = NodeCounts {
             control_planes,
             workers,
@@ -278,20 +267,24 @@ impl Topology {
     }
 
     /// At most `count` nodes of this role.
-    fn lowest_numbered(&self, role: Role, count: u8) -> Vec<NodePlace> {
-        let mut nodes: Vec<NodePlace> = self
+    fn lowest_numbered(&self, role: Role, count: u8) -> Vec<PlannedNode> {
+        let mut nodes: Vec<PlannedNode> = self
             .nodes
             .iter()
             .filter(|node| node.role == role)
             .cloned()
             .collect();
-        nodes.sort_by_key(NodePlace::number);
+        nodes.sort_by_key(PlannedNode::number);
         nodes.truncate(usize::from(count));
         nodes
     }
 
     /// The nodes that must be added to the `remaining` ones to reach `counts`. Their numbers follow the highest of their role.
-    fn plan_missing_nodes(&self, remaining: &[NodePlace], counts: NodeCounts) -> Vec<NodePlace> {
+    fn plan_missing_nodes(
+        &self,
+        remaining: &[PlannedNode],
+        counts: NodeCounts,
+    ) -> Vec<PlannedNode> {
         let mut free_indexes = self.free_indexes(remaining).into_iter();
 
         let mut new_nodes = Vec::new();
@@ -299,21 +292,21 @@ impl Topology {
             let numbers: Vec<u8> = remaining
                 .iter()
                 .filter(|node| node.role == role)
-                .map(NodePlace::number)
+                .map(PlannedNode::number)
                 .collect();
             let missing = usize::from(count) - numbers.len();
 
             let mut number = numbers.into_iter().max().unwrap_or(0);
             for index in free_indexes.by_ref().take(missing) {
                 number += 1;
-                new_nodes.push(NodePlace::new(&self.name, role, number, index));
+                new_nodes.push(PlannedNode::new(&self.name, role, number, index));
             }
         }
         new_nodes
     }
 
     /// An index decides an address: those above the highest come first, to avoid the addresses of removed nodes.
-    fn free_indexes(&self, remaining: &[NodePlace]) -> Vec<u8> {
+    fn free_indexes(&self, remaining: &[PlannedNode]) -> Vec<u8> {
         let highest = self.nodes.iter().map(|node| node.index).max().unwrap_or(0);
         let above_highest = highest.saturating_add(1)..=Self::max_index();
 
@@ -338,24 +331,23 @@ impl Topology {
 
     /// How many learners etcd accepts at a time.
     pub fn max_learners(&self) -> usize {
-        match &self.etcd {
+        match &self.etcd_only {
             Some(etcd) => etcd_flags::max_learners(&etcd.args, &etcd.env),
-            None => etcd_flags::max_learners(&self.kubeadm.etcd_args, &BTreeMap::new()),
+            None => etcd_flags::max_learners(&self.kubeadm_settings.etcd_args, &BTreeMap::new()),
         }
     }
 
-    // RENAME: count_nodes
-    pub fn count(&self, role: Role) -> u8 {
+    pub fn count_nodes(&self, role: Role) -> u8 {
         let count = self.nodes.iter().filter(|node| node.role == role).count();
         u8::try_from(count).unwrap_or(u8::MAX)
     }
 
     pub(super) fn container_names(&self) -> Vec<String> {
         let mut names: Vec<String> = self.nodes.iter().map(|node| node.name.clone()).collect();
-        if self.load_balancer {
+        if self.has_load_balancer {
             names.push(self.load_balancer_name());
         }
-        if self.extras.external_etcd.is_some() {
+        if self.kinder.external_etcd_image.is_some() {
             names.push(self.external_etcd_name());
         }
         names
@@ -366,7 +358,7 @@ impl Topology {
     }
 
     pub fn load_balancer_address(subnet: Subnet) -> Ipv4Addr {
-        subnet.host(LOAD_BALANCER_HOST)
+        subnet.address(LOAD_BALANCER_HOST)
     }
 
     pub fn external_etcd_name(&self) -> String {
@@ -374,7 +366,7 @@ impl Topology {
     }
 
     pub fn external_etcd_address(subnet: Subnet) -> Ipv4Addr {
-        subnet.host(EXTERNAL_ETCD_HOST)
+        subnet.address(EXTERNAL_ETCD_HOST)
     }
 }
 
@@ -411,18 +403,18 @@ impl NodeCounts {
         ]
     }
 
-    fn plan_nodes(self, cluster: &str) -> Vec<NodePlace> {
+    fn plan_nodes(self, cluster: &str) -> Vec<PlannedNode> {
         let mut indexes = 1..=u8::MAX;
         let mut nodes = Vec::new();
         for (role, count) in self.by_role() {
             for (number, index) in (1..=count).zip(indexes.by_ref()) {
-                nodes.push(NodePlace::new(cluster, role, number, index));
+                nodes.push(PlannedNode::new(cluster, role, number, index));
             }
         }
         nodes
     }
 
-    fn check_minimum(self, etcd_only: Option<&EtcdAlone>) -> Result<(), TopologyProblem> {
+    fn check_minimum(self, etcd_only: Option<&EtcdOnlyOptions>) -> Result<(), TopologyProblem> {
         match etcd_only {
             None if self.control_planes == 0 => Err(TopologyProblem::NoControlPlane),
             Some(etcd) if etcd.members == 0 => Err(TopologyProblem::NoMember),
@@ -437,10 +429,10 @@ impl NodeCounts {
     fn check_maximum(self, is_etcd_only: bool) -> Result<(), TopologyProblem> {
         let count =
             u16::from(self.control_planes) + u16::from(self.workers) + u16::from(self.etcd_nodes);
-        if count > Topology::MOST_NODES {
+        if count > Topology::MAX_NODES {
             return Err(TopologyProblem::TooManyNodes {
                 count,
-                max: Topology::MOST_NODES,
+                max: Topology::MAX_NODES,
                 is_etcd_only,
             });
         }
@@ -450,7 +442,7 @@ impl NodeCounts {
 
 /// Applies one entry of a workflow's `versions`.
 fn set_node_versions(
-    nodes: &mut [NodePlace],
+    nodes: &mut [PlannedNode],
     entry: &NodeVersion,
 ) -> Result<(), NodeVersionProblem> {
     let numbers = entry.kubernetes.trim_start_matches('v');
@@ -481,10 +473,10 @@ fn set_node_versions(
 
 fn collect_warnings(control_planes: u8) -> Vec<String> {
     let mut warnings = Vec::new();
-    if patience() > 1 {
+    if patience_factor() > 1 {
         warnings.push(format!(
             "with --patience {0}, all time limits are {0} times as long as shown",
-            patience()
+            patience_factor()
         ));
     }
 
@@ -520,7 +512,7 @@ fn check_name(name: &str) -> Result<(), TopologyProblem> {
 }
 
 /// Checks that the names of the nodes, which begin with the cluster's, can be host names.
-fn check_name_length(name: &str, nodes: &[NodePlace]) -> Result<(), TopologyProblem> {
+fn check_name_length(name: &str, nodes: &[PlannedNode]) -> Result<(), TopologyProblem> {
     match nodes.iter().max_by_key(|node| node.name.len()) {
         Some(longest) if longest.name.len() > MAX_HOST_NAME_LENGTH => {
             Err(TopologyProblem::NameTooLong {
@@ -537,8 +529,8 @@ fn check_name_length(name: &str, nodes: &[NodePlace]) -> Result<(), TopologyProb
 /// `None` unless it is a private /24.
 fn parse_subnet(text: &str) -> Option<Subnet> {
     let address: Ipv4Addr = text.strip_suffix("/24")?.parse().ok()?;
-    let subnet = Subnet::of(address);
-    (address == subnet.host(0) && address.is_private()).then_some(subnet)
+    let subnet = Subnet::containing(address);
+    (address == subnet.address(0) && address.is_private()).then_some(subnet)
 }
 
 #[cfg(test)]
@@ -566,15 +558,15 @@ mod tests {
     }
 
     fn plan(spec: &ClusterSpec, name: &str) -> Topology {
-        Topology::of(spec, Some(name)).expect("valid")
+        Topology::from_spec(spec, Some(name)).expect("valid")
     }
 
     fn error_text(spec: &ClusterSpec) -> String {
-        let errors = Topology::of(spec, None).expect_err("invalid");
+        let errors = Topology::from_spec(spec, None).expect_err("invalid");
         errors.iter().map(ToString::to_string).collect()
     }
 
-    fn names_and_indexes(nodes: &[NodePlace]) -> String {
+    fn names_and_indexes(nodes: &[PlannedNode]) -> String {
         let entries: Vec<String> = nodes
             .iter()
             .map(|node| format!("{}={}", node.name, node.index))
@@ -587,24 +579,24 @@ mod tests {
         let mut topology = plan(&spec(3, 0), "x");
         assert_eq!(topology.max_learners(), 1);
 
-        topology.kubeadm.etcd_args = vec![("max-learners".into(), "2".into())];
+        topology.kubeadm_settings.etcd_args = vec![("max-learners".into(), "2".into())];
         assert_eq!(
             topology.max_learners(),
             2,
             "kubeadm's members get the flag too"
         );
 
-        topology.etcd = Some(EtcdAlone {
+        topology.etcd_only = Some(EtcdOnlyOptions {
             members: 1,
             args: vec![("max-learners".into(), "4".into())],
-            ..EtcdAlone::default()
+            ..EtcdOnlyOptions::default()
         });
         assert_eq!(topology.max_learners(), 4);
     }
 
     #[test]
     fn names_are_kinders_and_addresses_follow_the_index() {
-        let topology = Topology::of(&spec(3, 2), None).expect("fine");
+        let topology = Topology::from_spec(&spec(3, 2), None).expect("fine");
         let subnet = Subnet([10, 213, 0]);
         let nodes: Vec<String> = topology
             .nodes
@@ -621,7 +613,7 @@ mod tests {
                 "joinder-worker-2 10.213.0.15",
             ]
         );
-        assert!(topology.load_balancer && topology.warnings.is_empty());
+        assert!(topology.has_load_balancer && topology.warnings.is_empty());
     }
 
     #[test]
@@ -631,7 +623,7 @@ mod tests {
             names_and_indexes(&topology.nodes),
             "x-etcd-1=1 x-etcd-2=2 x-etcd-3=3"
         );
-        assert!(!topology.load_balancer && topology.warnings.is_empty());
+        assert!(!topology.has_load_balancer && topology.warnings.is_empty());
         assert_eq!(plan(&etcd_spec(2, None), "x").nodes.len(), 2);
 
         assert_eq!(
@@ -694,7 +686,7 @@ mod tests {
             subnet: Some("10.0.0.0/16".into()),
             ..spec(0, 250)
         };
-        let errors = Topology::of(&bad, Some("My_Cluster")).expect_err("all wrong");
+        let errors = Topology::from_spec(&bad, Some("My_Cluster")).expect_err("all wrong");
         assert_eq!(errors.len(), 4, "{errors:?}");
     }
 
@@ -710,13 +702,16 @@ mod tests {
         ] {
             let name = "a".repeat(length);
             assert_eq!(
-                Topology::of(&spec(1, 0), Some(&name)).is_ok(),
+                Topology::from_spec(&spec(1, 0), Some(&name)).is_ok(),
                 fits,
                 "{length}"
             );
         }
         for name in ["", "A", "a_b", "-a", "a-", "a.b", "ä"] {
-            assert!(Topology::of(&spec(1, 0), Some(name)).is_err(), "{name}");
+            assert!(
+                Topology::from_spec(&spec(1, 0), Some(name)).is_err(),
+                "{name}"
+            );
         }
     }
 
@@ -725,7 +720,7 @@ mod tests {
         assert_eq!(plan(&spec(2, 0), "x").warnings.len(), 0);
         assert_eq!(plan(&spec(4, 0), "x").warnings.len(), 1);
         assert_eq!(
-            Topology::of(&spec(0, 0), None),
+            Topology::from_spec(&spec(0, 0), None),
             Err(vec![TopologyProblem::NoControlPlane.into()])
         );
     }

@@ -3,22 +3,21 @@
 use thiserror::Error;
 
 use super::pod_subnet::PodSubnetError;
-use crate::workflow::{Path, Pick};
+use crate::workflow::{KeyPath, SelectorTerm};
 
 /// Why a cluster cannot be created as requested.
 #[derive(Debug, Error, PartialEq, Eq)]
 #[error("{problem}")]
 pub struct TopologyError {
     /// The wrong value in a workflow.
-    // RENAME: path
-    pub(crate) at: Path,
+    pub(crate) path: KeyPath,
     problem: TopologyProblem,
 }
 
 impl From<TopologyProblem> for TopologyError {
     fn from(problem: TopologyProblem) -> Self {
         Self {
-            at: problem.path(),
+            path: problem.path(),
             problem,
         }
     }
@@ -65,8 +64,8 @@ pub(super) enum TopologyProblem {
 }
 
 impl TopologyProblem {
-    fn path(&self) -> Path {
-        let cluster = Path::default().key("cluster");
+    fn path(&self) -> KeyPath {
+        let cluster = KeyPath::default().key("cluster");
         match self {
             Self::NoMember
             | Self::TooFewEtcdNodes { .. }
@@ -97,7 +96,7 @@ pub(super) enum NodeVersionProblem {
     #[error("{0:?} is not a complete Kubernetes version; write it as in v1.35.4")]
     IncompleteVersion(String),
     #[error("{0} is known only when etcd runs; name the nodes instead")]
-    DependsOnEtcd(Pick),
+    DependsOnEtcd(SelectorTerm),
     #[error("{node} is etcd alone: there is no Kubernetes on it")]
     EtcdNode { node: String },
     #[error("{node} always has the cluster's version; set that with `kubernetes`")]

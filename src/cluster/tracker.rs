@@ -7,23 +7,21 @@ use std::time::Duration;
 use thiserror::Error;
 use tokio::task::JoinSet;
 
-use super::inventory::{Found, InventoryError, attach_node, node_index, node_role};
+use super::inventory::{ExistingCluster, InventoryError, attach_node, node_index, node_role};
 use super::node::{ClockMismatch, Node, NodeError, Role};
-use crate::engine::{Container, Runtime};
+use crate::engine::{Container, ContainerEngine};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The nodes of a cluster as of the last update, and the connections to them.
-// RENAME: ClusterTracker
-pub struct Following {
-    runtime: Arc<dyn Runtime>,
-    nodes: BTreeMap<String, Followed>,
+pub struct ClusterTracker {
+    runtime: Arc<dyn ContainerEngine>,
+    nodes: BTreeMap<String, TrackedNode>,
     attempts: JoinSet<FinishedAttempt>,
     clock_mismatch: Option<ClockMismatch>,
 }
 
-// RENAME: TrackedNode
-pub struct Followed {
+pub struct TrackedNode {
     pub role: Role,
     pub index: u8,
     /// Its container's state.
@@ -31,12 +29,11 @@ pub struct Followed {
     /// The connection to it, after the first successful attempt.
     pub node: Option<Arc<Node>>,
     /// Why the last attempt to connect failed.
-    // RENAME: connect_error
-    pub why: Option<String>,
+    pub connect_error: Option<String>,
     is_connecting: bool,
 }
 
-impl Followed {
+impl TrackedNode {
     /// A node whose state is not known yet.
     pub fn new(role: Role, index: u8) -> Self {
         Self {
@@ -44,13 +41,13 @@ impl Followed {
             index,
             state: String::new(),
             node: None,
-            why: None,
+            connect_error: None,
             is_connecting: false,
         }
     }
 
     fn awaits_first_attempt(&self) -> bool {
-        self.state == "running" && self.node.is_none() && self.why.is_none()
+        self.state == "running" && self.node.is_none() && self.connect_error.is_none()
     }
 }
 
@@ -73,9 +70,9 @@ enum ConnectError {
     Failed(#[from] InventoryError),
 }
 
-impl Following {
+impl ClusterTracker {
     /// Starts without nodes.
-    pub fn new(runtime: Arc<dyn Runtime>) -> Self {
+    pub fn new(runtime: Arc<dyn ContainerEngine>) -> Self {
         Self {
             runtime,
             nodes: BTreeMap::new(),
@@ -86,15 +83,18 @@ impl Following {
 
     /// Updates the nodes from the containers' labels, and begins to connect to running nodes without a connection. `is_lost`: has the
     /// connection to this node ended? Returns the nodes whose containers are gone.
-    // RENAME: update
-    pub fn look(&mut self, cluster: &Found, is_lost: impl Fn(&str) -> bool) -> Vec<String> {
+    pub fn update(
+        &mut self,
+        cluster: &ExistingCluster,
+        is_lost: impl Fn(&str) -> bool,
+    ) -> Vec<String> {
         let removed = self.forget_removed_nodes(&cluster.nodes);
 
         for container in &cluster.nodes {
             let tracked = self
                 .nodes
                 .entry(container.name.clone())
-                .or_insert_with(|| Followed::new(node_role(container), node_index(container)));
+                .or_insert_with(|| TrackedNode::new(node_role(container), node_index(container)));
             tracked.state.clone_from(&container.state);
 
             let needs_connection = tracked.node.is_none() || is_lost(&container.name);
@@ -123,15 +123,14 @@ impl Following {
     }
 
     /// Waits for the next attempt to end; returns the node if this was its first connection.
-    // RENAME: finish_next_attempt
-    pub async fn reached(&mut self) -> Option<Arc<Node>> {
+    pub async fn finish_next_attempt(&mut self) -> Option<Arc<Node>> {
         let Some(Ok(attempt)) = self.attempts.join_next().await else {
             return std::future::pending().await;
         };
 
         let tracked = self.nodes.get_mut(&attempt.node_name)?;
         tracked.is_connecting = false;
-        tracked.why = attempt.result.as_ref().err().map(ToString::to_string);
+        tracked.connect_error = attempt.result.as_ref().err().map(ToString::to_string);
 
         match attempt.result {
             Ok(Connection::First(node)) => {
@@ -147,9 +146,8 @@ impl Following {
     }
 
     /// Has each running node been reached, or at least tried?
-    // RENAME: has_tried_all_nodes
-    pub fn tried(&self) -> bool {
-        !self.nodes.values().any(Followed::awaits_first_attempt)
+    pub fn has_tried_all_nodes(&self) -> bool {
+        !self.nodes.values().any(TrackedNode::awaits_first_attempt)
     }
 
     /// The error of a node with another clock, which no later attempt can change.
@@ -158,14 +156,14 @@ impl Following {
     }
 
     /// The nodes by name.
-    pub fn nodes(&self) -> &BTreeMap<String, Followed> {
+    pub fn nodes(&self) -> &BTreeMap<String, TrackedNode> {
         &self.nodes
     }
 }
 
 /// Connects to a node, again if it is `known`.
 async fn attempt_connection(
-    runtime: Arc<dyn Runtime>,
+    runtime: Arc<dyn ContainerEngine>,
     container: Container,
     known: Option<Arc<Node>>,
 ) -> FinishedAttempt {
@@ -180,7 +178,7 @@ async fn attempt_connection(
 }
 
 async fn connect(
-    runtime: &Arc<dyn Runtime>,
+    runtime: &Arc<dyn ContainerEngine>,
     container: &Container,
 ) -> Result<Connection, ConnectError> {
     match attach_node(runtime, container, CONNECT_TIMEOUT).await? {
@@ -190,7 +188,7 @@ async fn connect(
 }
 
 async fn reconnect(node: &Node) -> Result<Connection, ConnectError> {
-    node.renew(CONNECT_TIMEOUT)
+    node.reconnect(CONNECT_TIMEOUT)
         .await
         .map_err(InventoryError::from)?;
     Ok(Connection::Renewed)

@@ -29,9 +29,8 @@ const QUERY_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Cluster {
     /// Checks that the node is Ready, its static pods are Ready, and its etcd member is a started voter.
-    // RENAME: check_node_settled
-    pub async fn settled(&self, node: &Node) -> Result<(), String> {
-        let (ready_nodes, _) = self.ready_nodes().await?;
+    pub async fn check_node_settled(&self, node: &Node) -> Result<(), String> {
+        let (ready_nodes, _) = self.node_readiness().await?;
         if !ready_nodes.contains(&node.name) {
             return Err("its Node object is not Ready".into());
         }
@@ -64,8 +63,7 @@ impl Cluster {
     ///
     /// # Errors
     /// What runs instead.
-    // RENAME: check_image_tags
-    pub async fn runs(
+    pub async fn check_image_tags(
         &self,
         node: &Node,
         kubernetes: &str,
@@ -133,7 +131,7 @@ impl KubeletUptime {
     /// `None` if the node does not report it.
     async fn read(node: &Node) -> Option<Self> {
         let output = node
-            .script(KUBELET_UPTIME_SCRIPT, &[], QUERY_TIMEOUT)
+            .run_script(KUBELET_UPTIME_SCRIPT, &[], QUERY_TIMEOUT)
             .await
             .ok()?;
         let (started_at, now) = output.trim().split_once(' ')?;
@@ -194,9 +192,11 @@ async fn check_is_voter(node: &Node) -> Result<(), String> {
         .await
         .map_err(|error| format!("etcd: {error}"))?;
 
-    match Member::of_node(&members, &node.name, node.address).filter(|member| member.started()) {
+    match Member::find_for_node(&members, &node.name, node.address)
+        .filter(|member| member.has_started())
+    {
         None => Err("etcd has no started member at its address".into()),
-        Some(member) if member.learner => Err("its etcd member is a learner".into()),
+        Some(member) if member.is_learner => Err("its etcd member is a learner".into()),
         Some(_) => Ok(()),
     }
 }

@@ -14,51 +14,46 @@ use futures_util::stream::BoxStream;
 use tokio::io::AsyncWrite;
 
 use super::archive::Tar;
-pub use super::archive::only_file;
+pub use super::archive::read_single_file;
 pub use super::error::Result;
 use super::label::Labels;
 pub use crate::sys::process::Pipe;
 
 /// The engine's description of itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
-// RENAME: EngineInfo
-pub struct Engine {
+pub struct EngineInfo {
     /// Name and version, `Docker 20.10.24`.
     pub name: String,
     /// The version in use, `1.41`.
-    // RENAME: api_version
-    pub api: String,
+    pub api_version: String,
     /// `1` or `2`.
     pub cgroup_version: String,
     /// The architecture of its containers, with Go's names, `amd64`.
     pub arch: String,
-    pub host: Host,
+    pub host: EngineHost,
 }
 
-impl Engine {
+impl EngineInfo {
     pub fn describe(&self) -> String {
         format!(
             "{} (API {}, cgroup v{})",
-            self.name, self.api, self.cgroup_version
+            self.name, self.api_version, self.cgroup_version
         )
     }
 }
 
 /// The machine that the engine runs on, as reported by the engine. Unknown values are empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-// RENAME: EngineHost
-pub struct Host {
+pub struct EngineHost {
     /// The kernel's release.
     pub kernel: String,
     /// The folder for images, containers and volumes.
-    // RENAME: data_dir
-    pub store: String,
+    pub data_dir: String,
     /// The file system of that folder: `extfs`, `xfs`, `btrfs`.
     pub filesystem: String,
     /// `cgroupfs`, `systemd` or `none`.
     pub cgroup_driver: String,
-    // RENAME: is_rootless
-    pub rootless: bool,
+    pub is_rootless: bool,
     /// The process that listens on its socket, if it runs on this machine.
     pub pid: Option<i32>,
 }
@@ -131,14 +126,12 @@ pub struct NetworkSpec {
 pub struct Subnet(pub [u8; 3]);
 
 impl Subnet {
-    // RENAME: containing
-    pub fn of(address: Ipv4Addr) -> Self {
+    pub fn containing(address: Ipv4Addr) -> Self {
         let [a, b, c, _] = address.octets();
         Self([a, b, c])
     }
 
-    // RENAME: address
-    pub fn host(self, last_byte: u8) -> Ipv4Addr {
+    pub fn address(self, last_byte: u8) -> Ipv4Addr {
         let [a, b, c] = self.0;
         Ipv4Addr::new(a, b, c, last_byte)
     }
@@ -146,7 +139,7 @@ impl Subnet {
 
 impl fmt::Display for Subnet {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/24", self.host(0))
+        write!(f, "{}/24", self.address(0))
     }
 }
 
@@ -181,133 +174,114 @@ pub struct Image {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-// RENAME: PullProgress
-pub struct Pulling {
+pub struct PullProgress {
     /// As the engine names it: `Downloading`, `Extracting`.
-    // RENAME: status
-    pub doing: String,
+    pub status: String,
     /// Over all layers.
-    // RENAME: done_bytes
-    pub done: u64,
+    pub done_bytes: u64,
     /// Of the layers that were started.
-    // RENAME: total_bytes
-    pub total: u64,
+    pub total_bytes: u64,
 }
 
 /// A process's output in chunks, which are not lines. Ends when the process ends.
-// RENAME: ExecOutputStream
-pub type Pieces = BoxStream<'static, Result<(Pipe, Bytes)>>;
+pub type ExecOutputStream = BoxStream<'static, Result<(Pipe, Bytes)>>;
 
 /// A process started in a container. Dropping it does not end the process: the engine has no call for that.
 pub struct Exec {
     pub id: String,
     /// Its standard input.
     pub input: Pin<Box<dyn AsyncWrite + Send>>,
-    pub output: Pieces,
+    pub output: ExecOutputStream,
 }
 
 /// The engine. Errors name the object of the call. Removing something that does not exist succeeds.
 #[async_trait]
-// RENAME: ContainerEngine
-pub trait Runtime: Send + Sync {
+pub trait ContainerEngine: Send + Sync {
     /// Whether a call timed out that may still create something. Only implementations with timeouts can know.
-    // RENAME: has_unanswered_creations
-    fn has_open_calls(&self) -> bool {
+    fn has_unanswered_creations(&self) -> bool {
         false
     }
 
-    // RENAME: info
-    async fn engine(&self) -> Result<Engine>;
+    async fn info(&self) -> Result<EngineInfo>;
 
     /// Containers with all these labels (`key` or `key=value`), running or not.
-    // RENAME: list_containers
-    async fn containers(&self, labels: &[String]) -> Result<Vec<Container>>;
+    async fn list_containers(&self, labels: &[String]) -> Result<Vec<Container>>;
 
-    /// Fails with [`super::Fault::NotFound`] if it does not exist.
-    // RENAME: inspect_container
-    async fn container(&self, name: &str) -> Result<Container>;
+    /// Fails with [`super::EngineErrorKind::NotFound`] if it does not exist.
+    async fn inspect_container(&self, name: &str) -> Result<Container>;
 
     /// Does not start it.
-    // RENAME: create_container
-    async fn create(&self, spec: &ContainerSpec) -> Result<()>;
+    async fn create_container(&self, spec: &ContainerSpec) -> Result<()>;
 
     /// Does nothing if it is running.
-    // RENAME: start_container
-    async fn start(&self, name: &str) -> Result<()>;
+    async fn start_container(&self, name: &str) -> Result<()>;
 
     /// Sends a signal (`SIGKILL`, `SIGHUP`, …) to the first process of a container.
-    // RENAME: signal_container
-    async fn signal(&self, name: &str, signal: &str) -> Result<()>;
+    async fn signal_container(&self, name: &str, signal: &str) -> Result<()>;
 
     /// Sends a container its stop signal, and KILL after `grace`; returns when it has ended. Does nothing if it has ended already.
-    // RENAME: stop_container
-    async fn stop(&self, name: &str, grace: Duration) -> Result<()>;
+    async fn stop_container(&self, name: &str, grace: Duration) -> Result<()>;
 
     /// Freezes all processes of a container.
-    // RENAME: pause_container
-    async fn pause(&self, name: &str) -> Result<()>;
+    async fn pause_container(&self, name: &str) -> Result<()>;
 
     /// Does nothing if it is not frozen.
-    // RENAME: resume_container
-    async fn resume(&self, name: &str) -> Result<()>;
+    async fn resume_container(&self, name: &str) -> Result<()>;
 
     /// Kills and removes a container with its anonymous volumes.
-    // RENAME: remove_container
-    async fn remove(&self, name: &str) -> Result<()>;
+    async fn remove_container(&self, name: &str) -> Result<()>;
 
     /// The last lines of the first process's output.
-    // RENAME: container_logs
-    async fn logs(&self, name: &str, lines: usize) -> Result<String>;
+    async fn container_logs(&self, name: &str, lines: usize) -> Result<String>;
 
     /// Unpacks a tar archive to `/` in a container, running or not.
-    // RENAME: upload_archive
-    async fn put(&self, name: &str, tar: Tar) -> Result<()>;
+    async fn upload_archive(&self, name: &str, tar: Tar) -> Result<()>;
 
     /// Writes a file or folder of a container to `writer` as a tar archive.
-    // RENAME: download_archive
-    async fn get(&self, name: &str, path: &str, writer: &mut (dyn Write + Send)) -> Result<()>;
+    async fn download_archive(
+        &self,
+        name: &str,
+        path: &str,
+        writer: &mut (dyn Write + Send),
+    ) -> Result<()>;
 
     /// Starts a process in a running container.
     async fn exec(&self, name: &str, argv: &[String]) -> Result<Exec>;
 
     /// `None` while it runs.
-    // RENAME: exec_exit_code
-    async fn exec_code(&self, id: &str) -> Result<Option<i64>>;
+    async fn exec_exit_code(&self, id: &str) -> Result<Option<i64>>;
 
     /// Networks with all these labels; all networks if the list is empty.
-    // RENAME: list_networks
-    async fn networks(&self, labels: &[String]) -> Result<Vec<Network>>;
+    async fn list_networks(&self, labels: &[String]) -> Result<Vec<Network>>;
 
-    /// Fails with [`super::Fault::SubnetTaken`] if the subnet overlaps with another one.
+    /// Fails with [`super::EngineErrorKind::SubnetTaken`] if the subnet overlaps with another one.
     async fn create_network(&self, spec: &NetworkSpec) -> Result<()>;
 
     async fn remove_network(&self, name: &str) -> Result<()>;
 
     /// Volumes with all these labels.
-    // RENAME: list_volumes
-    async fn volumes(&self, labels: &[String]) -> Result<Vec<Volume>>;
+    async fn list_volumes(&self, labels: &[String]) -> Result<Vec<Volume>>;
 
     async fn remove_volume(&self, name: &str) -> Result<()>;
 
     /// Images with all these labels.
-    // RENAME: list_images
-    async fn images(&self, labels: &[String]) -> Result<Vec<Image>>;
+    async fn list_images(&self, labels: &[String]) -> Result<Vec<Image>>;
 
     /// An image by name or id; `None` if it does not exist.
-    // RENAME: inspect_image
-    async fn image(&self, name: &str) -> Result<Option<Image>>;
+    async fn inspect_image(&self, name: &str) -> Result<Option<Image>>;
 
     /// Loads a `docker save` archive from a file.
-    // RENAME: load_image
-    async fn load(&self, archive: &Path) -> Result<()>;
+    async fn load_image(&self, archive: &Path) -> Result<()>;
 
     /// Builds and names an image from a build context with a `Dockerfile`, using the engine's builder. Returns the builder's output.
-    // RENAME: build_image
-    async fn build(&self, name: &str, context: Tar) -> Result<String>;
+    async fn build_image(&self, name: &str, context: Tar) -> Result<String>;
 
     /// Pulls an image, with the credentials of `docker login`. The engine uses its own proxies.
-    // RENAME: pull_image
-    async fn pull(&self, name: &str, on_progress: &mut (dyn FnMut(Pulling) + Send)) -> Result<()>;
+    async fn pull_image(
+        &self,
+        name: &str,
+        on_progress: &mut (dyn FnMut(PullProgress) + Send),
+    ) -> Result<()>;
 
     /// Removes an image's name; the last name also removes the image.
     async fn remove_image(&self, name: &str) -> Result<()>;

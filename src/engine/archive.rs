@@ -18,8 +18,7 @@ const TAR_BLOCK_BYTES: u64 = 512;
 /// Builds a tar archive: files belong to root and have a fixed time; folders are created as needed.
 ///
 /// Paths in the archive are absolute. Adding an entry fails if its path does not fit into a tar header.
-// RENAME: TarBuilder
-pub struct Archive {
+pub struct TarBuilder {
     finished_segments: Vec<Segment>,
     /// The bytes after the last finished segment.
     builder: Builder<Vec<u8>>,
@@ -39,7 +38,7 @@ enum Segment {
     },
 }
 
-impl Default for Archive {
+impl Default for TarBuilder {
     fn default() -> Self {
         Self {
             finished_segments: Vec::new(),
@@ -49,17 +48,15 @@ impl Default for Archive {
     }
 }
 
-impl Archive {
-    // RENAME: add_file
-    pub fn file(&mut self, path: &str, mode: u32, bytes: &[u8]) -> io::Result<()> {
+impl TarBuilder {
+    pub fn add_file(&mut self, path: &str, mode: u32, bytes: &[u8]) -> io::Result<()> {
         let path = path.trim_start_matches('/');
         self.add_parent_dirs(path)?;
         append_bytes(&mut self.builder, path, mode, bytes)
     }
 
     /// Opens `source` now, but only reads it when the archive is sent.
-    // RENAME: add_local_file
-    pub fn copy(&mut self, path: &str, mode: u32, source: &Path) -> io::Result<()> {
+    pub fn add_local_file(&mut self, path: &str, mode: u32, source: &Path) -> io::Result<()> {
         let file = File::open(source).map_err(|error| error_with_path(&error, source))?;
         let size = file
             .metadata()
@@ -81,8 +78,7 @@ impl Archive {
         Ok(())
     }
 
-    // RENAME: add_symlink
-    pub fn link(&mut self, path: &str, target: &str) -> io::Result<()> {
+    pub fn add_symlink(&mut self, path: &str, target: &str) -> io::Result<()> {
         let path = path.trim_start_matches('/');
         self.add_parent_dirs(path)?;
         append_symlink(&mut self.builder, path, target)
@@ -115,10 +111,9 @@ impl From<Vec<u8>> for Tar {
 }
 
 impl Tar {
-    // RENAME: with_single_file
-    pub fn of_file(path: &str, mode: u32, bytes: &[u8]) -> io::Result<Self> {
-        let mut archive = Archive::default();
-        archive.file(path, mode, bytes)?;
+    pub fn with_single_file(path: &str, mode: u32, bytes: &[u8]) -> io::Result<Self> {
+        let mut archive = TarBuilder::default();
+        archive.add_file(path, mode, bytes)?;
         archive.finish()
     }
 
@@ -133,8 +128,7 @@ impl Tar {
     }
 
     /// Fails if a local file cannot be read.
-    // RENAME: into_bytes
-    pub fn read(self) -> io::Result<Vec<u8>> {
+    pub fn into_bytes(self) -> io::Result<Vec<u8>> {
         let mut archive = Vec::new();
         for segment in self.0 {
             match segment {
@@ -204,8 +198,7 @@ pub fn read_files(tar: &[u8]) -> io::Result<Vec<(String, Vec<u8>)>> {
 }
 
 /// The contents of the file in an archive that has only one.
-// RENAME: read_single_file
-pub fn only_file(tar: &[u8]) -> io::Result<Vec<u8>> {
+pub fn read_single_file(tar: &[u8]) -> io::Result<Vec<u8>> {
     match read_files(tar)?.into_iter().next() {
         Some((_, bytes)) => Ok(bytes),
         None => Err(io::Error::new(
@@ -231,16 +224,16 @@ mod tests {
 
     #[test]
     fn parent_folders_are_added_once_except_top_folders() {
-        let mut archive = Archive::default();
+        let mut archive = TarBuilder::default();
         archive
-            .file("/etc/cni/net.d/10-pods.conflist", 0o644, b"{}")
+            .add_file("/etc/cni/net.d/10-pods.conflist", 0o644, b"{}")
             .unwrap();
         archive
-            .file("/etc/cni/net.d/20.conflist", 0o644, b"{}")
+            .add_file("/etc/cni/net.d/20.conflist", 0o644, b"{}")
             .unwrap();
-        archive.link("/kind/a", "/usr/bin/a").unwrap();
+        archive.add_symlink("/kind/a", "/usr/bin/a").unwrap();
 
-        let bytes = archive.finish().unwrap().read().unwrap();
+        let bytes = archive.finish().unwrap().into_bytes().unwrap();
 
         assert_eq!(
             entry_paths(&bytes),
@@ -256,11 +249,11 @@ mod tests {
     }
 
     /// An archive with two small files, and between them whatever `add_entry` adds.
-    fn archive_around(add_entry: impl FnOnce(&mut Archive) -> io::Result<()>) -> Tar {
-        let mut archive = Archive::default();
-        archive.file("/kind/a", 0o644, b"before").unwrap();
+    fn archive_around(add_entry: impl FnOnce(&mut TarBuilder) -> io::Result<()>) -> Tar {
+        let mut archive = TarBuilder::default();
+        archive.add_file("/kind/a", 0o644, b"before").unwrap();
         add_entry(&mut archive).unwrap();
-        archive.file("/kind/b", 0o644, b"after").unwrap();
+        archive.add_file("/kind/b", 0o644, b"after").unwrap();
         archive.finish().unwrap()
     }
 
@@ -272,13 +265,16 @@ mod tests {
         for size in [0, 1, 512, 700_000] {
             let bytes = vec![7; size];
             std::fs::write(&source, &bytes).unwrap();
-            let in_memory = archive_around(|archive| archive.file("/kind/program", 0o755, &bytes));
-            let expected = in_memory.read().unwrap();
+            let in_memory =
+                archive_around(|archive| archive.add_file("/kind/program", 0o755, &bytes));
+            let expected = in_memory.into_bytes().unwrap();
 
-            let to_read = archive_around(|archive| archive.copy("/kind/program", 0o755, &source));
-            assert!(to_read.read().unwrap() == expected, "{size}");
+            let to_read =
+                archive_around(|archive| archive.add_local_file("/kind/program", 0o755, &source));
+            assert!(to_read.into_bytes().unwrap() == expected, "{size}");
 
-            let to_stream = archive_around(|archive| archive.copy("/kind/program", 0o755, &source));
+            let to_stream =
+                archive_around(|archive| archive.add_local_file("/kind/program", 0o755, &source));
             let chunks: Vec<Bytes> = to_stream.into_stream().map(Result::unwrap).collect().await;
             assert!(chunks.concat() == expected, "{size}");
             assert!(

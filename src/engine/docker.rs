@@ -23,11 +23,11 @@ use tokio::net::UnixStream;
 use tokio_util::io::ReaderStream;
 
 use super::api::{
-    Container, ContainerSpec, Engine, Exec, Image, Network, NetworkSpec, Pulling, Runtime, Volume,
-    last_lines,
+    Container, ContainerEngine, ContainerSpec, EngineInfo, Exec, Image, Network, NetworkSpec,
+    PullProgress, Volume, last_lines,
 };
 use super::archive::Tar;
-use super::error::{Fault, Result, RuntimeError};
+use super::error::{EngineError, EngineErrorKind, Result};
 use endpoint::CONNECT_ACTION;
 pub use endpoint::{Endpoint, EndpointSource};
 use error::{ignore_not_found, with_action};
@@ -55,7 +55,7 @@ impl DockerEngine {
     /// Connects to the engine that the `docker` program would use, and negotiates an API version.
     ///
     /// # Errors
-    /// [`Fault::Unreachable`], [`Fault::Denied`], [`Fault::TooOld`].
+    /// [`EngineErrorKind::Unreachable`], [`EngineErrorKind::Denied`], [`EngineErrorKind::TooOld`].
     pub async fn connect() -> Result<Self> {
         let mut engine = Self::connect_to(&Endpoint::choose()?).await?;
         engine.config_dir = endpoint::config_dir();
@@ -63,8 +63,7 @@ impl DockerEngine {
     }
 
     /// Connects to `unix://PATH`, without the user's logins.
-    // RENAME: connect_to_address
-    pub async fn at(address: &str) -> Result<Self> {
+    pub async fn connect_to_address(address: &str) -> Result<Self> {
         let endpoint = Endpoint {
             address: address.to_owned(),
             source: EndpointSource::Variable,
@@ -95,7 +94,7 @@ impl DockerEngine {
 
         let version = api.client_version();
         if (version.major_version, version.minor_version) < MIN_API_VERSION {
-            return Err(endpoint.error(Fault::TooOld, format!("it speaks API {version}")));
+            return Err(endpoint.error(EngineErrorKind::TooOld, format!("it speaks API {version}")));
         }
 
         Ok(Self {
@@ -121,8 +120,8 @@ fn peer_pid(stream: &UnixStream) -> Option<i32> {
 }
 
 #[async_trait]
-impl Runtime for DockerEngine {
-    async fn engine(&self) -> Result<Engine> {
+impl ContainerEngine for DockerEngine {
+    async fn info(&self) -> Result<EngineInfo> {
         let action = "ask the container engine at";
         let version = self
             .api
@@ -135,16 +134,16 @@ impl Runtime for DockerEngine {
             .await
             .map_err(with_action(action, &self.address))?;
 
-        Ok(Engine {
+        Ok(EngineInfo {
             name: response::product_and_version(&version),
-            api: self.api.client_version().to_string(),
+            api_version: self.api.client_version().to_string(),
             cgroup_version: response::text_or_empty(info.cgroup_version.as_ref()),
             arch: version.arch.unwrap_or_default(),
             host: response::host_from_info(info, self.listener_pid),
         })
     }
 
-    async fn containers(&self, labels: &[String]) -> Result<Vec<Container>> {
+    async fn list_containers(&self, labels: &[String]) -> Result<Vec<Container>> {
         let options = query::ListContainersOptions {
             all: true,
             filters: request::label_filters(labels),
@@ -154,12 +153,12 @@ impl Runtime for DockerEngine {
         Ok(summaries.into_iter().map(Container::from).collect())
     }
 
-    async fn container(&self, name: &str) -> Result<Container> {
+    async fn inspect_container(&self, name: &str) -> Result<Container> {
         let details = self.api.inspect_container(name, None).await?;
         Ok(details.into())
     }
 
-    async fn create(&self, spec: &ContainerSpec) -> Result<()> {
+    async fn create_container(&self, spec: &ContainerSpec) -> Result<()> {
         let options = query::CreateContainerOptions {
             name: Some(spec.name.clone()),
             ..Default::default()
@@ -170,18 +169,18 @@ impl Runtime for DockerEngine {
         Ok(())
     }
 
-    async fn start(&self, name: &str) -> Result<()> {
+    async fn start_container(&self, name: &str) -> Result<()> {
         Ok(self.api.start_container(name, None).await?)
     }
 
-    async fn signal(&self, name: &str, signal: &str) -> Result<()> {
+    async fn signal_container(&self, name: &str, signal: &str) -> Result<()> {
         let options = query::KillContainerOptions {
             signal: signal.to_owned(),
         };
         Ok(self.api.kill_container(name, Some(options)).await?)
     }
 
-    async fn stop(&self, name: &str, grace: Duration) -> Result<()> {
+    async fn stop_container(&self, name: &str, grace: Duration) -> Result<()> {
         let grace_seconds = i32::try_from(grace.as_secs()).unwrap_or(i32::MAX);
         let options = query::StopContainerOptions {
             t: Some(grace_seconds),
@@ -190,11 +189,11 @@ impl Runtime for DockerEngine {
         Ok(self.api.stop_container(name, Some(options)).await?)
     }
 
-    async fn pause(&self, name: &str) -> Result<()> {
+    async fn pause_container(&self, name: &str) -> Result<()> {
         Ok(self.api.pause_container(name).await?)
     }
 
-    async fn resume(&self, name: &str) -> Result<()> {
+    async fn resume_container(&self, name: &str) -> Result<()> {
         match self.api.unpause_container(name).await {
             Err(ApiError::DockerResponseServerError { message, .. })
                 if message.contains("is not paused") =>
@@ -205,7 +204,7 @@ impl Runtime for DockerEngine {
         }
     }
 
-    async fn remove(&self, name: &str) -> Result<()> {
+    async fn remove_container(&self, name: &str) -> Result<()> {
         let options = query::RemoveContainerOptions {
             force: true,
             v: true,
@@ -214,7 +213,7 @@ impl Runtime for DockerEngine {
         ignore_not_found(self.api.remove_container(name, Some(options)).await)
     }
 
-    async fn logs(&self, name: &str, lines: usize) -> Result<String> {
+    async fn container_logs(&self, name: &str, lines: usize) -> Result<String> {
         let options = query::LogsOptions {
             stdout: true,
             stderr: true,
@@ -230,7 +229,7 @@ impl Runtime for DockerEngine {
         Ok(log)
     }
 
-    async fn put(&self, name: &str, tar: Tar) -> Result<()> {
+    async fn upload_archive(&self, name: &str, tar: Tar) -> Result<()> {
         let options = query::UploadToContainerOptions {
             path: "/".into(),
             ..Default::default()
@@ -242,7 +241,12 @@ impl Runtime for DockerEngine {
         Ok(())
     }
 
-    async fn get(&self, name: &str, path: &str, writer: &mut (dyn Write + Send)) -> Result<()> {
+    async fn download_archive(
+        &self,
+        name: &str,
+        path: &str,
+        writer: &mut (dyn Write + Send),
+    ) -> Result<()> {
         let target = format!("{name}:{path}");
         let options = query::DownloadFromContainerOptions {
             path: path.to_owned(),
@@ -255,7 +259,7 @@ impl Runtime for DockerEngine {
         while let Some(chunk) = chunks.next().await {
             let chunk = chunk.map_err(with_action("read", &target))?;
             if let Err(error) = writer.write_all(&chunk) {
-                let error = RuntimeError::new(Fault::Other, error.to_string());
+                let error = EngineError::new(EngineErrorKind::Other, error.to_string());
                 return Err(error.with_action("store the data read from", &target));
             }
         }
@@ -266,7 +270,7 @@ impl Runtime for DockerEngine {
         self.start_exec(name, argv, Vec::new(), false).await
     }
 
-    async fn exec_code(&self, id: &str) -> Result<Option<i64>> {
+    async fn exec_exit_code(&self, id: &str) -> Result<Option<i64>> {
         let exec = self.api.inspect_exec(id).await?;
         // some engines report the exit code 0 while the process runs
         if exec.running == Some(true) {
@@ -275,7 +279,7 @@ impl Runtime for DockerEngine {
         Ok(exec.exit_code)
     }
 
-    async fn networks(&self, labels: &[String]) -> Result<Vec<Network>> {
+    async fn list_networks(&self, labels: &[String]) -> Result<Vec<Network>> {
         let options = query::ListNetworksOptions {
             filters: request::label_filters(labels),
         };
@@ -293,7 +297,7 @@ impl Runtime for DockerEngine {
         ignore_not_found(self.api.remove_network(name).await)
     }
 
-    async fn volumes(&self, labels: &[String]) -> Result<Vec<Volume>> {
+    async fn list_volumes(&self, labels: &[String]) -> Result<Vec<Volume>> {
         let options = query::ListVolumesOptions {
             filters: request::label_filters(labels),
         };
@@ -307,7 +311,7 @@ impl Runtime for DockerEngine {
         ignore_not_found(self.api.remove_volume(name, Some(options)).await)
     }
 
-    async fn images(&self, labels: &[String]) -> Result<Vec<Image>> {
+    async fn list_images(&self, labels: &[String]) -> Result<Vec<Image>> {
         let options = query::ListImagesOptions {
             filters: request::label_filters(labels),
             ..Default::default()
@@ -316,19 +320,19 @@ impl Runtime for DockerEngine {
         Ok(summaries.into_iter().map(Image::from).collect())
     }
 
-    async fn image(&self, name: &str) -> Result<Option<Image>> {
+    async fn inspect_image(&self, name: &str) -> Result<Option<Image>> {
         let result = self.api.inspect_image(name).await;
-        match result.map_err(RuntimeError::from) {
+        match result.map_err(EngineError::from) {
             Ok(details) => Ok(Some(details.into())),
-            Err(error) if error.is(Fault::NotFound) => Ok(None),
+            Err(error) if error.has_kind(EngineErrorKind::NotFound) => Ok(None),
             Err(error) => Err(error),
         }
     }
 
-    async fn load(&self, archive: &Path) -> Result<()> {
+    async fn load_image(&self, archive: &Path) -> Result<()> {
         let file = File::open(archive)
             .await
-            .map_err(|error| RuntimeError::new(Fault::Other, error.to_string()))?;
+            .map_err(|error| EngineError::new(EngineErrorKind::Other, error.to_string()))?;
         let chunks = ReaderStream::with_capacity(file, IMAGE_CHUNK_BYTES);
 
         let options = query::ImportImageOptions {
@@ -345,12 +349,12 @@ impl Runtime for DockerEngine {
             .into_iter()
             .find_map(|reply| reply.error_detail?.message);
         match first_error {
-            Some(message) => Err(RuntimeError::new(Fault::Other, message)),
+            Some(message) => Err(EngineError::new(EngineErrorKind::Other, message)),
             None => Ok(()),
         }
     }
 
-    async fn build(&self, name: &str, context: Tar) -> Result<String> {
+    async fn build_image(&self, name: &str, context: Tar) -> Result<String> {
         let options = query::BuildImageOptions {
             t: Some(name.to_owned()),
             rm: true,
@@ -363,14 +367,14 @@ impl Runtime for DockerEngine {
 
         let mut output = String::new();
         loop {
-            match replies.try_next().await.map_err(RuntimeError::from) {
+            match replies.try_next().await.map_err(EngineError::from) {
                 Ok(Some(reply)) => output.push_str(&reply.stream.unwrap_or_default()),
                 Ok(None) => return Ok(output),
                 Err(mut error) => {
                     // the error only names the failed step; the reason is in the output
-                    error.said.push('\n');
+                    error.message.push('\n');
                     error
-                        .said
+                        .message
                         .push_str(&last_lines(&output, BUILD_OUTPUT_LINES));
                     return Err(error);
                 }
@@ -378,7 +382,11 @@ impl Runtime for DockerEngine {
         }
     }
 
-    async fn pull(&self, name: &str, on_progress: &mut (dyn FnMut(Pulling) + Send)) -> Result<()> {
+    async fn pull_image(
+        &self,
+        name: &str,
+        on_progress: &mut (dyn FnMut(PullProgress) + Send),
+    ) -> Result<()> {
         self.pull_with_login(name, on_progress).await
     }
 

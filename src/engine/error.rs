@@ -3,12 +3,11 @@
 use std::fmt;
 
 /// The result of an engine call.
-pub type Result<T, E = RuntimeError> = std::result::Result<T, E>;
+pub type Result<T, E = EngineError> = std::result::Result<T, E>;
 
 /// The kind of a failed engine call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-// RENAME: EngineErrorKind
-pub enum Fault {
+pub enum EngineErrorKind {
     /// Nothing listens on the engine's socket, or the connection was lost.
     Unreachable,
     /// This user has no access to the engine.
@@ -23,12 +22,11 @@ pub enum Fault {
     /// The subnet overlaps with another network, or it has no free address.
     SubnetTaken,
     /// The call may still have been executed.
-    // RENAME: TimedOut
-    Late,
+    TimedOut,
     Other,
 }
 
-impl Fault {
+impl EngineErrorKind {
     fn hint(self) -> Option<&'static str> {
         match self {
             Self::Unreachable => Some(
@@ -38,7 +36,9 @@ impl Fault {
                 "this user may not talk to the engine: run as root, or join the group that owns the socket (`usermod -aG docker USER`, then log in again)",
             ),
             Self::TooOld => Some("joinder needs Docker 20.10 (API 1.41) or newer"),
-            Self::Late => Some("the engine did not answer in time and may still execute the call"),
+            Self::TimedOut => {
+                Some("the engine did not answer in time and may still execute the call")
+            }
             _ => None,
         }
     }
@@ -46,57 +46,56 @@ impl Fault {
 
 /// A failed engine call: the action, its object, and the engine's message.
 #[derive(Debug)]
-// RENAME: EngineError
-pub struct RuntimeError {
+pub struct EngineError {
     /// A verb phrase: `create container`. Empty until [`super::timeouts::limited`] has set it and the target.
-    // RENAME: action
-    pub op: &'static str,
+    pub action: &'static str,
     /// The object of the action.
     pub target: String,
     /// The engine's message.
-    // RENAME: message
-    pub said: String,
-    // RENAME: kind
-    pub fault: Fault,
+    pub message: String,
+    pub kind: EngineErrorKind,
 }
 
-impl RuntimeError {
+impl EngineError {
     /// An error of the current call; [`super::timeouts`] adds the action and its target.
-    pub(super) fn new(kind: Fault, message: String) -> Self {
+    pub(super) fn new(kind: EngineErrorKind, message: String) -> Self {
         Self {
-            op: "",
+            action: "",
             target: String::new(),
-            said: message,
-            fault: kind,
+            message,
+            kind,
         }
     }
 
     pub(super) fn with_action(self, action: &'static str, target: &str) -> Self {
         Self {
-            op: action,
+            action,
             target: target.to_owned(),
             ..self
         }
     }
 
     pub(super) fn has_action(&self) -> bool {
-        !self.op.is_empty()
+        !self.action.is_empty()
     }
 
-    // RENAME: has_kind
-    pub fn is(&self, kind: Fault) -> bool {
-        self.fault == kind
+    pub fn has_kind(&self, kind: EngineErrorKind) -> bool {
+        self.kind == kind
     }
 }
 
-impl fmt::Display for RuntimeError {
+impl fmt::Display for EngineError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "cannot {} {}: {}", self.op, self.target, self.said)?;
-        if let Some(hint) = self.fault.hint() {
+        write!(
+            f,
+            "cannot {} {}: {}",
+            self.action, self.target, self.message
+        )?;
+        if let Some(hint) = self.kind.hint() {
             write!(f, "\nhint: {hint}")?;
         }
         Ok(())
     }
 }
 
-impl std::error::Error for RuntimeError {}
+impl std::error::Error for EngineError {}

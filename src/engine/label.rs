@@ -49,22 +49,19 @@ pub enum Lifetime {
     /// Belongs to this process; `gc` removes it once the process has ended.
     Process,
     /// Exists until it is deleted by name.
-    // RENAME: UntilDeleted
-    Kept,
+    UntilDeleted,
 }
 
-// RENAME: from_pairs
-pub fn of<const N: usize>(pairs: [(&str, &str); N]) -> Labels {
+pub fn from_pairs<const N: usize>(pairs: [(&str, &str); N]) -> Labels {
     pairs
         .map(|(key, value)| (key.to_owned(), value.to_owned()))
         .into()
 }
 
 /// The labels of everything in one run and cluster.
-// RENAME: for_cluster
-pub fn common(run: &str, cluster: &str, lifetime: Lifetime) -> Labels {
+pub fn for_cluster(run: &str, cluster: &str, lifetime: Lifetime) -> Labels {
     let now = Stamp::now().wall.to_string();
-    let mut labels = of([(RUN, run), (CLUSTER, cluster), (CREATED, &now)]);
+    let mut labels = from_pairs([(RUN, run), (CLUSTER, cluster), (CREATED, &now)]);
 
     if lifetime == Lifetime::Process {
         labels.insert(OWNER.to_owned(), Owner::current().to_string());
@@ -83,8 +80,7 @@ pub fn with_role(mut labels: Labels, role: &str) -> Labels {
 
 /// `labels` plus those of kind's and kinder's nodes, so that their commands find the node.
 #[must_use]
-// RENAME: with_kind_labels
-pub fn with_kinds(mut labels: Labels, cluster: &str, role: &str) -> Labels {
+pub fn with_kind_labels(mut labels: Labels, cluster: &str, role: &str) -> Labels {
     for (cluster_key, role_key) in KIND_KEYS {
         labels.insert(cluster_key.to_owned(), cluster.to_owned());
         labels.insert(role_key.to_owned(), role.to_owned());
@@ -103,9 +99,9 @@ mod tests {
 
     #[test]
     fn kind_finds_a_node_by_its_old_and_new_keys() {
-        let labels = with_kinds(Labels::new(), "a", "worker");
+        let labels = with_kind_labels(Labels::new(), "a", "worker");
 
-        let expected = of([
+        let expected = from_pairs([
             ("io.k8s.sigs.kind.cluster", "a"),
             ("io.k8s.sigs.kind.role", "worker"),
             ("io.x-k8s.kind.cluster", "a"),

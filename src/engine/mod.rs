@@ -16,8 +16,8 @@ pub mod timeouts;
 pub mod fake;
 
 pub use api::{
-    Container, ContainerSpec, Engine, Exec, Image, Network, NetworkSpec, Pieces, Pulling, Runtime,
-    Volume,
+    Container, ContainerEngine, ContainerSpec, EngineInfo, Exec, ExecOutputStream, Image, Network,
+    NetworkSpec, PullProgress, Volume,
 };
-pub use archive::{Archive, Tar};
-pub use error::{Fault, RuntimeError};
+pub use archive::{Tar, TarBuilder};
+pub use error::{EngineError, EngineErrorKind};

@@ -84,7 +84,7 @@ mod tests {
     }
 
     fn labels(fingerprint: Option<&str>, created: &str) -> Labels {
-        let mut labels = label::of([(label::CREATED, created)]);
+        let mut labels = label::from_pairs([(label::CREATED, created)]);
         if let Some(fingerprint) = fingerprint {
             labels.insert(label::MACHINE.to_owned(), fingerprint.to_owned());
         }

@@ -9,24 +9,23 @@ use std::time::Duration;
 use async_trait::async_trait;
 
 use super::api::{
-    Container, ContainerSpec, Engine, Exec, Image, Network, NetworkSpec, Pulling, Runtime, Volume,
+    Container, ContainerEngine, ContainerSpec, EngineInfo, Exec, Image, Network, NetworkSpec,
+    PullProgress, Volume,
 };
 use super::archive::Tar;
-use super::error::{Fault, Result, RuntimeError};
-use crate::sys::clock::human;
-use crate::sys::wait::{extended, timeout};
+use super::error::{EngineError, EngineErrorKind, Result};
+use crate::sys::clock::human_duration;
+use crate::sys::wait::{extend_by_patience, timeout};
 
 /// For queries and small changes.
-// RENAME: QUERY_TIMEOUT
-pub const SHORT: Duration = Duration::from_secs(30);
+pub const QUERY_TIMEOUT: Duration = Duration::from_secs(30);
 /// For creating, starting and removing containers on a busy machine.
 const LIFECYCLE_TIMEOUT: Duration = Duration::from_mins(2);
 /// For archives and images.
 const TRANSFER_TIMEOUT: Duration = Duration::from_mins(30);
 
 /// Ends `call` at `limit` with [`Fault::Late`]. Errors that name no action yet get `action` and `target`.
-// RENAME: call_with_timeout
-pub async fn limited<T>(
+pub async fn call_with_timeout<T>(
     limit: Duration,
     action: &'static str,
     target: &str,
@@ -36,22 +35,24 @@ pub async fn limited<T>(
         Ok(Err(error)) if !error.has_action() => Err(error.with_action(action, target)),
         Ok(result) => result,
         Err(_elapsed) => {
-            let message = format!("no answer from the engine in {}", human(extended(limit)));
-            Err(RuntimeError::new(Fault::Late, message).with_action(action, target))
+            let message = format!(
+                "no answer from the engine in {}",
+                human_duration(extend_by_patience(limit))
+            );
+            Err(EngineError::new(EngineErrorKind::TimedOut, message).with_action(action, target))
         }
     }
 }
 
 /// Adds a timeout to each call of another engine.
-// RENAME: TimeoutEngine
-pub struct Deadline {
-    inner: Arc<dyn Runtime>,
+pub struct TimeoutEngine {
+    inner: Arc<dyn ContainerEngine>,
     /// Number of calls that create something and have no answer, or no answer yet.
     unanswered_creations: AtomicUsize,
 }
 
-impl Deadline {
-    pub fn new(inner: Arc<dyn Runtime>) -> Self {
+impl TimeoutEngine {
+    pub fn new(inner: Arc<dyn ContainerEngine>) -> Self {
         Self {
             inner,
             unanswered_creations: AtomicUsize::new(0),
@@ -66,9 +67,11 @@ impl Deadline {
         call: impl Future<Output = Result<()>>,
     ) -> Result<()> {
         self.unanswered_creations.fetch_add(1, Ordering::Relaxed);
-        let result = limited(LIFECYCLE_TIMEOUT, action, target, call).await;
+        let result = call_with_timeout(LIFECYCLE_TIMEOUT, action, target, call).await;
 
-        let has_timed_out = result.as_ref().is_err_and(|error| error.is(Fault::Late));
+        let has_timed_out = result
+            .as_ref()
+            .is_err_and(|error| error.has_kind(EngineErrorKind::TimedOut));
         if !has_timed_out {
             self.unanswered_creations.fetch_sub(1, Ordering::Relaxed);
         }
@@ -77,90 +80,101 @@ impl Deadline {
 }
 
 #[async_trait]
-impl Runtime for Deadline {
-    fn has_open_calls(&self) -> bool {
+impl ContainerEngine for TimeoutEngine {
+    fn has_unanswered_creations(&self) -> bool {
         self.unanswered_creations.load(Ordering::Relaxed) > 0
     }
 
-    async fn engine(&self) -> Result<Engine> {
-        let call = self.inner.engine();
-        limited(SHORT, "reach", "the container engine", call).await
+    async fn info(&self) -> Result<EngineInfo> {
+        let call = self.inner.info();
+        call_with_timeout(QUERY_TIMEOUT, "reach", "the container engine", call).await
     }
 
-    async fn containers(&self, labels: &[String]) -> Result<Vec<Container>> {
-        let call = self.inner.containers(labels);
-        limited(SHORT, "list containers with", &labels.join(" "), call).await
+    async fn list_containers(&self, labels: &[String]) -> Result<Vec<Container>> {
+        let call = self.inner.list_containers(labels);
+        call_with_timeout(
+            QUERY_TIMEOUT,
+            "list containers with",
+            &labels.join(" "),
+            call,
+        )
+        .await
     }
 
-    async fn container(&self, name: &str) -> Result<Container> {
-        let call = self.inner.container(name);
-        limited(SHORT, "inspect container", name, call).await
+    async fn inspect_container(&self, name: &str) -> Result<Container> {
+        let call = self.inner.inspect_container(name);
+        call_with_timeout(QUERY_TIMEOUT, "inspect container", name, call).await
     }
 
-    async fn create(&self, spec: &ContainerSpec) -> Result<()> {
-        let call = self.inner.create(spec);
+    async fn create_container(&self, spec: &ContainerSpec) -> Result<()> {
+        let call = self.inner.create_container(spec);
         self.track_creation("create container", &spec.name, call)
             .await
     }
 
-    async fn start(&self, name: &str) -> Result<()> {
-        let call = self.inner.start(name);
-        limited(LIFECYCLE_TIMEOUT, "start container", name, call).await
+    async fn start_container(&self, name: &str) -> Result<()> {
+        let call = self.inner.start_container(name);
+        call_with_timeout(LIFECYCLE_TIMEOUT, "start container", name, call).await
     }
 
-    async fn signal(&self, name: &str, signal: &str) -> Result<()> {
-        let call = self.inner.signal(name, signal);
-        limited(SHORT, "signal container", name, call).await
+    async fn signal_container(&self, name: &str, signal: &str) -> Result<()> {
+        let call = self.inner.signal_container(name, signal);
+        call_with_timeout(QUERY_TIMEOUT, "signal container", name, call).await
     }
 
-    async fn stop(&self, name: &str, grace: Duration) -> Result<()> {
-        let call = self.inner.stop(name, grace);
-        limited(LIFECYCLE_TIMEOUT + grace, "stop container", name, call).await
+    async fn stop_container(&self, name: &str, grace: Duration) -> Result<()> {
+        let call = self.inner.stop_container(name, grace);
+        call_with_timeout(LIFECYCLE_TIMEOUT + grace, "stop container", name, call).await
     }
 
-    async fn pause(&self, name: &str) -> Result<()> {
-        let call = self.inner.pause(name);
-        limited(SHORT, "pause container", name, call).await
+    async fn pause_container(&self, name: &str) -> Result<()> {
+        let call = self.inner.pause_container(name);
+        call_with_timeout(QUERY_TIMEOUT, "pause container", name, call).await
     }
 
-    async fn resume(&self, name: &str) -> Result<()> {
-        let call = self.inner.resume(name);
-        limited(SHORT, "resume container", name, call).await
+    async fn resume_container(&self, name: &str) -> Result<()> {
+        let call = self.inner.resume_container(name);
+        call_with_timeout(QUERY_TIMEOUT, "resume container", name, call).await
     }
 
-    async fn remove(&self, name: &str) -> Result<()> {
-        let call = self.inner.remove(name);
-        limited(LIFECYCLE_TIMEOUT, "remove container", name, call).await
+    async fn remove_container(&self, name: &str) -> Result<()> {
+        let call = self.inner.remove_container(name);
+        call_with_timeout(LIFECYCLE_TIMEOUT, "remove container", name, call).await
     }
 
-    async fn logs(&self, name: &str, lines: usize) -> Result<String> {
-        let call = self.inner.logs(name, lines);
-        limited(SHORT, "read the log of container", name, call).await
+    async fn container_logs(&self, name: &str, lines: usize) -> Result<String> {
+        let call = self.inner.container_logs(name, lines);
+        call_with_timeout(QUERY_TIMEOUT, "read the log of container", name, call).await
     }
 
-    async fn put(&self, name: &str, tar: Tar) -> Result<()> {
-        let call = self.inner.put(name, tar);
-        limited(TRANSFER_TIMEOUT, "write files into container", name, call).await
+    async fn upload_archive(&self, name: &str, tar: Tar) -> Result<()> {
+        let call = self.inner.upload_archive(name, tar);
+        call_with_timeout(TRANSFER_TIMEOUT, "write files into container", name, call).await
     }
 
-    async fn get(&self, name: &str, path: &str, writer: &mut (dyn Write + Send)) -> Result<()> {
-        let call = self.inner.get(name, path, writer);
-        limited(TRANSFER_TIMEOUT, "read files from container", name, call).await
+    async fn download_archive(
+        &self,
+        name: &str,
+        path: &str,
+        writer: &mut (dyn Write + Send),
+    ) -> Result<()> {
+        let call = self.inner.download_archive(name, path, writer);
+        call_with_timeout(TRANSFER_TIMEOUT, "read files from container", name, call).await
     }
 
     async fn exec(&self, name: &str, argv: &[String]) -> Result<Exec> {
         let call = self.inner.exec(name, argv);
-        limited(SHORT, "run a command in container", name, call).await
+        call_with_timeout(QUERY_TIMEOUT, "run a command in container", name, call).await
     }
 
-    async fn exec_code(&self, id: &str) -> Result<Option<i64>> {
-        let call = self.inner.exec_code(id);
-        limited(SHORT, "inspect exec", id, call).await
+    async fn exec_exit_code(&self, id: &str) -> Result<Option<i64>> {
+        let call = self.inner.exec_exit_code(id);
+        call_with_timeout(QUERY_TIMEOUT, "inspect exec", id, call).await
     }
 
-    async fn networks(&self, labels: &[String]) -> Result<Vec<Network>> {
-        let call = self.inner.networks(labels);
-        limited(SHORT, "list networks with", &labels.join(" "), call).await
+    async fn list_networks(&self, labels: &[String]) -> Result<Vec<Network>> {
+        let call = self.inner.list_networks(labels);
+        call_with_timeout(QUERY_TIMEOUT, "list networks with", &labels.join(" "), call).await
     }
 
     async fn create_network(&self, spec: &NetworkSpec) -> Result<()> {
@@ -171,47 +185,51 @@ impl Runtime for Deadline {
 
     async fn remove_network(&self, name: &str) -> Result<()> {
         let call = self.inner.remove_network(name);
-        limited(LIFECYCLE_TIMEOUT, "remove network", name, call).await
+        call_with_timeout(LIFECYCLE_TIMEOUT, "remove network", name, call).await
     }
 
-    async fn volumes(&self, labels: &[String]) -> Result<Vec<Volume>> {
-        let call = self.inner.volumes(labels);
-        limited(SHORT, "list volumes with", &labels.join(" "), call).await
+    async fn list_volumes(&self, labels: &[String]) -> Result<Vec<Volume>> {
+        let call = self.inner.list_volumes(labels);
+        call_with_timeout(QUERY_TIMEOUT, "list volumes with", &labels.join(" "), call).await
     }
 
     async fn remove_volume(&self, name: &str) -> Result<()> {
         let call = self.inner.remove_volume(name);
-        limited(LIFECYCLE_TIMEOUT, "remove volume", name, call).await
+        call_with_timeout(LIFECYCLE_TIMEOUT, "remove volume", name, call).await
     }
 
-    async fn images(&self, labels: &[String]) -> Result<Vec<Image>> {
-        let call = self.inner.images(labels);
-        limited(SHORT, "list images with", &labels.join(" "), call).await
+    async fn list_images(&self, labels: &[String]) -> Result<Vec<Image>> {
+        let call = self.inner.list_images(labels);
+        call_with_timeout(QUERY_TIMEOUT, "list images with", &labels.join(" "), call).await
     }
 
-    async fn image(&self, name: &str) -> Result<Option<Image>> {
-        let call = self.inner.image(name);
-        limited(SHORT, "inspect image", name, call).await
+    async fn inspect_image(&self, name: &str) -> Result<Option<Image>> {
+        let call = self.inner.inspect_image(name);
+        call_with_timeout(QUERY_TIMEOUT, "inspect image", name, call).await
     }
 
-    async fn load(&self, archive: &Path) -> Result<()> {
+    async fn load_image(&self, archive: &Path) -> Result<()> {
         let target = archive.display().to_string();
-        let call = self.inner.load(archive);
-        limited(TRANSFER_TIMEOUT, "load image archive", &target, call).await
+        let call = self.inner.load_image(archive);
+        call_with_timeout(TRANSFER_TIMEOUT, "load image archive", &target, call).await
     }
 
-    async fn build(&self, name: &str, context: Tar) -> Result<String> {
-        let call = self.inner.build(name, context);
-        limited(TRANSFER_TIMEOUT, "build image", name, call).await
+    async fn build_image(&self, name: &str, context: Tar) -> Result<String> {
+        let call = self.inner.build_image(name, context);
+        call_with_timeout(TRANSFER_TIMEOUT, "build image", name, call).await
     }
 
-    async fn pull(&self, name: &str, on_progress: &mut (dyn FnMut(Pulling) + Send)) -> Result<()> {
-        let call = self.inner.pull(name, on_progress);
-        limited(TRANSFER_TIMEOUT, "pull image", name, call).await
+    async fn pull_image(
+        &self,
+        name: &str,
+        on_progress: &mut (dyn FnMut(PullProgress) + Send),
+    ) -> Result<()> {
+        let call = self.inner.pull_image(name, on_progress);
+        call_with_timeout(TRANSFER_TIMEOUT, "pull image", name, call).await
     }
 
     async fn remove_image(&self, name: &str) -> Result<()> {
         let call = self.inner.remove_image(name);
-        limited(LIFECYCLE_TIMEOUT, "remove image", name, call).await
+        call_with_timeout(LIFECYCLE_TIMEOUT, "remove image", name, call).await
     }
 }

@@ -14,8 +14,7 @@ pub struct ClientCall {
     /// The node that was called; empty for calls through the load balancer.
     pub node: String,
     #[serde(rename = "op")]
-    // RENAME: kind
-    pub op: Op,
+    pub kind: CallKind,
     /// The key, without the run's prefix.
     pub key: String,
     /// The value written or read; `None` if the key did not exist.
@@ -25,8 +24,7 @@ pub struct ClientCall {
     /// When its result was known.
     pub ended: Stamp,
     #[serde(rename = "end")]
-    // RENAME: outcome
-    pub end: CallEnd,
+    pub outcome: CallOutcome,
     /// etcd's revision in the answer; 0 if there was none.
     pub revision: u64,
 }
@@ -40,8 +38,7 @@ impl ClientCall {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-// RENAME: CallKind
-pub enum Op {
+pub enum CallKind {
     Write,
     /// A linearizable read.
     Read,
@@ -49,33 +46,28 @@ pub enum Op {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "is", rename_all = "kebab-case")]
-// RENAME: CallOutcome
-pub enum CallEnd {
+pub enum CallOutcome {
     Ok,
     /// It failed and had no effect.
     Failed {
         #[serde(rename = "why")]
-        // RENAME: reason
-        why: String,
+        reason: String,
     },
     /// It may have taken effect, or may still do so.
     Unknown {
         #[serde(rename = "why")]
-        // RENAME: reason
-        why: String,
+        reason: String,
     },
 }
 
 /// What etcd holds of everything the clients wrote.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-// RENAME: FinalRead
-pub struct Kept {
+pub struct FinalRead {
     /// When the read began: all writes acknowledged before then must be included.
     pub began: Stamp,
     /// The numbers of the writes to unique keys that were found, as inclusive ranges, by key prefix.
     #[serde(rename = "own")]
-    // RENAME: unique_keys
-    pub own: BTreeMap<String, Vec<(u64, u64)>>,
+    pub unique_keys: BTreeMap<String, Vec<(u64, u64)>>,
     /// A read of each register.
     pub registers: Vec<ClientCall>,
 }

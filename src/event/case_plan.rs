@@ -17,13 +17,11 @@ pub struct CasePlan {
     pub patience: u32,
     /// Programs that the user provided instead of those in the image: `kubeadm`, `kubelet`, `etcd`.
     #[serde(rename = "replaced")]
-    // RENAME: replaced_programs
-    pub replaced: Vec<String>,
+    pub replaced_programs: Vec<String>,
     /// Whether the user named an image that is not a release, so that its versions do not say which bugs it has.
     #[serde(default)]
     #[serde(rename = "own_image")]
-    // RENAME: has_custom_image
-    pub own_image: bool,
+    pub has_custom_image: bool,
     /// The image that the cluster is created from.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node_image: Option<Box<UsedImage>>,
@@ -50,8 +48,7 @@ pub struct UsedImage {
     /// Its short ID, if it is the user's own build: that may be built again under the same name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[serde(rename = "own_id")]
-    // RENAME: custom_id
-    pub own_id: Option<String>,
+    pub custom_id: Option<String>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -63,13 +60,11 @@ pub struct TaskPlan {
     pub name: String,
     /// What it does, in a few words.
     #[serde(rename = "what")]
-    // RENAME: summary
-    pub what: String,
+    pub summary: String,
     /// A longer description; may be empty.
     pub description: String,
     #[serde(rename = "limit")]
-    // RENAME: timeout
-    pub limit: Duration,
+    pub timeout: Duration,
     /// Whether it runs even after a failure or a stop.
     pub force: bool,
 }

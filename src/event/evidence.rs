@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Before, Kept, Member, Outcome, StepFailure};
+use super::{FinalRead, JoinPreconditions, Member, Outcome, StepFailure};
 use crate::sys::clock::Stamp;
 
 /// A fact that a task is judged by.
@@ -21,13 +21,11 @@ pub enum Evidence {
         nodes: Vec<String>,
         /// The state before they join, or why nothing can be predicted.
         #[serde(rename = "before")]
-        // RENAME: preconditions
-        before: Result<Before, String>,
+        preconditions: Result<JoinPreconditions, String>,
     },
     /// The step has ended. Not published if the run was stopped, and then nothing is judged.
     #[serde(rename = "step")]
-    // RENAME: StepEnded
-    Step {
+    StepEnded {
         /// How it ended, before anything was judged.
         outcome: Outcome,
         /// How many nodes failed to join, if that is the only reason why the step failed.
@@ -48,11 +46,9 @@ pub enum Evidence {
     Window {
         /// The only expectation that this applies to, `promotion` or `leader`; `None` for all others.
         #[serde(rename = "only")]
-        // RENAME: only_for
-        only: Option<String>,
+        only_for: Option<String>,
         #[serde(rename = "to")]
-        // RENAME: end
-        to: Stamp,
+        end: Stamp,
     },
     /// `members`, and what failed joins left behind.
     Members {
@@ -62,11 +58,10 @@ pub enum Evidence {
     /// `nodes`.
     Nodes {
         /// The Node objects, or why they could not be listed.
-        nodes: Result<Readiness, String>,
+        nodes: Result<NodeReadiness, String>,
         /// Time since the end of the step.
         #[serde(rename = "after")]
-        // RENAME: elapsed
-        after: Duration,
+        elapsed: Duration,
     },
     /// `progress`: a new Deployment.
     Deployment {
@@ -74,8 +69,7 @@ pub enum Evidence {
         available: Result<(), String>,
         /// Time since it was created.
         #[serde(rename = "after")]
-        // RENAME: elapsed
-        after: Duration,
+        elapsed: Duration,
     },
     /// `logs`: where a text was searched for.
     Log {
@@ -86,29 +80,24 @@ pub enum Evidence {
         nodes: Vec<String>,
         /// Nodes whose log could not be read, each with the reason.
         #[serde(rename = "unread")]
-        // RENAME: unreadable
-        unread: Vec<String>,
+        unreadable: Vec<String>,
         /// Whether the component has not run on any node, so that there was no log to search.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         never_ran: bool,
     },
     /// `lostWrites` and `staleReads`.
     #[serde(rename = "kept")]
-    // RENAME: FinalRead
-    Kept {
+    FinalRead {
         /// What etcd holds of everything joinder's clients wrote, or why it could not be read.
         #[serde(rename = "kept")]
-        // RENAME: read
-        kept: Result<Kept, String>,
+        read: Result<FinalRead, String>,
     },
 }
 
 /// The names of the Node objects that an API server lists.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-// RENAME: NodeReadiness
-pub struct Readiness {
+pub struct NodeReadiness {
     pub ready: Vec<String>,
     #[serde(rename = "waiting")]
-    // RENAME: not_ready
-    pub waiting: Vec<String>,
+    pub not_ready: Vec<String>,
 }

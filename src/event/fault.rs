@@ -11,37 +11,31 @@ use crate::sys::clock::Stamp;
     rename_all = "kebab-case",
     rename_all_fields = "snake_case"
 )]
-// RENAME: FaultStatus
-pub enum FaultMoment {
+pub enum FaultStatus {
     /// It waits for its trigger.
     Armed,
     /// It was triggered and injected.
     #[serde(rename = "done")]
-    // RENAME: Triggered
-    Done {
+    Triggered {
         #[serde(rename = "by")]
-        // RENAME: trigger
-        by: String,
+        trigger: String,
         /// When the injection began.
         began: Stamp,
         /// Nodes whose members cannot serve because of it.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         #[serde(rename = "down")]
-        // RENAME: down_nodes
-        down: Vec<String>,
+        down_nodes: Vec<String>,
         /// If false, the members of those nodes recover by themselves.
         #[serde(default)]
         #[serde(rename = "lasts")]
-        // RENAME: lasts_until_healed
-        lasts: bool,
+        lasts_until_healed: bool,
         /// Whether it stops processes or disturbs the network. Other faults change files, or only kubeadm's calls.
         #[serde(default)]
         interrupts: bool,
     },
     /// There is proof that it took effect.
     #[serde(rename = "bit")]
-    // RENAME: Confirmed
-    Injected {
+    Confirmed {
         /// A counter, a process that has ended, a delayed call.
         proof: String,
     },
@@ -50,14 +44,12 @@ pub enum FaultMoment {
     /// It could not be injected or healed.
     Failed {
         #[serde(rename = "why")]
-        // RENAME: reason
-        why: String,
+        reason: String,
     },
     /// It does not apply here, which does not count as passed.
     NotApplicable {
         #[serde(rename = "why")]
-        // RENAME: reason
-        why: String,
+        reason: String,
     },
 }
 
@@ -74,14 +66,11 @@ pub struct EtcdCall {
     pub ended: Stamp,
     /// etcd's gRPC status code, 0 for OK; `None` if it did not answer.
     #[serde(rename = "answered")]
-    // RENAME: status_code
-    pub answered: Option<u32>,
+    pub status_code: Option<u32>,
     /// etcd's error message, or why there was no answer.
     #[serde(rename = "said")]
-    // RENAME: message
-    pub said: String,
+    pub message: String,
     /// How a fault changed the answer, and which fault; `None` if kubeadm got etcd's answer unchanged.
     #[serde(rename = "disturbed")]
-    // RENAME: disturbance
-    pub disturbed: Option<String>,
+    pub disturbance: Option<String>,
 }

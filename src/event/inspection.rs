@@ -19,8 +19,7 @@ pub struct NotCollected(pub String);
 
 impl NotCollected {
     /// From an error that occurred in a node or on the way there.
-    // RENAME: from_error
-    pub fn because(error: impl std::fmt::Display) -> Self {
+    pub fn from_error(error: impl std::fmt::Display) -> Self {
         Self(error.to_string())
     }
 }
@@ -34,15 +33,14 @@ pub struct Inspection {
     pub address: Ipv4Addr,
     /// What kubeadm was asked to do.
     #[serde(rename = "inputs")]
-    // RENAME: kubeadm_inputs
-    pub inputs: KubeadmInputs,
+    pub kubeadm_inputs: KubeadmInputs,
     /// The files and folders that are kubeadm's business, by path.
-    pub files: BTreeMap<String, File>,
+    pub files: BTreeMap<String, InspectedFile>,
     pub node_object: Collected<NodeObject>,
     /// Where its etcd keeps the database and the log.
     pub etcd_storage: Collected<Vec<StoredFile>>,
     /// What was tried on it; `None` after `init`.
-    pub probes: Option<Probes>,
+    pub probes: Option<ProbeResults>,
 }
 
 /// Everything that decides what kubeadm writes on a node.
@@ -99,21 +97,19 @@ pub enum PatchKind {
 
 /// A file or a folder.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-// RENAME: InspectedFile
-pub struct File {
+pub struct InspectedFile {
     /// Its permissions.
     pub mode: u32,
     /// `USER:GROUP`, as numbers.
     pub owner: String,
     /// Whether it was written, or as a folder created, while kubeadm ran. Otherwise it is the user's or the image's.
     pub is_new: bool,
-    pub content: Content,
+    pub content: FileContent,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-// RENAME: FileContent
-pub enum Content {
+pub enum FileContent {
     Folder,
     /// A manifest or the kubelet's configuration. The kubelet's flags are a document with the list `command`.
     Document(Value),
@@ -129,7 +125,7 @@ pub enum Content {
     Other,
 }
 
-impl Content {
+impl FileContent {
     /// The fingerprints of the public keys in it.
     pub fn public_keys(&self) -> BTreeSet<String> {
         match self {
@@ -165,8 +161,7 @@ pub struct Certificate {
     pub organizations: BTreeSet<String>,
     /// The host names and addresses that it is valid for.
     #[serde(rename = "names")]
-    // RENAME: alt_names
-    pub names: BTreeSet<String>,
+    pub alt_names: BTreeSet<String>,
     /// What it may be used for, as in `client auth`.
     pub usages: BTreeSet<String>,
     /// The algorithm and size of its key, as in `RSA-2048`.
@@ -197,16 +192,14 @@ pub struct StoredFile {
     pub path: String,
     /// Its path on the node; `None` if it exists only in the container.
     #[serde(rename = "on_node")]
-    // RENAME: node_path
-    pub on_node: Option<String>,
+    pub node_path: Option<String>,
     /// The type of its file system.
     pub file_system: String,
 }
 
 /// What was tried on a control plane that has joined.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-// RENAME: ProbeResults
-pub struct Probes {
+pub struct ProbeResults {
     /// Each socket on which its etcd listens, asked without a certificate.
     pub listeners: Collected<Vec<Listener>>,
     /// A write to its etcd.
@@ -216,7 +209,7 @@ pub struct Probes {
     /// The URLs that it advertises.
     pub advertised: Collected<BTreeSet<AdvertisedUrl>>,
     /// What the other control planes see, by node.
-    pub neighbours: BTreeMap<String, Collected<Neighbour>>,
+    pub neighbours: BTreeMap<String, Collected<NeighbourView>>,
 }
 
 /// A socket of etcd.
@@ -246,8 +239,7 @@ pub enum Service {
 
 /// What another control plane sees.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-// RENAME: NeighbourView
-pub struct Neighbour {
+pub struct NeighbourView {
     /// For each advertised URL, the address at which a server with a valid certificate answered.
     pub reached: BTreeMap<String, Collected<IpAddr>>,
     /// The fingerprints in its own files of [`SHARED_KEYS`], by path.
@@ -268,8 +260,7 @@ pub const SHARED_KEYS: [&str; 8] = [
     "/etc/kubernetes/pki/sa.pub",
 ];
 /// The folder of the manifests of static pods.
-// RENAME: MANIFESTS_DIR
-pub const MANIFESTS: &str = "/etc/kubernetes/manifests";
+pub const MANIFESTS_DIR: &str = "/etc/kubernetes/manifests";
 /// The kubelet's configuration, and the part of it that belongs to one node.
 pub const KUBELET_CONFIGS: [&str; 2] = [
     "/var/lib/kubelet/config.yaml",
@@ -281,7 +272,7 @@ impl Inspection {
     /// The document in the file with this path.
     pub fn document(&self, path: &str) -> Option<&Value> {
         match &self.files.get(path)?.content {
-            Content::Document(document) => Some(document),
+            FileContent::Document(document) => Some(document),
             _ => None,
         }
     }
@@ -289,7 +280,7 @@ impl Inspection {
     /// The certificates in the file with this path; none if there is no such file.
     pub fn certificates(&self, path: &str) -> &[Certificate] {
         match self.files.get(path).map(|file| &file.content) {
-            Some(Content::Certificates(certificates)) => certificates,
+            Some(FileContent::Certificates(certificates)) => certificates,
             _ => &[],
         }
     }

@@ -7,65 +7,52 @@ use serde::{Deserialize, Serialize};
 
 /// The state of the cluster before control planes join, and how they join.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-// RENAME: JoinPreconditions
-pub struct Before {
+pub struct JoinPreconditions {
     /// Version of the joining nodes' kubeadm, `v1.36.3`.
     #[serde(rename = "kubeadm")]
-    // RENAME: kubeadm_version
-    pub kubeadm: String,
+    pub kubeadm_version: String,
     /// Version of the existing voters, `3.6.16`.
     #[serde(rename = "etcd")]
-    // RENAME: etcd_version
-    pub etcd: String,
+    pub etcd_version: String,
     /// Voters in the member list.
     pub voters: usize,
     /// Voters that do not answer, including the joining node's own entry.
     #[serde(rename = "down")]
-    // RENAME: down_voters
-    pub down: usize,
+    pub down_voters: usize,
     /// Learners of other nodes that nobody will promote.
     #[serde(rename = "stale")]
-    // RENAME: stale_learners
-    pub stale: usize,
+    pub stale_learners: usize,
     /// The maximum number of learners (`--max-learners`).
     #[serde(rename = "limit")]
-    // RENAME: max_learners
-    pub limit: usize,
+    pub max_learners: usize,
     /// What the member list already holds for the joining node.
     #[serde(rename = "own")]
-    // RENAME: membership
-    pub own: Own,
+    pub membership: ExistingMembership,
     #[serde(rename = "no_space")]
-    // RENAME: has_nospace_alarm
-    pub no_space: bool,
+    pub has_nospace_alarm: bool,
     /// Number of control planes that join.
     pub joiners: usize,
     /// Whether they join in parallel; otherwise one after the other.
     #[serde(rename = "at_once")]
-    // RENAME: in_parallel
-    pub at_once: bool,
+    pub in_parallel: bool,
     #[serde(rename = "limits")]
-    // RENAME: timeouts
-    pub limits: Limits,
+    pub timeouts: JoinTimeouts,
 }
 
 /// What the member list holds for a node that joins with an empty data directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", rename_all_fields = "snake_case")]
-// RENAME: ExistingMembership
-pub enum Own {
+pub enum ExistingMembership {
     Nothing,
     /// A learner that never started.
     Unstarted,
     /// A member that had started, and whose data is lost.
     Wiped {
         #[serde(rename = "learner")]
-        // RENAME: is_learner
-        learner: bool,
+        is_learner: bool,
         /// Whether it has followed the current leader, which then still counts its old log as present. `None` if unknown.
         #[serde(rename = "followed")]
-        // RENAME: followed_leader
-        followed: Option<bool>,
+        followed_leader: Option<bool>,
         /// Whether it had 90 % of the leader's current log. `None` if unknown, or too close to tell.
         in_sync: Option<bool>,
     },
@@ -73,8 +60,7 @@ pub enum Own {
 
 /// kubeadm's timeouts for a join.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-// RENAME: JoinTimeouts
-pub struct Limits {
+pub struct JoinTimeouts {
     /// How long each call to etcd is retried.
     pub etcd_api_call: Duration,
     /// How long kubeadm waits for the kubelet's certificate.
@@ -83,7 +69,7 @@ pub struct Limits {
     pub discovery: Duration,
 }
 
-impl Default for Limits {
+impl Default for JoinTimeouts {
     /// kubeadm's defaults (`app/constants/constants.go`).
     fn default() -> Self {
         Self {
@@ -94,26 +80,30 @@ impl Default for Limits {
     }
 }
 
-impl fmt::Display for Before {
+impl fmt::Display for JoinPreconditions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let plural = if self.voters == 1 { "" } else { "s" };
         write!(f, "{} voter{plural}", self.voters)?;
-        if self.down > 0 {
-            write!(f, ", {} down", self.down)?;
+        if self.down_voters > 0 {
+            write!(f, ", {} down", self.down_voters)?;
         }
-        if self.stale > 0 {
-            write!(f, ", {} stale learner, limit {}", self.stale, self.limit)?;
+        if self.stale_learners > 0 {
+            write!(
+                f,
+                ", {} stale learner, limit {}",
+                self.stale_learners, self.max_learners
+            )?;
         }
 
-        if let Some(membership) = self.own.describe() {
+        if let Some(membership) = self.membership.describe() {
             write!(f, ", {membership}")?;
         }
-        if self.no_space {
+        if self.has_nospace_alarm {
             write!(f, ", alarm NOSPACE")?;
         }
 
         if self.joiners > 1 {
-            let order = if self.at_once {
+            let order = if self.in_parallel {
                 "in parallel"
             } else {
                 "one after the other"
@@ -124,14 +114,14 @@ impl fmt::Display for Before {
     }
 }
 
-impl Own {
+impl ExistingMembership {
     fn describe(self) -> Option<String> {
         match self {
             Self::Nothing => None,
             Self::Unstarted => Some("an unnamed learner left by the joining node".to_owned()),
             Self::Wiped {
-                learner: is_learner,
-                followed: followed_leader,
+                is_learner,
+                followed_leader,
                 in_sync,
             } => {
                 let member = if is_learner { "named learner" } else { "voter" };

@@ -18,28 +18,26 @@ pub mod upstream;
 mod verdict;
 pub mod write_ids;
 
-pub use call::{CallEnd, ClientCall, Kept, Op};
+pub use call::{CallKind, CallOutcome, ClientCall, FinalRead};
 pub use case_plan::{CasePlan, TaskPlan, UsedImage};
-pub use evidence::{Evidence, Readiness};
-pub use fault::{EtcdCall, FaultMoment};
+pub use evidence::{Evidence, NodeReadiness};
+pub use fault::{EtcdCall, FaultStatus};
 pub use inspection::{Collected, Inspection, NotCollected};
-pub use join_preconditions::{Before, Limits, Own};
+pub use join_preconditions::{ExistingMembership, JoinPreconditions, JoinTimeouts};
 pub use node::{NodeChange, Role};
-pub use notice::{EtcdWord, Notice};
+pub use notice::{EtcdLogMessage, Notice};
 pub use observation::{
-    EtcdMetrics, EtcdSample, Member, MemberId, MemberStatus, Usage, address_of, describe_members,
+    EtcdMetrics, EtcdSample, Member, MemberId, MemberStatus, ResourceUsage, describe_members,
+    parse_address,
 };
 pub use span::SpanKind;
-pub use types::{Entry, Event, Moment, Work};
+pub use types::{Event, EventRecord, MemberMilestone, Operation};
 pub use verdict::{Judgement, Outcome, StepFailure, Verdict};
 
 /// Version of the event stream's format, in its first event. Increased when readers have to change.
-// RENAME: EVENT_FORMAT
-pub const FORMAT: u32 = 4;
+pub const EVENT_FORMAT: u32 = 4;
 /// The oldest format that can still be read. Format 3 has `undecided` for `inconclusive`.
-// RENAME: OLDEST_EVENT_FORMAT
-pub const OLDEST_FORMAT: u32 = 3;
+pub const OLDEST_EVENT_FORMAT: u32 = 3;
 
 /// The task name, with number 0, in [`Event::Judged`] for invariants: they belong to the whole case.
-// RENAME: INVARIANTS_TASK
-pub const INVARIANTS: &str = "invariants";
+pub const INVARIANTS_TASK: &str = "invariants";

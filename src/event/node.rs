@@ -3,9 +3,9 @@
 use serde::{Deserialize, Serialize};
 
 use crate::sys::clock::Stamp;
-use crate::sys::words;
+use crate::sys::string_enum;
 
-words! {
+string_enum! {
     /// The role of a node, named as in kind's and kinder's role labels.
     #[derive(PartialOrd, Ord, Hash)]
     Role {
@@ -25,8 +25,7 @@ impl Role {
     }
 
     /// The role for a label's value or a part of a name.
-    // RENAME: from_name
-    pub fn of(name: &str) -> Option<Self> {
+    pub fn from_name(name: &str) -> Option<Self> {
         [Self::ControlPlane, Self::Worker, Self::Etcd]
             .into_iter()
             .find(|role| role.as_str() == name)
@@ -40,8 +39,7 @@ pub enum NodeChange {
     /// joinder lost its agent on the node: nothing is known of the node until its next sample.
     AgentLost {
         #[serde(rename = "why")]
-        // RENAME: reason
-        why: String,
+        reason: String,
     },
     /// The workflow stops the node's etcd member.
     EtcdStopped {

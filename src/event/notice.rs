@@ -5,8 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::MemberId;
 use super::upstream::etcd::LogMessage;
 
-// RENAME: EtcdLogMessage
-pub type EtcdWord = LogMessage;
+pub type EtcdLogMessage = LogMessage;
 
 /// Something that happened in a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -18,15 +17,13 @@ pub enum Notice {
         component: String,
         /// How often it has started since the agent has been watching.
         #[serde(rename = "times")]
-        // RENAME: start_count
-        times: u32,
+        start_count: u32,
     },
     /// The kubelet requested its certificate, or was refused.
     CertificateRequest {
         /// The kubelet's log message.
         #[serde(rename = "said")]
-        // RENAME: message
-        said: String,
+        message: String,
     },
     /// The kubelet has its client certificate.
     KubeletCertificate,
@@ -48,21 +45,18 @@ pub enum Notice {
         revision: u64,
         /// The compacted revision: hashes can only be compared if this is the same.
         #[serde(rename = "compacted")]
-        // RENAME: compact_revision
-        compacted: u64,
+        compact_revision: u64,
         hash: u32,
     },
     /// A voter that answers did not give the hash of its data.
     NoDataHash {
         #[serde(rename = "why")]
-        // RENAME: reason
-        why: String,
+        reason: String,
     },
     /// A line of etcd's log, with etcd's own time.
     EtcdLog {
         #[serde(rename = "word")]
-        // RENAME: message
-        word: EtcdWord,
+        message: EtcdLogMessage,
         /// The member it is about; the node's own if it names none.
         member: Option<MemberId>,
     },

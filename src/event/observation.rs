@@ -63,32 +63,32 @@ pub struct Member {
     pub name: String,
     pub peer_urls: Vec<String>,
     #[serde(rename = "learner")]
-    // RENAME: is_learner
-    pub learner: bool,
+    pub is_learner: bool,
 }
 
 impl Member {
     /// Whether it has started and published its name.
-    // RENAME: has_started
-    pub fn started(&self) -> bool {
+    pub fn has_started(&self) -> bool {
         !self.name.is_empty()
     }
 
     /// Whether one of its peer URLs has this address.
-    // RENAME: has_address
-    pub fn is_at(&self, address: Ipv4Addr) -> bool {
+    pub fn has_address(&self, address: Ipv4Addr) -> bool {
         self.peer_urls
             .iter()
-            .any(|url| address_of(url) == Some(address))
+            .any(|url| parse_address(url) == Some(address))
     }
 
     /// A node's member in a list: by its peer address, because a member can have any name. If no member has that address, by the name
     /// of the node's container.
-    // RENAME: find_for_node
-    pub fn of_node<'a>(members: &'a [Self], node: &str, address: Ipv4Addr) -> Option<&'a Self> {
+    pub fn find_for_node<'a>(
+        members: &'a [Self],
+        node: &str,
+        address: Ipv4Addr,
+    ) -> Option<&'a Self> {
         members
             .iter()
-            .find(|member| member.is_at(address))
+            .find(|member| member.has_address(address))
             .or_else(|| members.iter().find(|member| member.name == node))
     }
 
@@ -99,8 +99,12 @@ impl Member {
 
     /// `cp-2 (learner, not started)`.
     fn describe(&self) -> String {
-        let kind = if self.learner { "learner" } else { "voter" };
-        let state = if self.started() { "" } else { ", not started" };
+        let kind = if self.is_learner { "learner" } else { "voter" };
+        let state = if self.has_started() {
+            ""
+        } else {
+            ", not started"
+        };
         format!("{} ({kind}{state})", self.label())
     }
 }
@@ -112,8 +116,7 @@ pub fn describe_members(members: &[Member]) -> String {
 }
 
 /// The address in `https://10.213.0.2:2380`, or in `10.213.0.2:2379`.
-// RENAME: parse_address
-pub fn address_of(url: &str) -> Option<Ipv4Addr> {
+pub fn parse_address(url: &str) -> Option<Ipv4Addr> {
     let host = url.split_once("://").map_or(url, |(_, host)| host);
     host.split([':', '/']).next()?.parse().ok()
 }
@@ -126,21 +129,18 @@ pub struct MemberStatus {
     /// Its cluster's id, hexadecimal like member ids; 0 if the event lacks it.
     #[serde(default)]
     #[serde(rename = "cluster")]
-    // RENAME: cluster_id
-    pub cluster: MemberId,
+    pub cluster_id: MemberId,
     /// The member that it considers the leader; 0 if none.
     pub leader: MemberId,
     /// Raft term.
     pub term: u64,
     #[serde(rename = "index")]
-    // RENAME: raft_index
-    pub index: u64,
+    pub raft_index: u64,
     /// Size of its database on disk in bytes.
     pub db_size: u64,
     /// Whether it considers itself a learner.
     #[serde(rename = "learner")]
-    // RENAME: is_learner
-    pub learner: bool,
+    pub is_learner: bool,
     pub version: String,
     /// Alarms and other errors that it reports.
     pub errors: Vec<String>,
@@ -156,7 +156,7 @@ impl MemberStatus {
         self.id == other.id
             && self.leader == other.leader
             && self.term == other.term
-            && self.learner == other.learner
+            && self.is_learner == other.is_learner
     }
 }
 
@@ -165,8 +165,7 @@ impl MemberStatus {
 pub struct EtcdSample {
     /// When the answer arrived.
     #[serde(rename = "seen")]
-    // RENAME: observed_at
-    pub seen: Stamp,
+    pub observed_at: Stamp,
     /// The member list as this member holds it; `None` if it gave none (learners refuse to).
     pub members: Option<Vec<Member>>,
     /// Its status; `None` if it gave none.
@@ -175,22 +174,18 @@ pub struct EtcdSample {
     pub error: Option<String>,
     /// Milliseconds since this member last returned its list, which is when new entries can have appeared. `None` for its first list.
     #[serde(rename = "gap_ms")]
-    // RENAME: ms_since_last_list
-    pub gap_ms: Option<u64>,
+    pub ms_since_last_list: Option<u64>,
     /// Number of samples since the last published one, including this one. Samples that repeat the last one are counted, not published.
     #[serde(rename = "looks")]
-    // RENAME: samples_taken
-    pub looks: u64,
+    pub samples_taken: u64,
     /// Number of samples since then that could not start in time because an answer was late.
     #[serde(rename = "missed")]
-    // RENAME: samples_missed
-    pub missed: u64,
+    pub samples_missed: u64,
 }
 
 impl EtcdSample {
     /// Whether this shows a reader something new. Changed indexes and sizes alone do not count.
-    // RENAME: differs_from
-    pub fn differs(&self, previous: &Self) -> bool {
+    pub fn differs_from(&self, previous: &Self) -> bool {
         let has_same_status = match (&self.status, &previous.status) {
             (Some(new), Some(old)) => {
                 new.has_same_raft_role(old)
@@ -209,8 +204,7 @@ impl EtcdSample {
 
 /// Resource usage of a component. Counters start with the component; the other values are current.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-// RENAME: ResourceUsage
-pub struct Usage {
+pub struct ResourceUsage {
     /// CPU time in microseconds.
     pub cpu_us: u64,
     /// Memory currently charged to it, including page cache, in bytes.
@@ -247,12 +241,10 @@ pub struct EtcdMetrics {
     pub lacks_active_peers: bool,
     /// Bytes sent to peers (`etcd_network_peer_sent_bytes_total`, summed).
     #[serde(rename = "peer_sent")]
-    // RENAME: peer_sent_bytes
-    pub peer_sent: u64,
+    pub peer_sent_bytes: u64,
     /// Bytes received from peers (`etcd_network_peer_received_bytes_total`, summed).
     #[serde(rename = "peer_received")]
-    // RENAME: peer_received_bytes
-    pub peer_received: u64,
+    pub peer_received_bytes: u64,
     /// 99th percentile of the WAL fsync durations in seconds, as the upper limit of the histogram's bucket
     /// (`etcd_disk_wal_fsync_duration_seconds`); `None` before the first fsync.
     pub fsync_p99: Option<f64>,
@@ -282,23 +274,23 @@ mod tests {
 
     fn sample(index: u64, learner: bool) -> EtcdSample {
         EtcdSample {
-            seen: Stamp::now(),
+            observed_at: Stamp::now(),
             members: None,
             status: Some(MemberStatus {
-                index,
-                learner,
+                raft_index: index,
+                is_learner: learner,
                 ..Default::default()
             }),
             error: None,
-            gap_ms: None,
-            looks: 1,
-            missed: 0,
+            ms_since_last_list: None,
+            samples_taken: 1,
+            samples_missed: 0,
         }
     }
 
     #[test]
     fn a_growing_index_is_nothing_new_but_a_promotion_is() {
-        assert!(!sample(2, true).differs(&sample(1, true)));
-        assert!(sample(2, false).differs(&sample(2, true)));
+        assert!(!sample(2, true).differs_from(&sample(1, true)));
+        assert!(sample(2, false).differs_from(&sample(2, true)));
     }
 }

@@ -2,22 +2,26 @@
 
 use serde_json::Value;
 
-use super::{CasePlan, Entry, Event};
+use super::{CasePlan, Event, EventRecord};
 use crate::sys::secret::{self, MASK};
 
-impl Entry {
+impl EventRecord {
     /// The entry without secrets. Those that a case names at its start are masked in later entries too, also where they have no name.
     #[must_use]
-    // RENAME: mask_secrets
-    pub fn masked(self) -> Self {
-        if let Event::CaseStarted { vars, choice, .. } = &self.event {
+    pub fn mask_secrets(self) -> Self {
+        if let Event::CaseStarted {
+            vars,
+            matrix_values: choice,
+            ..
+        } = &self.event
+        {
             for (name, value) in vars.iter().chain(choice) {
                 secret::remember_variable(name, value);
             }
             secret::remember_from(&self.event);
         }
 
-        match secret::masked(&self.event) {
+        match secret::mask_data(&self.event) {
             Some(event) => Self { event, ..self },
             None => self,
         }

@@ -1,8 +1,8 @@
 //! How the time of a join is spent.
 
-use crate::sys::words;
+use crate::sys::string_enum;
 
-words! {
+string_enum! {
     /// A named part of a node's join.
     #[derive(PartialOrd, Ord)]
     SpanKind {

@@ -6,22 +6,21 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    CasePlan, ClientCall, Collected, EtcdCall, EtcdMetrics, EtcdSample, Evidence, FaultMoment,
-    Inspection, Judgement, MemberId, NodeChange, Notice, Outcome, Role, SpanKind, TaskPlan, Usage,
+    CasePlan, ClientCall, Collected, EtcdCall, EtcdMetrics, EtcdSample, Evidence, FaultStatus,
+    Inspection, Judgement, MemberId, NodeChange, Notice, Outcome, ResourceUsage, Role, SpanKind,
+    TaskPlan,
 };
 use crate::sys::clock::Stamp;
 
 /// An event with its number and time.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(expecting = "struct Entry")]
-// RENAME: EventRecord
-pub struct Entry {
+pub struct EventRecord {
     /// Counts from 1 without gaps.
     pub seq: u64,
     /// When it was published. Observations carry their own, earlier time.
     #[serde(flatten)]
-    // RENAME: time
-    pub at: Stamp,
+    pub time: Stamp,
     #[serde(flatten)]
     pub event: Event,
 }
@@ -40,11 +39,9 @@ pub enum Event {
         format: u32,
         /// The run's id, which is a label of everything it creates.
         #[serde(rename = "run")]
-        // RENAME: run_id
-        run: String,
+        run_id: String,
         #[serde(rename = "joinder")]
-        // RENAME: joinder_version
-        joinder: String,
+        joinder_version: String,
         /// The container engine.
         engine: String,
     },
@@ -53,8 +50,7 @@ pub enum Event {
         /// Counts from 1.
         index: usize,
         #[serde(rename = "of")]
-        // RENAME: case_count
-        of: usize,
+        case_count: usize,
         /// Its name, unique in the run and the same in each run: the file name without extension, and the matrix values.
         case: String,
         /// The language version of its file: 1 is kinder's. 2 if the event lacks it.
@@ -62,12 +58,10 @@ pub enum Event {
         language: u32,
         /// Its matrix values, in the order of the file.
         #[serde(rename = "choice")]
-        // RENAME: matrix_values
-        choice: Vec<(String, String)>,
+        matrix_values: Vec<(String, String)>,
         /// The command that runs it again; empty if it was not made from a file.
         #[serde(rename = "repeat")]
-        // RENAME: repeat_command
-        repeat: String,
+        repeat_command: String,
         /// The folder of its artifacts below the run's folder; empty for the run's folder itself.
         folder: String,
         /// Its file, as named by the user.
@@ -110,23 +104,19 @@ pub enum Event {
         outcome: Outcome,
         /// Whether this makes the run fail, after `force` and `ignoreError`.
         #[serde(rename = "counts")]
-        // RENAME: counts_as_failure
-        counts: bool,
+        counts_as_failure: bool,
         #[serde(rename = "took")]
-        // RENAME: duration
-        took: Duration,
+        duration: Duration,
     },
     /// A command of a task wrote a line.
     Output {
         #[serde(rename = "index")]
-        // RENAME: task_index
-        index: usize,
+        task_index: usize,
         /// The node; empty for a process on this machine.
         node: String,
         /// Whether it was written to standard error.
         #[serde(rename = "error")]
-        // RENAME: is_stderr
-        error: bool,
+        is_stderr: bool,
         /// The line, secrets removed.
         line: String,
     },
@@ -136,37 +126,30 @@ pub enum Event {
         index: usize,
         /// The first task whose failure counts.
         #[serde(rename = "failed")]
-        // RENAME: failed_task
-        failed: Option<String>,
+        failed_task: Option<String>,
         /// Whether a verdict was inconclusive.
         #[serde(alias = "undecided")]
         inconclusive: bool,
         /// Whether something could not be removed.
         #[serde(rename = "left")]
-        // RENAME: has_leftovers
-        left: bool,
+        has_leftovers: bool,
         /// Whether a signal stopped it before anything had failed. It then proves nothing.
         #[serde(default)]
         stopped: bool,
         #[serde(rename = "took")]
-        // RENAME: duration
-        took: Duration,
+        duration: Duration,
     },
     /// An operation on a node or the cluster ended. Durations are summed from these events.
     #[serde(rename = "worked")]
-    // RENAME: OperationFinished
-    Worked {
+    OperationFinished {
         #[serde(rename = "work")]
-        // RENAME: operation
-        work: Work,
+        operation: Operation,
         /// The node, or the cluster's name.
         #[serde(rename = "on")]
-        // RENAME: target
-        on: String,
+        target: String,
         began: Stamp,
         #[serde(rename = "took")]
-        // RENAME: duration
-        took: Duration,
+        duration: Duration,
     },
     /// A node container is running.
     NodeUp {
@@ -195,8 +178,7 @@ pub enum Event {
         node: String,
         /// When the node read it.
         #[serde(rename = "seen")]
-        // RENAME: observed_at
-        seen: Stamp,
+        observed_at: Stamp,
         /// The line, secrets removed.
         line: String,
     },
@@ -205,8 +187,7 @@ pub enum Event {
         node: String,
         /// When the node read the line that shows it.
         #[serde(rename = "seen")]
-        // RENAME: observed_at
-        seen: Stamp,
+        observed_at: Stamp,
         /// The phase as kubeadm's output names it: `check-etcd`, `etcd`, `kubelet-start`, …
         phase: String,
     },
@@ -215,46 +196,39 @@ pub enum Event {
         node: String,
         /// Exit code; `None` when it was killed.
         #[serde(rename = "code")]
-        // RENAME: exit_code
-        code: Option<i32>,
+        exit_code: Option<i32>,
         /// The phase that its error names, or else the last one that it announced.
         phase: Option<String>,
         /// kubeadm's error message, if it failed.
         error: Option<String>,
         #[serde(rename = "took")]
-        // RENAME: duration
-        took: Duration,
+        duration: Duration,
     },
     /// A sample of a node's etcd member that shows something new.
     #[serde(rename = "etcd")]
-    // RENAME: EtcdSampled
-    Etcd {
+    EtcdSampled {
         node: String,
         sample: EtcdSample,
     },
     /// Resource usage of a component, once a second.
     #[serde(rename = "used")]
-    // RENAME: UsageSampled
-    Used {
+    UsageSampled {
         node: String,
         /// `node` for everything in the node, or `etcd`, `kube-apiserver`, `kubelet`.
         component: String,
         /// When the node read it.
         #[serde(rename = "seen")]
-        // RENAME: observed_at
-        seen: Stamp,
+        observed_at: Stamp,
         /// Counters since the component's start, and current values.
-        usage: Usage,
+        usage: ResourceUsage,
     },
     /// etcd's own metrics, once a second.
     #[serde(rename = "metrics")]
-    // RENAME: MetricsSampled
-    Metrics {
+    MetricsSampled {
         node: String,
         /// When the node read them.
         #[serde(rename = "seen")]
-        // RENAME: observed_at
-        seen: Stamp,
+        observed_at: Stamp,
         metrics: EtcdMetrics,
     },
     /// Something happened in a node.
@@ -262,76 +236,63 @@ pub enum Event {
         node: String,
         /// When, as precisely as the node can tell.
         #[serde(rename = "seen")]
-        // RENAME: observed_at
-        seen: Stamp,
+        observed_at: Stamp,
         #[serde(flatten)]
         notice: Notice,
     },
     /// How part of a node's join time was spent. The spans of one node do not overlap, except `join`, which covers all of them.
     #[serde(rename = "span")]
-    // RENAME: JoinSpan
-    Span {
+    JoinSpan {
         node: String,
         #[serde(rename = "span")]
-        // RENAME: kind
-        span: SpanKind,
+        kind: SpanKind,
         began: Stamp,
         #[serde(rename = "took")]
-        // RENAME: duration
-        took: Duration,
+        duration: Duration,
     },
     /// A call of one of joinder's own clients has ended.
     #[serde(rename = "called")]
-    // RENAME: ClientCallFinished
-    Called {
+    ClientCallFinished {
         call: ClientCall,
     },
     /// A fault changed its state.
     #[serde(rename = "fault")]
-    // RENAME: FaultChanged
-    Fault {
+    FaultChanged {
         /// The task it belongs to, counted from 1.
         #[serde(rename = "index")]
-        // RENAME: task_index
-        index: usize,
+        task_index: usize,
         /// Its id in the file.
         id: String,
         /// The affected node; empty before it is known.
         node: String,
         #[serde(rename = "what")]
-        // RENAME: description
-        what: String,
+        description: String,
         #[serde(rename = "moment")]
-        // RENAME: status
-        moment: FaultMoment,
+        status: FaultStatus,
     },
     /// A call from kubeadm to etcd ended. Only published if a proxy runs between them.
     #[serde(rename = "proxied")]
-    // RENAME: EtcdCallProxied
-    Proxied {
+    EtcdCallProxied {
         /// The node whose kubeadm called.
         node: String,
         call: EtcdCall,
     },
     /// A member was first seen to have reached a milestone.
     #[serde(rename = "member")]
-    // RENAME: MemberMilestone
-    Member {
+    MemberMilestone {
         id: MemberId,
         /// Its name; empty before it has one.
         name: String,
         #[serde(rename = "moment")]
-        // RENAME: milestone
-        moment: Moment,
+        milestone: MemberMilestone,
         #[serde(rename = "seen")]
-        // RENAME: observed_at
-        seen: Stamp,
+        observed_at: Stamp,
     },
     /// A control plane was inspected after kubeadm had set it up.
     Inspected {
         node: String,
         /// What kubeadm had done: `init` or `join`.
-        after: Work,
+        after: Operation,
         /// When the inspection began.
         began: Stamp,
         inspection: Collected<Box<Inspection>>,
@@ -340,8 +301,7 @@ pub enum Event {
     Evidence {
         /// The task, counted from 1.
         #[serde(rename = "index")]
-        // RENAME: task_index
-        index: usize,
+        task_index: usize,
         #[serde(flatten)]
         evidence: Evidence,
     },
@@ -349,11 +309,9 @@ pub enum Event {
     Judged {
         /// The task it belongs to, counted from 1.
         #[serde(rename = "index")]
-        // RENAME: task_index
-        index: usize,
+        task_index: usize,
         #[serde(rename = "task")]
-        // RENAME: task_name
-        task: String,
+        task_name: String,
         judgement: Judgement,
     },
     /// Resources were removed.
@@ -361,8 +319,7 @@ pub enum Event {
         removed: Vec<String>,
         /// What could not be removed, each with the reason.
         #[serde(rename = "left")]
-        // RENAME: leftovers
-        left: Vec<String>,
+        leftovers: Vec<String>,
     },
     Note {
         text: String,
@@ -373,11 +330,9 @@ pub enum Event {
     /// The last event.
     RunFinished {
         #[serde(rename = "exit")]
-        // RENAME: exit_code
-        exit: u8,
+        exit_code: u8,
         #[serde(rename = "took")]
-        // RENAME: duration
-        took: Duration,
+        duration: Duration,
     },
 }
 
@@ -397,8 +352,7 @@ impl Event {
 /// A point on an etcd member's way into the cluster, or out of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-// RENAME: MemberMilestone
-pub enum Moment {
+pub enum MemberMilestone {
     /// First seen in a member list, as a learner.
     Announced,
     /// First seen in a member list, as a voter: a founding member, or one that was added as a voter.
@@ -420,8 +374,7 @@ pub enum Moment {
 /// Operations whose durations are recorded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-// RENAME: Operation
-pub enum Work {
+pub enum Operation {
     /// Creating the network, the nodes and the load balancer, until containerd's CRI answers on each node.
     CreateNodes,
     /// One node: creating the container, writing files, starting it.
@@ -442,7 +395,7 @@ pub enum Work {
     Delete,
 }
 
-impl Work {
+impl Operation {
     /// Whether it applies to the whole cluster and not to one node.
     pub fn is_cluster_wide(self) -> bool {
         matches!(

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::sys::clock::human;
+use crate::sys::clock::human_duration;
 
 /// How a task ended, before policies such as `ignoreError` are applied.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,8 +22,7 @@ pub enum Outcome {
     /// Its timeout expired.
     TimedOut {
         #[serde(rename = "limit")]
-        // RENAME: timeout
-        limit: Duration,
+        timeout: Duration,
     },
     /// A signal, or another task's failure, stopped it.
     Stopped,
@@ -38,7 +37,9 @@ impl Outcome {
     pub fn reason(&self) -> Option<String> {
         match self {
             Self::Failed { reason } | Self::NotStarted { reason } => Some(reason.clone()),
-            Self::TimedOut { limit } => Some(format!("timed out after {}", human(*limit))),
+            Self::TimedOut { timeout: limit } => {
+                Some(format!("timed out after {}", human_duration(*limit)))
+            }
             _ => None,
         }
     }
@@ -65,8 +66,7 @@ pub enum Verdict {
     Pass,
     /// It failed in exactly the way that is listed as known for this version.
     #[serde(rename = "known")]
-    // RENAME: KnownFailure
-    Known,
+    KnownFailure,
     /// It could not be observed, or the measurements were too noisy.
     #[serde(alias = "undecided")]
     Inconclusive,
@@ -75,8 +75,7 @@ pub enum Verdict {
 
 impl Verdict {
     /// Inconclusive if neither is certain.
-    // RENAME: from_certainty
-    pub fn of(certainly_fails: bool, certainly_passes: bool) -> Self {
+    pub fn from_certainty(certainly_fails: bool, certainly_passes: bool) -> Self {
         match (certainly_fails, certainly_passes) {
             (true, _) => Self::Fail,
             (false, true) => Self::Pass,
@@ -93,12 +92,10 @@ pub struct Judgement {
     pub verdict: Verdict,
     /// What was expected, in words.
     #[serde(rename = "wanted")]
-    // RENAME: expected
-    pub wanted: String,
+    pub expected: String,
     /// What was seen, in words.
     #[serde(rename = "saw")]
-    // RENAME: actual
-    pub saw: String,
+    pub actual: String,
     /// Numbers of the events that show it.
     pub evidence: Vec<u64>,
 }
@@ -106,8 +103,7 @@ pub struct Judgement {
 impl Judgement {
     /// The verdict on an invariant in a record of joinder 0.2.0 or older: what such a record lacks is not applicable.
     #[must_use]
-    // RENAME: adjust_for_old_record
-    pub fn of_old_record(self) -> Self {
+    pub fn adjust_for_old_record(self) -> Self {
         if self.verdict == Verdict::Inconclusive {
             Self {
                 verdict: Verdict::NotApplicable,

@@ -4,13 +4,11 @@
 //! Numbers are assigned in the order in which calls begin, and never reused in a run.
 
 /// Registers shared by all writers of etcd.
-// RENAME: REGISTER_COUNT
-pub const REGISTERS: u64 = 4;
+pub const REGISTER_COUNT: u64 = 4;
 /// Every fifth write goes to a register.
 const REGISTER_WRITE_INTERVAL: u64 = 5;
 /// Maximum number of concurrent calls of one client.
-// RENAME: MAX_CALLS_IN_FLIGHT
-pub const IN_FLIGHT: u64 = 64;
+pub const MAX_CALLS_IN_FLIGHT: u64 = 64;
 /// Number of writers that a register's values can distinguish; a cluster has far fewer nodes.
 const MAX_WRITERS: u64 = 1_000;
 
@@ -18,8 +16,7 @@ const REGISTER_PREFIX: &str = "register/";
 const UNIQUE_KEY_PREFIX: &str = "own/";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-// RENAME: PlannedWrite
-pub struct Write {
+pub struct PlannedWrite {
     /// The key, without the run's prefix.
     pub key: String,
     pub value: u64,
@@ -57,29 +54,26 @@ impl<'a> UniqueKey<'a> {
 }
 
 /// The key and value of a write of the writer on `node`.
-// RENAME: plan_write
-pub fn write(node: &str, writer: u64, number: u64) -> Write {
+pub fn plan_write(node: &str, writer: u64, number: u64) -> PlannedWrite {
     if number.is_multiple_of(REGISTER_WRITE_INTERVAL) {
-        Write {
-            key: register(number / REGISTER_WRITE_INTERVAL),
+        PlannedWrite {
+            key: register_key(number / REGISTER_WRITE_INTERVAL),
             value: number * MAX_WRITERS + writer % MAX_WRITERS,
         }
     } else {
-        Write {
-            key: format!("{}{number}", own(node)),
+        PlannedWrite {
+            key: format!("{}{number}", unique_key_prefix(node)),
             value: number,
         }
     }
 }
 
 /// The key of a register; `index` is taken modulo the number of registers.
-// RENAME: register_key
-pub fn register(index: u64) -> String {
-    format!("{REGISTER_PREFIX}{}", index % REGISTERS)
+pub fn register_key(index: u64) -> String {
+    format!("{REGISTER_PREFIX}{}", index % REGISTER_COUNT)
 }
 
-// RENAME: unique_key_prefix
-pub fn own(node: &str) -> String {
+pub fn unique_key_prefix(node: &str) -> String {
     format!("{UNIQUE_KEY_PREFIX}{node}/")
 }
 
@@ -95,16 +89,14 @@ pub fn origin_of(register_value: u64) -> WriteOrigin {
 }
 
 /// A value as it is stored: its number, padded to `size` bytes.
-// RENAME: encode_value
-pub fn stored(value: u64, size: usize) -> String {
+pub fn encode_value(value: u64, size: usize) -> String {
     let number = format!("{value} ");
     let padding = ".".repeat(size.saturating_sub(number.len()));
     number + &padding
 }
 
 /// The number in a stored value; `None` if joinder did not write it.
-// RENAME: decode_value
-pub fn read(bytes: &[u8]) -> Option<u64> {
+pub fn decode_value(bytes: &[u8]) -> Option<u64> {
     let digit_count = bytes
         .iter()
         .take_while(|byte| byte.is_ascii_digit())
@@ -120,7 +112,7 @@ mod tests {
     #[test]
     fn registers_are_shared_and_their_values_are_not() {
         let keys: Vec<String> = (0..25)
-            .map(|n| write("cp-1", 1, n).key)
+            .map(|n| plan_write("cp-1", 1, n).key)
             .filter(|key| is_register(key))
             .collect();
         assert_eq!(
@@ -134,8 +126,8 @@ mod tests {
             ]
         );
         assert_eq!(
-            write("cp-2", 2, 10),
-            Write {
+            plan_write("cp-2", 2, 10),
+            PlannedWrite {
                 key: "register/2".into(),
                 value: 10_002
             }
@@ -148,8 +140,8 @@ mod tests {
             }
         );
         assert_eq!(
-            write("cp-2", 2, 11),
-            Write {
+            plan_write("cp-2", 2, 11),
+            PlannedWrite {
                 key: "own/cp-2/11".into(),
                 value: 11
             }
@@ -158,8 +150,8 @@ mod tests {
 
     #[test]
     fn a_value_is_padded_to_its_size_and_can_be_decoded() {
-        assert_eq!(stored(7, 5), "7 ...");
-        assert_eq!(stored(123_456, 2), "123456 ");
+        assert_eq!(encode_value(7, 5), "7 ...");
+        assert_eq!(encode_value(123_456, 2), "123456 ");
         for (text, value) in [
             ("7 ...", Some(7)),
             ("42", Some(42)),
@@ -167,7 +159,7 @@ mod tests {
             ("x7", None),
             ("99999999999999999999", None),
         ] {
-            assert_eq!(read(text.as_bytes()), value, "{text}");
+            assert_eq!(decode_value(text.as_bytes()), value, "{text}");
         }
     }
 }

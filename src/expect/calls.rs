@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::{Check, Conclusion, Expectation, Seen, StepKind};
+use super::{CheckContext, Conclusion, Expectation, JudgeContext, StepKind};
 use crate::event::{EtcdCall, Judgement};
-use crate::fault::Cause;
-use crate::workflow::Compare;
+use crate::fault::TriggerCause;
+use crate::workflow::Bounds;
 
 /// The methods of etcd that kubeadm calls.
 const METHODS: [&str; 7] = [
@@ -51,11 +51,11 @@ pub(super) struct CallCount {
     /// `ok`, or a part of etcd's error. Default: any answer, or none.
     pub answer: Option<String>,
     /// The number of these calls.
-    pub count: Compare<usize>,
+    pub count: Bounds<usize>,
 }
 
 impl Expectation for CallCounts {
-    fn check(&self, context: &mut Check<'_, '_>) {
+    fn check(&self, context: &mut CheckContext<'_, '_>) {
         if !are_calls_recorded(context) {
             context.report_with_help(
                 "no calls are recorded in this task",
@@ -79,7 +79,7 @@ impl Expectation for CallCounts {
         descriptions.join(", ")
     }
 
-    fn judge(&self, context: &Seen<'_>) -> Vec<Judgement> {
+    fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {
         let mut judgements = Vec::new();
         for expected in &self.0 {
             let name = format!("calls {}", expected.method);
@@ -94,17 +94,17 @@ impl Expectation for CallCounts {
 }
 
 /// Whether there is a proxy between kubeadm and etcd in this task.
-fn are_calls_recorded(context: &Check<'_, '_>) -> bool {
+fn are_calls_recorded(context: &CheckContext<'_, '_>) -> bool {
     let has_call_trigger = context
         .faults
         .iter()
-        .any(|fault| matches!(fault.on.cause, Some(Cause::Call(_))));
+        .any(|fault| matches!(fault.on.cause, Some(TriggerCause::Call(_))));
     let watches_calls = matches!(context.step, StepKind::Join(join) if join.watch_calls);
     has_call_trigger || watches_calls
 }
 
 impl CallCount {
-    fn check(&self, context: &mut Check<'_, '_>) {
+    fn check(&self, context: &mut CheckContext<'_, '_>) {
         context.check_bounds("count", Some(self.count));
 
         if !METHODS.contains(&self.method.as_str()) {
@@ -127,10 +127,10 @@ impl CallCount {
         }
     }
 
-    fn conclude(&self, context: &Seen<'_>) -> Conclusion {
+    fn conclude(&self, context: &JudgeContext<'_>) -> Conclusion {
         let proxy = &context.state.faults;
         let calls_in_task: Vec<_> = proxy
-            .each
+            .recent_calls
             .iter()
             .filter(|(_, call)| context.window.contains(call.ended))
             .collect();
@@ -152,15 +152,15 @@ impl CallCount {
         }
 
         let has_forgotten_calls = proxy
-            .forgotten
-            .is_some_and(|last| last >= context.window.from);
+            .calls_dropped_until
+            .is_some_and(|last| last >= context.window.start);
         let conclusion = if has_forgotten_calls {
             Conclusion::inconclusive("there were too many calls to record")
         } else {
             let count = matching_events.len();
             let answers = describe_answers(&count_by_answer);
             Conclusion::pass_if(
-                self.count.holds(count),
+                self.count.contains(count),
                 format!("{count}; {} {answers}", self.method),
             )
         };
@@ -180,10 +180,10 @@ impl CallCount {
 
 /// `ok`, or etcd's error.
 fn answer_of(call: &EtcdCall) -> &str {
-    if call.answered == Some(0) {
+    if call.status_code == Some(0) {
         OK_ANSWER
     } else {
-        &call.said
+        &call.message
     }
 }
 
@@ -212,7 +212,7 @@ mod tests {
         let expected = CallCount {
             method: "MemberAdd".into(),
             answer: answer.map(str::to_owned),
-            count: Compare::just(count),
+            count: Bounds::exactly(count),
         };
         judge_first(
             &CallCounts(vec![expected]),
@@ -237,15 +237,15 @@ mod tests {
                 endpoint: String::new(),
                 began: time,
                 ended: time,
-                answered: Some(status),
-                said: error.into(),
-                disturbed: None,
+                status_code: Some(status),
+                message: error.into(),
+                disturbance: None,
             };
             apply_event(
                 &mut state,
                 second,
                 time,
-                Event::Proxied {
+                Event::EtcdCallProxied {
                     node: "cp-2".into(),
                     call,
                 },

@@ -1,10 +1,10 @@
 //! Finds mistakes in one expectation before the run.
 
 use super::Component;
-use crate::cluster::{Empty, Topology, look_up};
+use crate::cluster::{EmptySelection, Topology, check_selector};
 use crate::fault::Fault;
 use crate::step::Join;
-use crate::workflow::{Comparable, Compare, Findings, Load, Path, Pick, Selector};
+use crate::workflow::{Bounds, Comparable, Findings, KeyPath, Load, Selector, SelectorTerm};
 
 /// What a task does, as far as expectations depend on it.
 #[derive(Clone, Copy, Debug)]
@@ -19,34 +19,31 @@ pub(crate) enum StepKind<'a> {
 }
 
 /// An expectation's place in the file, and the task that it belongs to.
-// RENAME: CheckContext
-pub(crate) struct Check<'a, 'f> {
+pub(crate) struct CheckContext<'a, 'f> {
     pub(crate) step: StepKind<'a>,
     /// The faults of the task itself.
     pub(crate) faults: &'a [Fault],
     /// Faults from earlier tasks that are still active.
-    // RENAME: earlier_faults
-    pub(crate) standing: &'a [Fault],
-    // RENAME: topology
-    pub(crate) nodes: &'a Topology,
+    pub(crate) earlier_faults: &'a [Fault],
+    pub(crate) topology: &'a Topology,
     pub(crate) load: &'a Load,
-    pub(crate) path: Path,
+    pub(crate) path: KeyPath,
     pub(crate) findings: &'a mut Findings<'f>,
 }
 
-impl<'f> Check<'_, 'f> {
+impl<'f> CheckContext<'_, 'f> {
     /// The context for one key of the current value.
-    pub(super) fn at_key(&mut self, key: &'static str) -> Check<'_, 'f> {
+    pub(super) fn at_key(&mut self, key: &'static str) -> CheckContext<'_, 'f> {
         self.at_path(self.path.key(key))
     }
 
     /// The context for one item of the current list.
-    pub(super) fn at_index(&mut self, index: usize) -> Check<'_, 'f> {
+    pub(super) fn at_index(&mut self, index: usize) -> CheckContext<'_, 'f> {
         self.at_path(self.path.index(index))
     }
 
-    fn at_path(&mut self, path: Path) -> Check<'_, 'f> {
-        Check {
+    fn at_path(&mut self, path: KeyPath) -> CheckContext<'_, 'f> {
+        CheckContext {
             path,
             findings: self.findings,
             ..*self
@@ -54,20 +51,20 @@ impl<'f> Check<'_, 'f> {
     }
 
     pub(super) fn report(&mut self, mistake: impl Into<String>) {
-        self.findings.wrong(&self.path, mistake);
+        self.findings.report(&self.path, mistake);
     }
 
     pub(super) fn report_with_help(&mut self, mistake: impl Into<String>, help: impl Into<String>) {
-        self.findings.wrong_with(&self.path, mistake, help);
+        self.findings.report_with_help(&self.path, mistake, help);
     }
 
     /// Reports bounds that no value can meet.
     pub(super) fn check_bounds<T: Comparable>(
         &mut self,
         key: &'static str,
-        bounds: Option<Compare<T>>,
+        bounds: Option<Bounds<T>>,
     ) {
-        if let Some(mistake) = bounds.and_then(|bounds| bounds.wrong()) {
+        if let Some(mistake) = bounds.and_then(|bounds| bounds.invalid_reason()) {
             self.at_key(key).report(mistake);
         }
     }
@@ -84,34 +81,34 @@ impl<'f> Check<'_, 'f> {
 
     /// Reports a mistake at the component's key if the cluster does not have it.
     pub(super) fn require_component(&mut self, component: Component) {
-        if self.nodes.is_etcd_alone() && component.is_part_of_kubernetes() {
+        if self.topology.is_etcd_only() && component.is_part_of_kubernetes() {
             let mistake = format!("there is no {component}, because this cluster has only etcd");
             self.at_key(component.as_str()).report(mistake);
         }
     }
 
     /// Returns whether this selects exactly one node, and reports a mistake otherwise.
-    pub(super) fn require_one_node(&mut self, pick: &Pick) -> bool {
+    pub(super) fn require_one_node(&mut self, pick: &SelectorTerm) -> bool {
         let selector = Selector(vec![pick.clone()]);
-        let selected = look_up(
+        let selected = check_selector(
             &selector,
-            self.nodes,
-            Empty::Never,
+            self.topology,
+            EmptySelection::Never,
             &self.path,
             self.findings,
         );
 
-        if selected.unknown || selected.nodes.len() > 1 {
+        if selected.depends_on_etcd || selected.nodes.len() > 1 {
             self.report_with_help(
                 format!("`{pick}` does not select exactly one node"),
-                format!("nodes: {}", self.nodes.words()),
+                format!("nodes: {}", self.topology.describe_nodes()),
             );
         }
         selected.nodes.len() == 1
     }
 
     pub(super) fn selects_only_workers(&self, selector: &Selector) -> bool {
-        let selected = self.nodes.selected(selector);
-        !selected.nodes.is_empty() && selected.workers() == selected.nodes.len()
+        let selected = self.topology.select(selector);
+        !selected.nodes.is_empty() && selected.worker_count() == selected.nodes.len()
     }
 }

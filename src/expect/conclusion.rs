@@ -74,10 +74,10 @@ impl Conclusion {
         };
 
         let actual = match self.verdict {
-            Verdict::Inconclusive => format!("{}; but {}", self.actual, noise.words),
+            Verdict::Inconclusive => format!("{}; but {}", self.actual, noise.description),
             _ => format!(
                 "{}; the verdict holds although {}",
-                self.actual, noise.words
+                self.actual, noise.description
             ),
         };
         Self { actual, ..self }
@@ -87,8 +87,8 @@ impl Conclusion {
         Judgement {
             name: name.into(),
             verdict: self.verdict,
-            wanted: expected,
-            saw: self.actual,
+            expected,
+            actual: self.actual,
             evidence: self.evidence,
         }
     }

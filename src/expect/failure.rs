@@ -26,8 +26,7 @@ pub struct Failure {
 }
 
 impl Failure {
-    // RENAME: from_step
-    pub fn of_step(failure: &StepFailure) -> Self {
+    pub fn from_step(failure: &StepFailure) -> Self {
         Self {
             part: FailedPart::Step,
             node: failure.node.clone(),
@@ -36,15 +35,14 @@ impl Failure {
     }
 
     /// One failure for each of these verdicts that has failed.
-    // RENAME: from_judgements
-    pub fn of_verdicts(part: FailedPart, judgements: &[Judgement]) -> Vec<Self> {
+    pub fn from_judgements(part: FailedPart, judgements: &[Judgement]) -> Vec<Self> {
         judgements
             .iter()
             .filter(|judgement| judgement.verdict == Verdict::Fail)
             .map(|judgement| Self {
                 part,
                 node: None,
-                text: format!("{}: {}", judgement.name, judgement.saw),
+                text: format!("{}: {}", judgement.name, judgement.actual),
             })
             .collect()
     }

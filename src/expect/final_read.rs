@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use thiserror::Error;
 
-use super::{Ask, Seen};
+use super::{GatherContext, JudgeContext};
 use crate::agent::{AgentError, Call, CallResult};
 use crate::cluster::node::Node;
-use crate::cluster::observe::Pace;
-use crate::event::{Event, Evidence, Kept};
+use crate::cluster::observe::LoadSettings;
+use crate::event::{Event, Evidence, FinalRead};
 
 /// Enough to read everything that was written in an hour.
 const READ_TIMEOUT: Duration = Duration::from_secs(20);
@@ -25,8 +25,8 @@ enum ReadError {
 }
 
 /// Reads from etcd and publishes the result, unless another expectation of the task has done so.
-pub(super) async fn gather(context: &Ask<'_>) {
-    if context.seen(|current| find_result(current).is_some()) {
+pub(super) async fn gather(context: &GatherContext<'_>) {
+    if context.read_current(|current| find_result(current).is_some()) {
         return;
     }
 
@@ -40,23 +40,23 @@ pub(super) async fn gather(context: &Ask<'_>) {
             context
                 .world
                 .events
-                .publish(Event::Called { call: call.clone() });
+                .publish(Event::ClientCallFinished { call: call.clone() });
         }
     }
-    context.publish(Evidence::Kept {
-        kept: result.map_err(|error| error.to_string()),
+    context.publish(Evidence::FinalRead {
+        read: result.map_err(|error| error.to_string()),
     });
 }
 
-async fn read_through(node: &Node, context: &Ask<'_>) -> Result<Kept, ReadError> {
-    let call = Call::Kept {
-        etcd: Pace::access(node),
-        prefix: Pace::prefix(&context.world.run),
+async fn read_through(node: &Node, context: &GatherContext<'_>) -> Result<FinalRead, ReadError> {
+    let call = Call::FinalRead {
+        etcd: LoadSettings::etcd_access(node),
+        prefix: LoadSettings::key_prefix(&context.world.run_id),
         node: node.name.clone(),
     };
 
-    match node.agent().ask(call, READ_TIMEOUT).await? {
-        CallResult::Kept { kept } => Ok(kept),
+    match node.agent().request(call, READ_TIMEOUT).await? {
+        CallResult::FinalRead { final_read: kept } => Ok(kept),
         reply => Err(ReadError::UnexpectedReply {
             node: node.name.clone(),
             reply: Box::new(reply),
@@ -65,9 +65,9 @@ async fn read_through(node: &Node, context: &Ask<'_>) -> Result<Kept, ReadError>
 }
 
 /// What [`gather`] has published; `None` if it did not run.
-pub(super) fn find_result<'a>(context: &Seen<'a>) -> Option<&'a Result<Kept, String>> {
+pub(super) fn find_result<'a>(context: &JudgeContext<'a>) -> Option<&'a Result<FinalRead, String>> {
     context.last_evidence(|evidence| match evidence {
-        Evidence::Kept { kept } => Some(kept),
+        Evidence::FinalRead { read: kept } => Some(kept),
         _ => None,
     })
 }

@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
-use super::{Expectation, Seen, Window};
+use super::{Expectation, JudgeContext, TaskWindow};
 use crate::cluster::Topology;
 use crate::event::{
-    Entry, EtcdMetrics, EtcdSample, Event, Evidence, Judgement, Member, MemberId, Verdict,
+    EtcdMetrics, EtcdSample, Event, EventRecord, Evidence, Judgement, Member, MemberId, Verdict,
 };
 use crate::state::ClusterState;
 use crate::sys::clock::Stamp;
 use crate::sys::time_range::TimeRange;
-use crate::workflow::{ClusterSpec, Compare, Span};
+use crate::workflow::{Bounds, ClusterSpec, DurationSpec};
 
 pub(super) fn at_ms(ms: u64) -> Stamp {
     Stamp {
@@ -31,20 +31,20 @@ pub(super) fn between_seconds(start: u64, end: u64) -> TimeRange {
     TimeRange::new(at_second(start), at_second(end))
 }
 
-pub(super) fn seconds(seconds: u64) -> Span {
-    Span(Duration::from_secs(seconds))
+pub(super) fn seconds(seconds: u64) -> DurationSpec {
+    DurationSpec(Duration::from_secs(seconds))
 }
 
-pub(super) fn at_most(max: Span) -> Compare<Span> {
-    Compare {
+pub(super) fn at_most(max: DurationSpec) -> Bounds<DurationSpec> {
+    Bounds {
         equals: None,
         min: None,
         max: Some(max),
     }
 }
 
-pub(super) fn at_least(min: Span) -> Compare<Span> {
-    Compare {
+pub(super) fn at_least(min: DurationSpec) -> Bounds<DurationSpec> {
+    Bounds {
         equals: None,
         min: Some(min),
         max: None,
@@ -67,22 +67,18 @@ pub(super) fn voter(id: u64) -> Member {
 /// A sample without a member list, a status or an error.
 pub(super) fn empty_sample(time: Stamp) -> EtcdSample {
     EtcdSample {
-        seen: time,
+        observed_at: time,
         members: None,
         status: None,
         error: None,
-        gap_ms: None,
-        looks: 1,
-        missed: 0,
+        ms_since_last_list: None,
+        samples_taken: 1,
+        samples_missed: 0,
     }
 }
 
 pub(super) fn apply_event(state: &mut ClusterState, seq: u64, time: Stamp, event: Event) {
-    state.apply(&Entry {
-        seq,
-        at: time,
-        event,
-    });
+    state.apply(&EventRecord { seq, time, event });
 }
 
 /// Records that 99 % of the fsyncs of `cp-1` took up to this many seconds.
@@ -91,7 +87,7 @@ pub(super) fn record_fsync_time(state: &mut ClusterState, time: Stamp, seconds: 
         fsync_p99: Some(seconds),
         ..EtcdMetrics::default()
     };
-    state.measures.metrics("cp-1", time, &metrics);
+    state.measurements.record_metrics("cp-1", time, &metrics);
 }
 
 /// Calls `read` with the context of a task that took this time, in a cluster named `joinder`.
@@ -99,18 +95,18 @@ pub(super) fn with_context<T>(
     state: &ClusterState,
     task: TimeRange,
     evidence: &[Evidence],
-    read: impl FnOnce(&Seen<'_>) -> T,
+    read: impl FnOnce(&JudgeContext<'_>) -> T,
 ) -> T {
-    let topology = Topology::of(&ClusterSpec::default(), None).expect("a cluster");
-    read(&Seen {
+    let topology = Topology::from_spec(&ClusterSpec::default(), None).expect("a cluster");
+    read(&JudgeContext {
         state,
         topology: &topology,
         versions: (None, None),
-        window: Window {
-            from: task.start,
-            to: task.end,
+        window: TaskWindow {
+            start: task.start,
+            end: task.end,
         },
-        ended: task.end,
+        step_ended: task.end,
         evidence,
     })
 }
@@ -142,12 +138,12 @@ pub(super) fn verdicts_of(judgements: &[Judgement]) -> Vec<Verdict> {
 #[track_caller]
 pub(super) fn assert_judgement(judgement: &Judgement, verdict: Verdict, actual: &str) {
     assert_eq!(
-        (judgement.verdict, judgement.saw.as_str()),
+        (judgement.verdict, judgement.actual.as_str()),
         (verdict, actual)
     );
 }
 
 #[track_caller]
 pub(super) fn assert_mentions(judgement: &Judgement, text: &str) {
-    assert!(judgement.saw.contains(text), "{}", judgement.saw);
+    assert!(judgement.actual.contains(text), "{}", judgement.actual);
 }

@@ -7,15 +7,15 @@ use std::time::Duration;
 use thiserror::Error;
 
 use super::join_results::{are_all_spans_known, has_failed_join};
-use super::{Seen, Window};
+use super::{JudgeContext, TaskWindow};
 use crate::cluster::member_list;
 use crate::cluster::node::Node;
-use crate::event::{Event, Evidence, Member, Readiness, Work};
+use crate::event::{Event, Evidence, Member, NodeReadiness, Operation};
 use crate::state::ClusterState;
-use crate::step::{StepError, World};
+use crate::step::{CaseContext, StepError};
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
-use crate::sys::wait::{Patience, last_seen};
+use crate::sys::wait::{WaitOptions, sample_until};
 
 /// How long etcd may need to settle after a step.
 pub(super) const SETTLE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -43,9 +43,8 @@ fn join_errors(errors: &[impl Display]) -> String {
 }
 
 /// Gathers the evidence for a task's expectations, after its step has ended.
-// RENAME: GatherContext
-pub(crate) struct Ask<'a> {
-    pub(super) world: &'a World,
+pub(crate) struct GatherContext<'a> {
+    pub(super) world: &'a CaseContext,
     pub(super) task_index: usize,
     pub(super) step_began: Stamp,
     step_ended: Stamp,
@@ -57,9 +56,9 @@ pub(crate) struct Ask<'a> {
     evidence: RefCell<Vec<Evidence>>,
 }
 
-impl<'a> Ask<'a> {
+impl<'a> GatherContext<'a> {
     pub(crate) fn new(
-        world: &'a World,
+        world: &'a CaseContext,
         task_index: usize,
         (step_began, step_ended): (Stamp, Stamp),
         step_failed: bool,
@@ -82,17 +81,17 @@ impl<'a> Ask<'a> {
     /// Publishes evidence, which the verdicts are based on.
     pub(super) fn publish(&self, evidence: Evidence) {
         self.world.events.publish(Event::Evidence {
-            index: self.task_index,
+            task_index: self.task_index,
             evidence: evidence.clone(),
         });
         self.evidence.borrow_mut().push(evidence);
     }
 
     /// Publishes that this work has lasted from the end of the step until now.
-    pub(super) fn publish_work(&self, work: Work) {
+    pub(super) fn publish_work(&self, work: Operation) {
         self.world
             .events
-            .worked(work, &self.world.topology.name, self.step_ended);
+            .publish_operation(work, &self.world.topology.name, self.step_ended);
     }
 
     /// Queries the member list, and publishes it as evidence.
@@ -117,13 +116,13 @@ impl<'a> Ask<'a> {
         } else {
             timeout
         };
-        let options = Patience {
+        let options = WaitOptions {
             limit,
-            every: SAMPLE_INTERVAL,
+            interval: SAMPLE_INTERVAL,
             stop: self.stop.soft.clone(),
         };
 
-        let last_sample = last_seen(&options, sample, &is_done).await;
+        let last_sample = sample_until(&options, sample, &is_done).await;
 
         if self.stop.soft.is_cancelled() && !is_done(&last_sample) {
             self.was_interrupted.set(true);
@@ -136,40 +135,42 @@ impl<'a> Ask<'a> {
     pub(super) async fn wait_until(
         &self,
         timeout: Duration,
-        condition: impl Fn(&Seen<'_>) -> bool,
+        condition: impl Fn(&JudgeContext<'_>) -> bool,
     ) {
-        self.sample_until(timeout, async || self.seen(&condition), |is_met| *is_met)
-            .await;
+        self.sample_until(
+            timeout,
+            async || self.read_current(&condition),
+            |is_met| *is_met,
+        )
+        .await;
     }
 
     /// Reads what the events have shown so far. `read` must be fast, because it blocks all events.
-    // RENAME: read_current
-    pub(crate) fn seen<T>(&self, read: impl FnOnce(&Seen<'_>) -> T) -> T {
+    pub(crate) fn read_current<T>(&self, read: impl FnOnce(&JudgeContext<'_>) -> T) -> T {
         self.world
             .events
-            .state(|state| self.read_until(&state.cluster, Stamp::now(), read))
+            .read_state(|state| self.read_until(&state.cluster, Stamp::now(), read))
     }
 
     /// Ends the task's window, and calls `judge` with what the events have shown until then.
     ///
     /// `None` if the stop ended a wait early: the cluster might still have reached the expected state.
-    // RENAME: finish
-    pub(crate) async fn end<T>(self, judge: impl FnOnce(&Seen<'_>) -> T) -> Option<T> {
+    pub(crate) async fn finish<T>(self, judge: impl FnOnce(&JudgeContext<'_>) -> T) -> Option<T> {
         self.wait_until(SPANS_TIMEOUT, are_all_spans_known).await;
         if self.was_interrupted.get() {
             return None;
         }
 
-        if self.seen(has_failed_join) {
+        if self.read_current(has_failed_join) {
             self.publish_members().await;
         }
 
         let window_end = self.last_wait_ended.get();
         let event = Event::Evidence {
-            index: self.task_index,
+            task_index: self.task_index,
             evidence: Evidence::Window {
-                only: None,
-                to: window_end,
+                only_for: None,
+                end: window_end,
             },
         };
         // A copy, because some verdicts take seconds.
@@ -185,26 +186,32 @@ impl<'a> Ask<'a> {
         &self,
         state: &ClusterState,
         window_end: Stamp,
-        read: impl FnOnce(&Seen<'_>) -> T,
+        read: impl FnOnce(&JudgeContext<'_>) -> T,
     ) -> T {
-        read(&Seen {
+        read(&JudgeContext {
             state,
             topology: &self.world.topology,
-            versions: (self.world.kubernetes(), self.world.images.etcd.as_deref()),
-            window: Window {
-                from: self.step_began,
-                to: window_end,
+            versions: (
+                self.world.kubernetes_version(),
+                self.world.images.etcd.as_deref(),
+            ),
+            window: TaskWindow {
+                start: self.step_began,
+                end: window_end,
             },
-            ended: self.step_ended,
+            step_ended: self.step_ended,
             evidence: &self.evidence.borrow(),
         })
     }
 
     /// The Node objects from an API server, in the form of [`Evidence::Nodes`].
-    pub(super) async fn query_readiness(&self) -> Result<Readiness, String> {
+    pub(super) async fn query_readiness(&self) -> Result<NodeReadiness, String> {
         let cluster = self.world.cluster().map_err(|error| error.to_string())?;
-        let (ready, waiting) = cluster.ready_nodes().await?;
-        Ok(Readiness { ready, waiting })
+        let (ready, waiting) = cluster.node_readiness().await?;
+        Ok(NodeReadiness {
+            ready,
+            not_ready: waiting,
+        })
     }
 
     /// The list of the first voter that answers; learners and stopped members do not.
@@ -221,7 +228,7 @@ impl<'a> Ask<'a> {
         let cluster = self.world.cluster().map_err(QueryError::NoCluster)?;
 
         let mut errors = Vec::new();
-        for node in cluster.with_member() {
+        for node in cluster.member_nodes() {
             match query(node).await {
                 Ok(answer) => return Ok(answer),
                 Err(error) => errors.push(error),

@@ -3,9 +3,9 @@
 use std::fmt;
 use std::time::Duration;
 
-use crate::event::upstream::etcd::CONNECTED_FOR;
-use crate::event::{Moment, SpanKind};
-use crate::state::{ClusterState, KubeadmRun, Life};
+use crate::event::upstream::etcd::MIN_CONNECTION_AGE;
+use crate::event::{MemberMilestone, SpanKind};
+use crate::state::{ClusterState, KubeadmRun, MemberHistory};
 use crate::sys::clock::Stamp;
 use crate::sys::time_range::TimeRange;
 
@@ -60,7 +60,7 @@ pub(super) fn find_missing_line(
 }
 
 fn has_line_for(run: &KubeadmRun, part: SpanKind) -> bool {
-    run.marks.contains_key(&part)
+    run.span_marks.contains_key(&part)
 }
 
 /// The parts that the join has certainly gone through.
@@ -73,8 +73,8 @@ fn required_parts(state: &ClusterState, node: &str, runs: &[&KubeadmRun]) -> Vec
     let is_control_plane = state.nodes.get(node).is_some_and(|node| node.has_member);
     let was_prepared = runs.iter().any(|run| has_line_for(run, SpanKind::Prepare));
     let has_new_member =
-        has_joined && member_reached(state, node, Moment::Announced, first_run.began);
-    let member_has_started = member_reached(state, node, Moment::Started, first_run.began);
+        has_joined && member_reached(state, node, MemberMilestone::Announced, first_run.began);
+    let member_has_started = member_reached(state, node, MemberMilestone::Started, first_run.began);
 
     let parts = [
         (SpanKind::Discovery, has_joined || was_prepared),
@@ -93,13 +93,13 @@ fn required_parts(state: &ClusterState, node: &str, runs: &[&KubeadmRun]) -> Vec
 }
 
 /// Whether a member of the node was observed to reach this moment at `since` or later.
-fn member_reached(state: &ClusterState, node: &str, moment: Moment, since: Stamp) -> bool {
+fn member_reached(state: &ClusterState, node: &str, moment: MemberMilestone, since: Stamp) -> bool {
     state
-        .lives
+        .members
         .values()
-        .filter(|member| member.is_on(node))
-        .filter_map(|member| member.sight(moment))
-        .any(|observation| observation.at >= since)
+        .filter(|member| member.is_on_node(node))
+        .filter_map(|member| member.observation_of(moment))
+        .any(|observation| observation.time >= since)
 }
 
 /// Whether the member lists show that the learner slot was occupied while this command was ready to add its member.
@@ -109,24 +109,24 @@ fn waited_for_slot(state: &ClusterState, node: &str, run: &KubeadmRun) -> bool {
     };
 
     state
-        .lives
+        .members
         .values()
-        .filter(|member| !member.is_on(node))
+        .filter(|member| !member.is_on_node(node))
         .filter_map(|member| time_in_slot(member, adding.end))
         .any(|occupied| overlap(occupied, adding) >= CERTAIN_WAIT)
 }
 
 /// From when the command was ready to add its member until it had done so, or ended. `None` if its output shows neither.
 fn time_spent_adding(run: &KubeadmRun) -> Option<TimeRange> {
-    let announced = run.marks.get(&SpanKind::EtcdStart).copied();
+    let announced = run.span_marks.get(&SpanKind::EtcdStart).copied();
 
-    if let Some(first_add) = run.first_add {
+    if let Some(first_add) = run.first_add_attempt {
         let end = announced.or(run.ended).unwrap_or(first_add);
         return Some(TimeRange::new(first_add, end));
     }
 
     let prepared = run
-        .marks
+        .span_marks
         .get(&SpanKind::Prepare)
         .copied()
         .unwrap_or(run.began);
@@ -135,18 +135,20 @@ fn time_spent_adding(run: &KubeadmRun) -> Option<TimeRange> {
 
 /// When etcd added no other member because of this one: while it was a learner, and for 5 s from its first connection.
 /// `None` if it never was a learner.
-fn time_in_slot(member: &Life, now: Stamp) -> Option<TimeRange> {
-    let announced = member.sight(Moment::Announced)?;
+fn time_in_slot(member: &MemberHistory, now: Stamp) -> Option<TimeRange> {
+    let announced = member.observation_of(MemberMilestone::Announced)?;
 
-    let end = if let Some(promoted) = member.sight(Moment::Promoted) {
-        let started = member.sight(Moment::Started).unwrap_or(promoted);
-        promoted.at.max(started.at.after(CONNECTED_FOR))
-    } else if let Some(removed) = member.sight(Moment::Removed) {
-        removed.at
+    let end = if let Some(promoted) = member.observation_of(MemberMilestone::Promoted) {
+        let started = member
+            .observation_of(MemberMilestone::Started)
+            .unwrap_or(promoted);
+        promoted.time.max(started.time.after(MIN_CONNECTION_AGE))
+    } else if let Some(removed) = member.observation_of(MemberMilestone::Removed) {
+        removed.time
     } else {
         now
     };
-    Some(TimeRange::new(announced.at, end))
+    Some(TimeRange::new(announced.time, end))
 }
 
 fn overlap(first: TimeRange, second: TimeRange) -> Duration {

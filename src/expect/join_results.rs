@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::{Conclusion, Seen};
+use super::{Conclusion, JudgeContext};
 use crate::event::{Evidence, Member, SpanKind};
 use crate::state::{ClusterState, KubeadmRun};
-use crate::step::left_by;
+use crate::step::find_join_residue;
 use crate::workflow::Residue;
 
 /// Why a residue is unknown if the member list was not queried.
@@ -21,10 +21,10 @@ pub(super) type JoinsByNode<'a> = BTreeMap<&'a str, Vec<&'a KubeadmRun>>;
 pub type Residues = BTreeMap<String, Result<Residue, String>>;
 
 /// The joins that ended during the task.
-pub(super) fn ended_joins<'a>(context: &Seen<'a>) -> JoinsByNode<'a> {
+pub(super) fn ended_joins<'a>(context: &JudgeContext<'a>) -> JoinsByNode<'a> {
     let mut joins = JoinsByNode::new();
     for (name, node) in &context.state.nodes {
-        for run in &node.kubeadm {
+        for run in &node.kubeadm_runs {
             if run
                 .join_ended()
                 .is_some_and(|ended| context.window.contains(ended))
@@ -38,7 +38,7 @@ pub(super) fn ended_joins<'a>(context: &Seen<'a>) -> JoinsByNode<'a> {
 
 /// The events that show the ends of these joins.
 pub(super) fn end_events(joins: &JoinsByNode<'_>) -> Vec<u64> {
-    joins.values().flatten().map(|run| run.seq).collect()
+    joins.values().flatten().map(|run| run.end_seq).collect()
 }
 
 pub(super) fn first_failed<'a>(runs: &[&'a KubeadmRun]) -> Option<&'a KubeadmRun> {
@@ -47,11 +47,11 @@ pub(super) fn first_failed<'a>(runs: &[&'a KubeadmRun]) -> Option<&'a KubeadmRun
 
 /// Whether neither the exit code nor an error was recorded, as when the node's agent was lost.
 pub(super) fn lacks_result(run: &KubeadmRun) -> bool {
-    run.code.is_none() && run.error.is_none()
+    run.exit_code.is_none() && run.error.is_none()
 }
 
 /// Whether the parts are known of all joins that ended during the task.
-pub(super) fn are_all_spans_known(context: &Seen<'_>) -> bool {
+pub(super) fn are_all_spans_known(context: &JudgeContext<'_>) -> bool {
     ended_joins(context)
         .into_keys()
         .all(|node| sum_spans(context, node, SpanKind::Join).is_some())
@@ -65,7 +65,7 @@ pub(super) struct SpanSum {
 }
 
 /// `None` while not all parts are known, which is until the span of the join itself is published.
-pub(super) fn sum_spans(context: &Seen<'_>, node: &str, kind: SpanKind) -> Option<SpanSum> {
+pub(super) fn sum_spans(context: &JudgeContext<'_>, node: &str, kind: SpanKind) -> Option<SpanSum> {
     let spans = &context.state.nodes.get(node)?.spans;
 
     let mut sum = SpanSum::default();
@@ -78,7 +78,7 @@ pub(super) fn sum_spans(context: &Seen<'_>, node: &str, kind: SpanKind) -> Optio
             is_complete = true;
         }
         if span.kind == kind {
-            sum.took += span.took;
+            sum.took += span.duration;
             sum.evidence.push(*seq);
         }
     }
@@ -86,26 +86,26 @@ pub(super) fn sum_spans(context: &Seen<'_>, node: &str, kind: SpanKind) -> Optio
 }
 
 /// The nodes whose join has failed since the start of the task.
-pub(super) fn nodes_with_failed_join(context: &Seen<'_>) -> Vec<String> {
+pub(super) fn nodes_with_failed_join(context: &JudgeContext<'_>) -> Vec<String> {
     let mut nodes = Vec::new();
     for (name, node) in &context.state.nodes {
         let mut ends_of_failed_joins = node
-            .kubeadm
+            .kubeadm_runs
             .iter()
             .filter(|run| !run.passed())
             .filter_map(KubeadmRun::join_ended);
-        if ends_of_failed_joins.any(|ended| ended >= context.window.from) {
+        if ends_of_failed_joins.any(|ended| ended >= context.window.start) {
             nodes.push(name.clone());
         }
     }
     nodes
 }
 
-pub(super) fn has_failed_join(context: &Seen<'_>) -> bool {
+pub(super) fn has_failed_join(context: &JudgeContext<'_>) -> bool {
     !nodes_with_failed_join(context).is_empty()
 }
 
-impl Seen<'_> {
+impl JudgeContext<'_> {
     /// What the task's failed joins left in etcd.
     pub fn residues(&self) -> Residues {
         let member_list = self.last_evidence(|evidence| match evidence {
@@ -131,7 +131,7 @@ fn find_residue(state: &ClusterState, members: &[Member], node: &str) -> Residue
     let address = address
         .map(|address| address.to_string())
         .unwrap_or_default();
-    left_by(members, node, &address)
+    find_join_residue(members, node, &address)
 }
 
 /// Whether a node's failed join has left what is expected.
@@ -144,8 +144,7 @@ pub(super) fn judge_residue(residues: &Residues, node: &str, expected: Residue) 
 }
 
 /// Describes each residue, and how to repair it.
-// RENAME: describe_residues
-pub fn advice(residues: &Residues) -> impl Iterator<Item = String> {
+pub fn describe_residues(residues: &Residues) -> impl Iterator<Item = String> {
     residues.iter().map(|(node, residue)| match residue {
         Ok(residue) => format!(
             "kubeadm failed on {node} and left {}",

@@ -14,13 +14,13 @@ use super::join_results::{
     lacks_result, nodes_with_failed_join,
 };
 use super::{
-    Ask, Check, Conclusion, Expectation, FailedPart, Failure, SETTLE_TIMEOUT, Seen, StepKind,
-    oracle,
+    CheckContext, Conclusion, Expectation, FailedPart, Failure, GatherContext, JudgeContext,
+    SETTLE_TIMEOUT, StepKind, oracle,
 };
 use crate::event::{Evidence, Judgement, Verdict};
 use crate::state::KubeadmRun;
-use crate::step::World;
-use crate::workflow::{Pick, Residue};
+use crate::step::CaseContext;
+use crate::workflow::{Residue, SelectorTerm};
 
 const SCHEMA_DESCRIPTION: &str = r"How the joins of the task end.
 
@@ -50,7 +50,7 @@ pub enum Joins {
     /// As the oracle predicts.
     Oracle,
     /// These fail, and all others succeed.
-    Failing(Vec<(Pick, ExpectedFailure)>),
+    Failing(Vec<(SelectorTerm, ExpectedFailure)>),
 }
 
 /// How one join ends.
@@ -65,7 +65,7 @@ pub struct ExpectedFailure {
 }
 
 impl ExpectedFailure {
-    fn describe(&self, node: &Pick) -> String {
+    fn describe(&self, node: &SelectorTerm) -> String {
         let failure = format!("{node} fails with {:?}", self.fails);
         match self.residue {
             Some(residue) => format!("{failure} and leaves {}", residue.as_str()),
@@ -82,8 +82,7 @@ struct NodeConclusion {
 
 impl Joins {
     /// Can the result be as expected if this many joins failed and nothing else did?
-    // RENAME: allows_failed_joins
-    pub(crate) fn allow(&self, failed_joins: usize) -> bool {
+    pub(crate) fn allows_failed_joins(&self, failed_joins: usize) -> bool {
         match self {
             Self::Ok => false,
             Self::Oracle => true,
@@ -92,7 +91,7 @@ impl Joins {
     }
 
     /// The nodes whose joins have failed with the expected error. Those failures do not count against the step.
-    pub(super) fn nodes_failed_as_expected(&self, context: &Seen<'_>) -> BTreeSet<String> {
+    pub(super) fn nodes_failed_as_expected(&self, context: &JudgeContext<'_>) -> BTreeSet<String> {
         if *self == Self::Oracle {
             return match oracle::judge(context).verdict {
                 Verdict::Pass => nodes_with_failed_join(context).into_iter().collect(),
@@ -113,7 +112,7 @@ impl Joins {
     }
 
     /// How joins are to fail, by the name of the node.
-    fn expected_failures(&self, context: &Seen<'_>) -> BTreeMap<String, &ExpectedFailure> {
+    fn expected_failures(&self, context: &JudgeContext<'_>) -> BTreeMap<String, &ExpectedFailure> {
         let Self::Failing(failures) = self else {
             return BTreeMap::new();
         };
@@ -134,7 +133,7 @@ impl Joins {
     }
 
     /// Judges each node that was to fail, or whose join has ended.
-    fn judge_nodes(&self, context: &Seen<'_>) -> Vec<NodeConclusion> {
+    fn judge_nodes(&self, context: &JudgeContext<'_>) -> Vec<NodeConclusion> {
         let expected_failures = self.expected_failures(context);
         let joins = ended_joins(context);
         let residues = context.residues();
@@ -161,7 +160,7 @@ impl Joins {
         nodes
     }
 
-    fn judgement(&self, context: &Seen<'_>) -> Judgement {
+    fn judgement(&self, context: &JudgeContext<'_>) -> Judgement {
         if *self == Self::Oracle {
             return oracle::judge(context);
         }
@@ -220,7 +219,10 @@ fn judge_error(runs: &[&KubeadmRun], expected_error: Option<&str>) -> Conclusion
     Conclusion::pass_if(is_expected, error)
 }
 
-fn check_failures(failures: &[(Pick, ExpectedFailure)], context: &mut Check<'_, '_>) {
+fn check_failures(
+    failures: &[(SelectorTerm, ExpectedFailure)],
+    context: &mut CheckContext<'_, '_>,
+) {
     if failures.is_empty() {
         context.report_with_help(
             "`joins` names no node",
@@ -230,7 +232,7 @@ fn check_failures(failures: &[(Pick, ExpectedFailure)], context: &mut Check<'_, 
 
     for (pick, failure) in failures {
         let is_one_node = context.require_one_node(pick);
-        if is_one_node && matches!(pick, Pick::First | Pick::ControlPlane(1)) {
+        if is_one_node && matches!(pick, SelectorTerm::First | SelectorTerm::ControlPlane(1)) {
             context.report("the first control plane is created by `init` and does not join");
         }
         if failure.fails.is_empty() {
@@ -244,7 +246,7 @@ fn check_failures(failures: &[(Pick, ExpectedFailure)], context: &mut Check<'_, 
 
 #[async_trait(?Send)]
 impl Expectation for Joins {
-    fn check(&self, context: &mut Check<'_, '_>) {
+    fn check(&self, context: &mut CheckContext<'_, '_>) {
         if !matches!(context.step, StepKind::Join(_) | StepKind::Scale) {
             context.report_with_help(
                 "`joins` is about the joins of its own task",
@@ -273,15 +275,15 @@ impl Expectation for Joins {
         }
     }
 
-    async fn prepare(&self, step: StepKind<'_>, world: &World) -> Option<Evidence> {
+    async fn prepare(&self, step: StepKind<'_>, world: &CaseContext) -> Option<Evidence> {
         match (self, step) {
             (Self::Oracle, StepKind::Join(join)) => Some(oracle::prepare(join, world).await),
             _ => None,
         }
     }
 
-    async fn gather(&self, context: &Ask<'_>) {
-        if !self.expects_residue() || !context.seen(has_failed_join) {
+    async fn gather(&self, context: &GatherContext<'_>) {
+        if !self.expects_residue() || !context.read_current(has_failed_join) {
             return;
         }
 
@@ -291,25 +293,25 @@ impl Expectation for Joins {
                 SETTLE_TIMEOUT,
                 async || {
                     context.publish_members().await;
-                    context.seen(|current| self.judgement(current).verdict)
+                    context.read_current(|current| self.judgement(current).verdict)
                 },
                 |verdict| *verdict == Verdict::Pass,
             )
             .await;
     }
 
-    fn judge(&self, context: &Seen<'_>) -> Vec<Judgement> {
+    fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {
         vec![self.judgement(context)]
     }
 
     fn failures(
         &self,
         part: FailedPart,
-        context: &Seen<'_>,
+        context: &JudgeContext<'_>,
         judgements: &[Judgement],
     ) -> Vec<Failure> {
         if *self == Self::Oracle {
-            return Failure::of_verdicts(part, judgements);
+            return Failure::from_judgements(part, judgements);
         }
 
         let mut failures = Vec::new();
@@ -395,7 +397,7 @@ mod tests {
     ) -> KubeadmRun {
         KubeadmRun {
             ended: Some(at_second(second)),
-            code,
+            exit_code: code,
             error: error.map(str::to_owned),
             ..KubeadmRun::new(command, at_second(second))
         }
@@ -411,7 +413,7 @@ mod tests {
 
     fn add_run(state: &mut ClusterState, control_plane: u8, run: KubeadmRun) {
         let name = format!("joinder-control-plane-{control_plane}");
-        state.nodes.entry(name).or_default().kubeadm.push(run);
+        state.nodes.entry(name).or_default().kubeadm_runs.push(run);
     }
 
     /// Judges joins, each with the number of its control plane.
@@ -429,7 +431,7 @@ mod tests {
 
     fn third_fails(error: &str, residue: Option<Residue>) -> Joins {
         Joins::Failing(vec![(
-            Pick::ControlPlane(3),
+            SelectorTerm::ControlPlane(3),
             ExpectedFailure {
                 fails: error.into(),
                 residue,
@@ -495,7 +497,7 @@ mod tests {
         let learner = Member {
             id: MemberId(3),
             peer_urls: vec!["https://10.0.0.3:2380".into()],
-            learner: true,
+            is_learner: true,
             ..Member::default()
         };
 

@@ -10,7 +10,7 @@ use crate::event::Evidence;
 use crate::state::{ClusterState, Noise};
 use crate::sys::clock::Stamp;
 use crate::sys::time_range::TimeRange;
-use crate::workflow::{Pick, When};
+use crate::workflow::{SelectorTerm, When};
 
 /// The time that an expectation covers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
@@ -36,17 +36,14 @@ impl TimeScope {
 
 /// The time of a step, including the time that its expectations waited.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-// RENAME: TaskWindow
-pub struct Window {
+pub struct TaskWindow {
     /// When the step started.
-    // RENAME: start
-    pub from: Stamp,
+    pub start: Stamp,
     /// When the last expectation stopped waiting.
-    // RENAME: end
-    pub to: Stamp,
+    pub end: Stamp,
 }
 
-impl Window {
+impl TaskWindow {
     pub(super) fn contains(self, time: Stamp) -> bool {
         self.range(TimeScope::Step).contains(time)
     }
@@ -54,53 +51,50 @@ impl Window {
     /// The time that an expectation with this scope covers. For `run`, everything recorded counts.
     pub(super) fn range(self, scope: TimeScope) -> TimeRange {
         let start = match scope {
-            TimeScope::Step => self.from,
+            TimeScope::Step => self.start,
             TimeScope::Run => Stamp {
                 mono: 0,
-                ..self.from
+                ..self.start
             },
         };
-        TimeRange::new(start, self.to)
+        TimeRange::new(start, self.end)
     }
 }
 
 /// Everything that a task's expectations are based on: what events have shown, live or recorded.
 #[derive(Clone, Copy)]
-// RENAME: JudgeContext
-pub struct Seen<'a> {
+pub struct JudgeContext<'a> {
     pub state: &'a ClusterState,
     /// The cluster as planned.
     pub topology: &'a Topology,
     /// The versions of Kubernetes and etcd in the nodes, if known.
     pub versions: (Option<&'a str>, Option<&'a str>),
     /// The time that belongs to the task.
-    pub window: Window,
-    // RENAME: step_ended
-    pub ended: Stamp,
+    pub window: TaskWindow,
+    pub step_ended: Stamp,
     /// Evidence that was gathered for the task.
     pub evidence: &'a [Evidence],
 }
 
-impl<'a> Seen<'a> {
+impl<'a> JudgeContext<'a> {
     /// Why an expectation with this condition is skipped for the running versions; `None` if it is judged.
-    // RENAME: reason_to_skip
-    pub fn unmet(&self, condition: Option<&When>) -> Option<String> {
+    pub fn reason_to_skip(&self, condition: Option<&When>) -> Option<String> {
         let (kubernetes, etcd) = self.versions;
-        condition.and_then(|condition| condition.unmet(kubernetes, etcd))
+        condition.and_then(|condition| condition.describe_mismatch(kubernetes, etcd))
     }
 
     /// The context for one expectation. In records of older versions of joinder, some have a window that ends at another time.
     pub(super) fn for_expectation(mut self, key: &str) -> Self {
         let separate_end = self.last_evidence(|evidence| match evidence {
             Evidence::Window {
-                only: Some(only),
-                to,
+                only_for: Some(only),
+                end: to,
             } if only == key => Some(*to),
             _ => None,
         });
 
         if let Some(end) = separate_end {
-            self.window.to = end;
+            self.window.end = end;
         }
         self
     }
@@ -110,7 +104,7 @@ impl<'a> Seen<'a> {
         let mut nodes = BTreeSet::new();
         for (name, node) in &self.state.nodes {
             if node
-                .kubeadm
+                .kubeadm_runs
                 .iter()
                 .any(|run| self.window.contains(run.began))
             {
@@ -122,7 +116,9 @@ impl<'a> Seen<'a> {
 
     /// Why times that were measured during the task are unreliable, if they are.
     pub(super) fn noise(&self) -> Option<Noise> {
-        self.state.measures.noise(self.window.from, self.window.to)
+        self.state
+            .measurements
+            .noise(self.window.start, self.window.end)
     }
 
     /// What `extract` takes from the last evidence that it accepts.
@@ -133,13 +129,13 @@ impl<'a> Seen<'a> {
         self.evidence.iter().rev().find_map(extract)
     }
 
-    pub(super) fn node_name(&self, pick: &Pick) -> String {
+    pub(super) fn node_name(&self, pick: &SelectorTerm) -> String {
         let cluster = &self.topology.name;
         match pick {
-            Pick::ControlPlane(number) => format!("{cluster}-control-plane-{number}"),
-            Pick::Worker(number) => format!("{cluster}-worker-{number}"),
-            Pick::Etcd(number) => format!("{cluster}-etcd-{number}"),
-            Pick::First => {
+            SelectorTerm::ControlPlane(number) => format!("{cluster}-control-plane-{number}"),
+            SelectorTerm::Worker(number) => format!("{cluster}-worker-{number}"),
+            SelectorTerm::Etcd(number) => format!("{cluster}-etcd-{number}"),
+            SelectorTerm::First => {
                 let first = self.topology.nodes.first();
                 first.map(|node| node.name.clone()).unwrap_or_default()
             }

@@ -7,11 +7,10 @@ use serde::Deserialize;
 
 use super::{Conclusion, FailedPart, Failure, Residues};
 use crate::event::{Judgement, Verdict};
-use crate::workflow::{Demand, Residue};
+use crate::workflow::{Residue, VersionConstraint};
 
 /// Stands before the issue in the name of a verdict on `knownBad`.
-// RENAME: KNOWN_BAD_PREFIX
-pub(crate) const KNOWN_BAD: &str = "known bad: ";
+pub(crate) const KNOWN_BAD_PREFIX: &str = "known bad: ";
 
 /// The name of the verdict that a custom build has a known bug, and that something else has failed in the same task.
 pub(crate) const BESIDES_KNOWN_BUG: &str = "besides the known bug";
@@ -23,10 +22,10 @@ pub(crate) const BESIDES_KNOWN_BUG: &str = "besides the known bug";
 pub struct KnownBad {
     /// Affected kubeadm versions, a condition for each minor version: `"1.34": ">=1.34.4"`.
     #[serde(default)]
-    pub kubeadm: BTreeMap<String, Demand>,
+    pub kubeadm: BTreeMap<String, VersionConstraint>,
     /// Affected etcd versions, a condition for each minor version: `"3.5": "<=3.5.19"`.
     #[serde(default)]
-    pub etcd: BTreeMap<String, Demand>,
+    pub etcd: BTreeMap<String, VersionConstraint>,
     /// The issue, as in `kubernetes/kubeadm#3317`.
     pub issue: String,
     /// How it fails.
@@ -73,8 +72,7 @@ pub enum Build {
     /// A release with this version.
     Release(String),
     /// The user's own. Its version does not say which bugs it has.
-    // RENAME: Custom
-    Own,
+    Custom,
 }
 
 /// What an entry of `knownBad` says about the builds that ran. A later variant overrules an earlier one.
@@ -96,8 +94,7 @@ pub struct FailedTask<'a> {
     pub failures: &'a [Failure],
     /// What its failed joins have left in etcd.
     pub residues: &'a Residues,
-    // RENAME: expectation_count
-    pub expectations: usize,
+    pub expectation_count: usize,
 }
 
 /// How far the entries of `knownBad` explain a failed task.
@@ -125,7 +122,7 @@ impl Fit {
 
     fn verdict(self) -> Verdict {
         match self {
-            Self::Yes => Verdict::Known,
+            Self::Yes => Verdict::KnownFailure,
             Self::Unknown => Verdict::Inconclusive,
             Self::No => Verdict::Fail,
         }
@@ -158,7 +155,7 @@ impl FailurePattern {
             .all(|failure| failure.part != FailedPart::Step);
         match failure.part {
             FailedPart::Step => true,
-            FailedPart::Expectation(_) => step_has_passed && task.expectations == 1,
+            FailedPart::Expectation(_) => step_has_passed && task.expectation_count == 1,
             FailedPart::Fault => false,
         }
     }
@@ -251,23 +248,23 @@ impl KnownBad {
     }
 
     fn judgement(&self, affected: Affected, conclusion: Conclusion) -> Judgement {
-        let name = format!("{KNOWN_BAD}{}", self.issue);
+        let name = format!("{KNOWN_BAD_PREFIX}{}", self.issue);
         conclusion.into_judgement(name, self.fails.describe(affected))
     }
 }
 
 impl Build {
     /// Whether it is one of the affected versions, which are given by minor version. Without any, all builds are affected.
-    fn is_among(&self, affected_versions: &BTreeMap<String, Demand>) -> Affected {
+    fn is_among(&self, affected_versions: &BTreeMap<String, VersionConstraint>) -> Affected {
         if affected_versions.is_empty() {
             return Affected::Yes;
         }
 
         match self {
-            Self::Own => Affected::Perhaps,
+            Self::Custom => Affected::Perhaps,
             Self::Unknown => Affected::No,
             Self::Release(version) => match affected_versions.get(&minor_version(version)) {
-                Some(constraint) if constraint.met_by(version) => Affected::Yes,
+                Some(constraint) if constraint.matches(version) => Affected::Yes,
                 _ => Affected::No,
             },
         }
@@ -340,7 +337,7 @@ impl FailedTask<'_> {
                 Conclusion::fail(format!("this build has the bug: {failures}"))
             }
             (Affected::Yes, Fit::Yes) if unexcused.is_empty() => Conclusion::new(
-                Verdict::Known,
+                Verdict::KnownFailure,
                 format!("this version has the bug: {failures}"),
             ),
             (Affected::Yes, Fit::Yes) => Conclusion::fail(describe_unexcused(unexcused)),
@@ -382,7 +379,7 @@ impl FailedTask<'_> {
         let lacks_error = entry.fails.step == self.name && entry.fails.error.is_none();
         let only_expectations_failed = self.failures.iter().all(is_of_expectation);
 
-        if lacks_error && only_expectations_failed && self.expectations > 1 {
+        if lacks_error && only_expectations_failed && self.expectation_count > 1 {
             "; the task has several expectations: put the verdict on the bug into `fails.error`, and name its consequences in `fails.also`"
         } else {
             ""
@@ -458,7 +455,7 @@ mod tests {
 
     fn custom_build() -> Builds {
         Builds {
-            kubeadm: Build::Own,
+            kubeadm: Build::Custom,
             etcd: Build::Unknown,
         }
     }
@@ -484,7 +481,7 @@ mod tests {
             name: "join",
             failures,
             residues,
-            expectations: 2,
+            expectation_count: 2,
         }
         .explain(entries, &release("v1.34.4"))
     }
@@ -515,7 +512,7 @@ mod tests {
             (
                 "error: can only promote",
                 vec![failed_join("cp-2", BUG)],
-                Verdict::Known,
+                Verdict::KnownFailure,
             ),
             (
                 "error: can only promote",
@@ -525,7 +522,7 @@ mod tests {
             (
                 "error: can only promote",
                 vec![failed_join("cp-2", BUG), failed_join("cp-3", BUG)],
-                Verdict::Known,
+                Verdict::KnownFailure,
             ),
             (
                 "error: can only promote",
@@ -548,7 +545,7 @@ mod tests {
             (
                 "error: voters",
                 vec![failed_expectation("members", "voters 3")],
-                Verdict::Known,
+                Verdict::KnownFailure,
             ),
             (
                 "error: voters",
@@ -564,7 +561,7 @@ mod tests {
                     failed_join("cp-2", BUG),
                     failed_expectation("members", "voters 1"),
                 ],
-                Verdict::Known,
+                Verdict::KnownFailure,
             ),
             (
                 "error: promote, also: [members]",
@@ -574,7 +571,7 @@ mod tests {
             (
                 "",
                 vec![failed_join("cp-2", BUG), failed_join("cp-3", "timed out")],
-                Verdict::Known,
+                Verdict::KnownFailure,
             ),
             (
                 "",
@@ -615,15 +612,15 @@ mod tests {
             name: "join",
             failures: &failures,
             residues: &Residues::new(),
-            expectations: 1,
+            expectation_count: 1,
         };
         assert_eq!(
             task.explain(&[entry("")], &release("v1.34.4")).verdict,
-            Verdict::Known
+            Verdict::KnownFailure
         );
         assert!(
             explain(&[entry("")], &failures, &Residues::new()).judgements[0]
-                .saw
+                .actual
                 .contains("into `fails.error`"),
             "one of two"
         );
@@ -657,14 +654,14 @@ mod tests {
             .collect();
         assert_eq!(
             (explanation.verdict, verdicts),
-            (Verdict::Known, vec![Verdict::Known; 2])
+            (Verdict::KnownFailure, vec![Verdict::KnownFailure; 2])
         );
     }
 
     #[test]
     fn another_residue_fails_and_an_unread_one_is_inconclusive() {
         for (residue, verdict) in [
-            (Some(Ok(Residue::Voter)), Verdict::Known),
+            (Some(Ok(Residue::Voter)), Verdict::KnownFailure),
             (Some(Ok(Residue::UnnamedLearner)), Verdict::Fail),
             (
                 Some(Err("nobody answers".to_owned())),
@@ -724,7 +721,7 @@ mod tests {
         let entry = entry("error: can only promote");
         let fixed = entry.judge_pass(&custom_build(), true).expect("a verdict");
         assert!(
-            fixed.verdict == Verdict::Pass && fixed.saw.ends_with("this build does not have it"),
+            fixed.verdict == Verdict::Pass && fixed.actual.ends_with("this build does not have it"),
             "{fixed:?}"
         );
 
@@ -733,14 +730,14 @@ mod tests {
             name: "join",
             failures: &failures,
             residues: &Residues::new(),
-            expectations: 0,
+            expectation_count: 0,
         };
         let entries = [entry];
         let unfixed = task.explain(&entries, &custom_build());
         assert!(
             unfixed.verdict == Verdict::Fail
                 && unfixed.judgements[0]
-                    .saw
+                    .actual
                     .starts_with("this build has the bug"),
             "{unfixed:?}"
         );
@@ -755,7 +752,7 @@ mod tests {
         .judgements
         .remove(1);
         assert_eq!(
-            (rest.name.as_str(), rest.saw.as_str()),
+            (rest.name.as_str(), rest.actual.as_str()),
             (BESIDES_KNOWN_BUG, "timed out")
         );
     }

@@ -6,11 +6,13 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::{Ask, Check, Conclusion, Expectation, SETTLE_TIMEOUT, Seen, TimeScope};
+use super::{
+    CheckContext, Conclusion, Expectation, GatherContext, JudgeContext, SETTLE_TIMEOUT, TimeScope,
+};
 use crate::event::{Judgement, MemberId, Verdict};
-use crate::state::{ClusterState, Life};
+use crate::state::{ClusterState, MemberHistory};
 use crate::sys::clock::Stamp;
-use crate::workflow::{Compare, When};
+use crate::workflow::{Bounds, When};
 
 /// How often etcd's leader changes.
 ///
@@ -26,7 +28,7 @@ use crate::workflow::{Compare, When};
 #[serde(deny_unknown_fields)]
 pub struct Leader {
     /// The number of changes.
-    pub changes: Compare<usize>,
+    pub changes: Bounds<usize>,
     /// The time that is covered.
     #[serde(default)]
     pub over: TimeScope,
@@ -47,7 +49,7 @@ impl Expectation for Leader {
         self.when.as_ref()
     }
 
-    fn check(&self, context: &mut Check<'_, '_>) {
+    fn check(&self, context: &mut CheckContext<'_, '_>) {
         context.check_bounds("changes", Some(self.changes));
     }
 
@@ -55,14 +57,14 @@ impl Expectation for Leader {
         format!("changes {}{}", self.changes, self.over.description_suffix())
     }
 
-    async fn gather(&self, context: &Ask<'_>) {
+    async fn gather(&self, context: &GatherContext<'_>) {
         // A restarted member takes a moment to report a leader.
         context
             .wait_until(SETTLE_TIMEOUT, |current| self.is_conclusive(current))
             .await;
     }
 
-    fn judge(&self, context: &Seen<'_>) -> Vec<Judgement> {
+    fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {
         vec![
             self.conclude(context)
                 .into_judgement("leader", self.describe()),
@@ -72,7 +74,7 @@ impl Expectation for Leader {
 
 impl Leader {
     /// Counts what voters have reported. etcd's counter of leader changes is not used, because a restart resets it.
-    fn conclude(&self, context: &Seen<'_>) -> Conclusion {
+    fn conclude(&self, context: &JudgeContext<'_>) -> Conclusion {
         let leaderships = self.reported_leaderships(context);
         if leaderships.is_empty() {
             return Conclusion::inconclusive("no voter reported a leader");
@@ -80,8 +82,8 @@ impl Leader {
 
         let changes = leaderships.len() - 1;
         // After a restart, a new term may begin before the member answers.
-        let is_leader_known = context.state.says_who_leads(context.window.to);
-        let verdict = Verdict::of(!self.changes.holds(changes), is_leader_known);
+        let is_leader_known = context.state.has_leader_report_at(context.window.end);
+        let verdict = Verdict::from_certainty(!self.changes.contains(changes), is_leader_known);
 
         let descriptions: Vec<String> = leaderships
             .keys()
@@ -97,21 +99,21 @@ impl Leader {
 
     /// The leaderships in the covered time, each with an event that shows it. With `over: step`, only members count that were voters
     /// before the step.
-    fn reported_leaderships(&self, context: &Seen<'_>) -> BTreeMap<Leadership, u64> {
+    fn reported_leaderships(&self, context: &JudgeContext<'_>) -> BTreeMap<Leadership, u64> {
         let range = context.window.range(self.over);
         let step_start = observed_start_of_step(context);
 
         let mut leaderships = BTreeMap::new();
         let mut last_report_before = BTreeMap::new();
-        for report in &context.state.leaders {
+        for report in &context.state.leader_reports {
             let must_vote_by = match self.over {
                 TimeScope::Step => step_start,
-                TimeScope::Run => report.at,
+                TimeScope::Run => report.time,
             };
             let names_leader = report.leader != MemberId(0);
             if !names_leader
-                || report.at > range.end
-                || !became_voter_by(context.state, report.member, must_vote_by)
+                || report.time > range.end
+                || !became_voter_by(context.state, report.reporter, must_vote_by)
             {
                 continue;
             }
@@ -120,8 +122,8 @@ impl Leader {
                 term: report.term,
                 leader: report.leader,
             };
-            if report.at < range.start {
-                last_report_before.insert(report.member, (leadership, report.seq));
+            if report.time < range.start {
+                last_report_before.insert(report.reporter, (leadership, report.seq));
             } else {
                 leaderships.entry(leadership).or_insert(report.seq);
             }
@@ -138,7 +140,7 @@ impl Leader {
 impl Leadership {
     fn describe(self, state: &ClusterState) -> String {
         let Self { term, leader } = self;
-        match state.lives.get(&leader) {
+        match state.members.get(&leader) {
             Some(member) if !member.name.is_empty() => format!("{} in term {term}", member.name),
             _ => format!("{leader} in term {term}"),
         }
@@ -146,17 +148,24 @@ impl Leadership {
 }
 
 /// The start of the step, or the first sample with a voter: right after `init`, that may come when the step has begun.
-fn observed_start_of_step(context: &Seen<'_>) -> Stamp {
-    let votes = context.state.lives.values().filter_map(Life::vote);
-    match votes.map(|vote| vote.at).min() {
-        Some(first_vote) => first_vote.max(context.window.from),
-        None => context.window.from,
+fn observed_start_of_step(context: &JudgeContext<'_>) -> Stamp {
+    let votes = context
+        .state
+        .members
+        .values()
+        .filter_map(MemberHistory::voter_since);
+    match votes.map(|vote| vote.time).min() {
+        Some(first_vote) => first_vote.max(context.window.start),
+        None => context.window.start,
     }
 }
 
 fn became_voter_by(state: &ClusterState, member: MemberId, time: Stamp) -> bool {
-    let vote = state.lives.get(&member).and_then(Life::vote);
-    vote.is_some_and(|vote| vote.at <= time)
+    let vote = state
+        .members
+        .get(&member)
+        .and_then(MemberHistory::voter_since);
+    vote.is_some_and(|vote| vote.time <= time)
 }
 
 #[cfg(test)]
@@ -172,7 +181,7 @@ mod tests {
         let mut state = ClusterState::default();
         for (seq, &(second, id, term, leader)) in (1..).zip(reports) {
             let second_member = Member {
-                learner: second < promoted_at,
+                is_learner: second < promoted_at,
                 ..voter(2)
             };
             let status = MemberStatus {
@@ -186,14 +195,14 @@ mod tests {
                 status: Some(status),
                 ..empty_sample(at_second(second))
             };
-            state.sample(seq, &format!("cp-{id}"), &sample);
+            state.apply_sample(seq, &format!("cp-{id}"), &sample);
         }
         state
     }
 
     fn expect_changes(changes: usize, over: TimeScope) -> Leader {
         Leader {
-            changes: Compare::just(changes),
+            changes: Bounds::exactly(changes),
             over,
             when: None,
         }
@@ -221,10 +230,10 @@ mod tests {
             (&[(1, 1, 2, 1), (6, 1, 3, 1)], Verdict::Fail),
         ] {
             let mut state = state_with(reports, 1);
-            state.sample(9, "cp-1", &no_answer);
+            state.apply_sample(9, "cp-1", &no_answer);
 
             let judgement = judge_first(&expected, &state, between_seconds(5, 9), &[]);
-            assert_eq!(judgement.verdict, verdict, "{}", judgement.saw);
+            assert_eq!(judgement.verdict, verdict, "{}", judgement.actual);
         }
     }
 

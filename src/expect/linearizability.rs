@@ -4,7 +4,7 @@
 
 use std::collections::HashSet;
 
-use crate::event::Op;
+use crate::event::CallKind;
 
 const MAX_SEARCH_STEPS: usize = 2_000_000;
 /// A visited state takes one bit per call.
@@ -13,7 +13,7 @@ const MAX_VISITED_STATES: usize = 100_000;
 /// A call; its times can have any unit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Call {
-    pub(super) op: Op,
+    pub(super) op: CallKind,
     /// The value written or read; `None` if a read found none.
     pub(super) value: Option<u64>,
     pub(super) began: u64,
@@ -39,7 +39,7 @@ impl RegisterState {
     /// The state after this call; `None` if it is a read that cannot return its value now.
     fn after(self, call: Call) -> Option<Self> {
         match (call.op, self) {
-            (Op::Read, Self::Holds(value)) if value != call.value => None,
+            (CallKind::Read, Self::Holds(value)) if value != call.value => None,
             _ => Some(Self::Holds(call.value)),
         }
     }
@@ -311,7 +311,7 @@ mod tests {
 
     fn write(value: u64, began: u64, ended: u64) -> Call {
         Call {
-            op: Op::Write,
+            op: CallKind::Write,
             value: Some(value),
             began,
             ended: Some(ended),
@@ -320,7 +320,7 @@ mod tests {
 
     fn read(value: u64, began: u64, ended: u64) -> Call {
         Call {
-            op: Op::Read,
+            op: CallKind::Read,
             value: (value > 0).then_some(value),
             began,
             ended: Some(ended),
@@ -426,7 +426,7 @@ mod tests {
 
         if random.bool() {
             Call {
-                op: Op::Write,
+                op: CallKind::Write,
                 value: Some(value_to_write),
                 began,
                 ended,

@@ -10,7 +10,10 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use self::search::{Search, SearchResult};
-use super::{Ask, Check, Component, Conclusion, Expectation, FailedPart, Failure, Seen};
+use super::{
+    CheckContext, Component, Conclusion, Expectation, FailedPart, Failure, GatherContext,
+    JudgeContext,
+};
 use crate::event::{Evidence, Judgement, Verdict};
 use crate::state::NodeState;
 use crate::sys::clock::Stamp;
@@ -81,7 +84,7 @@ impl Expectation for Logs {
         self.when.as_ref()
     }
 
-    fn check(&self, context: &mut Check<'_, '_>) {
+    fn check(&self, context: &mut CheckContext<'_, '_>) {
         if self.patterns_by_component().next().is_none() {
             context.report_with_help(
                 "`logs` expects nothing",
@@ -103,11 +106,13 @@ impl Expectation for Logs {
         descriptions.join("; ")
     }
 
-    async fn gather(&self, context: &Ask<'_>) {
+    async fn gather(&self, context: &GatherContext<'_>) {
         for (component, patterns) in self.patterns_by_component() {
             for text in patterns.texts() {
                 let matches = match component {
-                    Component::Kubeadm => context.seen(|current| search_kubeadm(current, text)),
+                    Component::Kubeadm => {
+                        context.read_current(|current| search_kubeadm(current, text))
+                    }
                     _ => search_nodes(context, component, text).await,
                 };
                 context.publish(matches.into_evidence(component, text));
@@ -115,13 +120,18 @@ impl Expectation for Logs {
         }
     }
 
-    fn judge(&self, context: &Seen<'_>) -> Vec<Judgement> {
+    fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {
         self.patterns_by_component()
             .map(|(component, patterns)| patterns.judge(component, context.evidence))
             .collect()
     }
 
-    fn failures(&self, part: FailedPart, context: &Seen<'_>, _: &[Judgement]) -> Vec<Failure> {
+    fn failures(
+        &self,
+        part: FailedPart,
+        context: &JudgeContext<'_>,
+        _: &[Judgement],
+    ) -> Vec<Failure> {
         let mut failures = Vec::new();
         for (component, patterns) in self.patterns_by_component() {
             for conclusion in patterns.judge_each_text(component, context.evidence) {
@@ -144,7 +154,7 @@ impl LogPatterns {
         self.some.iter().chain(&self.none)
     }
 
-    fn check(&self, context: &mut Check<'_, '_>) {
+    fn check(&self, context: &mut CheckContext<'_, '_>) {
         if self.some.is_empty() && self.none.is_empty() {
             context.report_with_help("no text given", "add `some: [TEXT]` or `none: [TEXT]`");
         }
@@ -216,7 +226,7 @@ impl Matches {
             component: component.to_string(),
             text: text.to_owned(),
             nodes: self.nodes,
-            unread: self.unread,
+            unreadable: self.unread,
             never_ran: self.never_ran,
         }
     }
@@ -233,7 +243,7 @@ impl Matches {
                 component,
                 text,
                 nodes,
-                unread,
+                unreadable: unread,
                 never_ran,
             } if component == searched_component.as_str() && text == searched_text => Some(Self {
                 nodes: nodes.clone(),
@@ -290,8 +300,8 @@ impl Matches {
 }
 
 /// Searches the output of the kubeadm commands that joinder ran.
-fn search_kubeadm(context: &Seen<'_>, text: &str) -> Matches {
-    let task_start = context.window.from;
+fn search_kubeadm(context: &JudgeContext<'_>, text: &str) -> Matches {
+    let task_start = context.window.start;
     let mut matches = Matches {
         never_ran: true,
         ..Matches::default()
@@ -304,7 +314,7 @@ fn search_kubeadm(context: &Seen<'_>, text: &str) -> Matches {
         matches.never_ran = false;
 
         let lines: Vec<&String> = node
-            .lines
+            .kubeadm_lines
             .iter()
             .filter(|(time, _)| *time >= task_start)
             .map(|(_, line)| line)
@@ -312,7 +322,7 @@ fn search_kubeadm(context: &Seen<'_>, text: &str) -> Matches {
         if lines.iter().any(|line| line.contains(text)) {
             matches.nodes.push(name.clone());
         } else if node
-            .lines_dropped
+            .lines_dropped_until
             .is_some_and(|dropped| dropped >= task_start)
         {
             matches.unread.push(format!(
@@ -329,20 +339,20 @@ fn search_kubeadm(context: &Seen<'_>, text: &str) -> Matches {
 }
 
 fn has_run_kubeadm_since(node: &NodeState, since: Stamp) -> bool {
-    node.kubeadm
+    node.kubeadm_runs
         .iter()
         .any(|run| run.ended.is_none_or(|ended| ended >= since))
 }
 
 /// Searches a component's logs in all nodes that have it.
-async fn search_nodes(context: &Ask<'_>, component: Component, text: &str) -> Matches {
+async fn search_nodes(context: &GatherContext<'_>, component: Component, text: &str) -> Matches {
     let Some(cluster) = &context.world.cluster else {
         return Matches::not_searched("there is no cluster");
     };
 
-    let running_at_start = context.seen(|current| {
-        let measures = &current.state.measures;
-        measures.running_before(component.as_str(), context.step_began, MEASURED_WITHIN)
+    let running_at_start = context.read_current(|current| {
+        let measures = &current.state.measurements;
+        measures.nodes_running_before(component.as_str(), context.step_began, MEASURED_WITHIN)
     });
     let nodes = cluster
         .nodes
@@ -430,7 +440,7 @@ mod tests {
             Verdict::Inconclusive,
             r#""a" on cp-1, "b" on no node, not read: nobody searched"#,
         );
-        assert_eq!(judgement.wanted, r#""a" somewhere, "b" nowhere"#);
+        assert_eq!(judgement.expected, r#""a" somewhere, "b" nowhere"#);
     }
 
     /// The verdict on `none: [panic]` if kubeadm has printed this many other lines, or has not run.
@@ -455,7 +465,7 @@ mod tests {
                     now,
                     Event::KubeadmLine {
                         node: "cp-2".into(),
-                        seen: now,
+                        observed_at: now,
                         line: "all well".into(),
                     },
                 );

@@ -5,9 +5,9 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::register::{ReadAnomaly, RegisterWrites};
-use super::{Ask, Check, Conclusion, Expectation, Seen, final_read};
-use crate::event::{CallEnd, Judgement, Kept, Verdict, write_ids};
-use crate::state::History;
+use super::{CheckContext, Conclusion, Expectation, GatherContext, JudgeContext, final_read};
+use crate::event::{CallOutcome, FinalRead, Judgement, Verdict, write_ids};
+use crate::state::ClientHistory;
 use crate::workflow::When;
 
 /// A verdict lists at most this many lost writes.
@@ -41,7 +41,7 @@ impl Expectation for LostWrites {
         self.when.as_ref()
     }
 
-    fn check(&self, context: &mut Check<'_, '_>) {
+    fn check(&self, context: &mut CheckContext<'_, '_>) {
         context.require_load();
     }
 
@@ -49,13 +49,13 @@ impl Expectation for LostWrites {
         format!("at most {}", self.max)
     }
 
-    async fn gather(&self, context: &Ask<'_>) {
+    async fn gather(&self, context: &GatherContext<'_>) {
         final_read::gather(context).await;
     }
 
-    fn judge(&self, context: &Seen<'_>) -> Vec<Judgement> {
+    fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {
         let conclusion = match final_read::find_result(context) {
-            Some(Ok(final_read)) => self.conclude(&context.state.history, final_read),
+            Some(Ok(final_read)) => self.conclude(&context.state.client_history, final_read),
             Some(Err(error)) => {
                 Conclusion::inconclusive(format!("could not read from etcd: {error}"))
             }
@@ -67,13 +67,14 @@ impl Expectation for LostWrites {
 
 impl LostWrites {
     /// Compares what was read with everything that was written in the run.
-    fn conclude(&self, history: &History, final_read: &Kept) -> Conclusion {
+    fn conclude(&self, history: &ClientHistory, final_read: &FinalRead) -> Conclusion {
         let mut tally = WriteTally::default();
         tally.count_numbered_keys(history, final_read);
         tally.count_registers(history, final_read);
 
         let missing_evidence = tally.describe_missing_evidence(history);
-        let verdict = Verdict::of(tally.lost.len() > self.max, missing_evidence.is_empty());
+        let verdict =
+            Verdict::from_certainty(tally.lost.len() > self.max, missing_evidence.is_empty());
 
         let mut actual = tally.describe();
         if !missing_evidence.is_empty() {
@@ -108,17 +109,17 @@ struct WriteTally {
 
 impl WriteTally {
     /// Counts the keys that are written once: a client's prefix, and a number.
-    fn count_numbered_keys(&mut self, history: &History, final_read: &Kept) {
-        for (prefix, writes) in &history.own {
+    fn count_numbered_keys(&mut self, history: &ClientHistory, final_read: &FinalRead) {
+        for (prefix, writes) in &history.unique_writes {
             let stored_numbers = final_read
-                .own
+                .unique_keys
                 .get(prefix)
                 .map(Vec::as_slice)
                 .unwrap_or_default();
 
             for write in writes.iter().filter(|write| write.ended < final_read.began) {
                 self.acknowledged += 1;
-                if ranges_contain(stored_numbers, write.n) {
+                if ranges_contain(stored_numbers, write.number) {
                     continue;
                 }
 
@@ -126,7 +127,7 @@ impl WriteTally {
                     self.undone_by_restore += 1;
                 } else {
                     self.lost.push(LostWrite {
-                        description: format!("{prefix}{}", write.n),
+                        description: format!("{prefix}{}", write.number),
                         seq: write.seq,
                     });
                 }
@@ -135,7 +136,7 @@ impl WriteTally {
     }
 
     /// Counts the keys that are overwritten again and again.
-    fn count_registers(&mut self, history: &History, final_read: &Kept) {
+    fn count_registers(&mut self, history: &ClientHistory, final_read: &FinalRead) {
         for (key, register) in &history.registers {
             let Some(read) = final_read.registers.iter().find(|read| read.key == *key) else {
                 // The keys that are written through the API server are not read from etcd.
@@ -146,7 +147,7 @@ impl WriteTally {
             };
 
             self.acknowledged += 1;
-            if read.end != CallEnd::Ok {
+            if read.outcome != CallOutcome::Ok {
                 self.unread_registers.push(key.clone());
                 continue;
             }
@@ -191,13 +192,16 @@ impl WriteTally {
     }
 
     /// The reasons why the count does not prove that no other write was lost.
-    fn describe_missing_evidence(&self, history: &History) -> Vec<String> {
+    fn describe_missing_evidence(&self, history: &ClientHistory) -> Vec<String> {
         let mut reasons = Vec::new();
         if self.acknowledged == 0 {
             reasons.push("no write was acknowledged".to_owned());
         }
-        if history.own_forgotten > 0 {
-            reasons.push(format!("{} more were not recorded", history.own_forgotten));
+        if history.dropped_unique_writes > 0 {
+            reasons.push(format!(
+                "{} more were not recorded",
+                history.dropped_unique_writes
+            ));
         }
         if !self.unread_registers.is_empty() {
             reasons.push(format!(
@@ -220,22 +224,22 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::event::{ClientCall, Event, Evidence, Op, Work};
+    use crate::event::{CallKind, ClientCall, Event, Evidence, Operation};
     use crate::expect::fixture::{apply_event, assert_judgement, at_ms, between_ms, judge_first};
     use crate::state::ClusterState;
 
     const LAST_VALUE: Option<u64> = Some(10_001);
 
-    fn call(op: Op, key: &str, value: Option<u64>, ms: u64) -> ClientCall {
+    fn call(op: CallKind, key: &str, value: Option<u64>, ms: u64) -> ClientCall {
         ClientCall {
             client: "writer cp-1".into(),
             node: "cp-1".into(),
-            op,
+            kind: op,
             key: key.to_owned(),
             value,
             began: at_ms(ms),
             ended: at_ms(ms + 5),
-            end: CallEnd::Ok,
+            outcome: CallOutcome::Ok,
             revision: ms,
         }
     }
@@ -245,45 +249,47 @@ mod tests {
         let mut state = ClusterState::default();
         for number in 1..10 {
             let mut write = call(
-                Op::Write,
+                CallKind::Write,
                 &format!("own/cp-1/{number}"),
                 Some(number),
                 number * 100,
             );
             if number == 6 {
-                write.end = CallEnd::Unknown { why: "late".into() };
+                write.outcome = CallOutcome::Unknown {
+                    reason: "late".into(),
+                };
             }
-            state.history.called(number, &write);
+            state.client_history.record_call(number, &write);
         }
 
         state
-            .history
-            .called(20, &call(Op::Write, "register/0", Some(5_001), 500));
+            .client_history
+            .record_call(20, &call(CallKind::Write, "register/0", Some(5_001), 500));
         state
-            .history
-            .called(21, &call(Op::Write, "register/0", LAST_VALUE, 600));
+            .client_history
+            .record_call(21, &call(CallKind::Write, "register/0", LAST_VALUE, 600));
         state
     }
 
-    fn stored(numbers: &[(u64, u64)], register: Option<u64>) -> Kept {
-        Kept {
+    fn stored(numbers: &[(u64, u64)], register: Option<u64>) -> FinalRead {
+        FinalRead {
             began: at_ms(1_900),
-            own: [("own/cp-1/".to_owned(), numbers.to_vec())].into(),
-            registers: vec![call(Op::Read, "register/0", register, 2_000)],
+            unique_keys: [("own/cp-1/".to_owned(), numbers.to_vec())].into(),
+            registers: vec![call(CallKind::Read, "register/0", register, 2_000)],
         }
     }
 
-    fn judge_result(state: &ClusterState, result: Result<Kept, String>) -> Judgement {
+    fn judge_result(state: &ClusterState, result: Result<FinalRead, String>) -> Judgement {
         let expected = LostWrites { max: 0, when: None };
         judge_first(
             &expected,
             state,
             between_ms(0, 2_000),
-            &[Evidence::Kept { kept: result }],
+            &[Evidence::FinalRead { read: result }],
         )
     }
 
-    fn judge(state: &ClusterState, final_read: &Kept) -> Judgement {
+    fn judge(state: &ClusterState, final_read: &FinalRead) -> Judgement {
         judge_result(state, Ok(final_read.clone()))
     }
 
@@ -328,11 +334,11 @@ mod tests {
     #[test]
     fn writes_after_the_backup_of_a_restore_are_not_lost() {
         let mut state = state_with_writes();
-        let backup = Event::Worked {
-            work: Work::Backup,
-            on: "c".into(),
+        let backup = Event::OperationFinished {
+            operation: Operation::Backup,
+            target: "c".into(),
             began: at_ms(700),
-            took: Duration::ZERO,
+            duration: Duration::ZERO,
         };
         apply_event(&mut state, 710, at_ms(710), backup);
         apply_event(&mut state, 1_000, at_ms(1_000), Event::Restored {});
@@ -357,7 +363,7 @@ mod tests {
             (None, Verdict::Fail),
         ] {
             let judgement = judge(&state_with_writes(), &stored(&[(1, 9)], value));
-            assert_eq!(judgement.verdict, verdict, "{}", judgement.saw);
+            assert_eq!(judgement.verdict, verdict, "{}", judgement.actual);
         }
     }
 
@@ -368,8 +374,8 @@ mod tests {
         assert_eq!(judge(&state, &without_sixth).verdict, Verdict::Pass);
 
         state
-            .history
-            .called(6, &call(Op::Write, "own/cp-1/6", Some(6), 600));
+            .client_history
+            .record_call(6, &call(CallKind::Write, "own/cp-1/6", Some(6), 600));
         assert_eq!(judge(&state, &without_sixth).verdict, Verdict::Fail);
     }
 
@@ -387,7 +393,9 @@ mod tests {
         );
 
         let mut unread_register = stored(&[(1, 9)], None);
-        unread_register.registers[0].end = CallEnd::Failed { why: "late".into() };
+        unread_register.registers[0].outcome = CallOutcome::Failed {
+            reason: "late".into(),
+        };
         assert_eq!(
             judge(&state, &unread_register).verdict,
             Verdict::Inconclusive

@@ -6,9 +6,9 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::{Ask, Check, Conclusion, Expectation, SETTLE_TIMEOUT, Seen};
+use super::{CheckContext, Conclusion, Expectation, GatherContext, JudgeContext, SETTLE_TIMEOUT};
 use crate::event::{Evidence, Judgement, Member, Verdict, describe_members};
-use crate::workflow::{Compare, Span, When};
+use crate::workflow::{Bounds, DurationSpec, When};
 
 /// What etcd's member list contains.
 ///
@@ -26,21 +26,21 @@ use crate::workflow::{Compare, Span, When};
 #[serde(deny_unknown_fields)]
 pub struct Members {
     /// Number of voters.
-    pub voters: Option<Compare<usize>>,
+    pub voters: Option<Bounds<usize>>,
     /// Number of learners.
-    pub learners: Option<Compare<usize>>,
+    pub learners: Option<Bounds<usize>>,
     /// Number of members that have started.
-    pub started: Option<Compare<usize>>,
+    pub started: Option<Bounds<usize>>,
     /// The names of all members, in any order. A member that has not started has the name `""`.
     pub names: Option<Vec<String>>,
     /// How long after the step this may take. Default: `10s`.
-    pub within: Option<Span>,
+    pub within: Option<DurationSpec>,
     /// Judge it only with these versions. Default: any.
     pub when: Option<When>,
 }
 
 impl Members {
-    fn counts_by_key(&self) -> [(&'static str, Option<Compare<usize>>); 3] {
+    fn counts_by_key(&self) -> [(&'static str, Option<Bounds<usize>>); 3] {
         [
             ("voters", self.voters),
             ("learners", self.learners),
@@ -53,13 +53,13 @@ impl Members {
             return Conclusion::inconclusive("the list lacks even the member that answered");
         }
 
-        let voters = members.iter().filter(|member| !member.learner).count();
+        let voters = members.iter().filter(|member| !member.is_learner).count();
         let learners = members.len() - voters;
-        let started = members.iter().filter(|member| member.started()).count();
+        let started = members.iter().filter(|member| member.has_started()).count();
 
-        let is_as_expected = self.voters.is_none_or(|bounds| bounds.holds(voters))
-            && self.learners.is_none_or(|bounds| bounds.holds(learners))
-            && self.started.is_none_or(|bounds| bounds.holds(started))
+        let is_as_expected = self.voters.is_none_or(|bounds| bounds.contains(voters))
+            && self.learners.is_none_or(|bounds| bounds.contains(learners))
+            && self.started.is_none_or(|bounds| bounds.contains(started))
             && self.matches_names(members);
 
         let list = describe_members(members);
@@ -104,7 +104,7 @@ impl Expectation for Members {
         self.when.as_ref()
     }
 
-    fn check(&self, context: &mut Check<'_, '_>) {
+    fn check(&self, context: &mut CheckContext<'_, '_>) {
         let has_count = self
             .counts_by_key()
             .iter()
@@ -134,7 +134,7 @@ impl Expectation for Members {
         parts.join(", ")
     }
 
-    async fn gather(&self, context: &Ask<'_>) {
+    async fn gather(&self, context: &GatherContext<'_>) {
         let timeout = self.within.map_or(SETTLE_TIMEOUT, |within| within.0);
 
         let last_answer = context
@@ -150,7 +150,7 @@ impl Expectation for Members {
         });
     }
 
-    fn judge(&self, context: &Seen<'_>) -> Vec<Judgement> {
+    fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {
         vec![
             self.conclude(context.evidence)
                 .into_judgement("members", self.describe()),
@@ -168,7 +168,7 @@ mod tests {
     fn judge(expected: &Members) -> Conclusion {
         let learner = Member {
             id: MemberId(3),
-            learner: true,
+            is_learner: true,
             ..Member::default()
         };
         expected.judge_list(&[voter(1), voter(2), learner])
@@ -176,9 +176,9 @@ mod tests {
 
     fn expect_counts(voters: usize, learners: usize, started: usize) -> Members {
         Members {
-            voters: Some(Compare::just(voters)),
-            learners: Some(Compare::just(learners)),
-            started: Some(Compare::just(started)),
+            voters: Some(Bounds::exactly(voters)),
+            learners: Some(Bounds::exactly(learners)),
+            started: Some(Bounds::exactly(started)),
             ..Members::default()
         }
     }
@@ -210,7 +210,7 @@ mod tests {
     #[test]
     fn lists_the_members_and_is_inconclusive_without_an_answer() {
         let nine_voters = Members {
-            voters: Some(Compare::just(9)),
+            voters: Some(Bounds::exactly(9)),
             ..Members::default()
         };
         assert_eq!(

@@ -34,14 +34,14 @@ mod stale_reads;
 mod time;
 mod write_gap;
 
-pub(crate) use check::{Check, StepKind};
+pub(crate) use check::{CheckContext, StepKind};
 pub use failure::{Assessment, FailedPart, Failure};
-pub(crate) use gather_context::Ask;
-pub use join_results::{Residues, advice};
+pub(crate) use gather_context::GatherContext;
+pub use join_results::{Residues, describe_residues};
 pub use joins::Joins;
-pub use judge_context::{Seen, Window};
+pub use judge_context::{JudgeContext, TaskWindow};
 pub use known_bad::{Affected, Build, Builds, FailedTask, KnownBad};
-pub(crate) use known_bad::{BESIDES_KNOWN_BUG, KNOWN_BAD};
+pub(crate) use known_bad::{BESIDES_KNOWN_BUG, KNOWN_BAD_PREFIX};
 pub use members::Members;
 pub use nodes::NodesReady;
 

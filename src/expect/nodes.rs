@@ -6,10 +6,10 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::{Ask, Check, Conclusion, Expectation, READY_TIMEOUT, Seen};
-use crate::event::{Evidence, Judgement, Readiness, Work};
-use crate::sys::clock::{Stamp, human};
-use crate::workflow::{Compare, Span, When};
+use super::{CheckContext, Conclusion, Expectation, GatherContext, JudgeContext, READY_TIMEOUT};
+use crate::event::{Evidence, Judgement, NodeReadiness, Operation};
+use crate::sys::clock::{Stamp, human_duration};
+use crate::workflow::{Bounds, DurationSpec, When};
 
 /// How many Node objects are Ready.
 ///
@@ -25,9 +25,9 @@ use crate::workflow::{Compare, Span, When};
 #[serde(deny_unknown_fields)]
 pub struct NodesReady {
     /// The number of nodes.
-    pub ready: Compare<usize>,
+    pub ready: Bounds<usize>,
     /// How long after the step this may take. Default: `2m`.
-    pub within: Option<Span>,
+    pub within: Option<DurationSpec>,
     /// Judge it only with these versions. Default: any.
     pub when: Option<When>,
 }
@@ -37,20 +37,20 @@ impl NodesReady {
         self.within.map_or(READY_TIMEOUT, |within| within.0)
     }
 
-    fn is_met_by(&self, nodes: &Readiness) -> bool {
-        self.ready.holds(nodes.ready.len())
+    fn is_met_by(&self, nodes: &NodeReadiness) -> bool {
+        self.ready.contains(nodes.ready.len())
     }
 
-    fn judge_readiness(&self, nodes: &Readiness, waited: Duration) -> Conclusion {
+    fn judge_readiness(&self, nodes: &NodeReadiness, waited: Duration) -> Conclusion {
         let count = nodes.ready.len();
         if self.is_met_by(nodes) {
-            Conclusion::pass(format!("{count} Ready after {}", human(waited)))
-        } else if nodes.waiting.is_empty() {
+            Conclusion::pass(format!("{count} Ready after {}", human_duration(waited)))
+        } else if nodes.not_ready.is_empty() {
             Conclusion::fail(format!("{count} Ready, and no other node is registered"))
         } else {
             Conclusion::fail(format!(
                 "{count} Ready; not Ready: {}",
-                nodes.waiting.join(", ")
+                nodes.not_ready.join(", ")
             ))
         }
     }
@@ -62,18 +62,22 @@ impl Expectation for NodesReady {
         self.when.as_ref()
     }
 
-    fn check(&self, context: &mut Check<'_, '_>) {
-        if context.nodes.is_etcd_alone() {
+    fn check(&self, context: &mut CheckContext<'_, '_>) {
+        if context.topology.is_etcd_only() {
             context.report("there are no Node objects, because this cluster has only etcd");
         }
         context.check_bounds("ready", Some(self.ready));
     }
 
     fn describe(&self) -> String {
-        format!("{} Ready within {}", self.ready, human(self.timeout()))
+        format!(
+            "{} Ready within {}",
+            self.ready,
+            human_duration(self.timeout())
+        )
     }
 
-    async fn gather(&self, context: &Ask<'_>) {
+    async fn gather(&self, context: &GatherContext<'_>) {
         let began = Stamp::now();
         let (answer, waited) = context
             .sample_until(
@@ -87,17 +91,20 @@ impl Expectation for NodesReady {
             .await;
 
         if answer.as_ref().is_ok_and(|nodes| self.is_met_by(nodes)) {
-            context.publish_work(Work::Ready);
+            context.publish_work(Operation::Ready);
         }
         context.publish(Evidence::Nodes {
             nodes: answer,
-            after: waited,
+            elapsed: waited,
         });
     }
 
-    fn judge(&self, context: &Seen<'_>) -> Vec<Judgement> {
+    fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {
         let last_answer = context.last_evidence(|evidence| match evidence {
-            Evidence::Nodes { nodes, after } => Some((nodes, *after)),
+            Evidence::Nodes {
+                nodes,
+                elapsed: after,
+            } => Some((nodes, *after)),
             _ => None,
         });
 
@@ -119,15 +126,15 @@ mod tests {
     use crate::sys::time_range::TimeRange;
 
     /// Judges `ready: 1`.
-    fn judge_answer(nodes: Result<Readiness, String>) -> Judgement {
+    fn judge_answer(nodes: Result<NodeReadiness, String>) -> Judgement {
         let expected = NodesReady {
-            ready: Compare::just(1),
+            ready: Bounds::exactly(1),
             within: None,
             when: None,
         };
         let evidence = [Evidence::Nodes {
             nodes,
-            after: Duration::ZERO,
+            elapsed: Duration::ZERO,
         }];
         judge_first(
             &expected,
@@ -138,9 +145,9 @@ mod tests {
     }
 
     fn judge(ready: &[&str], waiting: &[&str]) -> Judgement {
-        judge_answer(Ok(Readiness {
+        judge_answer(Ok(NodeReadiness {
             ready: strings(ready),
-            waiting: strings(waiting),
+            not_ready: strings(waiting),
         }))
     }
 
@@ -154,7 +161,7 @@ mod tests {
         );
         assert_judgement(&judge(&[], &["a"]), Verdict::Fail, "0 Ready; not Ready: a");
         assert_eq!(
-            judge(&[], &[]).saw,
+            judge(&[], &[]).actual,
             "0 Ready, and no other node is registered"
         );
         assert_eq!(

@@ -3,7 +3,7 @@
 use crate::event::Verdict;
 use crate::state::ClusterState;
 use crate::sys::time_range::DurationRange;
-use crate::workflow::{Compare, Span};
+use crate::workflow::{Bounds, DurationSpec};
 
 /// Judges a duration that is only known as a range. `--patience` extends the upper bound.
 ///
@@ -11,7 +11,7 @@ use crate::workflow::{Compare, Span};
 /// on it being long is inconclusive, because the machine may have caused that.
 pub(super) fn judge_duration(
     state: &ClusterState,
-    bounds: &Compare<Span>,
+    bounds: &Bounds<DurationSpec>,
     took: DurationRange,
     was_busy: bool,
 ) -> Verdict {
@@ -19,14 +19,14 @@ pub(super) fn judge_duration(
     let upper_bound = bounds
         .equals
         .or(bounds.max)
-        .map(|bound| state.extended(bound.0));
+        .map(|bound| state.with_patience(bound.0));
 
     let is_too_short = lower_bound.is_some_and(|bound| took.max < bound);
     let is_too_long = upper_bound.is_some_and(|bound| took.min > bound) && !was_busy;
     let is_long_enough = lower_bound.is_none_or(|bound| took.min >= bound && !was_busy);
     let is_short_enough = upper_bound.is_none_or(|bound| took.max <= bound);
 
-    Verdict::of(
+    Verdict::from_certainty(
         is_too_short || is_too_long,
         is_long_enough && is_short_enough,
     )
@@ -60,16 +60,16 @@ mod tests {
             ),
             (at_least(seconds(4)), Verdict::Fail, Verdict::Fail),
             (
-                Compare::just(seconds(1)),
+                Bounds::exactly(seconds(1)),
                 Verdict::Fail,
                 Verdict::Inconclusive,
             ),
             (
-                Compare::just(seconds(2)),
+                Bounds::exactly(seconds(2)),
                 Verdict::Inconclusive,
                 Verdict::Inconclusive,
             ),
-            (Compare::just(seconds(4)), Verdict::Fail, Verdict::Fail),
+            (Bounds::exactly(seconds(4)), Verdict::Fail, Verdict::Fail),
         ] {
             assert_eq!(
                 judge_duration(&state, &bounds, took, false),

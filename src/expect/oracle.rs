@@ -7,18 +7,18 @@ use thiserror::Error;
 use super::join_results::{
     JoinsByNode, NO_JOIN_ENDED, end_events, ended_joins, first_failed, judge_residue, lacks_result,
 };
-use super::{Check, Conclusion, Seen, StepKind};
+use super::{CheckContext, Conclusion, JudgeContext, StepKind};
 use crate::cluster::node::NodeError;
-use crate::cluster::{Cluster, SelectError, select};
-use crate::event::{Evidence, Judgement, Limits, Verdict};
-use crate::fault::{Cause, Fault};
+use crate::cluster::{Cluster, SelectError, select_nodes};
+use crate::event::{Evidence, JoinTimeouts, Judgement, Verdict};
+use crate::fault::{Fault, TriggerCause};
 use crate::kubeadm::predict::{Prediction, predict};
 use crate::kubeadm::probe;
 use crate::state::KubeadmRun;
-use crate::step::{Join, Order, StepError, World};
-use crate::sys::clock::human;
+use crate::step::{CaseContext, Join, Order, StepError};
+use crate::sys::clock::human_duration;
 use crate::sys::time_range::DurationRange;
-use crate::sys::wait::extended;
+use crate::sys::wait::extend_by_patience;
 use crate::workflow::Selector;
 
 pub(super) const DESCRIPTION: &str = "as the oracle predicts";
@@ -56,7 +56,7 @@ enum PredictionError {
 }
 
 /// Reports situations that the oracle's rules do not cover.
-pub(super) fn check(context: &mut Check<'_, '_>) {
+pub(super) fn check(context: &mut CheckContext<'_, '_>) {
     let StepKind::Join(join) = context.step else {
         context.report_with_help(
             "the oracle cannot predict joins of nodes that `scale` creates",
@@ -87,7 +87,7 @@ pub(super) fn check(context: &mut Check<'_, '_>) {
         );
     }
     if let Some(fault) = context
-        .standing
+        .earlier_faults
         .iter()
         .find(|fault| waits_for_trigger(fault))
     {
@@ -107,22 +107,22 @@ pub(super) fn check(context: &mut Check<'_, '_>) {
 }
 
 fn waits_for_trigger(fault: &Fault) -> bool {
-    !matches!(fault.on.cause, None | Some(Cause::After(_)))
+    !matches!(fault.on.cause, None | Some(TriggerCause::After(_)))
 }
 
 /// Predicts how the step's joins will end, and notes that for the user. The evidence is the state that the prediction follows from.
-pub(super) async fn prepare(join: &Join, world: &World) -> Evidence {
+pub(super) async fn prepare(join: &Join, world: &CaseContext) -> Evidence {
     match predict_joins(join, world).await {
         Ok(prediction) => {
             world.events.note(describe_prediction(&prediction));
             Evidence::Prediction {
                 nodes: prediction.nodes,
-                before: Ok(prediction.before),
+                preconditions: Ok(prediction.before),
             }
         }
         Err(error) => Evidence::Prediction {
             nodes: Vec::new(),
-            before: Err(error.to_string()),
+            preconditions: Err(error.to_string()),
         },
     }
 }
@@ -140,7 +140,7 @@ fn describe_prediction(prediction: &Prediction) -> String {
     format!("{text} ({})", rules.join(", "))
 }
 
-async fn predict_joins(join: &Join, world: &World) -> Result<Prediction, PredictionError> {
+async fn predict_joins(join: &Join, world: &CaseContext) -> Result<Prediction, PredictionError> {
     let cluster = world.cluster()?;
     let observer = world
         .observer
@@ -149,10 +149,10 @@ async fn predict_joins(join: &Join, world: &World) -> Result<Prediction, Predict
     require_released_programs(world, &cluster)?;
 
     let joining = joining_control_planes(join, &cluster).await?;
-    let (running, absent) = cluster.running().await;
+    let (running, absent) = cluster.running_and_absent_nodes().await;
     let is_parallel = join.order == Order::Parallel;
 
-    probe::predict(
+    probe::predict_now(
         &running,
         &absent,
         observer,
@@ -165,7 +165,10 @@ async fn predict_joins(join: &Join, world: &World) -> Result<Prediction, Predict
 }
 
 /// The rules describe releases of kubeadm and etcd, with the same kubeadm on all nodes.
-fn require_released_programs(world: &World, cluster: &Cluster) -> Result<(), PredictionError> {
+fn require_released_programs(
+    world: &CaseContext,
+    cluster: &Cluster,
+) -> Result<(), PredictionError> {
     if world.overrides.kubeadm.is_some() {
         return Err(PredictionError::CustomKubeadm);
     }
@@ -186,16 +189,16 @@ async fn joining_control_planes(
     join: &Join,
     cluster: &Cluster,
 ) -> Result<Vec<String>, PredictionError> {
-    let first_index = cluster.first().index;
+    let first_index = cluster.first_node().index;
     let selector = join.nodes.clone().unwrap_or_else(Selector::all);
-    let selected = select(cluster, &selector, true).await?;
+    let selected = select_nodes(cluster, &selector, true).await?;
 
     let mut names = Vec::new();
     for node in selected {
         if node.index == first_index || !node.role.has_member() {
             continue;
         }
-        if node.read_if_there(KUBELET_CONF).await?.is_some() {
+        if node.read_file_if_exists(KUBELET_CONF).await?.is_some() {
             return Err(PredictionError::NotReset {
                 node: node.name.clone(),
             });
@@ -205,20 +208,23 @@ async fn joining_control_planes(
     Ok(names)
 }
 
-fn kubeadm_timeouts(cluster: &Cluster) -> Limits {
-    let settings = &cluster.kubeadm;
-    let defaults = Limits::default();
-    Limits {
-        etcd_api_call: extended(settings.etcd_api_call.unwrap_or(defaults.etcd_api_call)),
-        tls_bootstrap: extended(settings.tls_bootstrap.unwrap_or(defaults.tls_bootstrap)),
-        discovery: extended(settings.discovery.unwrap_or(defaults.discovery)),
+fn kubeadm_timeouts(cluster: &Cluster) -> JoinTimeouts {
+    let settings = &cluster.kubeadm_settings;
+    let defaults = JoinTimeouts::default();
+    JoinTimeouts {
+        etcd_api_call: extend_by_patience(settings.etcd_api_call.unwrap_or(defaults.etcd_api_call)),
+        tls_bootstrap: extend_by_patience(settings.tls_bootstrap.unwrap_or(defaults.tls_bootstrap)),
+        discovery: extend_by_patience(settings.discovery.unwrap_or(defaults.discovery)),
     }
 }
 
 /// Repeats the prediction from the evidence, and compares the ended joins with it.
-pub(super) fn judge(context: &Seen<'_>) -> Judgement {
+pub(super) fn judge(context: &JudgeContext<'_>) -> Judgement {
     let state_before = context.last_evidence(|evidence| match evidence {
-        Evidence::Prediction { nodes, before } => Some((nodes, before)),
+        Evidence::Prediction {
+            nodes,
+            preconditions: before,
+        } => Some((nodes, before)),
         _ => None,
     });
     let prediction = match state_before {
@@ -237,7 +243,7 @@ pub(super) fn judge(context: &Seen<'_>) -> Judgement {
     }
 }
 
-fn compare_with_prediction(prediction: &Prediction, context: &Seen<'_>) -> Conclusion {
+fn compare_with_prediction(prediction: &Prediction, context: &JudgeContext<'_>) -> Conclusion {
     let joins = ended_joins(context);
 
     let mut parts = judge_predicted_nodes(prediction, &joins, context);
@@ -247,7 +253,7 @@ fn compare_with_prediction(prediction: &Prediction, context: &Seen<'_>) -> Concl
     parts.extend(judge_other_nodes(prediction, &joins));
     let mut conclusion = Conclusion::combine(parts, "; ");
 
-    let (min_successes, max_successes) = prediction.succeed;
+    let (min_successes, max_successes) = prediction.successes;
     if !(min_successes..=max_successes).contains(&count_successes(prediction, &joins)) {
         // The missing result may be in a join that was not observed.
         let of_count = if has_inconclusive_node {
@@ -274,12 +280,12 @@ fn count_successes(prediction: &Prediction, joins: &JoinsByNode<'_>) -> usize {
 fn judge_predicted_nodes(
     prediction: &Prediction,
     joins: &JoinsByNode<'_>,
-    context: &Seen<'_>,
+    context: &JudgeContext<'_>,
 ) -> Vec<Conclusion> {
     let residues = context.residues();
     let was_busy = context.noise().is_some();
     let predicted_residue = prediction
-        .fails
+        .failure
         .as_ref()
         .and_then(|failure| failure.residue);
 
@@ -305,7 +311,7 @@ fn judge_predicted_nodes(
 fn judge_other_nodes(prediction: &Prediction, joins: &JoinsByNode<'_>) -> Vec<Conclusion> {
     // Only without a quorum is no residue predicted.
     let lacks_quorum = prediction
-        .fails
+        .failure
         .as_ref()
         .is_some_and(|failure| failure.residue.is_none());
 
@@ -322,10 +328,10 @@ fn judge_other_nodes(prediction: &Prediction, joins: &JoinsByNode<'_>) -> Vec<Co
 
 /// Whether one node's join has ended in a predicted way, and in the time that is predicted for that.
 fn judge_join(prediction: &Prediction, runs: &[&KubeadmRun], was_busy: bool) -> Conclusion {
-    let took: Duration = runs.iter().map(|run| run.took).sum();
+    let took: Duration = runs.iter().map(|run| run.duration).sum();
 
     let Some(failed_run) = first_failed(runs) else {
-        let expected_time = DurationRange::new(prediction.took.least, prediction.took.most);
+        let expected_time = DurationRange::new(prediction.took.min, prediction.took.max);
         return judge_time("joined", took, expected_time, was_busy);
     };
     if lacks_result(failed_run) {
@@ -333,12 +339,12 @@ fn judge_join(prediction: &Prediction, runs: &[&KubeadmRun], was_busy: bool) -> 
     }
 
     let error = failed_run.failure().unwrap_or_default();
-    match &prediction.fails {
+    match &prediction.failure {
         Some(predicted) if predicted.texts.iter().any(|text| error.contains(text)) => {
-            let expected_time = DurationRange::new(predicted.took.least, predicted.took.most);
+            let expected_time = DurationRange::new(predicted.took.min, predicted.took.max);
             judge_time(&error, took, expected_time, was_busy)
         }
-        _ => Conclusion::fail(format!("{error}, in {}", human(took))),
+        _ => Conclusion::fail(format!("{error}, in {}", human_duration(took))),
     }
 }
 
@@ -348,7 +354,7 @@ fn judge_time(
     predicted: DurationRange,
     was_busy: bool,
 ) -> Conclusion {
-    let actual = format!("{result}, in {}", human(took));
+    let actual = format!("{result}, in {}", human_duration(took));
 
     if took + CLOCK_TOLERANCE < predicted.min {
         Conclusion::fail(format!("{actual}: too soon"))
@@ -364,7 +370,7 @@ fn judge_time(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::event::{Before, Own};
+    use crate::event::{ExistingMembership, JoinPreconditions};
     use crate::expect::fixture::{
         assert_judgement, at_second, between_seconds, judge_first, voter,
     };
@@ -376,21 +382,21 @@ mod tests {
     const SLOT_TAKEN: &str = "etcdserver: too many learner members in cluster";
 
     /// A cluster that `cp-7` is about to join.
-    fn cluster_with(voters: usize, down: usize) -> Before {
-        Before {
-            kubeadm: "v1.36.3".into(),
-            etcd: "3.6.16".into(),
+    fn cluster_with(voters: usize, down: usize) -> JoinPreconditions {
+        JoinPreconditions {
+            kubeadm_version: "v1.36.3".into(),
+            etcd_version: "3.6.16".into(),
             voters,
-            down,
-            stale: 0,
-            limit: 1,
-            own: Own::Nothing,
-            no_space: false,
+            down_voters: down,
+            stale_learners: 0,
+            max_learners: 1,
+            membership: ExistingMembership::Nothing,
+            has_nospace_alarm: false,
             joiners: 1,
-            at_once: true,
-            limits: Limits {
+            in_parallel: true,
+            timeouts: JoinTimeouts {
                 etcd_api_call: Duration::from_secs(20),
-                ..Limits::default()
+                ..JoinTimeouts::default()
             },
         }
     }
@@ -422,21 +428,25 @@ mod tests {
     }
 
     /// `residue` is what the member list shows of `cp-7`; `None` if it was not read.
-    fn judge_joins(before: &Before, joins: &[EndedJoin], residue: Option<Residue>) -> Judgement {
+    fn judge_joins(
+        before: &JoinPreconditions,
+        joins: &[EndedJoin],
+        residue: Option<Residue>,
+    ) -> Judgement {
         let mut state = ClusterState::default();
         for join in joins {
             let run = KubeadmRun {
                 ended: Some(at_second(15)),
-                code: join.code,
+                exit_code: join.code,
                 error: join.error.map(str::to_owned),
-                took: Duration::from_secs(join.seconds),
+                duration: Duration::from_secs(join.seconds),
                 ..KubeadmRun::new("join", at_second(1))
             };
             state
                 .nodes
                 .entry(join.node.to_owned())
                 .or_default()
-                .kubeadm
+                .kubeadm_runs
                 .push(run);
         }
 
@@ -445,7 +455,7 @@ mod tests {
             .collect();
         let mut evidence = vec![Evidence::Prediction {
             nodes,
-            before: Ok(before.clone()),
+            preconditions: Ok(before.clone()),
         }];
         match residue {
             Some(Residue::Voter) => evidence.push(Evidence::Members {
@@ -496,19 +506,19 @@ mod tests {
             assert_eq!(
                 judgement.verdict, verdict,
                 "{joins:?} {residue:?}: {}",
-                judgement.saw
+                judgement.actual
             );
         }
 
         let judgement = judge_joins(&refusing, &[joined("cp-7", 50)], None);
         assert!(
             judgement
-                .wanted
+                .expected
                 .contains("3 voters, 1 down: fails with \"unhealthy cluster\""),
             "{}",
-            judgement.wanted
+            judgement.expected
         );
-        assert_eq!(judgement.saw, "cp-7: joined, in 50.0s");
+        assert_eq!(judgement.actual, "cp-7: joined, in 50.0s");
     }
 
     #[test]
@@ -537,7 +547,7 @@ mod tests {
     fn the_predicted_number_of_joins_must_fail_and_no_other_node() {
         let mut queue = cluster_with(1, 0);
         queue.joiners = 3;
-        queue.limits.etcd_api_call = Duration::from_secs(7);
+        queue.timeouts.etcd_api_call = Duration::from_secs(7);
         let nothing = Some(Residue::None);
 
         let mut joins = vec![
@@ -571,7 +581,7 @@ mod tests {
     fn is_inconclusive_without_a_prediction() {
         let evidence = [Evidence::Prediction {
             nodes: Vec::new(),
-            before: Err("nobody has looked into kubeadm v1.35.6".to_owned()),
+            preconditions: Err("nobody has looked into kubeadm v1.35.6".to_owned()),
         }];
         let judgement = judge_first(
             &Joins::Oracle,

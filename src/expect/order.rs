@@ -9,44 +9,56 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use thiserror::Error;
 
-use super::{Ask, Check, Conclusion, Expectation, SETTLE_TIMEOUT, Seen};
-use crate::event::{Judgement, Moment, Verdict};
-use crate::state::{Sight, Step};
-use crate::sys::clock::{Stamp, human};
-use crate::workflow::{Pick, as_text};
+use super::{CheckContext, Conclusion, Expectation, GatherContext, JudgeContext, SETTLE_TIMEOUT};
+use crate::event::{Judgement, MemberMilestone, Verdict};
+use crate::state::{NodeMilestone, Observation};
+use crate::sys::clock::{Stamp, human_duration};
+use crate::workflow::{SelectorTerm, as_text};
 
 /// Something that happens to a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Milestone {
     /// A moment of its member.
-    Member(Moment),
+    Member(MemberMilestone),
     /// A moment of the node itself.
-    Node(Step),
+    Node(NodeMilestone),
 }
 
 /// The milestones by their names in workflows.
 const MILESTONES: [(&str, Milestone); 12] = [
-    ("kubeadm-started", Milestone::Node(Step::KubeadmStarted)),
-    ("announced", Milestone::Member(Moment::Announced)),
-    ("started", Milestone::Member(Moment::Started)),
-    ("peer-active", Milestone::Member(Moment::PeerActive)),
-    ("caught-up", Milestone::Member(Moment::CaughtUp)),
-    ("promoted", Milestone::Member(Moment::Promoted)),
-    ("gate-passed", Milestone::Member(Moment::GatePassed)),
-    ("removed", Milestone::Member(Moment::Removed)),
+    (
+        "kubeadm-started",
+        Milestone::Node(NodeMilestone::KubeadmStarted),
+    ),
+    ("announced", Milestone::Member(MemberMilestone::Announced)),
+    ("started", Milestone::Member(MemberMilestone::Started)),
+    (
+        "peer-active",
+        Milestone::Member(MemberMilestone::PeerActive),
+    ),
+    ("caught-up", Milestone::Member(MemberMilestone::CaughtUp)),
+    ("promoted", Milestone::Member(MemberMilestone::Promoted)),
+    (
+        "gate-passed",
+        Milestone::Member(MemberMilestone::GatePassed),
+    ),
+    ("removed", Milestone::Member(MemberMilestone::Removed)),
     (
         "kubelet-certificate",
-        Milestone::Node(Step::KubeletCertificate),
+        Milestone::Node(NodeMilestone::KubeletCertificate),
     ),
-    ("registered", Milestone::Node(Step::Registered)),
-    ("kubeadm-finished", Milestone::Node(Step::KubeadmFinished)),
-    ("ready", Milestone::Node(Step::Ready)),
+    ("registered", Milestone::Node(NodeMilestone::Registered)),
+    (
+        "kubeadm-finished",
+        Milestone::Node(NodeMilestone::KubeadmFinished),
+    ),
+    ("ready", Milestone::Node(NodeMilestone::Ready)),
 ];
 
 /// `cp2 promoted`: a milestone of one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Point {
-    node: Pick,
+    node: SelectorTerm,
     milestone: Milestone,
 }
 
@@ -57,7 +69,7 @@ pub(super) enum ParsePointError {
     #[error("{0:?} is not a moment of a node; these are: {names}", names = milestone_names())]
     UnknownMilestone(String),
     #[error("{0}")]
-    Node(<Pick as FromStr>::Err),
+    Node(<SelectorTerm as FromStr>::Err),
 }
 
 fn milestone_names() -> String {
@@ -95,7 +107,9 @@ impl FromStr for Point {
             return Err(ParsePointError::UnknownMilestone(name.to_owned()));
         };
 
-        let node = node.parse::<Pick>().map_err(ParsePointError::Node)?;
+        let node = node
+            .parse::<SelectorTerm>()
+            .map_err(ParsePointError::Node)?;
         Ok(Self { node, milestone })
     }
 }
@@ -134,7 +148,7 @@ pub struct ExpectedOrder(Vec<Point>);
 
 #[async_trait(?Send)]
 impl Expectation for ExpectedOrder {
-    fn check(&self, context: &mut Check<'_, '_>) {
+    fn check(&self, context: &mut CheckContext<'_, '_>) {
         if self.0.len() < 2 {
             context.report_with_help(
                 "`order` needs at least two moments",
@@ -152,7 +166,7 @@ impl Expectation for ExpectedOrder {
         points.join(", then ")
     }
 
-    async fn gather(&self, context: &Ask<'_>) {
+    async fn gather(&self, context: &GatherContext<'_>) {
         // A node's state is only read from the API server a few times per second.
         context
             .wait_until(SETTLE_TIMEOUT, |current| {
@@ -163,13 +177,13 @@ impl Expectation for ExpectedOrder {
             .await;
     }
 
-    fn judge(&self, context: &Seen<'_>) -> Vec<Judgement> {
+    fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {
         let mut observations = Vec::new();
         let mut descriptions = Vec::new();
         for point in &self.0 {
             let observation = point.first_observation(context);
             observations.push(observation);
-            descriptions.push(point.describe_observation(observation, context.window.from));
+            descriptions.push(point.describe_observation(observation, context.window.start));
         }
 
         let verdicts = observations
@@ -192,7 +206,7 @@ impl Expectation for ExpectedOrder {
 
 impl Point {
     /// When it was first observed during the task.
-    fn first_observation(&self, context: &Seen<'_>) -> Option<Sight> {
+    fn first_observation(&self, context: &JudgeContext<'_>) -> Option<Observation> {
         let node = context.node_name(&self.node);
         let observations = match self.milestone {
             Milestone::Member(moment) => observations_of_members(context, &node, moment),
@@ -201,65 +215,76 @@ impl Point {
 
         observations
             .into_iter()
-            .filter(|observation| context.window.contains(observation.at))
-            .min_by_key(|observation| observation.at)
+            .filter(|observation| context.window.contains(observation.time))
+            .min_by_key(|observation| observation.time)
     }
 
-    fn describe_observation(&self, observation: Option<Sight>, task_start: Stamp) -> String {
+    fn describe_observation(&self, observation: Option<Observation>, task_start: Stamp) -> String {
         match observation {
-            Some(observation) => format!("{self} at {}", human(observation.at.since(task_start))),
+            Some(observation) => format!(
+                "{self} at {}",
+                human_duration(observation.time.since(task_start))
+            ),
             None => format!("{self} was not seen"),
         }
     }
 }
 
-fn observations_of_members(context: &Seen<'_>, node: &str, moment: Moment) -> Vec<Sight> {
+fn observations_of_members(
+    context: &JudgeContext<'_>,
+    node: &str,
+    moment: MemberMilestone,
+) -> Vec<Observation> {
     context
         .state
-        .lives
+        .members
         .values()
-        .filter(|member| member.is_on(node))
-        .filter_map(|member| member.sight(moment))
+        .filter(|member| member.is_on_node(node))
+        .filter_map(|member| member.observation_of(moment))
         .collect()
 }
 
-fn observations_of_node(context: &Seen<'_>, node: &str, step: Step) -> Vec<Sight> {
+fn observations_of_node(
+    context: &JudgeContext<'_>,
+    node: &str,
+    step: NodeMilestone,
+) -> Vec<Observation> {
     let Some(node) = context.state.nodes.get(node) else {
         return Vec::new();
     };
 
-    node.moments
+    node.milestones
         .iter()
         .filter(|(reached, ..)| *reached == step)
-        .map(|&(_, time, seq)| Sight {
-            at: time,
-            unsure: observation_delay(step),
+        .map(|&(_, time, seq)| Observation {
+            time,
+            uncertainty: observation_delay(step),
             seq,
         })
         .collect()
 }
 
 /// How much earlier a step may be than its event: the API server is asked every 250 ms; the other steps have exact timestamps.
-fn observation_delay(step: Step) -> Duration {
+fn observation_delay(step: NodeMilestone) -> Duration {
     match step {
-        Step::Registered | Step::Ready => Duration::from_millis(500),
-        Step::KubeadmStarted | Step::KubeadmFinished | Step::KubeletCertificate => {
-            Duration::from_millis(10)
-        }
+        NodeMilestone::Registered | NodeMilestone::Ready => Duration::from_millis(500),
+        NodeMilestone::KubeadmStarted
+        | NodeMilestone::KubeadmFinished
+        | NodeMilestone::KubeletCertificate => Duration::from_millis(10),
     }
 }
 
 /// Whether `first` happened before `second`. Each may be earlier than its observation, so the order of close ones is unknown.
-fn judge_order(first: Sight, second: Sight) -> Verdict {
-    let is_certainly_later = earliest_mono(first) > second.at.mono;
-    let is_certainly_earlier = first.at.mono <= earliest_mono(second);
-    Verdict::of(is_certainly_later, is_certainly_earlier)
+fn judge_order(first: Observation, second: Observation) -> Verdict {
+    let is_certainly_later = earliest_mono(first) > second.time.mono;
+    let is_certainly_earlier = first.time.mono <= earliest_mono(second);
+    Verdict::from_certainty(is_certainly_later, is_certainly_earlier)
 }
 
 /// The earliest time at which it may have happened, on the monotonic clock.
-fn earliest_mono(observation: Sight) -> u64 {
-    let delay = u64::try_from(observation.unsure.as_nanos()).unwrap_or(u64::MAX);
-    observation.at.mono.saturating_sub(delay)
+fn earliest_mono(observation: Observation) -> u64 {
+    let delay = u64::try_from(observation.uncertainty.as_nanos()).unwrap_or(u64::MAX);
+    observation.time.mono.saturating_sub(delay)
 }
 
 #[cfg(test)]
@@ -267,39 +292,44 @@ mod tests {
     use super::*;
     use crate::event::MemberId;
     use crate::expect::fixture::{assert_judgement, at_ms, between_ms, judge_first};
-    use crate::state::{ClusterState, Life};
+    use crate::state::{ClusterState, MemberHistory};
 
     /// An observation of something that may have happened up to 100 ms earlier.
-    fn observed_at(ms: u64) -> Sight {
-        Sight {
-            at: at_ms(ms),
-            unsure: Duration::from_millis(100),
+    fn observed_at(ms: u64) -> Observation {
+        Observation {
+            time: at_ms(ms),
+            uncertainty: Duration::from_millis(100),
             seq: ms,
         }
     }
 
     /// Judges `[cp2 promoted, cp3 announced, cp3 ready]` in a task from 1 s to 20 s. `cp3` is Ready at 19 s.
     fn judge(promoted_ms: u64, announced_ms: Option<u64>) -> Judgement {
-        let second = Life {
+        let second = MemberHistory {
             name: "master-2".into(),
             node: Some("joinder-control-plane-2".into()),
-            moments: [(Moment::Promoted, observed_at(promoted_ms))].into(),
+            milestones: [(MemberMilestone::Promoted, observed_at(promoted_ms))].into(),
         };
-        let mut third = Life {
+        let mut third = MemberHistory {
             node: Some("joinder-control-plane-3".into()),
-            ..Life::default()
+            ..MemberHistory::default()
         };
         if let Some(ms) = announced_ms {
-            third.moments.insert(Moment::Announced, observed_at(ms));
+            third
+                .milestones
+                .insert(MemberMilestone::Announced, observed_at(ms));
         }
 
         let mut state = ClusterState::default();
-        state.lives = [(MemberId(2), second), (MemberId(3), third)].into();
+        state.members = [(MemberId(2), second), (MemberId(3), third)].into();
         let node = state
             .nodes
             .entry("joinder-control-plane-3".into())
             .or_default();
-        node.moments = vec![(Step::Ready, at_ms(1), 1), (Step::Ready, at_ms(19_000), 9)];
+        node.milestones = vec![
+            (NodeMilestone::Ready, at_ms(1), 1),
+            (NodeMilestone::Ready, at_ms(19_000), 9),
+        ];
 
         let points = ["cp2 promoted", "cp3 announced", "cp3 ready"]
             .map(|text| text.parse().expect("a moment"));
@@ -352,8 +382,8 @@ mod tests {
         assert_eq!(
             point,
             Point {
-                node: Pick::ControlPlane(2),
-                milestone: Milestone::Member(Moment::Promoted)
+                node: SelectorTerm::ControlPlane(2),
+                milestone: Milestone::Member(MemberMilestone::Promoted)
             }
         );
         assert_eq!(point.to_string(), "cp2 promoted");

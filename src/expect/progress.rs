@@ -7,15 +7,15 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use thiserror::Error;
 
-use super::{Ask, Check, Conclusion, Expectation, Seen, noise};
+use super::{CheckContext, Conclusion, Expectation, GatherContext, JudgeContext, noise};
 use crate::agent::AgentError;
-use crate::cluster::deployment::{APPLY, REMOVE};
+use crate::cluster::deployment::{APPLY_SCRIPT, REMOVE_SCRIPT};
 use crate::cluster::node::path;
 use crate::event::{Evidence, Judgement};
 use crate::step::StepError;
-use crate::sys::clock::{Stamp, human};
+use crate::sys::clock::{Stamp, human_duration};
 use crate::sys::time_range::DurationRange;
-use crate::workflow::{Compare, Span, When};
+use crate::workflow::{Bounds, DurationSpec, When};
 
 const DEFAULT_TIMEOUT: Duration = Duration::from_mins(1);
 const SCRIPT_TIMEOUT: Duration = Duration::from_secs(30);
@@ -38,7 +38,7 @@ const WAIT_UNTIL_AVAILABLE: &str =
 #[serde(deny_unknown_fields)]
 pub struct Progress {
     /// How long this may take. Default: `1m`.
-    pub within: Option<Span>,
+    pub within: Option<DurationSpec>,
     /// Judge it only with these versions. Default: any.
     pub when: Option<When>,
 }
@@ -59,9 +59,12 @@ impl Progress {
         self.within.map_or(DEFAULT_TIMEOUT, |within| within.0)
     }
 
-    fn conclude(&self, context: &Seen<'_>) -> Conclusion {
+    fn conclude(&self, context: &JudgeContext<'_>) -> Conclusion {
         let last_attempt = context.last_evidence(|evidence| match evidence {
-            Evidence::Deployment { available, after } => Some((available, *after)),
+            Evidence::Deployment {
+                available,
+                elapsed: after,
+            } => Some((available, *after)),
             _ => None,
         });
 
@@ -70,23 +73,23 @@ impl Progress {
             Some((Ok(()), waited)) => self.judge_time(
                 context,
                 waited,
-                format!("available after {}", human(waited)),
+                format!("available after {}", human_duration(waited)),
             ),
             Some((Err(error), waited)) => {
                 // It would have taken longer than the timeout.
                 let beyond_timeout =
-                    context.state.extended(self.timeout()) + Duration::from_millis(1);
-                let actual = format!("not available after {}: {error}", human(waited));
+                    context.state.with_patience(self.timeout()) + Duration::from_millis(1);
+                let actual = format!("not available after {}: {error}", human_duration(waited));
                 self.judge_time(context, waited.max(beyond_timeout), actual)
             }
         }
     }
 
-    fn judge_time(&self, context: &Seen<'_>, took: Duration, actual: String) -> Conclusion {
-        let bounds = Compare {
+    fn judge_time(&self, context: &JudgeContext<'_>, took: Duration, actual: String) -> Conclusion {
+        let bounds = Bounds {
             equals: None,
             min: None,
-            max: Some(Span(self.timeout())),
+            max: Some(DurationSpec(self.timeout())),
         };
         let noise = context.noise();
 
@@ -106,8 +109,8 @@ impl Expectation for Progress {
         self.when.as_ref()
     }
 
-    fn check(&self, context: &mut Check<'_, '_>) {
-        if context.nodes.is_etcd_alone() {
+    fn check(&self, context: &mut CheckContext<'_, '_>) {
+        if context.topology.is_etcd_only() {
             context.report("there are no Deployments, because this cluster has only etcd");
         }
         if self.timeout().is_zero() {
@@ -120,11 +123,11 @@ impl Expectation for Progress {
     fn describe(&self) -> String {
         format!(
             "a new Deployment is available within {}",
-            human(self.timeout())
+            human_duration(self.timeout())
         )
     }
 
-    async fn gather(&self, context: &Ask<'_>) {
+    async fn gather(&self, context: &GatherContext<'_>) {
         // A new name for each task, because an existing Deployment would be available immediately.
         let deployment = format!("progress-{}", context.task_index);
 
@@ -134,7 +137,8 @@ impl Expectation for Progress {
                 self.timeout(),
                 async || {
                     let result =
-                        run_scripts(context, &[APPLY, WAIT_UNTIL_AVAILABLE], &deployment).await;
+                        run_scripts(context, &[APPLY_SCRIPT, WAIT_UNTIL_AVAILABLE], &deployment)
+                            .await;
                     (result, Stamp::now().since(began))
                 },
                 |(result, _)| result.is_ok(),
@@ -142,15 +146,15 @@ impl Expectation for Progress {
             .await;
 
         // Without an API server it cannot be deleted; `delete` removes the whole cluster anyway.
-        let _ = run_scripts(context, &[REMOVE], &deployment).await;
+        let _ = run_scripts(context, &[REMOVE_SCRIPT], &deployment).await;
 
         context.publish(Evidence::Deployment {
             available: result.map_err(|error| error.to_string()),
-            after: waited,
+            elapsed: waited,
         });
     }
 
-    fn judge(&self, context: &Seen<'_>) -> Vec<Judgement> {
+    fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {
         vec![
             self.conclude(context)
                 .into_judgement("progress", self.describe()),
@@ -160,18 +164,18 @@ impl Expectation for Progress {
 
 /// Runs scripts in a control plane whose API server is ready, until the first failure.
 async fn run_scripts(
-    context: &Ask<'_>,
+    context: &GatherContext<'_>,
     scripts: &[&str],
     deployment: &str,
 ) -> Result<(), ScriptError> {
     let cluster = context.world.cluster()?;
     let node = cluster
-        .serving()
+        .first_ready_control_plane()
         .await
         .map_err(|answers| ScriptError::NoApiServer { answers })?;
 
     for script in scripts {
-        node.script(script, &[path::ADMIN_CONF, deployment], SCRIPT_TIMEOUT)
+        node.run_script(script, &[path::ADMIN_CONF, deployment], SCRIPT_TIMEOUT)
             .await?;
     }
     Ok(())
@@ -196,7 +200,7 @@ mod tests {
     fn judge(state: &ClusterState, available: Result<(), String>, after_seconds: u64) -> Judgement {
         let evidence = [Evidence::Deployment {
             available,
-            after: Duration::from_secs(after_seconds),
+            elapsed: Duration::from_secs(after_seconds),
         }];
         judge_first(
             &within_ten_seconds(),

@@ -4,12 +4,12 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::join_results::ended_joins;
-use super::{Check, Conclusion, Expectation, Seen, StepKind, noise};
-use crate::event::{Judgement, Moment};
-use crate::state::{Life, Noise, Sight};
-use crate::sys::clock::human;
+use super::{CheckContext, Conclusion, Expectation, JudgeContext, StepKind, noise};
+use crate::event::{Judgement, MemberMilestone};
+use crate::state::{MemberHistory, Noise, Observation};
+use crate::sys::clock::human_duration;
 use crate::sys::time_range::DurationRange;
-use crate::workflow::{Compare, Span, When};
+use crate::workflow::{Bounds, DurationSpec, When};
 
 /// How long each learner takes to become a voter.
 ///
@@ -30,9 +30,9 @@ pub struct Promotion {
     #[serde(default)]
     pub from: PromotionStart,
     /// At least this long.
-    pub min: Option<Span>,
+    pub min: Option<DurationSpec>,
     /// At most this long.
-    pub max: Option<Span>,
+    pub max: Option<DurationSpec>,
     /// Judge it only with these versions. Default: any.
     pub when: Option<When>,
 }
@@ -49,8 +49,8 @@ pub enum PromotionStart {
 }
 
 impl Promotion {
-    fn bounds(&self) -> Compare<Span> {
-        Compare {
+    fn bounds(&self) -> Bounds<DurationSpec> {
+        Bounds {
             equals: None,
             min: self.min,
             max: self.max,
@@ -59,20 +59,20 @@ impl Promotion {
 
     fn judge_learner(
         &self,
-        learner: &Life,
-        context: &Seen<'_>,
+        learner: &MemberHistory,
+        context: &JudgeContext<'_>,
         noise: Option<&Noise>,
     ) -> Conclusion {
         let (start_moment, start_verb) = match self.from {
-            PromotionStart::Announced => (Moment::Announced, "was added"),
-            PromotionStart::Started => (Moment::Started, "started"),
+            PromotionStart::Announced => (MemberMilestone::Announced, "was added"),
+            PromotionStart::Started => (MemberMilestone::Started, "started"),
         };
 
-        let Some(start) = learner.sight(start_moment) else {
+        let Some(start) = learner.observation_of(start_moment) else {
             return Conclusion::fail("it never started");
         };
-        let Some(promoted) = learner.sight(Moment::Promoted) else {
-            let waited = human(context.window.to.since(start.at));
+        let Some(promoted) = learner.observation_of(MemberMilestone::Promoted) else {
+            let waited = human_duration(context.window.end.since(start.time));
             return Conclusion::fail(format!("still a learner {waited} after it {start_verb}"))
                 .with_evidence(vec![start.seq]);
         };
@@ -84,9 +84,9 @@ impl Promotion {
 
         let actual = format!(
             "{} ({} to {})",
-            human(promoted.at.since(start.at)),
-            human(possible.min),
-            human(possible.max)
+            human_duration(promoted.time.since(start.time)),
+            human_duration(possible.min),
+            human_duration(possible.max)
         );
         Conclusion::new(verdict, actual)
             .with_noise(noise)
@@ -99,7 +99,7 @@ impl Expectation for Promotion {
         self.when.as_ref()
     }
 
-    fn check(&self, context: &mut Check<'_, '_>) {
+    fn check(&self, context: &mut CheckContext<'_, '_>) {
         let may_add_learners = matches!(
             context.step,
             StepKind::Join(_) | StepKind::Scale | StepKind::Member | StepKind::Group
@@ -134,10 +134,10 @@ impl Expectation for Promotion {
         parts.join(", ")
     }
 
-    fn judge(&self, context: &Seen<'_>) -> Vec<Judgement> {
-        let learners: Vec<&Life> = context
+    fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {
+        let learners: Vec<&MemberHistory> = context
             .state
-            .lives
+            .members
             .values()
             .filter(|member| was_added_or_promoted_in_task(member, context))
             .collect();
@@ -168,24 +168,24 @@ impl Expectation for Promotion {
     }
 }
 
-fn was_added_or_promoted_in_task(member: &Life, context: &Seen<'_>) -> bool {
-    [Moment::Announced, Moment::Promoted]
+fn was_added_or_promoted_in_task(member: &MemberHistory, context: &JudgeContext<'_>) -> bool {
+    [MemberMilestone::Announced, MemberMilestone::Promoted]
         .into_iter()
-        .filter_map(|moment| member.sight(moment))
-        .any(|observation| context.window.contains(observation.at))
+        .filter_map(|moment| member.observation_of(moment))
+        .any(|observation| context.window.contains(observation.time))
 }
 
 /// Each moment may be earlier than its sample. An earlier start makes the time longer, an earlier end makes it shorter.
-fn possible_duration(start: Sight, end: Sight) -> DurationRange {
-    let between_samples = end.at.since(start.at);
+fn possible_duration(start: Observation, end: Observation) -> DurationRange {
+    let between_samples = end.time.since(start.time);
     DurationRange::new(
-        between_samples.saturating_sub(end.unsure),
-        between_samples + start.unsure,
+        between_samples.saturating_sub(end.uncertainty),
+        between_samples + start.uncertainty,
     )
 }
 
 /// The control planes that joined in the step, although no sample has shown a learner of theirs.
-fn nodes_with_unobserved_learner<'a>(context: &Seen<'a>) -> Vec<&'a str> {
+fn nodes_with_unobserved_learner<'a>(context: &JudgeContext<'a>) -> Vec<&'a str> {
     let mut nodes = Vec::new();
     for (node, runs) in ended_joins(context) {
         let has_joined = runs.last().is_some_and(|run| run.passed());
@@ -196,8 +196,8 @@ fn nodes_with_unobserved_learner<'a>(context: &Seen<'a>) -> Vec<&'a str> {
             .is_some_and(|node| node.has_member);
         let was_learner = context
             .state
-            .moments(node)
-            .is_some_and(|moments| moments.contains_key(&Moment::Announced));
+            .milestones_on_node(node)
+            .is_some_and(|moments| moments.contains_key(&MemberMilestone::Announced));
 
         if has_joined && is_control_plane && !was_learner {
             nodes.push(node);
@@ -219,7 +219,7 @@ mod tests {
     /// A state with one learner that was added at 1 s and started at 2 s.
     fn state_with_learner(promoted_ms: Option<u64>, sample_interval_ms: u64) -> ClusterState {
         let started = Member {
-            learner: true,
+            is_learner: true,
             ..voter(2)
         };
         let added = Member {
@@ -235,10 +235,10 @@ mod tests {
         for (seq, (ms, member)) in (1..).zip(changes) {
             let sample = EtcdSample {
                 members: Some(vec![member]),
-                gap_ms: Some(sample_interval_ms),
+                ms_since_last_list: Some(sample_interval_ms),
                 ..empty_sample(at_ms(ms))
             };
-            state.sample(seq, "cp-1", &sample);
+            state.apply_sample(seq, "cp-1", &sample);
         }
         state
     }
@@ -246,10 +246,10 @@ mod tests {
     fn state_with_missed_samples(sample_interval_ms: u64) -> ClusterState {
         let mut state = state_with_learner(Some(4_000), sample_interval_ms);
         let sample = EtcdSample {
-            missed: 9,
+            samples_missed: 9,
             ..empty_sample(at_ms(3_000))
         };
-        state.measures.looked("cp-1", &sample);
+        state.measurements.count_samples("cp-1", &sample);
         state
     }
 

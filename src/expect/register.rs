@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::event::Op;
-use crate::state::{History, Register, RegisterCall};
+use crate::event::CallKind;
+use crate::state::{ClientHistory, RegisterCall, RegisterHistory};
 use crate::sys::clock::Stamp;
 
 /// Why a read should not have returned its value.
@@ -25,7 +25,7 @@ struct NewestWrite<'a> {
 
 /// A register's writes, prepared to check reads against them.
 pub(super) struct RegisterWrites<'a> {
-    history: &'a History,
+    history: &'a ClientHistory,
     key: &'a str,
     by_value: BTreeMap<u64, &'a RegisterCall>,
     /// One entry for each acknowledgement, in their order.
@@ -34,10 +34,18 @@ pub(super) struct RegisterWrites<'a> {
 }
 
 impl<'a> RegisterWrites<'a> {
-    pub(super) fn new(history: &'a History, key: &'a str, register: &'a Register) -> Self {
+    pub(super) fn new(
+        history: &'a ClientHistory,
+        key: &'a str,
+        register: &'a RegisterHistory,
+    ) -> Self {
         let mut by_value = BTreeMap::new();
         let mut newest_over_time = Vec::new();
-        for write in register.calls.iter().filter(|call| call.op == Op::Write) {
+        for write in register
+            .calls
+            .iter()
+            .filter(|call| call.kind == CallKind::Write)
+        {
             if let Some(value) = write.value {
                 by_value.insert(value, write);
             }
@@ -63,7 +71,7 @@ impl<'a> RegisterWrites<'a> {
             key,
             by_value,
             newest_over_time,
-            has_forgotten_calls: register.forgotten.is_some(),
+            has_forgotten_calls: register.dropped_until.is_some(),
         }
     }
 
@@ -75,8 +83,11 @@ impl<'a> RegisterWrites<'a> {
         };
 
         let Some(origin) = self.by_value.get(&value) else {
-            let may_be_unrecorded =
-                self.has_forgotten_calls || self.history.unreported(self.key, value).is_some();
+            let may_be_unrecorded = self.has_forgotten_calls
+                || self
+                    .history
+                    .earliest_unreported_write(self.key, value)
+                    .is_some();
             return if may_be_unrecorded {
                 None
             } else {

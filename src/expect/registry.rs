@@ -2,9 +2,9 @@
 
 use async_trait::async_trait;
 
-use super::{Ask, Check, FailedPart, Failure, Seen, StepKind};
+use super::{CheckContext, FailedPart, Failure, GatherContext, JudgeContext, StepKind};
 use crate::event::{Evidence, Judgement, Verdict};
-use crate::step::World;
+use crate::step::CaseContext;
 use crate::workflow::When;
 
 /// An expectation: its type contains its keys in a workflow.
@@ -16,24 +16,24 @@ pub(crate) trait Expectation {
     }
 
     /// Reports mistakes before the run.
-    fn check(&self, context: &mut Check<'_, '_>);
+    fn check(&self, context: &mut CheckContext<'_, '_>);
 
     /// What is expected, as the user reads it.
     fn describe(&self) -> String;
 
     /// Gathers information that is needed from before the step.
-    async fn prepare(&self, _step: StepKind<'_>, _world: &World) -> Option<Evidence> {
+    async fn prepare(&self, _step: StepKind<'_>, _world: &CaseContext) -> Option<Evidence> {
         None
     }
 
     /// Waits after the step until the cluster is as expected, and publishes evidence that no other event contains.
-    async fn gather(&self, _context: &Ask<'_>) {}
+    async fn gather(&self, _context: &GatherContext<'_>) {}
 
     /// The verdicts. They only depend on events, so that a recorded run gives the same ones.
-    fn judge(&self, context: &Seen<'_>) -> Vec<Judgement>;
+    fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement>;
 
     /// Whether the events so far decide all of its verdicts.
-    fn is_conclusive(&self, context: &Seen<'_>) -> bool {
+    fn is_conclusive(&self, context: &JudgeContext<'_>) -> bool {
         let judgements = self.judge(context);
         judgements
             .iter()
@@ -45,10 +45,10 @@ pub(crate) trait Expectation {
     fn failures(
         &self,
         part: FailedPart,
-        _context: &Seen<'_>,
+        _context: &JudgeContext<'_>,
         judgements: &[Judgement],
     ) -> Vec<Failure> {
-        Failure::of_verdicts(part, judgements)
+        Failure::from_judgements(part, judgements)
     }
 }
 
@@ -67,8 +67,7 @@ macro_rules! expectations {
             pub const KEYS: &[&str] = &[$($key),*];
 
             /// The task's expectations, by key.
-            // RENAME: by_key
-            pub(crate) fn each(
+            pub(crate) fn by_key(
                 &self,
             ) -> impl Iterator<Item = (&'static str, &dyn registry::Expectation)> {
                 let mut expectations: Vec<(&'static str, &dyn registry::Expectation)> = Vec::new();
@@ -81,18 +80,18 @@ macro_rules! expectations {
             }
 
             pub fn is_empty(&self) -> bool {
-                self.each().next().is_none()
+                self.by_key().next().is_none()
             }
 
             /// One line for each expectation.
             pub fn describe(&self) -> Vec<String> {
-                self.each()
+                self.by_key()
                     .map(|(key, expectation)| format!("{key}: {}", expectation.describe()))
                     .collect()
             }
 
             /// The verdicts of all expectations that apply to the running versions.
-            pub fn assess(&self, context: &Seen<'_>) -> Assessment {
+            pub fn assess(&self, context: &JudgeContext<'_>) -> Assessment {
                 let mut assessment = Assessment {
                     residues: context.residues(),
                     kubeadm_nodes: context.kubeadm_nodes(),
@@ -102,8 +101,8 @@ macro_rules! expectations {
                     assessment.failed_as_expected = joins.nodes_failed_as_expected(context);
                 }
 
-                for (key, expectation) in self.each() {
-                    if context.unmet(expectation.when()).is_some() {
+                for (key, expectation) in self.by_key() {
+                    if context.reason_to_skip(expectation.when()).is_some() {
                         continue;
                     }
 

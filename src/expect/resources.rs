@@ -10,10 +10,10 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use self::amount::{Amount, AnyAmount, Unit};
-use super::{Ask, Check, Component, Expectation, Seen};
+use super::{CheckContext, Component, Expectation, GatherContext, JudgeContext};
 use crate::event::Judgement;
 use crate::state::Measure;
-use crate::workflow::{Size, Span, When};
+use crate::workflow::{DurationSpec, Size, When};
 
 /// How long to wait until each node has been measured in a short task.
 const MEASUREMENT_TIMEOUT: Duration = Duration::from_secs(3);
@@ -78,14 +78,14 @@ pub struct Amounts {
     /// The largest memory use since the component started, including page cache.
     pub peak: Option<Amount<Size>>,
     /// CPU time used.
-    pub cpu_seconds: Option<Amount<Span>>,
+    pub cpu_seconds: Option<Amount<DurationSpec>>,
     /// Only for etcd: bytes sent to and received from other members.
     pub peer_bytes: Option<Amount<Size>>,
     /// Only for etcd: the largest database size.
     pub db_size: Option<Amount<Size>>,
     /// Only for etcd: the 99th percentile of the write-ahead log's fsync duration.
     #[serde(rename = "fsyncP99")]
-    pub fsync_p99: Option<Amount<Span>>,
+    pub fsync_p99: Option<Amount<DurationSpec>>,
 }
 
 #[async_trait(?Send)]
@@ -94,7 +94,7 @@ impl Expectation for Resources {
         self.when.as_ref()
     }
 
-    fn check(&self, context: &mut Check<'_, '_>) {
+    fn check(&self, context: &mut CheckContext<'_, '_>) {
         if self.amounts_by_component().next().is_none() {
             context.report_with_help(
                 "`resources` expects nothing",
@@ -116,13 +116,13 @@ impl Expectation for Resources {
         descriptions.join("; ")
     }
 
-    async fn gather(&self, context: &Ask<'_>) {
+    async fn gather(&self, context: &GatherContext<'_>) {
         context
             .wait_until(MEASUREMENT_TIMEOUT, |current| self.is_conclusive(current))
             .await;
     }
 
-    fn judge(&self, context: &Seen<'_>) -> Vec<Judgement> {
+    fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {
         let mut judgements = Vec::new();
         for (component, amounts) in self.amounts_by_component() {
             for (measure, amount) in amounts.by_measure() {
@@ -143,7 +143,7 @@ impl Amounts {
                 Measure::WorkingSet,
                 self.working_set.as_ref().map(erase_unit),
             ),
-            (Measure::Peak, self.peak.as_ref().map(erase_unit)),
+            (Measure::PeakMemory, self.peak.as_ref().map(erase_unit)),
             (Measure::Cpu, self.cpu_seconds.as_ref().map(erase_unit)),
             (Measure::PeerBytes, self.peer_bytes.as_ref().map(erase_unit)),
             (Measure::DbSize, self.db_size.as_ref().map(erase_unit)),
@@ -154,7 +154,7 @@ impl Amounts {
             .filter_map(|(measure, amount)| Some((measure, amount?)))
     }
 
-    fn check(&self, component: Component, context: &mut Check<'_, '_>) {
+    fn check(&self, component: Component, context: &mut CheckContext<'_, '_>) {
         if self.by_measure().next().is_none() {
             context.report_with_help(
                 "no bounds given",
@@ -202,7 +202,7 @@ fn key_of(measure: Measure) -> &'static str {
     match measure {
         Measure::Rss => "rss",
         Measure::WorkingSet => "workingSet",
-        Measure::Peak => "peak",
+        Measure::PeakMemory => "peak",
         Measure::Cpu => "cpuSeconds",
         Measure::PeerBytes => "peerBytes",
         Measure::DbSize => "dbSize",
@@ -213,7 +213,7 @@ fn key_of(measure: Measure) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::event::{EtcdMetrics, EtcdSample, MemberId, MemberStatus, Usage, Verdict};
+    use crate::event::{EtcdMetrics, EtcdSample, MemberId, MemberStatus, ResourceUsage, Verdict};
     use crate::expect::fixture::{
         assert_judgement, at_second, between_seconds, empty_sample, judge_first, voter,
     };
@@ -224,12 +224,14 @@ mod tests {
         let mut state = ClusterState::default();
         for (node, factor) in [("cp-1", 1), ("cp-2", 2)] {
             for (second, mebibytes) in [(1, 500), (11, 90), (12, 100)] {
-                let usage = Usage {
+                let usage = ResourceUsage {
                     cpu_us: second * factor * 1_000_000,
                     rss: (mebibytes * factor) << 20,
-                    ..Usage::default()
+                    ..ResourceUsage::default()
                 };
-                state.measures.used(node, "etcd", at_second(second), &usage);
+                state
+                    .measurements
+                    .record_usage(node, "etcd", at_second(second), &usage);
             }
 
             let metrics = EtcdMetrics {
@@ -237,7 +239,9 @@ mod tests {
                 db_size: 1 << 20,
                 ..EtcdMetrics::default()
             };
-            state.measures.metrics(node, at_second(12), &metrics);
+            state
+                .measurements
+                .record_metrics(node, at_second(12), &metrics);
         }
 
         let status = MemberStatus {
@@ -251,7 +255,7 @@ mod tests {
             status: Some(status),
             ..empty_sample(at_second(12))
         };
-        state.sample(1, "cp-1", &sample);
+        state.apply_sample(1, "cp-1", &sample);
         state
     }
 

@@ -8,9 +8,11 @@ use serde::Deserialize;
 
 use super::linearizability::{Call, OrderSearch, RegisterState, is_valid_order, search_order};
 use super::register::{ReadAnomaly, RegisterWrites};
-use super::{Ask, Check, Conclusion, Expectation, Seen, TimeScope, final_read};
-use crate::event::{Judgement, Op, Verdict, write_ids};
-use crate::state::{History, Register, RegisterCall};
+use super::{
+    CheckContext, Conclusion, Expectation, GatherContext, JudgeContext, TimeScope, final_read,
+};
+use crate::event::{CallKind, Judgement, Verdict, write_ids};
+use crate::state::{ClientHistory, RegisterCall, RegisterHistory};
 use crate::sys::clock::Stamp;
 use crate::sys::time_range::TimeRange;
 use crate::workflow::When;
@@ -50,7 +52,7 @@ impl Expectation for StaleReads {
         self.when.as_ref()
     }
 
-    fn check(&self, context: &mut Check<'_, '_>) {
+    fn check(&self, context: &mut CheckContext<'_, '_>) {
         context.require_load();
     }
 
@@ -58,12 +60,12 @@ impl Expectation for StaleReads {
         format!("at most {}{}", self.max, self.over.description_suffix())
     }
 
-    async fn gather(&self, context: &Ask<'_>) {
+    async fn gather(&self, context: &GatherContext<'_>) {
         final_read::gather(context).await;
     }
 
-    fn judge(&self, context: &Seen<'_>) -> Vec<Judgement> {
-        let mut audit = ReadAudit::new(&context.state.history, self.covered_range(context));
+    fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {
+        let mut audit = ReadAudit::new(&context.state.client_history, self.covered_range(context));
         audit.check_values();
         audit.check_revisions();
         audit.check_orders();
@@ -89,7 +91,7 @@ impl Expectation for StaleReads {
 
 impl StaleReads {
     /// The covered time, extended so that the final read of each register counts too.
-    fn covered_range(&self, context: &Seen<'_>) -> TimeRange {
+    fn covered_range(&self, context: &JudgeContext<'_>) -> TimeRange {
         let mut range = context.window.range(self.over);
         if let Some(Ok(final_read)) = final_read::find_result(context) {
             for read in &final_read.registers {
@@ -108,7 +110,7 @@ struct Anomaly {
 
 /// Checks the calls to all test keys (registers) in a time range.
 struct ReadAudit<'a> {
-    history: &'a History,
+    history: &'a ClientHistory,
     range: TimeRange,
     read_count: usize,
     /// By the event of the call, so that each call counts once.
@@ -118,7 +120,7 @@ struct ReadAudit<'a> {
 }
 
 impl<'a> ReadAudit<'a> {
-    fn new(history: &'a History, range: TimeRange) -> Self {
+    fn new(history: &'a ClientHistory, range: TimeRange) -> Self {
         Self {
             history,
             range,
@@ -129,7 +131,7 @@ impl<'a> ReadAudit<'a> {
     }
 
     fn is_covered_read(&self, call: &RegisterCall) -> bool {
-        call.op == Op::Read && call.ended.is_some_and(|ended| self.range.contains(ended))
+        call.kind == CallKind::Read && call.ended.is_some_and(|ended| self.range.contains(ended))
     }
 
     /// Finds reads of a value that was already overwritten, or never written.
@@ -183,7 +185,7 @@ impl<'a> ReadAudit<'a> {
     fn check_orders(&mut self) {
         for (key, register) in &self.history.registers {
             if register
-                .forgotten
+                .dropped_until
                 .is_some_and(|forgotten| forgotten > self.range.start)
             {
                 self.missing_evidence
@@ -194,7 +196,7 @@ impl<'a> ReadAudit<'a> {
         }
     }
 
-    fn check_order(&mut self, key: &str, register: &Register) {
+    fn check_order(&mut self, key: &str, register: &RegisterHistory) {
         let recorded = self.calls_to_order(register);
         let unreported = self.unreported_writes(key, register, &recorded);
         let has_unreported_writes = !unreported.is_empty();
@@ -205,7 +207,7 @@ impl<'a> ReadAudit<'a> {
             .chain(unreported)
             .collect();
 
-        let covers_entire_run = register.forgotten.is_none() && self.range.start.mono == 0;
+        let covers_entire_run = register.dropped_until.is_none() && self.range.start.mono == 0;
         let initial = if covers_entire_run {
             RegisterState::Holds(None)
         } else {
@@ -237,7 +239,7 @@ impl<'a> ReadAudit<'a> {
     }
 
     /// The calls that overlap with the range. A write with an unknown result only matters if its value was read.
-    fn calls_to_order<'r>(&self, register: &'r Register) -> Vec<&'r RegisterCall> {
+    fn calls_to_order<'r>(&self, register: &'r RegisterHistory) -> Vec<&'r RegisterCall> {
         let mut calls: Vec<&RegisterCall> = register
             .calls
             .iter()
@@ -256,7 +258,7 @@ impl<'a> ReadAudit<'a> {
     fn unreported_writes(
         &self,
         key: &str,
-        register: &Register,
+        register: &RegisterHistory,
         calls: &[&RegisterCall],
     ) -> Vec<Call> {
         let mut writes = Vec::new();
@@ -264,11 +266,12 @@ impl<'a> ReadAudit<'a> {
             let is_reported = register
                 .calls
                 .iter()
-                .any(|call| call.op == Op::Write && call.value == Some(value));
+                .any(|call| call.kind == CallKind::Write && call.value == Some(value));
 
-            if !is_reported && let Some(began) = self.history.unreported(key, value) {
+            if !is_reported && let Some(began) = self.history.earliest_unreported_write(key, value)
+            {
                 writes.push(Call {
-                    op: Op::Write,
+                    op: CallKind::Write,
                     value: Some(value),
                     began: began.mono,
                     ended: None,
@@ -279,7 +282,7 @@ impl<'a> ReadAudit<'a> {
     }
 
     fn conclude(self, max_anomalies: usize) -> Conclusion {
-        let verdict = Verdict::of(
+        let verdict = Verdict::from_certainty(
             self.anomalies.len() > max_anomalies,
             self.missing_evidence.is_empty(),
         );
@@ -350,10 +353,10 @@ impl Anomaly {
 }
 
 fn describe_call(call: &RegisterCall) -> String {
-    match (call.op, call.value) {
-        (Op::Read, Some(value)) => format!("read {value}"),
-        (Op::Read, None) => "read nothing".to_owned(),
-        (Op::Write, value) => format!("wrote {}", value.unwrap_or(0)),
+    match (call.kind, call.value) {
+        (CallKind::Read, Some(value)) => format!("read {value}"),
+        (CallKind::Read, None) => "read nothing".to_owned(),
+        (CallKind::Write, value) => format!("wrote {}", value.unwrap_or(0)),
     }
 }
 
@@ -365,7 +368,7 @@ struct Answer<'a> {
 }
 
 /// The answers for all registers, in the order of their ends.
-fn answers_with_revision(history: &History) -> Vec<Answer<'_>> {
+fn answers_with_revision(history: &ClientHistory) -> Vec<Answer<'_>> {
     let mut answers = Vec::new();
     for (key, register) in &history.registers {
         for call in &register.calls {
@@ -398,14 +401,14 @@ fn running_newest<'a>(answers: &[Answer<'a>]) -> Vec<&'a RegisterCall> {
 fn values_read_by(calls: &[&RegisterCall]) -> BTreeSet<u64> {
     calls
         .iter()
-        .filter(|call| call.op == Op::Read)
+        .filter(|call| call.kind == CallKind::Read)
         .filter_map(|call| call.value)
         .collect()
 }
 
 fn to_model_call(call: &RegisterCall) -> Call {
     Call {
-        op: call.op,
+        op: call.kind,
         value: call.value,
         began: call.began.mono,
         ended: call.ended.map(|ended| ended.mono),
@@ -417,7 +420,7 @@ fn order_by_revision(calls: &[&RegisterCall]) -> Vec<usize> {
     let mut order: Vec<usize> = (0..calls.len()).collect();
     order.sort_by_key(|&index| {
         let call = calls[index];
-        (call.revision, call.op == Op::Read, call.began)
+        (call.revision, call.kind == CallKind::Read, call.began)
     });
     order
 }
@@ -425,7 +428,7 @@ fn order_by_revision(calls: &[&RegisterCall]) -> Vec<usize> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::event::{CallEnd, ClientCall};
+    use crate::event::{CallOutcome, ClientCall};
     use crate::expect::fixture::{
         assert_judgement, assert_mentions, at_ms, between_ms, judge_first,
     };
@@ -436,12 +439,12 @@ mod tests {
         ClientCall {
             client: "writer cp-1".into(),
             node: "cp-1".into(),
-            op: Op::Write,
+            kind: CallKind::Write,
             key: "register/0".into(),
             value: Some(number * 1_000 + 1),
             began: at_ms(began_ms),
             ended: at_ms(ended_ms),
-            end: CallEnd::Ok,
+            outcome: CallOutcome::Ok,
             revision: 0,
         }
     }
@@ -450,7 +453,7 @@ mod tests {
     fn read(number: u64, began_ms: u64, ended_ms: u64) -> ClientCall {
         let mut call = ClientCall {
             client: "reader cp-2".into(),
-            op: Op::Read,
+            kind: CallKind::Read,
             ..write(number, began_ms, ended_ms)
         };
         if number == 0 {
@@ -475,7 +478,7 @@ mod tests {
     fn judge(calls: &[ClientCall], over: TimeScope) -> Judgement {
         let mut state = ClusterState::default();
         for (seq, call) in (0..).zip(calls) {
-            state.history.called(seq, call);
+            state.client_history.record_call(seq, call);
         }
 
         let expected = StaleReads {
@@ -504,7 +507,7 @@ mod tests {
         );
 
         for (index, call) in valid_history().into_iter().enumerate() {
-            let (Op::Read, Some(value @ 2_002..)) = (call.op, call.value) else {
+            let (CallKind::Read, Some(value @ 2_002..)) = (call.kind, call.value) else {
                 continue;
             };
             let mut altered = valid_history();
@@ -515,7 +518,7 @@ mod tests {
                 judgement.verdict,
                 Verdict::Fail,
                 "read {index} altered: {}",
-                judgement.saw
+                judgement.actual
             );
         }
     }
@@ -598,7 +601,9 @@ mod tests {
         );
 
         let unacknowledged = ClientCall {
-            end: CallEnd::Unknown { why: "late".into() },
+            outcome: CallOutcome::Unknown {
+                reason: "late".into(),
+            },
             ..write(41, 4_500, 4_600)
         };
         let mut calls = vec![

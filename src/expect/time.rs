@@ -9,11 +9,14 @@ use serde::Deserialize;
 
 use super::join_output::find_missing_line;
 use super::join_results::{are_all_spans_known, ended_joins, sum_spans};
-use super::{Ask, Check, Conclusion, Expectation, READY_TIMEOUT, Seen, StepKind, noise};
+use super::{
+    CheckContext, Conclusion, Expectation, GatherContext, JudgeContext, READY_TIMEOUT, StepKind,
+    noise,
+};
 use crate::event::{Judgement, SpanKind};
 use crate::state::{KubeadmRun, Noise};
 use crate::sys::time_range::DurationRange;
-use crate::workflow::{Compare, Span, When};
+use crate::workflow::{Bounds, DurationSpec, When};
 
 /// How long the task, its joins and their parts take.
 ///
@@ -49,12 +52,12 @@ use crate::workflow::{Compare, Span, When};
 #[serde(deny_unknown_fields)]
 pub struct Time {
     /// The step, without the time that its expectations wait.
-    pub step: Option<Compare<Span>>,
+    pub step: Option<Bounds<DurationSpec>>,
     /// Each node that joins, from the start of kubeadm until its Node object is Ready.
-    pub node: Option<Compare<Span>>,
+    pub node: Option<Bounds<DurationSpec>>,
     /// Parts of a join by name, for each node.
     #[serde(default)]
-    pub span: BTreeMap<SpanKind, Compare<Span>>,
+    pub span: BTreeMap<SpanKind, Bounds<DurationSpec>>,
     /// Judge it only with these versions. Default: any.
     pub when: Option<When>,
 }
@@ -65,7 +68,7 @@ impl Expectation for Time {
         self.when.as_ref()
     }
 
-    fn check(&self, context: &mut Check<'_, '_>) {
+    fn check(&self, context: &mut CheckContext<'_, '_>) {
         if self.step.is_none() && !self.is_about_joins() {
             context.report_with_help("`time` expects nothing", "add step, node or span");
         }
@@ -102,14 +105,14 @@ impl Expectation for Time {
         parts.join(", ")
     }
 
-    async fn gather(&self, context: &Ask<'_>) {
+    async fn gather(&self, context: &GatherContext<'_>) {
         // The parts of a join are known once the Node object is Ready.
         if self.is_about_joins() {
             context.wait_until(READY_TIMEOUT, are_all_spans_known).await;
         }
     }
 
-    fn judge(&self, context: &Seen<'_>) -> Vec<Judgement> {
+    fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {
         let time_judge = TimeJudge {
             context: *context,
             noise: context.noise(),
@@ -140,7 +143,7 @@ impl Time {
 }
 
 /// Reports a mistake at `key` if no node joins in the task.
-fn require_joins(context: &mut Check<'_, '_>, key: &'static str) {
+fn require_joins(context: &mut CheckContext<'_, '_>, key: &'static str) {
     // A group may contain tasks that join nodes.
     if !matches!(
         context.step,
@@ -155,19 +158,19 @@ fn require_joins(context: &mut Check<'_, '_>, key: &'static str) {
 
 /// Judges the times of one task.
 struct TimeJudge<'a> {
-    context: Seen<'a>,
+    context: JudgeContext<'a>,
     noise: Option<Noise>,
 }
 
 impl TimeJudge<'_> {
-    fn judge_step(&self, bounds: Compare<Span>) -> Conclusion {
-        let took = self.context.ended.since(self.context.window.from);
+    fn judge_step(&self, bounds: Bounds<DurationSpec>) -> Conclusion {
+        let took = self.context.step_ended.since(self.context.window.start);
         self.judge_duration("it", took, bounds)
             .with_noise(self.noise.as_ref())
     }
 
     /// Judges the time that each join has spent on one kind of part.
-    fn judge_joins(&self, kind: SpanKind, bounds: Compare<Span>) -> Conclusion {
+    fn judge_joins(&self, kind: SpanKind, bounds: Bounds<DurationSpec>) -> Conclusion {
         let mut parts = Vec::new();
         for (node, runs) in ended_joins(&self.context) {
             parts.push(self.judge_join(node, &runs, kind, bounds));
@@ -184,7 +187,7 @@ impl TimeJudge<'_> {
         node: &str,
         runs: &[&KubeadmRun],
         kind: SpanKind,
-        bounds: Compare<Span>,
+        bounds: Bounds<DurationSpec>,
     ) -> Conclusion {
         let Some(sum) = sum_spans(&self.context, node, kind) else {
             return Conclusion::inconclusive(format!("{node} was not observed until its end"));
@@ -201,7 +204,12 @@ impl TimeJudge<'_> {
             .with_evidence(sum.evidence)
     }
 
-    fn judge_duration(&self, subject: &str, took: Duration, bounds: Compare<Span>) -> Conclusion {
+    fn judge_duration(
+        &self,
+        subject: &str,
+        took: Duration,
+        bounds: Bounds<DurationSpec>,
+    ) -> Conclusion {
         let was_busy = self.noise.is_some();
         let verdict = noise::judge_duration(
             self.context.state,
@@ -209,7 +217,7 @@ impl TimeJudge<'_> {
             DurationRange::exactly(took),
             was_busy,
         );
-        Conclusion::new(verdict, format!("{subject} took {}", Span(took)))
+        Conclusion::new(verdict, format!("{subject} took {}", DurationSpec(took)))
     }
 }
 
@@ -221,13 +229,13 @@ mod tests {
         apply_event, assert_judgement, assert_mentions, at_most, at_second, between_seconds,
         judge_all, record_fsync_time, seconds, strings, verdicts_of, with_context,
     };
-    use crate::state::{ClusterState, Stretch};
+    use crate::state::{ClusterState, JoinSpan};
 
     fn add_span(state: &mut ClusterState, kind: SpanKind, began_second: u64, took_seconds: u64) {
-        let span = Stretch {
+        let span = JoinSpan {
             kind,
             began: at_second(began_second),
-            took: Duration::from_secs(took_seconds),
+            duration: Duration::from_secs(took_seconds),
         };
         let node = state.nodes.entry("cp-2".into()).or_default();
         node.spans.push((span, began_second));
@@ -250,7 +258,7 @@ mod tests {
         ] {
             let printed = Event::KubeadmLine {
                 node: "cp-2".into(),
-                seen: at_second(11),
+                observed_at: at_second(11),
                 line: line.into(),
             };
             apply_event(&mut state, 11, at_second(11), printed);
@@ -258,10 +266,10 @@ mod tests {
 
         let finished = Event::KubeadmFinished {
             node: "cp-2".into(),
-            code: Some(0),
+            exit_code: Some(0),
             phase: None,
             error: None,
-            took: Duration::ZERO,
+            duration: Duration::ZERO,
         };
         apply_event(&mut state, 25, at_second(25), finished);
 

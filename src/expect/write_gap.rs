@@ -9,9 +9,9 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use self::judge::{GapJudge, GapKind};
-use super::{Check, Expectation, Seen, TimeScope};
+use super::{CheckContext, Expectation, JudgeContext, TimeScope};
 use crate::event::Judgement;
-use crate::workflow::{Compare, Span, When};
+use crate::workflow::{Bounds, DurationSpec, When};
 
 /// The longest time in which no write to etcd is acknowledged, while there should be a quorum.
 ///
@@ -33,26 +33,26 @@ use crate::workflow::{Compare, Span, When};
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct WriteGap {
     /// The gap is at least this long.
-    pub min: Option<Span>,
+    pub min: Option<DurationSpec>,
     /// The gap is at most this long.
-    pub max: Option<Span>,
+    pub max: Option<DurationSpec>,
     /// The time that is covered.
     #[serde(default)]
     pub over: TimeScope,
     /// Bounds while the second voter is promoted, from 1 s before to 5 s after. Default: `min` and `max`.
-    pub one_to_two: Option<Compare<Span>>,
+    pub one_to_two: Option<Bounds<DurationSpec>>,
     /// Bounds while there is no quorum because the workflow has stopped voters or disconnected them. If there always was one, the gap is zero.
     /// Default: none.
-    pub while_down: Option<Compare<Span>>,
+    pub while_down: Option<Bounds<DurationSpec>>,
     /// Bounds for writes through the cluster's endpoint and an API server, as users make them. Default: none.
-    pub through_api: Option<Compare<Span>>,
+    pub through_api: Option<Bounds<DurationSpec>>,
     /// Judge it only with these versions. Default: any.
     pub when: Option<When>,
 }
 
 impl WriteGap {
     /// The bounds for the kinds of gaps that have any.
-    fn bounds_by_kind(&self) -> Vec<(GapKind, Compare<Span>)> {
+    fn bounds_by_kind(&self) -> Vec<(GapKind, Bounds<DurationSpec>)> {
         let kinds = [
             (GapKind::Ordinary, self.ordinary_bounds()),
             (GapKind::OneToTwo, self.one_to_two),
@@ -65,11 +65,11 @@ impl WriteGap {
             .collect()
     }
 
-    fn ordinary_bounds(&self) -> Option<Compare<Span>> {
+    fn ordinary_bounds(&self) -> Option<Bounds<DurationSpec>> {
         if self.min.is_none() && self.max.is_none() {
             return None;
         }
-        Some(Compare {
+        Some(Bounds {
             equals: None,
             min: self.min,
             max: self.max,
@@ -82,7 +82,7 @@ impl Expectation for WriteGap {
         self.when.as_ref()
     }
 
-    fn check(&self, context: &mut Check<'_, '_>) {
+    fn check(&self, context: &mut CheckContext<'_, '_>) {
         context.require_load();
         if self.bounds_by_kind().is_empty() {
             context.report_with_help(
@@ -90,7 +90,7 @@ impl Expectation for WriteGap {
                 "add max, oneToTwo, whileDown or throughApi",
             );
         }
-        if self.through_api.is_some() && context.nodes.is_etcd_alone() {
+        if self.through_api.is_some() && context.topology.is_etcd_only() {
             context.report("there is no API server, because this cluster has only etcd");
         }
 
@@ -113,7 +113,7 @@ impl Expectation for WriteGap {
         format!("{}{}", parts.join(", "), self.over.description_suffix())
     }
 
-    fn judge(&self, context: &Seen<'_>) -> Vec<Judgement> {
+    fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {
         let range = context.window.range(self.over);
         let gap_judge = GapJudge::new(context.state, range, self.one_to_two.is_some());
 
@@ -138,8 +138,8 @@ mod tests {
 
     use super::*;
     use crate::event::{
-        CallEnd, ClientCall, EtcdSample, Event, FaultMoment, Member, MemberId, MemberStatus,
-        NodeChange, Op, Verdict,
+        CallKind, CallOutcome, ClientCall, EtcdSample, Event, FaultStatus, Member, MemberId,
+        MemberStatus, NodeChange, Verdict,
     };
     use crate::expect::fixture::{
         apply_event, assert_judgement, assert_mentions, at_least, at_most, at_ms, between_ms,
@@ -152,19 +152,19 @@ mod tests {
         ClientCall {
             client: format!("writer cp-{node}"),
             node: format!("cp-{node}"),
-            op: Op::Write,
+            kind: CallKind::Write,
             key: format!("own/cp-{node}/{began_ms}"),
             value: Some(began_ms),
             began: at_ms(began_ms),
             ended: at_ms(began_ms + 5),
-            end: CallEnd::Ok,
+            outcome: CallOutcome::Ok,
             revision: 1,
         }
     }
 
-    fn no_answer() -> CallEnd {
-        CallEnd::Unknown {
-            why: "no answer in time".into(),
+    fn no_answer() -> CallOutcome {
+        CallOutcome::Unknown {
+            reason: "no answer in time".into(),
         }
     }
 
@@ -177,7 +177,7 @@ mod tests {
                 let mut write = acknowledged_write(node, began_ms);
                 if (10_000..10_000 + outage_ms).contains(&began_ms) {
                     write.ended = at_ms(began_ms + 2_000);
-                    write.end = no_answer();
+                    write.outcome = no_answer();
                 }
                 writes.push(write);
             }
@@ -189,23 +189,23 @@ mod tests {
     fn state_with_promotion(calls: &[ClientCall], promoted_ms: u64) -> ClusterState {
         let mut state = ClusterState::default();
         for (seq, call) in (0..).zip(calls) {
-            state.history.called(seq, call);
+            state.client_history.record_call(seq, call);
         }
 
         for (seq, ms, learner) in [(10_000, 0, true), (10_001, promoted_ms, false)] {
             let members = vec![
                 voter(1),
                 Member {
-                    learner,
+                    is_learner: learner,
                     ..voter(2)
                 },
             ];
             let sample = EtcdSample {
                 members: Some(members),
-                gap_ms: Some(50),
+                ms_since_last_list: Some(50),
                 ..empty_sample(at_ms(ms))
             };
-            state.sample(seq, "cp-1", &sample);
+            state.apply_sample(seq, "cp-1", &sample);
         }
         state
     }
@@ -246,29 +246,29 @@ mod tests {
         }
     }
 
-    fn apply_fault(state: &mut ClusterState, ms: u64, moment: FaultMoment) {
-        let event = Event::Fault {
-            index: 3,
+    fn apply_fault(state: &mut ClusterState, ms: u64, moment: FaultStatus) {
+        let event = Event::FaultChanged {
+            task_index: 3,
             id: "cut".into(),
             node: String::new(),
-            what: "cut".into(),
-            moment,
+            description: "cut".into(),
+            status: moment,
         };
         apply_event(state, ms, at_ms(ms), event);
     }
 
-    fn fault_taking_down(nodes: &[&str]) -> FaultMoment {
-        FaultMoment::Done {
-            by: "x".into(),
+    fn fault_taking_down(nodes: &[&str]) -> FaultStatus {
+        FaultStatus::Triggered {
+            trigger: "x".into(),
             began: at_ms(9_900),
-            down: strings(nodes),
-            lasts: true,
+            down_nodes: strings(nodes),
+            lasts_until_healed: true,
             interrupts: true,
         }
     }
 
-    fn millis(ms: u64) -> Span {
-        Span(Duration::from_millis(ms))
+    fn millis(ms: u64) -> DurationSpec {
+        DurationSpec(Duration::from_millis(ms))
     }
 
     fn max_gap(ms: u64) -> WriteGap {
@@ -313,10 +313,10 @@ mod tests {
         assert_eq!(too_long.verdict, Verdict::Fail);
         assert!(
             too_long
-                .saw
+                .actual
                 .starts_with("3.1s (3.0s to 3.1s) until 13.0s; "),
             "{}",
-            too_long.saw
+            too_long.actual
         );
         assert_mentions(
             &too_long,
@@ -335,7 +335,7 @@ mod tests {
     fn there_is_no_gap_while_one_voter_acknowledges() {
         let mut writes = writes_with_outage(3_000);
         for write in writes.iter_mut().filter(|write| write.node == "cp-2") {
-            write.end = CallEnd::Ok;
+            write.outcome = CallOutcome::Ok;
             write.ended = write.began.after(Duration::from_millis(5));
         }
 
@@ -360,21 +360,21 @@ mod tests {
             (14_000, 100, 0),
         ] {
             let sample = EtcdSample {
-                looks: taken,
-                missed,
+                samples_taken: taken,
+                samples_missed: missed,
                 ..empty_sample(at_ms(ms))
             };
-            state.measures.looked("cp-1", &sample);
+            state.measurements.count_samples("cp-1", &sample);
         }
 
         let judgement = judge(&max_gap(2_000), &state);
         assert_eq!(judgement.verdict, Verdict::Inconclusive);
         assert!(
             judgement
-                .saw
+                .actual
                 .ends_with("samples of etcd on cp-1 could not be taken in time"),
             "{}",
-            judgement.saw
+            judgement.actual
         );
     }
 
@@ -403,13 +403,13 @@ mod tests {
             judgement.verdict,
             Verdict::Inconclusive,
             "no write was tried in between: {}",
-            judgement.saw
+            judgement.actual
         );
 
         for write in &mut writes {
             if between_ms(20_000, 20_299).contains(write.began) {
-                write.end = CallEnd::Failed {
-                    why: "refused".into(),
+                write.outcome = CallOutcome::Failed {
+                    reason: "refused".into(),
                 };
                 write.ended = write.began;
             }
@@ -430,7 +430,7 @@ mod tests {
                 ..acknowledged_write(1, began_ms)
             };
             if (10_000..14_000).contains(&began_ms) {
-                write.end = no_answer();
+                write.outcome = no_answer();
             }
             writes.push(write);
         }
@@ -488,8 +488,8 @@ mod tests {
         let mut state = state_with_outage();
         stop_second_member(&mut state, 9_900);
         change_second_node(&mut state, 11_000, NodeChange::EtcdStarted);
-        state.sample(20_000, "cp-2", &answer_of_second_member(10_950));
-        state.sample(20_001, "cp-2", &answer_of_second_member(12_900));
+        state.apply_sample(20_000, "cp-2", &answer_of_second_member(10_950));
+        state.apply_sample(20_001, "cp-2", &answer_of_second_member(12_900));
         assert_eq!(
             verdicts(&max_gap_while_down(3_000), &state),
             [Verdict::Pass, Verdict::Pass]
@@ -504,7 +504,7 @@ mod tests {
             members: Some([1, 2, 3].map(voter).into()),
             ..answer_of_second_member(500)
         };
-        state.sample(20_002, "cp-1", &three_voters);
+        state.apply_sample(20_002, "cp-1", &three_voters);
         assert_eq!(
             judge(&max_gap_while_down(3_000), &state).verdict,
             Verdict::Fail
@@ -517,11 +517,11 @@ mod tests {
         let mut state = state_with_outage();
 
         stop_second_member(&mut state, 9_900);
-        state.sample(20_000, "cp-2", &answer_of_second_member(9_950));
+        state.apply_sample(20_000, "cp-2", &answer_of_second_member(9_950));
         assert_eq!(verdicts(&expected, &state), [Verdict::Pass, Verdict::Pass]);
 
         change_second_node(&mut state, 11_000, NodeChange::EtcdStarted);
-        state.sample(20_001, "cp-2", &answer_of_second_member(11_100));
+        state.apply_sample(20_001, "cp-2", &answer_of_second_member(11_100));
         assert_eq!(
             judge(&expected, &state).verdict,
             Verdict::Fail,
@@ -534,9 +534,9 @@ mod tests {
         let mut disconnected = state_with_outage();
         apply_fault(&mut disconnected, 10_000, fault_taking_down(&["cp-2"]));
         // A disconnected member still answers within its node.
-        disconnected.sample(20_000, "cp-2", &answer_of_second_member(11_000));
-        apply_fault(&mut disconnected, 12_500, FaultMoment::Healed);
-        disconnected.sample(20_001, "cp-2", &answer_of_second_member(13_000));
+        disconnected.apply_sample(20_000, "cp-2", &answer_of_second_member(11_000));
+        apply_fault(&mut disconnected, 12_500, FaultStatus::Healed);
+        disconnected.apply_sample(20_001, "cp-2", &answer_of_second_member(13_000));
         assert_eq!(judge(&max_gap(500), &disconnected).verdict, Verdict::Pass);
 
         let mut unrelated = state_with_outage();
@@ -557,15 +557,15 @@ mod tests {
             blocked.verdict,
             Verdict::Inconclusive,
             "no call began: {}",
-            blocked.saw
+            blocked.actual
         );
 
         let mut state = state_with_outage();
         let sample = EtcdSample {
-            missed: 9,
+            samples_missed: 9,
             ..empty_sample(at_ms(3_000))
         };
-        state.measures.looked("cp-1", &sample);
+        state.measurements.count_samples("cp-1", &sample);
         let noisy = judge(&max_gap(1_000), &state);
         assert_eq!(noisy.verdict, Verdict::Inconclusive);
         assert_mentions(&noisy, "; but 9 of");

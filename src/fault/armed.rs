@@ -13,8 +13,8 @@ use super::context::{SharedContext, node_names};
 use super::lifecycle::{Lifecycle, PendingTrigger};
 use super::proxies::{Proxies, Proxy};
 use super::trigger::{EventCounter, Occurrence};
-use super::{ArmError, CallDisturbance, Cause, EtcdMethod, Fault, FaultContext, Until};
-use crate::agent::{Act, Disturb, Side};
+use super::{ArmError, CallDisturbance, EtcdMethod, Fault, FaultContext, TriggerCause, Until};
+use crate::agent::{CallAction, CallFault, CallStage};
 use crate::cluster::node::Node;
 use crate::cluster::{Cluster, member_list};
 use crate::event::{Judgement, Verdict};
@@ -28,8 +28,7 @@ const MEMBER_LIST_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// What outlasts tasks: the proxies, and faults that last until they are healed or the run ends.
 #[derive(Clone, Default)]
-// RENAME: FaultManager
-pub struct Faults {
+pub struct FaultManager {
     proxies: Proxies,
     lasting: Arc<tokio::sync::Mutex<Vec<LastingFaults>>>,
 }
@@ -38,12 +37,12 @@ pub struct Faults {
 enum LastingFaults {
     /// A fault that is its own task. It gets its verdict when it is healed.
     Standing {
-        armed: Armed,
+        armed: ArmedFaults,
         id: String,
         task_name: String,
     },
     /// The faults of a step, some with `until: run-end`. They already have their verdicts.
-    UntilRunEnd(Armed),
+    UntilRunEnd(ArmedFaults),
 }
 
 impl LastingFaults {
@@ -51,7 +50,7 @@ impl LastingFaults {
         matches!(self, Self::Standing { id, .. } if id == fault_id)
     }
 
-    fn into_armed(self) -> Armed {
+    fn into_armed(self) -> ArmedFaults {
         match self {
             Self::Standing { armed, .. } | Self::UntilRunEnd(armed) => armed,
         }
@@ -59,8 +58,7 @@ impl LastingFaults {
 }
 
 /// Faults that wait for their triggers or are active. [`Armed::heal`] ends them; if this is dropped, their effects remain.
-// RENAME: ArmedFaults
-pub struct Armed {
+pub struct ArmedFaults {
     context: SharedContext,
     all_proxies: Proxies,
     /// The proxies that this task uses, by node.
@@ -73,7 +71,7 @@ pub struct Armed {
     lasts_until_run_end: bool,
 }
 
-impl Faults {
+impl FaultManager {
     /// Prepares the faults of a task. With `watch_calls`, kubeadm's calls to etcd are recorded even if no fault needs them.
     /// `hard_stop` also stops the healing.
     ///
@@ -87,10 +85,10 @@ impl Faults {
         cluster: &Arc<Cluster>,
         events: &Bus,
         hard_stop: &CancellationToken,
-    ) -> Result<Armed, ArmError> {
+    ) -> Result<ArmedFaults, ArmError> {
         let (verdict_sender, verdicts) = mpsc::unbounded_channel();
         let run_end = CancellationToken::new();
-        let mut armed = Armed {
+        let mut armed = ArmedFaults {
             context: SharedContext::new(
                 task_index,
                 cluster.clone(),
@@ -130,8 +128,7 @@ impl Faults {
     }
 
     /// Keeps a fault that is its own task active until [`Self::heal`] is called with its ID.
-    // RENAME: keep_until_healed
-    pub async fn keep(&self, armed: Armed, id: &str, task_name: &str) {
+    pub async fn keep_until_healed(&self, armed: ArmedFaults, id: &str, task_name: &str) {
         let standing = LastingFaults::Standing {
             armed,
             id: id.to_owned(),
@@ -154,8 +151,7 @@ impl Faults {
 
     /// Ends all remaining faults. Returns what could not be healed, and the verdicts of faults that no task has healed, each with the
     /// index and name of its task.
-    // RENAME: heal_remaining
-    pub async fn end(&self) -> (Vec<String>, Vec<(usize, String, Judgement)>) {
+    pub async fn heal_remaining(&self) -> (Vec<String>, Vec<(usize, String, Judgement)>) {
         let remaining = std::mem::take(&mut *self.lasting.lock().await);
 
         let mut leftovers = Vec::new();
@@ -181,7 +177,7 @@ impl Faults {
     }
 }
 
-impl Armed {
+impl ArmedFaults {
     async fn prepare_faults(
         &mut self,
         faults: &[Fault],
@@ -213,14 +209,14 @@ impl Armed {
         let mut proxies = Vec::new();
         let trigger = match &fault.on.cause {
             None => PendingTrigger::Delay(Duration::ZERO),
-            Some(Cause::After(delay)) => PendingTrigger::Delay(delay.0),
-            Some(Cause::Call(method)) => {
+            Some(TriggerCause::After(delay)) => PendingTrigger::Delay(delay.0),
+            Some(TriggerCause::Call(method)) => {
                 let rule = proxy_rule(fault, &context, *method, &endpoints.unwrap_or_default());
                 proxies = self.start_proxies(nodes.as_deref()).await?;
                 add_rule_to_proxies(&proxies, &rule, &call_sender).await?;
                 PendingTrigger::Call
             }
-            Some(cause @ (Cause::Event(_) | Cause::Phase(_))) => {
+            Some(cause @ (TriggerCause::Event(_) | TriggerCause::Phase(_))) => {
                 let names = nodes.as_deref().map(node_names);
                 PendingTrigger::Event {
                     queue: self.context.events.subscribe(),
@@ -283,8 +279,7 @@ impl Armed {
     }
 
     /// Waits until a required proxy fails, and returns the reason. Ignores proxies on nodes that a fault has stopped.
-    // RENAME: wait_for_proxy_failure
-    pub async fn broken(&self) -> String {
+    pub async fn wait_for_proxy_failure(&self) -> String {
         if self.proxies.is_empty() {
             return std::future::pending().await;
         }
@@ -305,7 +300,7 @@ impl Armed {
     }
 
     /// Ends the faults of a step, and returns their verdicts. Faults that last until the end of the run are passed to `manager`.
-    pub async fn heal(mut self, manager: &Faults) -> Vec<Judgement> {
+    pub async fn heal(mut self, manager: &FaultManager) -> Vec<Judgement> {
         self.step_end.cancel();
         let mut judgements = self.collect_verdicts().await;
         if judgements.len() < self.fault_count {
@@ -358,8 +353,8 @@ impl Armed {
         Judgement {
             name: "faults".into(),
             verdict: Verdict::Inconclusive,
-            wanted: format!("{} faults end", self.fault_count),
-            saw: format!("{received} ended in time on {nodes}"),
+            expected: format!("{} faults end", self.fault_count),
+            actual: format!("{received} ended in time on {nodes}"),
             evidence: Vec::new(),
         }
     }
@@ -444,17 +439,17 @@ fn proxy_rule(
     context: &FaultContext,
     method: EtcdMethod,
     endpoints: &[Arc<Node>],
-) -> Disturb {
+) -> CallFault {
     // A fault that does not disturb the call itself holds it until the fault is injected.
     let hold = CallDisturbance {
-        action: Act::Hold {
-            at: fault.on.at.unwrap_or(Side::Request),
+        action: CallAction::Hold {
+            stage: fault.on.at.unwrap_or(CallStage::Request),
         },
         times: 1,
     };
     let disturbance = fault.action.inner().call_disturbance().unwrap_or(hold);
 
-    Disturb {
+    CallFault {
         key: context.key(),
         id: fault.id.clone(),
         method: method.as_str().to_owned(),
@@ -464,13 +459,13 @@ fn proxy_rule(
             .collect(),
         nth: fault.on.occurrence(),
         times: disturbance.times,
-        act: disturbance.action,
+        action: disturbance.action,
     }
 }
 
 async fn add_rule_to_proxies(
     proxies: &[Arc<Proxy>],
-    rule: &Disturb,
+    rule: &CallFault,
     listener: &mpsc::UnboundedSender<Occurrence>,
 ) -> Result<(), ArmError> {
     let requests = proxies

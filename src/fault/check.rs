@@ -5,10 +5,10 @@ use std::ops::Range;
 use std::time::Duration;
 
 use super::spec::Trigger;
-use super::{Cause, EtcdMethod, Fault, Until};
+use super::{EtcdMethod, Fault, TriggerCause, Until};
 use crate::cluster::node::Role;
-use crate::cluster::{Empty, Topology, look_up};
-use crate::workflow::{Findings, Path, Selector, Span};
+use crate::cluster::{EmptySelection, Topology, check_selector};
+use crate::workflow::{DurationSpec, Findings, KeyPath, Selector};
 
 /// The ID is in every line about the fault.
 const MAX_ID_LENGTH: usize = 63;
@@ -36,7 +36,7 @@ impl FaultPoints {
 /// A fault and its surroundings in a workflow, for the checks of its action.
 pub(crate) struct CheckContext<'a> {
     /// Where the keys of the action are in the file.
-    pub(super) path: Path,
+    pub(super) path: KeyPath,
     pub(super) fault: &'a Fault,
     pub(super) points: &'a FaultPoints,
     /// The nodes at this point of the workflow.
@@ -57,13 +57,13 @@ impl FaultChecker<'_> {
         faults: &[Fault],
         step_key: &str,
         points: Option<&FaultPoints>,
-        list_path: &Path,
+        list_path: &KeyPath,
         findings: &mut Findings<'_>,
     ) {
         let Some(points) = points else {
             if !faults.is_empty() {
                 let help = "put it into a task with init, join, reset, repair, restart, scale, exec, copy, cmd, wait, group, member or advise";
-                findings.wrong_with(
+                findings.report_with_help(
                     list_path,
                     format!("no fault can be injected during `{step_key}`"),
                     help,
@@ -77,7 +77,7 @@ impl FaultChecker<'_> {
             let earlier = &faults[..index];
 
             if earlier.iter().any(|other| other.id == fault.id) {
-                findings.wrong(
+                findings.report(
                     &path.key("id"),
                     format!(
                         "an earlier fault of this task has the id {:?} too",
@@ -86,7 +86,7 @@ impl FaultChecker<'_> {
                 );
             }
             if let Some(reason) = self.reason_never_triggered(&fault.on, step_key, points) {
-                findings.wrong(
+                findings.report(
                     &path.key("on"),
                     format!("the fault is never triggered: {reason}"),
                 );
@@ -105,18 +105,18 @@ impl FaultChecker<'_> {
     pub(crate) fn check_standing_fault(
         &self,
         fault: &Fault,
-        path: &Path,
+        path: &KeyPath,
         findings: &mut Findings<'_>,
     ) {
         if fault.until == Until::RunEnd {
-            findings.wrong_with(
+            findings.report_with_help(
                 &path.key("until"),
                 "the fault lasts until it is healed, or everything is deleted",
                 "remove `until`",
             );
         }
         if fault.on.cause.is_none() && fault.on != Trigger::default() {
-            findings.wrong(&path.key("on"), "`on` has no call, event, phase or after");
+            findings.report(&path.key("on"), "`on` has no call, event, phase or after");
         }
 
         let other_faults = self.standing.iter().filter(|other| other.id != fault.id);
@@ -128,7 +128,7 @@ impl FaultChecker<'_> {
         fault: &Fault,
         points: &FaultPoints,
         mut other_faults: impl Iterator<Item = &'f Fault>,
-        path: &Path,
+        path: &KeyPath,
         findings: &mut Findings<'_>,
     ) {
         check_id(&fault.id, &path.key("id"), findings);
@@ -140,7 +140,7 @@ impl FaultChecker<'_> {
                 "the fault {:?} affects the same thing at the same time, so one would hide the other",
                 other.id
             );
-            findings.wrong_with(
+            findings.report_with_help(
                 path,
                 message,
                 "trigger the two faults at different times, or remove one",
@@ -150,28 +150,28 @@ impl FaultChecker<'_> {
         self.check_action(fault, points, &path.key("do"), findings);
     }
 
-    fn check_trigger(&self, fault: &Fault, path: &Path, findings: &mut Findings<'_>) {
+    fn check_trigger(&self, fault: &Fault, path: &KeyPath, findings: &mut Findings<'_>) {
         let trigger = &fault.on;
         for (key, selector) in [("node", &trigger.node), ("endpoint", &trigger.endpoint)] {
             if let Some(selector) = selector {
-                look_up(
+                check_selector(
                     selector,
                     self.topology,
-                    Empty::Never,
+                    EmptySelection::Never,
                     &path.key(key),
                     findings,
                 );
             }
         }
 
-        let is_call = matches!(trigger.cause, Some(Cause::Call(_)));
+        let is_call = matches!(trigger.cause, Some(TriggerCause::Call(_)));
         if !is_call && (trigger.endpoint.is_some() || trigger.at.is_some()) {
-            findings.wrong(path, "`endpoint` and `at` need a `call`");
+            findings.report(path, "`endpoint` and `at` need a `call`");
         }
 
-        let is_delay = matches!(trigger.cause, Some(Cause::After(_)));
+        let is_delay = matches!(trigger.cause, Some(TriggerCause::After(_)));
         if is_delay && (trigger.node.is_some() || trigger.nth.is_some()) {
-            findings.wrong(path, "`node` and `nth` have no effect with `after`");
+            findings.report(path, "`node` and `nth` have no effect with `after`");
         }
 
         let disturbs_calls = fault.action.inner().call_disturbance().is_some();
@@ -180,7 +180,7 @@ impl FaultChecker<'_> {
                 "`{}` is triggered by a `call`, without `at`",
                 fault.action.key()
             );
-            findings.wrong_with(path, message, "write `on: {call: MemberPromote}`");
+            findings.report_with_help(path, message, "write `on: {call: MemberPromote}`");
         }
     }
 
@@ -188,13 +188,13 @@ impl FaultChecker<'_> {
         &self,
         fault: &Fault,
         points: &FaultPoints,
-        do_path: &Path,
+        do_path: &KeyPath,
         findings: &mut Findings<'_>,
     ) {
         let action = fault.action.inner();
-        if self.topology.is_etcd_alone() && !action.works_without_shell() {
+        if self.topology.is_etcd_only() && !action.works_without_shell() {
             let help = "use `pause` with `what: node`, or a task with `member: {stop: …}`";
-            findings.wrong_with(
+            findings.report_with_help(
                 do_path,
                 "nodes without Kubernetes have no shell, so they can only be paused",
                 help,
@@ -204,17 +204,17 @@ impl FaultChecker<'_> {
         let path = do_path.key(fault.action.key());
         for target in action.targets() {
             let nodes_path = path.key(target.nodes_key);
-            let selected = look_up(
+            let selected = check_selector(
                 &target.nodes,
                 self.topology,
-                Empty::Never,
+                EmptySelection::Never,
                 &nodes_path,
                 findings,
             );
-            if selected.workers() > 0
+            if selected.worker_count() > 0
                 && let Some(resource) = target.control_plane_resource()
             {
-                findings.wrong_with(
+                findings.report_with_help(
                     &nodes_path,
                     format!("workers have no {resource}"),
                     "select control planes only",
@@ -246,20 +246,20 @@ impl FaultChecker<'_> {
             || self.selects_only_workers(trigger.endpoint.as_ref());
 
         match cause {
-            Cause::Call(method) if !points.calls.contains(method) => Some(format!(
+            TriggerCause::Call(method) if !points.calls.contains(method) => Some(format!(
                 "kubeadm does not call {} in `{step_key}`",
                 method.as_str()
             )),
-            Cause::Call(_) | Cause::Event(_) if is_on_workers => {
+            TriggerCause::Call(_) | TriggerCause::Event(_) if is_on_workers => {
                 Some("workers have no etcd member".into())
             }
-            Cause::Call(_) if self.has_no_caller(nodes, points) => Some(format!(
+            TriggerCause::Call(_) if self.has_no_caller(nodes, points) => Some(format!(
                 "no kubeadm that calls etcd runs on these nodes in this `{step_key}`"
             )),
-            Cause::Phase(_) if !points.phases => Some(format!(
+            TriggerCause::Phase(_) if !points.phases => Some(format!(
                 "phases of kubeadm are not reported during `{step_key}`"
             )),
-            Cause::Phase(_) if self.has_no_kubeadm(nodes, points) => Some(format!(
+            TriggerCause::Phase(_) if self.has_no_kubeadm(nodes, points) => Some(format!(
                 "kubeadm does not run on these nodes in this `{step_key}`"
             )),
             _ => None,
@@ -294,8 +294,8 @@ impl FaultChecker<'_> {
 
     /// The selected nodes; `None` without a selector, or with one like `leader` that depends on the run.
     fn known_selection(&self, selector: Option<&Selector>) -> Option<BTreeSet<(Role, u8)>> {
-        let selected = self.topology.selected(selector?);
-        if selected.unknown {
+        let selected = self.topology.select(selector?);
+        if selected.depends_on_etcd {
             None
         } else {
             Some(selected.nodes)
@@ -348,31 +348,31 @@ impl FaultChecker<'_> {
     }
 
     fn selectors_overlap(&self, a: &Selector, b: &Selector) -> bool {
-        let selected_a = self.topology.selected(a);
-        let selected_b = self.topology.selected(b);
-        !selected_a.nodes.is_disjoint(&selected_b.nodes) || (selected_a.unknown && a == b)
+        let selected_a = self.topology.select(a);
+        let selected_b = self.topology.select(b);
+        !selected_a.nodes.is_disjoint(&selected_b.nodes) || (selected_a.depends_on_etcd && a == b)
     }
 }
 
-fn check_id(id: &str, path: &Path, findings: &mut Findings<'_>) {
+fn check_id(id: &str, path: &KeyPath, findings: &mut Findings<'_>) {
     if id.trim().is_empty() || id.chars().count() > MAX_ID_LENGTH || id.contains(char::is_control) {
-        findings.wrong(
+        findings.report(
             path,
             format!("an id has 1 to {MAX_ID_LENGTH} printable characters"),
         );
     }
 }
 
-fn check_until(fault: &Fault, path: &Path, findings: &mut Findings<'_>) {
+fn check_until(fault: &Fault, path: &KeyPath, findings: &mut Findings<'_>) {
     if fault.until != Until::StepEnd && !fault.action.inner().needs_healing() {
-        findings.wrong_with(
+        findings.report_with_help(
             path,
             "this has no effect: nothing is undone when the fault ends",
             "remove `until`",
         );
     }
-    if fault.until == Until::After(Span(Duration::ZERO)) {
-        findings.wrong(path, "the fault would end immediately");
+    if fault.until == Until::After(DurationSpec(Duration::ZERO)) {
+        findings.report(path, "the fault would end immediately");
     }
 }
 
@@ -387,9 +387,9 @@ fn disturbed_occurrences(fault: &Fault) -> Option<Range<u32>> {
 fn ends_before(first: &Fault, second: &Fault) -> bool {
     match (&first.on.cause, first.until, &second.on.cause) {
         (
-            Some(Cause::After(first_start)),
+            Some(TriggerCause::After(first_start)),
             Until::After(duration),
-            Some(Cause::After(second_start)),
+            Some(TriggerCause::After(second_start)),
         ) => first_start.0 + duration.0 < second_start.0,
         _ => false,
     }

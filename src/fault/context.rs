@@ -7,7 +7,7 @@ use sha2::{Digest, Sha256};
 use tokio_util::sync::CancellationToken;
 
 use crate::cluster::node::Node;
-use crate::cluster::{Cluster, SelectError, select};
+use crate::cluster::{Cluster, SelectError, select_nodes};
 use crate::state::Bus;
 use crate::sys::lock;
 use crate::workflow::Selector;
@@ -80,7 +80,7 @@ impl FaultContext {
         &self,
         selector: &Selector,
     ) -> Result<Vec<Arc<Node>>, SelectError> {
-        select(&self.shared.cluster, selector, false).await
+        select_nodes(&self.shared.cluster, selector, false).await
     }
 }
 

@@ -11,16 +11,16 @@ use tokio_util::sync::CancellationToken;
 use super::proxies::Proxy;
 use super::trigger::{EventCounter, Occurrence};
 use super::{Fault, FaultContext, Guard, InjectError, NodeErrors, Target, Until};
-use crate::event::{Entry, Event, FaultMoment, Judgement, Verdict};
+use crate::event::{Event, EventRecord, FaultStatus, Judgement, Verdict};
 use crate::state::Bus;
-use crate::sys::clock::{Stamp, human};
+use crate::sys::clock::{Stamp, human_duration};
 
 /// What an armed fault waits for.
 pub(super) enum PendingTrigger {
     /// A call, reported by the proxies.
     Call,
     Event {
-        queue: mpsc::UnboundedReceiver<Entry>,
+        queue: mpsc::UnboundedReceiver<EventRecord>,
         counter: EventCounter,
     },
     Delay(Duration),
@@ -40,7 +40,7 @@ impl PendingTrigger {
                 sleep(*delay).await;
                 Some(Occurrence {
                     calling_node: None,
-                    description: format!("{} after the step's start", human(*delay)),
+                    description: format!("{} after the step's start", human_duration(*delay)),
                 })
             }
         };
@@ -53,13 +53,15 @@ impl PendingTrigger {
 }
 
 async fn wait_for_event(
-    queue: &mut mpsc::UnboundedReceiver<Entry>,
+    queue: &mut mpsc::UnboundedReceiver<EventRecord>,
     counter: &mut EventCounter,
     bus: &Bus,
 ) -> Option<Occurrence> {
     loop {
         let entry = queue.recv().await?;
-        if let Some(description) = bus.state(|state| counter.count(&entry.event, &state.cluster)) {
+        if let Some(description) =
+            bus.read_state(|state| counter.count(&entry.event, &state.cluster))
+        {
             // a fault may last for hours, and the queue would keep every event until its end
             queue.close();
             return Some(Occurrence {
@@ -104,7 +106,7 @@ impl Lifecycle {
     }
 
     async fn fail_as_never_triggered(&self) {
-        self.report(None, FaultMoment::NeverTriggered);
+        self.report(None, FaultStatus::NeverTriggered);
         let rule_errors = self.remove_proxy_rules().await.err();
 
         let explanation = match &self.trigger {
@@ -121,11 +123,11 @@ impl Lifecycle {
     /// For faults that disturb calls: the proxies do it, and their reports are the proof.
     async fn follow_disturbed_calls(&mut self, first_call: Occurrence) {
         let node = first_call.calling_node.as_deref();
-        let started = FaultMoment::Done {
-            by: format!("a call of kubeadm on {}", node.unwrap_or_default()),
+        let started = FaultStatus::Triggered {
+            trigger: format!("a call of kubeadm on {}", node.unwrap_or_default()),
             began: Stamp::now(),
-            down: Vec::new(),
-            lasts: false,
+            down_nodes: Vec::new(),
+            lasts_until_healed: false,
             interrupts: false,
         };
         self.report(node, started);
@@ -230,17 +232,17 @@ impl Lifecycle {
     }
 
     pub(super) fn report_armed(&self) {
-        self.report(None, FaultMoment::Armed);
+        self.report(None, FaultStatus::Armed);
     }
 
     fn report_injection(&self, guard: &dyn Guard, trigger: &Occurrence, began: Stamp) {
         let outage = guard.outage();
         let targets = self.fault.action.inner().targets();
-        let moment = FaultMoment::Done {
-            by: trigger.description.clone(),
+        let moment = FaultStatus::Triggered {
+            trigger: trigger.description.clone(),
             began,
-            down: outage.nodes,
-            lasts: outage.lasts_until_healed,
+            down_nodes: outage.nodes,
+            lasts_until_healed: outage.lasts_until_healed,
             interrupts: targets.iter().any(Target::is_process_or_network),
         };
         self.report(trigger.calling_node.as_deref(), moment);
@@ -256,8 +258,8 @@ impl Lifecycle {
         if let InjectError::NotApplicable(_) = error {
             self.report(
                 node,
-                FaultMoment::NotApplicable {
-                    why: error.to_string(),
+                FaultStatus::NotApplicable {
+                    reason: error.to_string(),
                 },
             );
             self.send_verdict(
@@ -268,8 +270,8 @@ impl Lifecycle {
         } else {
             self.report(
                 node,
-                FaultMoment::Failed {
-                    why: error.to_string(),
+                FaultStatus::Failed {
+                    reason: error.to_string(),
                 },
             );
             self.send_verdict(
@@ -283,7 +285,7 @@ impl Lifecycle {
     fn report_proof(&self, node: Option<&str>, proof: &str) {
         self.report(
             node,
-            FaultMoment::Injected {
+            FaultStatus::Confirmed {
                 proof: proof.to_owned(),
             },
         );
@@ -291,21 +293,21 @@ impl Lifecycle {
 
     fn report_healing(&self, heal_errors: Option<&NodeErrors>) {
         let moment = match heal_errors {
-            None => FaultMoment::Healed,
-            Some(errors) => FaultMoment::Failed {
-                why: format!("it could not be healed: {errors}"),
+            None => FaultStatus::Healed,
+            Some(errors) => FaultStatus::Failed {
+                reason: format!("it could not be healed: {errors}"),
             },
         };
         self.report(None, moment);
     }
 
-    fn report(&self, node: Option<&str>, moment: FaultMoment) {
-        self.context.shared.events.publish(Event::Fault {
-            index: self.context.shared.task_index,
+    fn report(&self, node: Option<&str>, moment: FaultStatus) {
+        self.context.shared.events.publish(Event::FaultChanged {
+            task_index: self.context.shared.task_index,
             id: self.fault.id.clone(),
             node: node.unwrap_or_default().to_owned(),
-            what: self.fault.describe(),
-            moment,
+            description: self.fault.describe(),
+            status: moment,
         });
     }
 
@@ -323,8 +325,8 @@ impl Lifecycle {
         let _ = self.verdict_sender.send(Judgement {
             name: format!("fault {}", self.fault.id),
             verdict,
-            wanted: self.fault.describe(),
-            saw: outcome,
+            expected: self.fault.describe(),
+            actual: outcome,
             evidence: Vec::new(),
         });
     }
@@ -350,7 +352,7 @@ async fn wait_for_time_or_step_end(until: Until, step_end: &CancellationToken) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fault::Cause;
+    use crate::fault::TriggerCause;
 
     #[tokio::test]
     async fn no_events_are_queued_for_a_fault_that_was_triggered() {
@@ -358,11 +360,11 @@ mod tests {
         let (_, mut calls) = mpsc::unbounded_channel();
         let mut trigger = PendingTrigger::Event {
             queue: bus.subscribe(),
-            counter: EventCounter::new(Cause::Phase("etcd".into()), None, 1),
+            counter: EventCounter::new(TriggerCause::Phase("etcd".into()), None, 1),
         };
         let phase = Event::KubeadmPhase {
             node: "cp-1".into(),
-            seen: Stamp::now(),
+            observed_at: Stamp::now(),
             phase: "etcd".into(),
         };
 

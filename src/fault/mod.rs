@@ -33,7 +33,7 @@ use scripts::{ScriptFailure, Scripts};
 use spec::Until;
 use target::Target;
 
-pub use armed::{Armed, Faults};
+pub use armed::{ArmedFaults, FaultManager};
 pub(crate) use check::{FaultChecker, FaultPoints};
 pub use error::ArmError;
-pub use spec::{Cause, EtcdMethod, Fault};
+pub use spec::{EtcdMethod, Fault, TriggerCause};

@@ -12,8 +12,8 @@ use super::context::node_names;
 use super::{COMMAND_TIMEOUT, Guard, InjectError, NodeErrors, Outage, join_results};
 use crate::agent::AgentError;
 use crate::cluster::node::Node;
-use crate::sys::wait::{Attempt, Patience, wait};
-use crate::sys::words;
+use crate::sys::string_enum;
+use crate::sys::wait::{Attempt, WaitOptions, wait};
 use crate::workflow::Selector;
 
 /// Prints each process named `$1` with its state, as in `12 S`, and sends it the signal `$2` if given. Zombies count as ended.
@@ -32,7 +32,7 @@ const MAX_PROCESS_NAME_LENGTH: usize = 15;
 const RESTART_TIMEOUT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-words! {
+string_enum! {
     /// What can be killed, paused and restarted.
     Component {
         /// The whole node.
@@ -214,10 +214,10 @@ impl Guard for SignalledProcesses {
     }
 }
 
-fn poll_for(limit: Duration) -> Patience {
-    Patience {
+fn poll_for(limit: Duration) -> WaitOptions {
+    WaitOptions {
         limit,
-        every: POLL_INTERVAL,
+        interval: POLL_INTERVAL,
         stop: CancellationToken::new(),
     }
 }
@@ -255,7 +255,9 @@ async fn list_and_signal(
     let name = component.as_str();
     let name_in_kernel = &name[..name.len().min(MAX_PROCESS_NAME_LENGTH)];
     let args = [name_in_kernel, signal.unwrap_or_default()];
-    let output = node.script(LIST_AND_SIGNAL, &args, COMMAND_TIMEOUT).await?;
+    let output = node
+        .run_script(LIST_AND_SIGNAL, &args, COMMAND_TIMEOUT)
+        .await?;
 
     let state_by_pid = output
         .lines()

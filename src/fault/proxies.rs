@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use super::trigger::Occurrence;
-use crate::agent::{AgentError, Call, CallResult, Disturb, Replies};
+use crate::agent::{AgentError, Call, CallFault, CallResult, Replies};
 use crate::cluster::node::Node;
 use crate::event::Event;
 use crate::state::Bus;
@@ -116,7 +116,7 @@ impl SharedProxy {
     async fn start(node: &Arc<Node>, events: &Bus) -> Result<Self, AgentError> {
         let mut replies = node.agent().call(Call::Proxy);
         let Ok(first_reply) = timeout(START_OR_STOP_TIMEOUT, replies.next()).await else {
-            return Err(AgentError::Late {
+            return Err(AgentError::TimedOut {
                 node: node.name.clone(),
                 limit: START_OR_STOP_TIMEOUT,
             });
@@ -169,13 +169,13 @@ impl Proxy {
     /// Disturbs the rule's calls from now on, and reports each to `listener`.
     pub(super) async fn add_rule(
         &self,
-        rule: Disturb,
+        rule: CallFault,
         listener: mpsc::UnboundedSender<Occurrence>,
     ) -> Result<(), AgentError> {
         lock(&self.listeners).insert(rule.key.clone(), listener);
 
-        let request = Call::Disturb { disturb: rule };
-        self.node.agent().ask(request, REQUEST_TIMEOUT).await?;
+        let request = Call::AddFault { fault: rule };
+        self.node.agent().request(request, REQUEST_TIMEOUT).await?;
         Ok(())
     }
 
@@ -185,10 +185,10 @@ impl Proxy {
             return Ok(());
         }
 
-        let request = Call::Lift {
+        let request = Call::RemoveFault {
             key: key.to_owned(),
         };
-        self.node.agent().ask(request, REQUEST_TIMEOUT).await?;
+        self.node.agent().request(request, REQUEST_TIMEOUT).await?;
         Ok(())
     }
 }
@@ -224,7 +224,9 @@ impl CallReporter {
                 Ok(CallResult::Done) if is_stopping => return Ok(()),
                 Ok(CallResult::Done) => return Err(ProxyError::EndedEarly),
                 Ok(record) => self.report(record),
-                Err(AgentError::Refused { why: message, .. }) => {
+                Err(AgentError::Refused {
+                    reason: message, ..
+                }) => {
                     return Err(ProxyError::Failed { message });
                 }
                 Err(error) => return Err(ProxyError::Agent(Arc::new(error))),
@@ -234,16 +236,14 @@ impl CallReporter {
 
     fn report(&mut self, record: CallResult) {
         match record {
-            CallResult::Proxied { call } => {
-                self.events.publish(Event::Proxied {
+            CallResult::ProxiedCall { call } => {
+                self.events.publish(Event::EtcdCallProxied {
                     node: self.node.clone(),
                     call,
                 });
             }
-            CallResult::Disturbed {
-                key,
-                how: description,
-                ..
+            CallResult::FaultApplied {
+                key, description, ..
             } => {
                 if let Some(listener) = lock(&self.listeners).get(&key) {
                     // the fault may have ended in the meantime
@@ -253,10 +253,7 @@ impl CallReporter {
                     });
                 }
             }
-            CallResult::Unproxied {
-                endpoint,
-                why: reason,
-            } => {
+            CallResult::ProxyConnectionFailed { endpoint, reason } => {
                 let note = format!(
                     "{}: kubeadm's connection to {endpoint} ended: {reason}",
                     self.node

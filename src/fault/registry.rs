@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 
 use super::{CheckContext, FaultContext, Guard, InjectError, Target};
-use crate::agent::Act;
+use crate::agent::CallAction;
 use crate::workflow::Findings;
 
 /// A fault: its type contains its keys in a workflow.
@@ -45,7 +45,7 @@ pub(crate) trait FaultAction: Send + Sync {
 /// What the proxies do to kubeadm's calls, from the one that triggers the fault on.
 #[derive(Clone, Copy)]
 pub(crate) struct CallDisturbance {
-    pub(super) action: Act,
+    pub(super) action: CallAction,
     /// To how many calls.
     pub(super) times: u32,
 }

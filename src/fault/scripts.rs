@@ -8,7 +8,7 @@ use super::{
     COMMAND_TIMEOUT, Guard, InjectError, NodeErrors, NotApplicable, Outage, heal_after_failure,
     join_proofs, join_results,
 };
-use crate::agent::{AgentError, Output, Pipe, Process};
+use crate::agent::{AgentError, Pipe, ProcessEvent, RemoteProcess};
 use crate::cluster::node::Node;
 use crate::sys::wait::timeout;
 
@@ -85,7 +85,7 @@ impl ScriptGuard {
     }
 
     async fn run_script(&self, node: &Node, script: &str) -> Result<String, AgentError> {
-        node.script(script, &self.args(), COMMAND_TIMEOUT).await
+        node.run_script(script, &self.args(), COMMAND_TIMEOUT).await
     }
 }
 
@@ -131,18 +131,18 @@ pub(super) async fn run_proof(node: &Node, script: &str, args: &[&str]) -> Optio
 }
 
 /// `None` unless the process succeeds.
-async fn read_stdout(process: &mut Process) -> Option<String> {
+async fn read_stdout(process: &mut RemoteProcess) -> Option<String> {
     let mut lines = Vec::new();
     loop {
         match process.next().await.ok()? {
-            Output::Line {
+            ProcessEvent::Line {
                 pipe: Pipe::Out,
                 text,
                 ..
             } => lines.push(text),
-            Output::Line { .. } => {}
-            Output::Exited { code: Some(0), .. } => return Some(lines.join("\n")),
-            Output::Exited { .. } => return None,
+            ProcessEvent::Line { .. } => {}
+            ProcessEvent::Exited { code: Some(0), .. } => return Some(lines.join("\n")),
+            ProcessEvent::Exited { .. } => return None,
         }
     }
 }

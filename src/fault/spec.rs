@@ -9,8 +9,8 @@ use serde::Deserialize;
 use thiserror::Error;
 
 use super::kind::Action;
-use crate::agent::Side;
-use crate::workflow::{Selector, Span, as_text};
+use crate::agent::CallStage;
+use crate::workflow::{DurationSpec, Selector, as_text};
 
 /// A fault that is injected while a step runs.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
@@ -49,8 +49,8 @@ impl Fault {
 pub struct Trigger {
     /// `None` for a fault that is injected immediately.
     #[serde(rename = "one of")]
-    #[schemars(with = "Cause")]
-    pub cause: Option<Cause>,
+    #[schemars(with = "TriggerCause")]
+    pub cause: Option<TriggerCause>,
     /// Not with `after`: on which nodes. Default: all.
     pub node: Option<Selector>,
     /// Not with `after`: which occurrence on a node. Of an answer that is disturbed or held, only calls count that etcd has carried out.
@@ -59,15 +59,14 @@ pub struct Trigger {
     /// With `call`: only calls to the members of these nodes. Default: all.
     pub endpoint: Option<Selector>,
     /// With `call`, for a fault that does not disturb the call itself: hold the call here until the fault is injected. Default: `request`.
-    pub at: Option<Side>,
+    pub at: Option<CallStage>,
 }
 
 /// An event that triggers a fault.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[schemars(rename = "Cause")]
-// RENAME: TriggerCause
-pub enum Cause {
+pub enum TriggerCause {
     /// A call of kubeadm to etcd.
     Call(EtcdMethod),
     /// Something that was observed.
@@ -76,7 +75,7 @@ pub enum Cause {
     /// `MemberAdd`.
     Phase(String),
     /// This long after the start of the step.
-    After(Span),
+    After(DurationSpec),
 }
 
 impl Trigger {
@@ -98,13 +97,15 @@ impl Trigger {
 
         let cause = match &self.cause {
             None => String::new(),
-            Some(Cause::After(delay)) => format!(" {delay} after the step's start"),
-            Some(Cause::Call(method)) => format!(
+            Some(TriggerCause::After(delay)) => format!(" {delay} after the step's start"),
+            Some(TriggerCause::Call(method)) => format!(
                 " when kubeadm{on_nodes} calls {}{to_members}",
                 method.as_str()
             ),
-            Some(Cause::Event(event)) => format!(" when {}{on_nodes}", event.description()),
-            Some(Cause::Phase(phase)) => format!(" when kubeadm{on_nodes} enters phase {phase}"),
+            Some(TriggerCause::Event(event)) => format!(" when {}{on_nodes}", event.description()),
+            Some(TriggerCause::Phase(phase)) => {
+                format!(" when kubeadm{on_nodes} enters phase {phase}")
+            }
         };
         let occurrence = match self.nth {
             Some(nth) => format!(", occurrence {nth}"),
@@ -112,8 +113,8 @@ impl Trigger {
         };
         let stage = match self.at {
             None => "",
-            Some(Side::Request) => ", before etcd sees the call",
-            Some(Side::Answer) => ", when etcd has answered",
+            Some(CallStage::Request) => ", before etcd sees the call",
+            Some(CallStage::Answer) => ", when etcd has answered",
         };
         format!("{cause}{occurrence}{stage}")
     }
@@ -198,7 +199,7 @@ pub enum Until {
     /// With the run.
     RunEnd,
     /// This long after its trigger, or with the step if that ends earlier.
-    After(Span),
+    After(DurationSpec),
 }
 
 impl fmt::Display for Until {
@@ -214,7 +215,7 @@ impl fmt::Display for Until {
 #[derive(Debug, Error)]
 #[error("expected step-end, run-end or a duration: {duration_error}")]
 pub struct ParseUntilError {
-    duration_error: <Span as FromStr>::Err,
+    duration_error: <DurationSpec as FromStr>::Err,
 }
 
 impl FromStr for Until {

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use super::spec::{Cause, TriggerEvent};
-use crate::event::{Event, MemberId, Moment};
+use super::spec::{TriggerCause, TriggerEvent};
+use crate::event::{Event, MemberId, MemberMilestone};
 use crate::state::ClusterState;
 
 /// Something that triggered a fault, or a call that a fault disturbed.
@@ -17,7 +17,7 @@ pub(super) struct Occurrence {
 /// Counts the events that a fault waits for.
 #[derive(Debug)]
 pub(super) struct EventCounter {
-    cause: Cause,
+    cause: TriggerCause,
     /// The nodes that count; `None` means any.
     nodes: Option<Vec<String>>,
     /// The count on one node that triggers the fault.
@@ -35,7 +35,7 @@ struct MatchingEvent {
 }
 
 impl EventCounter {
-    pub(super) fn new(cause: Cause, nodes: Option<Vec<String>>, nth: u32) -> Self {
+    pub(super) fn new(cause: TriggerCause, nodes: Option<Vec<String>>, nth: u32) -> Self {
         Self {
             cause,
             nodes,
@@ -62,10 +62,10 @@ impl EventCounter {
         }
 
         match &self.cause {
-            Cause::Phase(_) if self.entered_phases.is_empty() => {
+            TriggerCause::Phase(_) if self.entered_phases.is_empty() => {
                 Some("no phase of kubeadm was seen".into())
             }
-            Cause::Phase(phase) => Some(format!(
+            TriggerCause::Phase(phase) => Some(format!(
                 "there was no phase {phase}, but {}",
                 self.entered_phases.join(", ")
             )),
@@ -99,15 +99,26 @@ impl EventCounter {
 
     fn match_event(&mut self, event: &Event, cluster: &ClusterState) -> Option<MatchingEvent> {
         match (&self.cause, event) {
-            (Cause::Event(TriggerEvent::LeaderChanged), Event::Etcd { .. }) => {
+            (TriggerCause::Event(TriggerEvent::LeaderChanged), Event::EtcdSampled { .. }) => {
                 self.detect_leader_change(cluster)
             }
-            (Cause::Event(expected), Event::Member { id, moment, .. }) => {
+            (
+                TriggerCause::Event(expected),
+                Event::MemberMilestone {
+                    id,
+                    milestone: moment,
+                    ..
+                },
+            ) => {
                 let subject = match (expected, moment) {
-                    (TriggerEvent::LearnerAnnounced, Moment::Announced) => "the learner",
-                    (TriggerEvent::MemberStarted, Moment::Started) => "the start of the member",
-                    (TriggerEvent::LearnerPromoted, Moment::Promoted) => "the promotion",
-                    (TriggerEvent::MemberRemoved, Moment::Removed) => "the removal of the member",
+                    (TriggerEvent::LearnerAnnounced, MemberMilestone::Announced) => "the learner",
+                    (TriggerEvent::MemberStarted, MemberMilestone::Started) => {
+                        "the start of the member"
+                    }
+                    (TriggerEvent::LearnerPromoted, MemberMilestone::Promoted) => "the promotion",
+                    (TriggerEvent::MemberRemoved, MemberMilestone::Removed) => {
+                        "the removal of the member"
+                    }
                     _ => return None,
                 };
                 let node = node_of_member(cluster, *id);
@@ -116,7 +127,7 @@ impl EventCounter {
                     node,
                 })
             }
-            (Cause::Phase(expected), Event::KubeadmPhase { node, phase, .. })
+            (TriggerCause::Phase(expected), Event::KubeadmPhase { node, phase, .. })
                 if phase == expected =>
             {
                 Some(MatchingEvent {
@@ -156,7 +167,7 @@ fn latest_leader(cluster: &ClusterState) -> Option<MemberId> {
 
 /// Empty if the member's node is not known.
 fn node_of_member(cluster: &ClusterState, id: MemberId) -> String {
-    let history = cluster.lives.get(&id);
+    let history = cluster.members.get(&id);
     history
         .and_then(|history| history.node.clone())
         .unwrap_or_default()
@@ -171,7 +182,7 @@ mod tests {
 
     #[test]
     fn occurrences_are_counted_on_each_node() {
-        let mut counter = EventCounter::new(Cause::Phase("etcd".into()), None, 2);
+        let mut counter = EventCounter::new(TriggerCause::Phase("etcd".into()), None, 2);
         let phases = [
             ("cp-1", "etcd"),
             ("cp-2", "etcd"),
@@ -183,7 +194,7 @@ mod tests {
         let triggered = phases.map(|(node, phase)| {
             let event = Event::KubeadmPhase {
                 node: node.into(),
-                seen: Stamp::now(),
+                observed_at: Stamp::now(),
                 phase: phase.into(),
             };
             counter.count(&event, &ClusterState::default()).is_some()
@@ -205,29 +216,30 @@ mod tests {
             ..Default::default()
         };
 
-        Event::Etcd {
+        Event::EtcdSampled {
             node: "cp-1".into(),
             sample: EtcdSample {
-                seen: Stamp::now(),
+                observed_at: Stamp::now(),
                 members: Some(members.to_vec()),
                 status: Some(status),
                 error: None,
-                gap_ms: None,
-                looks: 1,
-                missed: 0,
+                ms_since_last_list: None,
+                samples_taken: 1,
+                samples_missed: 0,
             },
         }
     }
 
     fn publish_and_count(bus: &Bus, counter: &mut EventCounter, event: &Event) -> Option<String> {
         bus.publish(event.clone());
-        bus.state(|state| counter.count(event, &state.cluster))
+        bus.read_state(|state| counter.count(event, &state.cluster))
     }
 
     #[test]
     fn a_leader_changes_when_another_member_leads_than_before() {
         let bus = Bus::new();
-        let mut counter = EventCounter::new(Cause::Event(TriggerEvent::LeaderChanged), None, 1);
+        let mut counter =
+            EventCounter::new(TriggerCause::Event(TriggerEvent::LeaderChanged), None, 1);
 
         for (leader, term) in [(1, 2), (0, 3), (1, 4)] {
             let trigger = publish_and_count(&bus, &mut counter, &sample_event(leader, term));

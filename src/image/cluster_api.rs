@@ -5,17 +5,17 @@ use std::path::{Path, PathBuf};
 
 use super::build::cache::{Cache, CacheEntry, cache_key};
 use super::build::go_modules::{GoModAccess, download_module, go_command};
-use super::build::{Built, CopiedPath, Source, VariantRequest, build_variant};
+use super::build::{BinarySource, BuiltImage, CopiedPath, VariantRequest, build_variant};
 use super::default_versions::{CLUSTER_API, CLUSTER_API_REPOSITORY};
 use super::error::{ImageError, PathContext};
 use super::host::files::write_text;
 use super::host::requirements::Requirements;
-use super::lookup::local_images::reference;
+use super::lookup::local_images::image_reference;
 use super::name::full_name;
 use super::provider::ImageProvider;
 use super::session::{OnProgress, Session};
 use super::version::Version;
-use crate::engine::Runtime;
+use crate::engine::ContainerEngine;
 use crate::sys::stop::Stop;
 
 /// The folder in the image.
@@ -41,23 +41,22 @@ const EMBEDDED_FILES: [(&str, &str); 2] = [
 const REQUIRED_DISK_BYTES: u64 = 2 << 30;
 
 /// Compiles the managers, and adds them to the default node image. The tag is the version, or `dev` for a folder.
-// RENAME: build_cluster_api_image
-pub async fn build_cluster_api(
-    source: &Source,
-    engine: &dyn Runtime,
+pub async fn build_cluster_api_image(
+    source: &BinarySource,
+    engine: &dyn ContainerEngine,
     cache_dir: &Path,
     stop: &Stop,
     on_progress: &OnProgress<'_>,
-) -> Result<Built, ImageError> {
+) -> Result<BuiltImage, ImageError> {
     let source = ManagerSource::resolve(source)?;
     let tag = source.image_tag();
     let name = full_name(&format!("{CLUSTER_API_REPOSITORY}:{tag}"))?;
 
     // a folder may have changed since the last build
     if let ManagerSource::Release(_) = source
-        && let Ok(Some(_)) = engine.image(&name).await
+        && let Ok(Some(_)) = engine.inspect_image(&name).await
     {
-        return Ok(Built::existing(name));
+        return Ok(BuiltImage::existing(name));
     }
 
     let provider = ImageProvider::new(engine, stop, on_progress)?;
@@ -87,11 +86,13 @@ pub async fn build_cluster_api(
         source,
         work_dir: work_dir.path(),
     };
-    let result = build.build_image(name, reference(&base), cache_dir).await;
+    let result = build
+        .build_image(name, image_reference(&base), cache_dir)
+        .await;
 
     let leftovers = work_dir.remove();
     let mut built = result.map_err(|error| error.with_leftovers(&leftovers))?;
-    built.left.extend(leftovers);
+    built.leftovers.extend(leftovers);
     Ok(built)
 }
 
@@ -101,12 +102,12 @@ enum ManagerSource {
 }
 
 impl ManagerSource {
-    fn resolve(source: &Source) -> Result<Self, ImageError> {
+    fn resolve(source: &BinarySource) -> Result<Self, ImageError> {
         match source {
-            Source::Go(text) => {
+            BinarySource::Version(text) => {
                 Version::parse("Cluster API version", text, CLUSTER_API).map(Self::Release)
             }
-            Source::Dir(folder) => Ok(Self::Checkout(folder.clone())),
+            BinarySource::Dir(folder) => Ok(Self::Checkout(folder.clone())),
         }
     }
 
@@ -130,7 +131,7 @@ impl ManagerBuild<'_> {
         name: String,
         base: &str,
         cache_dir: &Path,
-    ) -> Result<Built, ImageError> {
+    ) -> Result<BuiltImage, ImageError> {
         let Session {
             engine,
             stop,
@@ -154,9 +155,9 @@ impl ManagerBuild<'_> {
         let paths = self.prepare_files(&source_dir).await?;
 
         let request = VariantRequest {
-            image: name,
-            base: base.to_owned(),
-            paths,
+            name,
+            base_image: base.to_owned(),
+            copied_paths: paths,
             ..VariantRequest::default()
         };
         build_variant(&request, engine, cache_dir, stop, on_progress).await

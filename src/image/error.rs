@@ -7,7 +7,7 @@ use thiserror::Error;
 use tokio::task::JoinError;
 
 use super::release::error::ReleaseError;
-use crate::engine::RuntimeError;
+use crate::engine::EngineError;
 use crate::sys::stop::Stop;
 use crate::sys::wait::WaitError;
 
@@ -16,16 +16,12 @@ use crate::sys::wait::WaitError;
 /// An `action` is a verb phrase that follows "cannot".
 #[derive(Debug, Error)]
 pub enum ImageError {
-    #[error("{what} {given:?} cannot be used: {why}\nhint: write it like {like}")]
-    // RENAME: InvalidVersionOrName
-    Version {
-        // RENAME: subject
-        what: &'static str,
+    #[error("{subject} {given:?} cannot be used: {reason}\nhint: write it like {example}")]
+    InvalidVersionOrName {
+        subject: &'static str,
         given: String,
-        // RENAME: reason
-        why: &'static str,
-        // RENAME: example
-        like: &'static str,
+        reason: &'static str,
+        example: &'static str,
     },
 
     /// The `reason` is usually the registry's answer.
@@ -133,7 +129,7 @@ pub enum ImageError {
     #[error("cannot {action}: {source}{}", hint_for_engine(.source))]
     Engine {
         action: &'static str,
-        source: RuntimeError,
+        source: EngineError,
     },
 
     #[error("cannot {action}: {source}")]
@@ -220,7 +216,7 @@ pub(super) trait EngineContext<T> {
     fn engine_context(self, action: &'static str) -> Result<T, ImageError>;
 }
 
-impl<T> EngineContext<T> for Result<T, RuntimeError> {
+impl<T> EngineContext<T> for Result<T, EngineError> {
     fn engine_context(self, action: &'static str) -> Result<T, ImageError> {
         self.map_err(|source| ImageError::Engine { action, source })
     }
@@ -302,8 +298,8 @@ fn hint_for_output(output: &str) -> &'static str {
     ""
 }
 
-fn hint_for_engine(error: &RuntimeError) -> &'static str {
-    if error.said.contains("no space left on device") {
+fn hint_for_engine(error: &EngineError) -> &'static str {
+    if error.message.contains("no space left on device") {
         "\nhint: the engine's disk is full: free some space there (`docker system df` shows what uses it)"
     } else {
         ""

@@ -18,14 +18,14 @@ mod session;
 pub mod version;
 
 pub use build::{
-    Built, CopiedPath, EtcdPlan, ImagePlan, Source, VariantRequest, build, build_etcd,
-    build_variant,
+    BinarySource, BuiltImage, CopiedPath, EtcdImagePlan, NodeImagePlan, VariantRequest,
+    build_etcd_image, build_node_image, build_variant,
 };
-pub use cluster_api::{CLUSTER_API_HOME, CLUSTER_API_MANAGERS, build_cluster_api};
+pub use cluster_api::{CLUSTER_API_HOME, CLUSTER_API_MANAGERS, build_cluster_api_image};
 pub use error::ImageError;
-pub(crate) use host::{arch, executable};
-pub use lookup::own_build::is_own_build;
+pub(crate) use host::{host_arch, is_executable_file};
+pub use lookup::own_build::is_custom_build;
 pub use lookup::probe::{NodeVersions, node_versions};
-pub use lookup::published::Published;
+pub use lookup::published::PublishedImages;
 pub use provider::ImageProvider;
-pub use release::{Origin, What, get_artifacts, version_of_label};
+pub use release::{ReleaseSource, RequestedFiles, get_artifacts, resolve_release_label};

@@ -37,11 +37,11 @@ pub(super) fn full_name(name: &str) -> Result<String, ImageError> {
     if is_valid_tag(tag) && repository.split('/').all(is_valid_repository_part) {
         return Ok(format!("{repository}:{tag}"));
     }
-    Err(ImageError::Version {
-        what: "image name",
+    Err(ImageError::InvalidVersionOrName {
+        subject: "image name",
         given: name.to_owned(),
-        why: "only lower-case letters, digits and . _ - / are allowed before the colon, and up to 128 letters, digits and . _ - after it",
-        like: "joinder/node:mine",
+        reason: "only lower-case letters, digits and . _ - / are allowed before the colon, and up to 128 letters, digits and . _ - after it",
+        example: "joinder/node:mine",
     })
 }
 

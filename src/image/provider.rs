@@ -7,21 +7,21 @@ use super::build::cache::cache_key;
 use super::build::derive::{EtcdSource, NodeRecipe};
 use super::build::variant::prepare_work_dir;
 use super::build::variant_files::VariantFiles;
-use super::build::{ImagePlan, Source, from_plan};
+use super::build::{BinarySource, NodeImagePlan, from_plan};
 use super::default_versions;
 use super::error::ImageError;
-use super::lookup::local_images::{self, NodeImage, reference};
-use super::lookup::own_build::is_own_build;
+use super::lookup::local_images::{self, NodeImageChoice, image_reference};
+use super::lookup::own_build::is_custom_build;
 use super::lookup::probe::{node_versions, probe_versions};
-use super::lookup::published::{LIST_VARIABLE, Published};
+use super::lookup::published::{LIST_VARIABLE, PublishedImages};
 use super::lookup::pull::{find_image, pull_if_missing};
 use super::name::{derived_etcd_image_name, derived_node_image_name};
-use super::release::Origin;
+use super::release::ReleaseSource;
 use super::release::fetch::{Fetcher, LocalFiles};
 use super::release::label::newest_release;
 use super::session::{OnProgress, Session};
 use super::version::{Version, VersionRequest};
-use crate::engine::{Image, Runtime};
+use crate::engine::{ContainerEngine, Image};
 use crate::sys::env;
 use crate::sys::stop::Stop;
 
@@ -30,38 +30,34 @@ const LOGIN_REFUSALS: [&str; 3] = ["unauthorized", "no basic auth", "toomanyrequ
 
 /// Gets images for versions.
 pub struct ImageProvider<'a> {
-    // RENAME: engine
-    pub runtime: &'a dyn Runtime,
+    pub engine: &'a dyn ContainerEngine,
     /// What may be pulled.
-    pub published: Published,
+    pub published: PublishedImages,
     /// The folder for downloads and locks.
-    // RENAME: cache_dir
-    pub cache: PathBuf,
+    pub cache_dir: PathBuf,
     /// Ends a pull or a build.
     pub stop: &'a Stop,
-    // RENAME: on_progress
-    pub say: &'a OnProgress<'a>,
+    pub on_progress: &'a OnProgress<'a>,
 }
 
 impl<'a> ImageProvider<'a> {
     /// With the user's list of published images and cache folder.
     pub fn new(
-        engine: &'a dyn Runtime,
+        engine: &'a dyn ContainerEngine,
         stop: &'a Stop,
         on_progress: &'a OnProgress<'a>,
     ) -> Result<Self, ImageError> {
         Ok(Self {
-            runtime: engine,
-            published: Published::load()?,
-            cache: env::cache_dir(),
+            engine,
+            published: PublishedImages::load()?,
+            cache_dir: env::cache_dir(),
             stop,
-            say: on_progress,
+            on_progress,
         })
     }
 
     /// An image by name or id. The engine pulls it if it is missing.
-    // RENAME: named_image
-    pub async fn named(&self, name: &str) -> Result<Image, ImageError> {
+    pub async fn named_image(&self, name: &str) -> Result<Image, ImageError> {
         local_images::get_named_image(self.session(), name).await
     }
 
@@ -72,12 +68,12 @@ impl<'a> ImageProvider<'a> {
         etcd: Option<&str>,
     ) -> Result<Image, ImageError> {
         let request = kubernetes.map(VersionRequest::parse).transpose()?;
-        let etcd = etcd.map(Version::etcd).transpose()?;
+        let etcd = etcd.map(Version::parse_etcd).transpose()?;
 
         if let Some(etcd) = &etcd {
             let request = request.clone().unwrap_or_default();
             let built =
-                local_images::find_built_node_image(self.runtime, &request, Some(etcd)).await?;
+                local_images::find_built_node_image(self.engine, &request, Some(etcd)).await?;
             if let Some(image) = built {
                 return Ok(image);
             }
@@ -103,7 +99,7 @@ impl<'a> ImageProvider<'a> {
             result => result?,
         };
 
-        let versions = probe_versions(self.runtime, &image_with_any_etcd).await?;
+        let versions = probe_versions(self.engine, &image_with_any_etcd).await?;
         let etcd = versions
             .etcd
             .ok_or_else(|| no_default_etcd_error(version))?;
@@ -123,23 +119,22 @@ impl<'a> ImageProvider<'a> {
     /// An image of etcd without Kubernetes. Default: the default version if it was built, else the etcd of the default node image.
     pub async fn etcd_image(&self, version: Option<&str>) -> Result<Image, ImageError> {
         if let Some(version) = version {
-            return self.exact_etcd_image(&Version::etcd(version)?).await;
+            return self.exact_etcd_image(&Version::parse_etcd(version)?).await;
         }
 
-        let default_version = Version::etcd(default_versions::ETCD)?;
-        let built = local_images::find_built_etcd_image(self.runtime, &default_version).await?;
+        let default_version = Version::parse_etcd(default_versions::ETCD)?;
+        let built = local_images::find_built_etcd_image(self.engine, &default_version).await?;
         if let Some(image) = built {
             return Ok(image);
         }
 
         let node_image = self.default_node_image().await?;
-        self.etcd_image_of(node_image).await
+        self.etcd_image_from_node_image(node_image).await
     }
 
     /// An image of the etcd that a node image has.
-    // RENAME: etcd_image_from_node_image
-    pub async fn etcd_image_of(&self, node_image: Image) -> Result<Image, ImageError> {
-        let versions = node_versions(self.runtime, &node_image).await?;
+    pub async fn etcd_image_from_node_image(&self, node_image: Image) -> Result<Image, ImageError> {
+        let versions = node_versions(self.engine, &node_image).await?;
         let etcd = versions
             .etcd
             .ok_or_else(|| no_default_etcd_error(&versions.kubernetes))?;
@@ -157,18 +152,18 @@ impl<'a> ImageProvider<'a> {
 
     fn session(&self) -> Session<'a> {
         Session {
-            engine: self.runtime,
+            engine: self.engine,
             stop: self.stop,
-            on_progress: self.say,
+            on_progress: self.on_progress,
         }
     }
 
     fn report(&self, message: &str) {
-        (self.say)(message);
+        (self.on_progress)(message);
     }
 
     async fn default_node_image(&self) -> Result<Image, ImageError> {
-        let choice = local_images::default_node_image(self.runtime, &self.published).await?;
+        let choice = local_images::choose_default_node_image(self.engine, &self.published).await?;
         self.get_chosen_image(choice, &VersionRequest::default())
             .await
     }
@@ -177,7 +172,7 @@ impl<'a> ImageProvider<'a> {
         if let Some(choice) = self.choose_node_image(request).await? {
             return self.get_chosen_image(choice, request).await;
         }
-        if let Some(image) = local_images::find_derived_node_image(self.runtime, request).await? {
+        if let Some(image) = local_images::find_derived_node_image(self.engine, request).await? {
             return Ok(image);
         }
         self.derive_release_image(request).await
@@ -186,24 +181,24 @@ impl<'a> ImageProvider<'a> {
     async fn choose_node_image(
         &self,
         request: &VersionRequest,
-    ) -> Result<Option<NodeImage>, ImageError> {
-        local_images::choose_node_image(self.runtime, &self.published, request).await
+    ) -> Result<Option<NodeImageChoice>, ImageError> {
+        local_images::choose_node_image(self.engine, &self.published, request).await
     }
 
     /// Pulls the image if the engine does not have it. `request` is for the error.
     async fn get_chosen_image(
         &self,
-        choice: NodeImage,
+        choice: NodeImageChoice,
         request: &VersionRequest,
     ) -> Result<Image, ImageError> {
         match choice {
-            NodeImage::Here(image) => Ok(image),
-            NodeImage::Tagged(image) => {
-                let name = reference(&image);
+            NodeImageChoice::Present(image) => Ok(image),
+            NodeImageChoice::PresentByName(image) => {
+                let name = image_reference(&image);
                 self.report(&format!("using {name}, which the engine has by that name"));
                 Ok(image)
             }
-            NodeImage::Published(name) => {
+            NodeImageChoice::ToPull(name) => {
                 let description = describe_node_image(request);
                 self.pull_published_image(&name, description, &node_build_command(request))
                     .await
@@ -260,9 +255,9 @@ impl<'a> ImageProvider<'a> {
             local_files: LocalFiles::Copy,
             engine: None,
             stop: self.stop,
-            on_progress: self.say,
+            on_progress: self.on_progress,
         };
-        VariantFiles::fetch_init_release(&Origin::for_version(kubernetes), &fetcher).await
+        VariantFiles::fetch_init_release(&ReleaseSource::for_version(kubernetes), &fetcher).await
     }
 
     async fn build_release_image(
@@ -276,14 +271,17 @@ impl<'a> ImageProvider<'a> {
         };
 
         let base = self.nearest_node_image(kubernetes).await?;
-        let base_versions = node_versions(self.runtime, &base).await?;
+        let base_versions = node_versions(self.engine, &base).await?;
         let etcd_image = if base_versions.etcd.as_ref() == Some(&etcd) {
             None
         } else {
             Some(self.exact_etcd_image(&etcd).await?)
         };
 
-        self.report(&format!("{name}: building it from {}", reference(&base)));
+        self.report(&format!(
+            "{name}: building it from {}",
+            image_reference(&base)
+        ));
         let recipe = NodeRecipe {
             base: &base,
             kubernetes,
@@ -302,14 +300,14 @@ impl<'a> ImageProvider<'a> {
             None => None,
         };
 
-        let present = local_images::list_present_node_images(self.runtime, &self.published).await?;
+        let present = local_images::list_present_node_images(self.engine, &self.published).await?;
         let nearest_present = present
             .iter()
             .min_by_key(|image| image.kubernetes.minor_distance(kubernetes));
 
         match (same_minor, nearest_present) {
             (Some(Err(ImageError::Missing { .. })) | None, Some(nearest)) => {
-                self.named(&nearest.name).await
+                self.named_image(&nearest.name).await
             }
             (Some(result), _) => result,
             (None, None) => self.default_node_image().await,
@@ -322,13 +320,13 @@ impl<'a> ImageProvider<'a> {
         base: Image,
         etcd: &Version,
     ) -> Result<Image, ImageError> {
-        let versions = node_versions(self.runtime, &base).await?;
+        let versions = node_versions(self.engine, &base).await?;
         if versions.etcd.as_ref() == Some(etcd) {
             return Ok(base);
         }
 
         let kubernetes = Version::parse_kubernetes(&versions.kubernetes)?;
-        let name = if is_own_build(&base, None) {
+        let name = if is_custom_build(&base, None) {
             let base_key = cache_key(&[&base.id]);
             format!(
                 "joinder/variant:{}-etcd{}",
@@ -344,7 +342,7 @@ impl<'a> ImageProvider<'a> {
 
             self.report(&format!(
                 "{name}: building it from {} and etcd {etcd}",
-                reference(&base)
+                image_reference(&base)
             ));
             let recipe = NodeRecipe {
                 base: &base,
@@ -368,19 +366,19 @@ impl<'a> ImageProvider<'a> {
 
     /// An image in the engine that joinder has built or derived.
     async fn find_etcd_image(&self, version: &Version) -> Result<Option<Image>, ImageError> {
-        match local_images::find_built_etcd_image(self.runtime, version).await? {
+        match local_images::find_built_etcd_image(self.engine, version).await? {
             Some(image) => Ok(Some(image)),
-            None => find_image(self.runtime, &derived_etcd_image_name(version)).await,
+            None => find_image(self.engine, &derived_etcd_image_name(version)).await,
         }
     }
 
     /// A node image in the engine that has this version, else etcd's official image.
     async fn get_etcd_source(&self, version: &Version) -> Result<EtcdSource, ImageError> {
-        let present = local_images::list_present_node_images(self.runtime, &self.published).await?;
+        let present = local_images::list_present_node_images(self.engine, &self.published).await?;
         for candidate in present {
             // errors are ignored: an image that cannot be used is no reason to do without the official one
-            if let Ok(Some(image)) = find_image(self.runtime, &candidate.name).await
-                && let Ok(versions) = node_versions(self.runtime, &image).await
+            if let Ok(Some(image)) = find_image(self.engine, &candidate.name).await
+                && let Ok(versions) = node_versions(self.engine, &image).await
                 && versions.etcd.as_ref() == Some(version)
             {
                 return Ok(EtcdSource::NodeImage(image));
@@ -405,7 +403,7 @@ impl<'a> ImageProvider<'a> {
         self.derive_once(&name, async |_| {
             self.report(&format!(
                 "{name}: building it from {}",
-                reference(source.image())
+                image_reference(source.image())
             ));
             source
                 .build_etcd_image(self.session(), &name, version)
@@ -420,13 +418,14 @@ impl<'a> ImageProvider<'a> {
         name: &str,
         derive: impl AsyncFnOnce(&Path) -> Result<(), ImageError>,
     ) -> Result<Image, ImageError> {
-        if let Some(image) = find_image(self.runtime, name).await? {
+        if let Some(image) = find_image(self.engine, name).await? {
             return Ok(image);
         }
 
-        let work_dir = prepare_work_dir(self.session(), &self.cache, name, self.say).await?;
+        let work_dir =
+            prepare_work_dir(self.session(), &self.cache_dir, name, self.on_progress).await?;
         // the process that held the lock may have made it
-        let result = match find_image(self.runtime, name).await {
+        let result = match find_image(self.engine, name).await {
             Ok(None) => derive(work_dir.path()).await,
             Ok(Some(_)) => Ok(()),
             Err(error) => Err(error),
@@ -439,7 +438,7 @@ impl<'a> ImageProvider<'a> {
             self.report(&format!("warning: cannot remove {folder}"));
         }
 
-        self.named(name).await
+        self.named_image(name).await
     }
 
     fn announce_compiling(&self, error: &ImageError) {
@@ -449,9 +448,13 @@ impl<'a> ImageProvider<'a> {
     }
 
     async fn compile_with_default_etcd(&self, kubernetes: &str) -> Result<Image, ImageError> {
-        let etcd =
-            from_plan::compile_and_ask_for_etcd(kubernetes, &self.cache, self.stop, self.say)
-                .await?;
+        let etcd = from_plan::compile_and_ask_for_etcd(
+            kubernetes,
+            &self.cache_dir,
+            self.stop,
+            self.on_progress,
+        )
+        .await?;
         match etcd {
             Some(etcd) => self.compile_node_image(kubernetes, &etcd).await,
             None => Err(no_default_etcd_error(kubernetes)),
@@ -463,12 +466,19 @@ impl<'a> ImageProvider<'a> {
         kubernetes: &str,
         etcd: &Version,
     ) -> Result<Image, ImageError> {
-        let kubernetes = Source::Go(kubernetes.to_owned());
-        let etcd = Source::Go(etcd.to_string());
-        let plan = ImagePlan::new(&kubernetes, &etcd, None, None)?;
+        let kubernetes = BinarySource::Version(kubernetes.to_owned());
+        let etcd = BinarySource::Version(etcd.to_string());
+        let plan = NodeImagePlan::new(&kubernetes, &etcd, None, None)?;
 
-        let built = from_plan::build(&plan, self.runtime, &self.cache, self.stop, self.say).await?;
-        self.named(&built.name).await
+        let built = from_plan::build_node_image(
+            &plan,
+            self.engine,
+            &self.cache_dir,
+            self.stop,
+            self.on_progress,
+        )
+        .await?;
+        self.named_image(&built.name).await
     }
 }
 
@@ -517,7 +527,7 @@ fn node_build_command(request: &VersionRequest) -> String {
     let version = if *request == VersionRequest::default() {
         default_versions::KUBERNETES.to_owned()
     } else {
-        request.oldest()
+        request.oldest_release()
     };
     format!("joinder build node-image --kubernetes {version}")
 }

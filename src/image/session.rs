@@ -1,6 +1,6 @@
 //! What every operation on images needs from its caller.
 
-use crate::engine::Runtime;
+use crate::engine::ContainerEngine;
 use crate::sys::stop::Stop;
 
 /// Receives messages about the progress, one line each.
@@ -9,7 +9,7 @@ pub(crate) type OnProgress<'a> = dyn Fn(&str) + Send + Sync + 'a;
 /// The engine to work in, the user's request to stop, and where the progress is reported.
 #[derive(Clone, Copy)]
 pub(crate) struct Session<'a> {
-    pub(crate) engine: &'a dyn Runtime,
+    pub(crate) engine: &'a dyn ContainerEngine,
     pub(crate) stop: &'a Stop,
     pub(crate) on_progress: &'a OnProgress<'a>,
 }

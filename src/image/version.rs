@@ -32,11 +32,11 @@ impl Version {
         } else {
             "a version has three numbers"
         };
-        Err(ImageError::Version {
-            what: subject,
+        Err(ImageError::InvalidVersionOrName {
+            subject,
             given: given.to_owned(),
-            why: reason,
-            like: example,
+            reason,
+            example,
         })
     }
 
@@ -44,8 +44,7 @@ impl Version {
         Self::parse("Kubernetes version", given, default_versions::KUBERNETES)
     }
 
-    // RENAME: parse_etcd
-    pub fn etcd(given: &str) -> Result<Self, ImageError> {
+    pub fn parse_etcd(given: &str) -> Result<Self, ImageError> {
         Self::parse("etcd version", given, default_versions::ETCD)
     }
 
@@ -129,8 +128,7 @@ impl VersionRequest {
     }
 
     /// The oldest release that it accepts, as in `v1.36.0`.
-    // RENAME: oldest_release
-    pub fn oldest(&self) -> String {
+    pub fn oldest_release(&self) -> String {
         match self {
             Self::Exact(version) => version.tagged(),
             Self::Minor(minor) => format!("v{minor}.0"),

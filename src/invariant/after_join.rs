@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use super::comparison::Comparison;
 use super::{EXTERNAL_ETCD, Examples, Rule, RuleContext, RuleResult, Violation};
-use crate::event::inspection::Probes;
-use crate::event::{Entry, Event, Inspection, NotCollected, Work};
+use crate::event::inspection::ProbeResults;
+use crate::event::{Event, EventRecord, Inspection, NotCollected, Operation};
 use crate::state::ClusterState;
 use crate::sys::clock::Stamp;
 
@@ -70,10 +70,10 @@ impl InspectedJoin<'_> {
         }
     }
 
-    pub(super) fn probes(&self) -> Result<&Probes, Unjudged> {
+    pub(super) fn probes(&self) -> Result<&ProbeResults, Unjudged> {
         match &self.inspection.probes {
             Some(probes) => Ok(probes),
-            None => Err(NotCollected::because("nothing was tried on it").into()),
+            None => Err(NotCollected::from_error("nothing was tried on it").into()),
         }
     }
 
@@ -107,10 +107,10 @@ impl<Check> Default for AfterJoin<Check> {
 }
 
 impl<Check: JoinCheck> Rule for AfterJoin<Check> {
-    fn apply(&mut self, entry: &Entry, context: &RuleContext) -> Result<(), Violation> {
+    fn apply(&mut self, entry: &EventRecord, context: &RuleContext) -> Result<(), Violation> {
         let Event::Inspected {
             node,
-            after: Work::Join,
+            after: Operation::Join,
             began,
             inspection,
         } = &entry.event
@@ -122,7 +122,7 @@ impl<Check: JoinCheck> Rule for AfterJoin<Check> {
             Ok(inspection) => Check::find_flaws(&InspectedJoin {
                 node,
                 inspection,
-                inspected_at: entry.at,
+                inspected_at: entry.time,
                 context,
             }),
             Err(reason) => Err(reason.into()),
@@ -143,13 +143,17 @@ impl<Check: JoinCheck> Rule for AfterJoin<Check> {
                 self.inconclusive_reason = Some(format!("{node}: {reason}"));
             }
             Err(Unjudged::NoAnswer(flaws)) => {
-                let Some(noise) = context.state.measures.missed(*began, context.state.now) else {
+                let Some(noise) = context
+                    .state
+                    .measurements
+                    .missed_samples_noise(*began, context.state.now)
+                else {
                     return Err(flawed_node(node, &flaws, entry.seq));
                 };
                 self.inconclusive_reason = Some(format!(
                     "{node}: {}; but {}",
                     list_flaws(&flaws),
-                    noise.words
+                    noise.description
                 ));
             }
         }
@@ -163,7 +167,7 @@ impl<Check: JoinCheck> Rule for AfterJoin<Check> {
             self.flawless_nodes.to_result("true of ", ", ")
         } else if let Some(reason) = &self.not_applicable_reason {
             RuleResult::NotApplicable(reason.clone())
-        } else if context.state.joins > 0 && context.state.has_kubeadm {
+        } else if context.state.join_count > 0 && context.state.has_kubeadm {
             RuleResult::NotApplicable("no control plane was inspected after a join".into())
         } else {
             context.result_without_joins()
@@ -173,7 +177,8 @@ impl<Check: JoinCheck> Rule for AfterJoin<Check> {
 
 /// Whether the cluster may still have been recovering from a fault or an outage when an inspection began.
 fn was_recently_interrupted(state: &ClusterState, inspection_began: Stamp) -> bool {
-    let recovery_ns = u64::try_from(state.extended(RECOVERY_TIME).as_nanos()).unwrap_or(u64::MAX);
+    let recovery_ns =
+        u64::try_from(state.with_patience(RECOVERY_TIME).as_nanos()).unwrap_or(u64::MAX);
     let recovery_began = Stamp {
         mono: inspection_began.mono.saturating_sub(recovery_ns),
         ..inspection_began

@@ -1,15 +1,14 @@
 //! All invariants of a case: each event is applied once, and each invariant gets one verdict.
 
 use super::{CaseSetup, Invariant, Invariants, Rule, RuleContext, RuleResult, Violation};
-use crate::event::{Entry, Judgement, Verdict};
+use crate::event::{EventRecord, Judgement, Verdict};
 use crate::state::ClusterState;
 
 /// A verdict names at most this many events: the first ones and the last.
 const MAX_EVIDENCE: usize = 8;
 
 /// Checks the invariants of a case.
-// RENAME: InvariantChecker
-pub struct Invariance {
+pub struct InvariantChecker {
     /// Those that are enabled and have not been violated yet.
     rules: Vec<(Invariant, Box<dyn Rule>)>,
     setup: CaseSetup,
@@ -25,17 +24,17 @@ pub struct InvariantVerdict {
     pub judgement: Judgement,
 }
 
-impl Invariance {
+impl InvariantChecker {
     pub fn new(settings: &Invariants, setup: CaseSetup) -> Self {
         let rules = settings
-            .on()
+            .enabled()
             .map(|invariant| (invariant, invariant.new_rule()))
             .collect();
         Self { rules, setup }
     }
 
     /// Applies an event that the state already includes; returns the invariants that it violates.
-    pub fn apply(&mut self, entry: &Entry, state: &ClusterState) -> Vec<InvariantVerdict> {
+    pub fn apply(&mut self, entry: &EventRecord, state: &ClusterState) -> Vec<InvariantVerdict> {
         let context = RuleContext {
             state,
             setup: self.setup,
@@ -54,8 +53,7 @@ impl Invariance {
     }
 
     /// The results of all invariants that no event violated.
-    // RENAME: finish
-    pub fn end(self, state: &ClusterState) -> Vec<InvariantVerdict> {
+    pub fn finish(self, state: &ClusterState) -> Vec<InvariantVerdict> {
         let context = RuleContext {
             state,
             setup: self.setup,
@@ -64,7 +62,7 @@ impl Invariance {
         let mut verdicts = Vec::new();
         for (invariant, rule) in self.rules {
             let mut result = rule.finish(&context);
-            if invariant.about().needs_all_samples {
+            if invariant.info().needs_all_samples {
                 result = require_all_samples(result, &context);
             }
             verdicts.push(InvariantVerdict::from_result(invariant, result));
@@ -94,8 +92,8 @@ impl InvariantVerdict {
         let judgement = Judgement {
             name: invariant.title().into(),
             verdict,
-            wanted: invariant.about().wanted.into(),
-            saw: actual,
+            expected: invariant.info().requirement.into(),
+            actual,
             evidence,
         };
         Self {

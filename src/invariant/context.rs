@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use super::RuleResult;
-use crate::event::upstream::etcd::MAX_LEARNERS;
-use crate::event::{Event, Work};
+use crate::event::upstream::etcd::DEFAULT_MAX_LEARNERS;
+use crate::event::{Event, Operation};
 use crate::state::ClusterState;
 
 /// Why invariants about etcd's members do not apply.
@@ -31,7 +31,7 @@ pub struct CaseSetup {
 impl Default for CaseSetup {
     fn default() -> Self {
         Self {
-            max_learners: MAX_LEARNERS,
+            max_learners: DEFAULT_MAX_LEARNERS,
             has_load: true,
             has_external_etcd: false,
             adds_learners: true,
@@ -53,7 +53,7 @@ impl RuleContext<'_> {
 
         match self.state.watched_for() {
             None => RuleResult::NotApplicable("no cluster was initialized".into()),
-            Some(watched) if watched < self.state.extended(TIME_TO_FIRST_EVIDENCE) => {
+            Some(watched) if watched < self.state.with_patience(TIME_TO_FIRST_EVIDENCE) => {
                 RuleResult::NotApplicable("the case ended right after init".into())
             }
             Some(_) => RuleResult::Inconclusive(reason.into()),
@@ -64,7 +64,7 @@ impl RuleContext<'_> {
     pub(super) fn result_without_joins(&self) -> RuleResult {
         let reason = if !self.state.has_kubeadm {
             "no kubeadm runs here"
-        } else if self.state.joins == 0 {
+        } else if self.state.join_count == 0 {
             "nobody joined"
         } else if self.setup.has_external_etcd {
             EXTERNAL_ETCD
@@ -77,9 +77,9 @@ impl RuleContext<'_> {
     /// The node whose join has succeeded with this event, if it was to add a member to etcd.
     pub(super) fn node_joined_with_member<'e>(&self, event: &'e Event) -> Option<&'e str> {
         match event {
-            Event::Worked {
-                work: Work::Join,
-                on: node,
+            Event::OperationFinished {
+                operation: Operation::Join,
+                target: node,
                 ..
             } if self.has_stacked_member(node) => Some(node),
             _ => None,
@@ -97,6 +97,9 @@ impl RuleContext<'_> {
 
     /// Whether `kubeadm join` runs on this node.
     pub(super) fn is_joining(&self, node: &str) -> bool {
-        self.state.nodes.get(node).is_some_and(|node| node.joining)
+        self.state
+            .nodes
+            .get(node)
+            .is_some_and(|node| node.is_joining)
     }
 }

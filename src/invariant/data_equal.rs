@@ -3,17 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::{About, ONE_VOTER, Rule, RuleContext, RuleResult, Violation};
-use crate::event::{Entry, Event, Notice};
+use super::{InvariantInfo, ONE_VOTER, Rule, RuleContext, RuleResult, Violation};
+use crate::event::{Event, EventRecord, Notice};
 
-pub(super) const INFO: About = About {
+pub(super) const INFO: InvariantInfo = InvariantInfo {
     title: "I10 data-equal",
-    wanted: "at the same revision, all voters have the same data",
+    requirement: "at the same revision, all voters have the same data",
     evidence: "each voter's `HashKV` at the end of each task, and every 10 s while there is no learner; compared where revision and compacted revision are equal",
     tolerance: "it differs twice in a row: a running compaction shows in one round only",
-    inconclusive: "the voters were asked in a quiet cluster, and no two answered for the same revision; or their last hashes differed",
+    inconclusive_if: "the voters were asked in a quiet cluster, and no two answered for the same revision; or their last hashes differed",
     origin: "etcd-io/etcd#13766, #14139",
-    ..About::DEFAULTS
+    ..InvariantInfo::DEFAULTS
 };
 
 /// The hashes of this many revisions are remembered.
@@ -47,7 +47,7 @@ pub(super) struct DataEqual {
 }
 
 impl Rule for DataEqual {
-    fn apply(&mut self, entry: &Entry, context: &RuleContext) -> Result<(), Violation> {
+    fn apply(&mut self, entry: &EventRecord, context: &RuleContext) -> Result<(), Violation> {
         if entry.event.begins_cluster() {
             self.reports.clear();
         }
@@ -58,7 +58,7 @@ impl Rule for DataEqual {
         match notice {
             &Notice::DataHash {
                 revision,
-                compacted,
+                compact_revision: compacted,
                 hash,
                 ..
             } => {
@@ -75,7 +75,7 @@ impl Rule for DataEqual {
                     report,
                 )?;
             }
-            Notice::NoDataHash { why: error } if should_answer(node, context) => {
+            Notice::NoDataHash { reason: error } if should_answer(node, context) => {
                 self.unexplained_error.get_or_insert_with(|| error.clone());
             }
             _ => {}
@@ -101,7 +101,7 @@ impl Rule for DataEqual {
             Some(error) => RuleResult::Inconclusive(format!(
                 "no two voters gave the hash of one revision: {error}"
             )),
-            None if context.state.most_voters == 1 => RuleResult::NotApplicable(ONE_VOTER.into()),
+            None if context.state.max_voters == 1 => RuleResult::NotApplicable(ONE_VOTER.into()),
             None => RuleResult::NotApplicable("there were never two working voters to ask".into()),
         }
     }
@@ -142,7 +142,7 @@ impl DataEqual {
 
 fn should_answer(node: &str, context: &RuleContext) -> bool {
     let state = context.state;
-    state.is_quiet(state.extended(SETTLE_TIME)) && !state.join_failed(node)
+    state.is_undisturbed_for(state.with_patience(SETTLE_TIME)) && !state.join_failed(node)
 }
 
 fn repeated_difference(revision: u64, first: &HashReport, second: &HashReport) -> Violation {

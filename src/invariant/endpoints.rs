@@ -4,19 +4,19 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use super::{About, Rule, RuleContext, RuleResult, Violation};
-use crate::event::{Entry, EtcdCall, Event, address_of};
+use super::{InvariantInfo, Rule, RuleContext, RuleResult, Violation};
+use crate::event::{EtcdCall, Event, EventRecord, parse_address};
 use crate::state::ClusterState;
 use crate::sys::clock::Stamp;
 
-pub(super) const INFO: About = About {
+pub(super) const INFO: InvariantInfo = InvariantInfo {
     title: "I9 endpoints",
-    wanted: "kubeadm calls started voters only; it may ask a learner for its `Status`",
+    requirement: "kubeadm calls started voters only; it may ask a learner for its `Status`",
     evidence: "kubeadm's calls as the fault proxy saw them, and each voter's list",
     tolerance: "2 s around a promotion or a removal",
     origin: "kubernetes/kubeadm#3287",
-    known_with_join: true,
-    ..About::DEFAULTS
+    excused_by_known_join_failure: true,
+    ..InvariantInfo::DEFAULTS
 };
 
 /// How late a promotion may be sampled, and how late kubeadm may learn of a removal.
@@ -50,11 +50,11 @@ struct VoterHistory {
 }
 
 impl Rule for Endpoints {
-    fn apply(&mut self, entry: &Entry, context: &RuleContext) -> Result<(), Violation> {
-        let tolerance = context.state.extended(TOLERANCE);
+    fn apply(&mut self, entry: &EventRecord, context: &RuleContext) -> Result<(), Violation> {
+        let tolerance = context.state.with_patience(TOLERANCE);
 
         match &entry.event {
-            Event::Proxied { node, call } => {
+            Event::EtcdCallProxied { node, call } => {
                 self.count_call(&call.method);
                 self.last_call_seq = entry.seq;
 
@@ -67,7 +67,7 @@ impl Rule for Endpoints {
                 }
                 Ok(())
             }
-            Event::Etcd { .. } => {
+            Event::EtcdSampled { .. } => {
                 self.voters.update(context.state);
                 self.recheck_suspect_calls(context.state.now, tolerance)
             }
@@ -140,15 +140,15 @@ impl Endpoints {
 
 impl VoterHistory {
     fn update(&mut self, state: &ClusterState) {
-        let Some(list) = state.latest() else {
+        let Some(list) = state.last_changed_member_list() else {
             return;
         };
         let current: Vec<Ipv4Addr> = list
             .value
             .iter()
-            .filter(|member| !member.learner && member.started())
+            .filter(|member| !member.is_learner && member.has_started())
             .flat_map(|member| &member.peer_urls)
-            .filter_map(|url| address_of(url))
+            .filter_map(|url| parse_address(url))
             .collect();
 
         for address in &current {
@@ -164,7 +164,7 @@ impl VoterHistory {
 
     /// Whether the endpoint was a voter at the time of the call, give or take the tolerance.
     fn went_to_voter(&self, call: &EtcdCall, tolerance: Duration) -> bool {
-        let Some(address) = address_of(&call.endpoint) else {
+        let Some(address) = parse_address(&call.endpoint) else {
             return false;
         };
 

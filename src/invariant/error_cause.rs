@@ -1,21 +1,21 @@
 //! I12: a failed kubeadm reports the cause. Usually the true cause cannot be known, so only errors are judged that are empty, that only
 //! report a timeout, or that blame the log of a member that never started.
 
-use super::{About, Rule, RuleContext, RuleResult, Violation};
+use super::{InvariantInfo, Rule, RuleContext, RuleResult, Violation};
 use crate::event::upstream::etcd::Refusal;
 use crate::event::upstream::kubeadm;
-use crate::event::{Entry, Event};
+use crate::event::{Event, EventRecord};
 use crate::state::ClusterState;
 
-pub(super) const INFO: About = About {
+pub(super) const INFO: InvariantInfo = InvariantInfo {
     title: "I12 cause",
-    wanted: "a kubeadm that fails names the cause, not the last symptom",
+    requirement: "a kubeadm that fails names the cause, not the last symptom",
     evidence: "kubeadm's exit code and error line, and the member list: the error is not empty, not only the end of a wait, and does not blame the log of a member that never started",
     tolerance: "judged once a command",
     origin: "kubernetes/kubeadm#3269",
     ends_tasks: false,
-    known_with_join: true,
-    ..About::DEFAULTS
+    excused_by_known_join_failure: true,
+    ..InvariantInfo::DEFAULTS
 };
 
 #[derive(Default)]
@@ -25,10 +25,10 @@ pub(super) struct ErrorCause {
 }
 
 impl Rule for ErrorCause {
-    fn apply(&mut self, entry: &Entry, context: &RuleContext) -> Result<(), Violation> {
+    fn apply(&mut self, entry: &EventRecord, context: &RuleContext) -> Result<(), Violation> {
         let Event::KubeadmFinished {
             node,
-            code: Some(code),
+            exit_code: Some(code),
             error,
             ..
         } = &entry.event
@@ -39,7 +39,7 @@ impl Rule for ErrorCause {
             return Ok(());
         }
 
-        let reason = kubeadm::reason(error.as_deref().unwrap_or_default().trim());
+        let reason = kubeadm::strip_phase(error.as_deref().unwrap_or_default().trim());
         if let Some(statement) = describe_misleading_reason(reason, node, context.state) {
             let actual =
                 format!("kubeadm on {node} ended with exit code {code} and says {statement}");
@@ -66,7 +66,7 @@ fn describe_misleading_reason(reason: &str, node: &str, state: &ClusterState) ->
         Some("nothing".to_owned())
     } else if kubeadm::is_only_a_timeout(reason) {
         Some(format!("only {reason:?}"))
-    } else if Refusal::in_text(reason) == Some(Refusal::NotInSync)
+    } else if Refusal::find_in(reason) == Some(Refusal::NotInSync)
         && has_unstarted_member(node, state)
     {
         // kubernetes/kubeadm#3269
@@ -77,12 +77,12 @@ fn describe_misleading_reason(reason: &str, node: &str, state: &ClusterState) ->
 }
 
 fn has_unstarted_member(node: &str, state: &ClusterState) -> bool {
-    let Some(list) = state.latest() else {
+    let Some(list) = state.last_changed_member_list() else {
         return false;
     };
     list.value
         .iter()
-        .any(|member| !member.started() && state.node_of(member) == Some(node))
+        .any(|member| !member.has_started() && state.node_of(member) == Some(node))
 }
 
 #[cfg(test)]

@@ -1,15 +1,15 @@
 //! The etcd of a control plane that has joined refuses clients and peers without a certificate.
 
-use super::{About, AfterJoin, InspectedJoin, JoinCheck, Unjudged};
+use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, Unjudged};
 
-pub(super) const INFO: About = About {
+pub(super) const INFO: InvariantInfo = InvariantInfo {
     title: "etcd-auth",
-    wanted: "a joined control plane's etcd refuses a client and a peer without a certificate",
+    requirement: "a joined control plane's etcd refuses a client and a peer without a certificate",
     evidence: "a request for `/version` without a certificate, with and without TLS, on each socket on which the process listens",
-    inconclusive: "etcd's sockets could not be found, or did not answer",
+    inconclusive_if: "etcd's sockets could not be found, or did not answer",
     origin: "whoever can use etcd can read every Secret",
     needs_inspection: true,
-    ..About::DEFAULTS
+    ..InvariantInfo::DEFAULTS
 };
 
 pub(super) type EtcdAuth = AfterJoin<NeedsCertificate>;

@@ -1,17 +1,17 @@
 //! The etcd of a control plane that has joined keeps its data on the node's disk.
 
-use super::{About, AfterJoin, InspectedJoin, JoinCheck, Unjudged};
+use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, Unjudged};
 use crate::event::inspection::StoredFile;
 
-pub(super) const INFO: About = About {
+pub(super) const INFO: InvariantInfo = InvariantInfo {
     title: "etcd-on-disk",
-    wanted: "a joined control plane's etcd keeps its data on the node's disk",
+    requirement: "a joined control plane's etcd keeps its data on the node's disk",
     evidence: "the database and the log that the process has open, followed through the mounts of its container to the node",
     tolerance: "memory, if the first control plane uses that too",
-    inconclusive: "etcd's files could not be found",
+    inconclusive_if: "etcd's files could not be found",
     origin: "a member that loses its data with its container cannot start again",
     needs_inspection: true,
-    ..About::DEFAULTS
+    ..InvariantInfo::DEFAULTS
 };
 
 /// What is below these folders is removed with its pod or container.
@@ -45,7 +45,7 @@ fn describe_unsafe_place(
     file: &StoredFile,
     join: &InspectedJoin<'_>,
 ) -> Result<Option<String>, Unjudged> {
-    let Some(path) = &file.on_node else {
+    let Some(path) = &file.node_path else {
         return Ok(Some("inside its container".to_owned()));
     };
 

@@ -4,17 +4,17 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use super::{CaseSetup, Invariance, Invariant, Invariants};
+use super::{CaseSetup, Invariant, InvariantChecker, Invariants};
 use crate::event::{
-    CallEnd, ClientCall, Entry, EtcdCall, EtcdSample, Event, FaultMoment, Member, MemberId,
-    MemberStatus, Moment, Notice, Op, Outcome, Verdict, Work,
+    CallKind, CallOutcome, ClientCall, EtcdCall, EtcdSample, Event, EventRecord, FaultStatus,
+    Member, MemberId, MemberMilestone, MemberStatus, Notice, Operation, Outcome, Verdict,
 };
-use crate::state::State;
+use crate::state::RunState;
 use crate::sys::clock::Stamp;
 
 #[derive(Clone, Default)]
 pub(super) struct EventFixture {
-    entries: Vec<Entry>,
+    entries: Vec<EventRecord>,
     now_ms: u64,
     /// What the member of each node reports in its next sample.
     statuses: BTreeMap<u64, MemberStatus>,
@@ -30,13 +30,13 @@ fn voter(node: u64) -> Member {
         id: MemberId(node),
         name: node_name(node),
         peer_urls: vec![format!("https://10.0.0.{node}:2380")],
-        learner: false,
+        is_learner: false,
     }
 }
 
 fn started_learner(node: u64) -> Member {
     Member {
-        learner: true,
+        is_learner: true,
         ..voter(node)
     }
 }
@@ -84,9 +84,9 @@ impl EventFixture {
 
     fn publish(mut self, event: Event) -> Self {
         let seq = self.entries.last().map_or(1, |last| last.seq + 1);
-        self.entries.push(Entry {
+        self.entries.push(EventRecord {
             seq,
-            at: self.now(),
+            time: self.now(),
             event,
         });
         self
@@ -122,7 +122,7 @@ impl EventFixture {
 
     /// From its next sample on, the member reports this cluster ID.
     pub(super) fn in_cluster(mut self, node: u64, cluster: u64) -> Self {
-        self.statuses.entry(node).or_default().cluster = MemberId(cluster);
+        self.statuses.entry(node).or_default().cluster_id = MemberId(cluster);
         self
     }
 
@@ -148,7 +148,7 @@ impl EventFixture {
 
     /// From its next sample on, the member reports this Raft index.
     pub(super) fn at_index(mut self, node: u64, index: u64) -> Self {
-        self.statuses.entry(node).or_default().index = index;
+        self.statuses.entry(node).or_default().raft_index = index;
         self
     }
 
@@ -156,19 +156,19 @@ impl EventFixture {
     fn answers(self, node: u64, members: Option<Vec<Member>>) -> Self {
         let status = MemberStatus {
             id: MemberId(node),
-            learner: members.is_none(),
+            is_learner: members.is_none(),
             ..self.statuses.get(&node).cloned().unwrap_or_default()
         };
         let sample = EtcdSample {
-            seen: self.now(),
+            observed_at: self.now(),
             members,
             status: Some(status),
             error: None,
-            gap_ms: Some(50),
-            looks: 1,
-            missed: 0,
+            ms_since_last_list: Some(50),
+            samples_taken: 1,
+            samples_missed: 0,
         };
-        self.publish(Event::Etcd {
+        self.publish(Event::EtcdSampled {
             node: node_name(node),
             sample,
         })
@@ -227,35 +227,35 @@ impl EventFixture {
 
     pub(super) fn does_not_answer(self, node: u64) -> Self {
         let sample = EtcdSample {
-            seen: self.now(),
+            observed_at: self.now(),
             members: None,
             status: None,
             error: Some("refused".into()),
-            gap_ms: None,
-            looks: 1,
-            missed: 0,
+            ms_since_last_list: None,
+            samples_taken: 1,
+            samples_missed: 0,
         };
-        self.publish(Event::Etcd {
+        self.publish(Event::EtcdSampled {
             node: node_name(node),
             sample,
         })
     }
 
-    pub(super) fn reaches(self, node: u64, moment: Moment) -> Self {
+    pub(super) fn reaches(self, node: u64, moment: MemberMilestone) -> Self {
         self.publish_moment(node, node_name(node), moment)
     }
 
-    pub(super) fn reaches_without_name(self, node: u64, moment: Moment) -> Self {
+    pub(super) fn reaches_without_name(self, node: u64, moment: MemberMilestone) -> Self {
         self.publish_moment(node, String::new(), moment)
     }
 
-    fn publish_moment(self, node: u64, name: String, moment: Moment) -> Self {
+    fn publish_moment(self, node: u64, name: String, moment: MemberMilestone) -> Self {
         let now = self.now();
-        self.publish(Event::Member {
+        self.publish(Event::MemberMilestone {
             id: MemberId(node),
             name,
-            moment,
-            seen: now,
+            milestone: moment,
+            observed_at: now,
         })
     }
 
@@ -270,7 +270,7 @@ impl EventFixture {
         let now = self.now();
         self.publish(Event::KubeadmLine {
             node: node_name(node),
-            seen: now,
+            observed_at: now,
             line: line.to_owned(),
         })
     }
@@ -278,31 +278,31 @@ impl EventFixture {
     pub(super) fn ends_kubeadm(self, node: u64, code: Option<i32>, error: Option<&str>) -> Self {
         self.publish(Event::KubeadmFinished {
             node: node_name(node),
-            code,
+            exit_code: code,
             phase: None,
             error: error.map(str::to_owned),
-            took: Duration::ZERO,
+            duration: Duration::ZERO,
         })
     }
 
     /// `init` ends on the first node, whose member does not answer five seconds later.
     pub(super) fn initialized(self) -> Self {
-        self.publish_work(1, Work::Init)
+        self.publish_work(1, Operation::Init)
             .wait_ms(5_000)
             .does_not_answer(1)
     }
 
     pub(super) fn joined(self, node: u64) -> Self {
-        self.publish_work(node, Work::Join)
+        self.publish_work(node, Operation::Join)
     }
 
-    fn publish_work(self, node: u64, work: Work) -> Self {
+    fn publish_work(self, node: u64, work: Operation) -> Self {
         let began = self.now();
-        self.publish(Event::Worked {
-            work,
-            on: node_name(node),
+        self.publish(Event::OperationFinished {
+            operation: work,
+            target: node_name(node),
             began,
-            took: Duration::ZERO,
+            duration: Duration::ZERO,
         })
     }
 
@@ -327,7 +327,7 @@ impl EventFixture {
             node,
             Notice::ProcessStarted {
                 component: "etcd".into(),
-                times: 1,
+                start_count: 1,
             },
         )
     }
@@ -338,7 +338,7 @@ impl EventFixture {
             Notice::DataHash {
                 member: MemberId(node),
                 revision,
-                compacted,
+                compact_revision: compacted,
                 hash,
             },
         )
@@ -348,7 +348,7 @@ impl EventFixture {
         let now = self.now();
         self.publish(Event::Noticed {
             node: node_name(node),
-            seen: now,
+            observed_at: now,
             notice,
         })
     }
@@ -360,25 +360,30 @@ impl EventFixture {
             endpoint: format!("10.0.0.{target}:2379"),
             began: self.now(),
             ended: self.now(),
-            answered: Some(0),
-            said: String::new(),
-            disturbed: None,
+            status_code: Some(0),
+            message: String::new(),
+            disturbance: None,
         };
-        self.publish(Event::Proxied {
+        self.publish(Event::EtcdCallProxied {
             node: node_name(node),
             call,
         })
     }
 
     pub(super) fn acknowledged_write(self, took_ms: u64) -> Self {
-        self.ends_write(took_ms, CallEnd::Ok)
+        self.ends_write(took_ms, CallOutcome::Ok)
     }
 
     pub(super) fn unanswered_write(self, took_ms: u64) -> Self {
-        self.ends_write(took_ms, CallEnd::Unknown { why: "late".into() })
+        self.ends_write(
+            took_ms,
+            CallOutcome::Unknown {
+                reason: "late".into(),
+            },
+        )
     }
 
-    fn ends_write(self, took_ms: u64, end: CallEnd) -> Self {
+    fn ends_write(self, took_ms: u64, end: CallOutcome) -> Self {
         let ended = self.now();
         let began = Stamp {
             mono: ended.mono.saturating_sub(took_ms * 1_000_000),
@@ -388,24 +393,24 @@ impl EventFixture {
         let call = ClientCall {
             client: "writer cp-1".into(),
             node: node_name(1),
-            op: Op::Write,
+            kind: CallKind::Write,
             key: "k".into(),
             value: Some(1),
             began,
             ended,
-            end,
+            outcome: end,
             revision: 1,
         };
-        self.publish(Event::Called { call })
+        self.publish(Event::ClientCallFinished { call })
     }
 
-    pub(super) fn fault(self, moment: FaultMoment) -> Self {
-        self.publish(Event::Fault {
-            index: 1,
+    pub(super) fn fault(self, moment: FaultStatus) -> Self {
+        self.publish(Event::FaultChanged {
+            task_index: 1,
             id: "f".into(),
             node: String::new(),
-            what: "cut".into(),
-            moment,
+            description: "cut".into(),
+            status: moment,
         })
     }
 
@@ -414,15 +419,15 @@ impl EventFixture {
             index: 1,
             name: task.into(),
             outcome,
-            counts,
-            took: Duration::ZERO,
+            counts_as_failure: counts,
+            duration: Duration::ZERO,
         })
     }
 
     pub(super) fn cleans_up(self, left: &[&str]) -> Self {
         self.publish(Event::Cleaned {
             removed: vec!["container x".into()],
-            left: left.iter().map(|object| (*object).to_owned()).collect(),
+            leftovers: left.iter().map(|object| (*object).to_owned()).collect(),
         })
     }
 
@@ -451,20 +456,20 @@ impl EventFixture {
             max_learners,
             ..CaseSetup::default()
         };
-        let mut checker = Invariance::new(&settings, setup);
+        let mut checker = InvariantChecker::new(&settings, setup);
 
-        let mut state = State::default();
+        let mut state = RunState::default();
         state.cluster.patience = self.patience;
         for entry in &self.entries {
             state.apply(entry);
             if let Some(violated) = checker.apply(entry, &state.cluster).pop() {
                 let judgement = violated.judgement;
                 assert!(!judgement.evidence.is_empty(), "a violation needs evidence");
-                return (judgement.verdict, judgement.saw);
+                return (judgement.verdict, judgement.actual);
             }
         }
 
-        let judgement = checker.end(&state.cluster).remove(0).judgement;
-        (judgement.verdict, judgement.saw)
+        let judgement = checker.finish(&state.cluster).remove(0).judgement;
+        (judgement.verdict, judgement.actual)
     }
 }

@@ -5,18 +5,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
 use super::samples::describe_list;
-use super::{About, Examples, Rule, RuleContext, RuleResult, Violation};
-use crate::event::{Entry, Event, Member, MemberId, Notice};
+use super::{Examples, InvariantInfo, Rule, RuleContext, RuleResult, Violation};
+use crate::event::{Event, EventRecord, Member, MemberId, Notice};
 use crate::state::ClusterState;
 
-pub(super) const INFO: About = About {
+pub(super) const INFO: InvariantInfo = InvariantInfo {
     title: "I8 initial-cluster",
-    wanted: "a joining member's `--initial-cluster` is the member list at the time it was added, each entry with its own name",
+    requirement: "a joining member's `--initial-cluster` is the member list at the time it was added, each entry with its own name",
     evidence: "`/etc/kubernetes/manifests/etcd.yaml` as written during `kubeadm join`, and the first list that holds the new member; a repeated join may have the current list",
     tolerance: "judged once a join",
-    inconclusive: "a join succeeded, and its manifest or its member was not seen; or several members were added between two samples",
+    inconclusive_if: "a join succeeded, and its manifest or its member was not seen; or several members were added between two samples",
     origin: "kubernetes/kubeadm#2005, #2095",
-    ..About::DEFAULTS
+    ..InvariantInfo::DEFAULTS
 };
 
 /// The first lists of this many members are remembered.
@@ -52,7 +52,7 @@ struct Manifest {
 }
 
 impl Rule for InitialCluster {
-    fn apply(&mut self, entry: &Entry, context: &RuleContext) -> Result<(), Violation> {
+    fn apply(&mut self, entry: &EventRecord, context: &RuleContext) -> Result<(), Violation> {
         match &entry.event {
             Event::Noticed {
                 node,
@@ -67,7 +67,7 @@ impl Rule for InitialCluster {
                     seq: entry.seq,
                 });
             }
-            Event::Etcd { sample, .. } => {
+            Event::EtcdSampled { sample, .. } => {
                 if let Some(members) = &sample.members {
                     self.record_first_lists(members, entry.seq);
                 }
@@ -154,14 +154,15 @@ impl InitialCluster {
             .nodes
             .get(&manifest.node)
             .and_then(|node| node.address);
-        let (Some(address), Some(current_list)) = (address, state.latest()) else {
+        let (Some(address), Some(current_list)) = (address, state.last_changed_member_list())
+        else {
             self.pending_manifests.push(manifest);
             return Ok(());
         };
         let member = current_list
             .value
             .iter()
-            .find(|member| member.is_at(address));
+            .find(|member| member.has_address(address));
         let Some(first_list) = member.and_then(|member| self.first_lists.get(&member.id)) else {
             self.pending_manifests.push(manifest);
             return Ok(());

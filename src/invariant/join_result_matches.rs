@@ -3,20 +3,20 @@
 
 use std::time::Duration;
 
-use super::{About, Examples, Rule, RuleContext, RuleResult, Violation};
-use crate::event::{Entry, Event, Member, MemberStatus};
-use crate::state::{ClusterState, Held};
-use crate::sys::clock::{Stamp, human};
+use super::{Examples, InvariantInfo, Rule, RuleContext, RuleResult, Violation};
+use crate::event::{Event, EventRecord, Member, MemberStatus};
+use crate::state::{ClusterState, StableValue};
+use crate::sys::clock::{Stamp, human_duration};
 
-pub(super) const INFO: About = About {
+pub(super) const INFO: InvariantInfo = InvariantInfo {
     title: "I7 truthful",
-    wanted: "a successful join has given a started voter that serves, and a failed one leaves no voter without a name",
+    requirement: "a successful join has given a started voter that serves, and a failed one leaves no voter without a name",
     evidence: "the ends of the step and of kubeadm, the member list, the member's own status",
     tolerance: "10 s; what a failed join has left is read 1 s after it",
-    inconclusive: "no voter answered after a join",
+    inconclusive_if: "no voter answered after a join",
     origin: "kubernetes/kubeadm#3111, #3317; kubernetes/kubernetes#138403",
-    known_with_join: true,
-    ..About::DEFAULTS
+    excused_by_known_join_failure: true,
+    ..InvariantInfo::DEFAULTS
 };
 
 /// kubeadm has already waited for the member; this is time for the samples.
@@ -45,21 +45,25 @@ struct Confirmation {
 }
 
 impl Rule for JoinResultMatches {
-    fn apply(&mut self, entry: &Entry, context: &RuleContext) -> Result<(), Violation> {
+    fn apply(&mut self, entry: &EventRecord, context: &RuleContext) -> Result<(), Violation> {
         if let Some(node) = context.node_joined_with_member(&entry.event) {
             self.unconfirmed.push(JoinResult::new(node, true, entry));
             return self.confirm_results(context.state);
         }
 
         match &entry.event {
-            Event::Etcd { .. } => self.confirm_results(context.state)?,
-            Event::KubeadmFinished { node, code, .. } => {
+            Event::EtcdSampled { .. } => self.confirm_results(context.state)?,
+            Event::KubeadmFinished {
+                node,
+                exit_code: code,
+                ..
+            } => {
                 // The state already includes the end of this command.
                 let was_join = context
                     .state
                     .nodes
                     .get(node)
-                    .is_some_and(|node| node.joined == Some(entry.at));
+                    .is_some_and(|node| node.last_join_ended == Some(entry.time));
                 if was_join && *code != Some(0) && context.has_stacked_member(node) {
                     self.unconfirmed.push(JoinResult::new(node, false, entry));
                 }
@@ -79,13 +83,13 @@ impl Rule for JoinResultMatches {
         let last_list = state
             .nodes
             .values()
-            .filter_map(|node| node.list.as_ref())
-            .max_by_key(|list| list.last);
+            .filter_map(|node| node.member_list.as_ref())
+            .max_by_key(|list| list.last_reported);
 
         let mut confirmed = self.confirmed.clone();
         for result in &self.unconfirmed {
             let list = match last_list {
-                Some(list) if !result.has_succeeded && list.last >= result.time => list,
+                Some(list) if !result.has_succeeded && list.last_reported >= result.time => list,
                 _ => return result.explain_missing_confirmation(state),
             };
             match result.check_residue(list, state) {
@@ -123,11 +127,11 @@ impl JoinResultMatches {
 }
 
 impl JoinResult {
-    fn new(node: &str, has_succeeded: bool, entry: &Entry) -> Self {
+    fn new(node: &str, has_succeeded: bool, entry: &EventRecord) -> Self {
         Self {
             node: node.to_owned(),
             has_succeeded,
-            time: entry.at,
+            time: entry.time,
             seq: entry.seq,
         }
     }
@@ -139,7 +143,7 @@ impl JoinResult {
         let listed = find_started_member(state, node);
 
         if let (Some(status), Some(listed)) = (voter_status, listed)
-            && !listed.member.learner
+            && !listed.member.is_learner
             && listed.member.id == status.value.id
         {
             return Ok(Some(Confirmation {
@@ -149,8 +153,8 @@ impl JoinResult {
         }
 
         // Without the node's agent, there are no samples of its member.
-        if state.lost(node).is_some()
-            || state.now.since(self.time) < state.extended(CONFIRMATION_TIMEOUT)
+        if state.lost_reason(node).is_some()
+            || state.now.since(self.time) < state.with_patience(CONFIRMATION_TIMEOUT)
         {
             return Ok(None);
         }
@@ -165,7 +169,7 @@ impl JoinResult {
     ) -> Violation {
         let in_list = match listed {
             None => "no list contains a started member of that node",
-            Some(listed) if listed.member.learner => "the list has it as a learner",
+            Some(listed) if listed.member.is_learner => "the list has it as a learner",
             Some(_) => "the list has it as a voter",
         };
         let in_status = if answers_as_voter {
@@ -173,7 +177,7 @@ impl JoinResult {
         } else {
             "its member does not answer as a voter"
         };
-        let waited = human(state.extended(CONFIRMATION_TIMEOUT));
+        let waited = human_duration(state.with_patience(CONFIRMATION_TIMEOUT));
         let actual = format!(
             "kubeadm join on {} succeeded, but {waited} later {in_list}, and {in_status}",
             self.node
@@ -188,8 +192,10 @@ impl JoinResult {
 
     /// What the failed join has left. `None` until there is a list from long enough after it.
     fn confirm_failure(&self, state: &ClusterState) -> Result<Option<Confirmation>, Violation> {
-        match state.latest() {
-            Some(list) if list.last.since(self.time) >= state.extended(RESIDUE_DELAY) => {
+        match state.last_changed_member_list() {
+            Some(list)
+                if list.last_reported.since(self.time) >= state.with_patience(RESIDUE_DELAY) =>
+            {
                 self.check_residue(list, state).map(Some)
             }
             _ => Ok(None),
@@ -198,21 +204,21 @@ impl JoinResult {
 
     fn check_residue(
         &self,
-        list: &Held<Vec<Member>>,
+        list: &StableValue<Vec<Member>>,
         state: &ClusterState,
     ) -> Result<Confirmation, Violation> {
         let node = &self.node;
         let address = state.nodes.get(node).and_then(|node| node.address);
         let member = list.value.iter().find(|member| {
-            member.name == *node || address.is_some_and(|address| member.is_at(address))
+            member.name == *node || address.is_some_and(|address| member.has_address(address))
         });
         let evidence = vec![self.seq, list.seq];
 
         let residue = match member {
             None => "no member",
-            Some(member) if member.learner && member.started() => "a learner with a name",
-            Some(member) if member.learner => "a learner without a name",
-            Some(member) if member.started() => "a voter",
+            Some(member) if member.is_learner && member.has_started() => "a learner with a name",
+            Some(member) if member.is_learner => "a learner without a name",
+            Some(member) if member.has_started() => "a voter",
             Some(_) => {
                 let actual = format!(
                     "the join of {node} failed and left a voter without a name: \
@@ -241,11 +247,11 @@ impl JoinResult {
         let last_sample = state
             .nodes
             .keys()
-            .filter_map(|node| state.last(node))
-            .map(|sample| sample.seen)
+            .filter_map(|node| state.last_sample(node))
+            .map(|sample| sample.observed_at)
             .max();
         let ended_right_after = last_sample
-            .is_some_and(|time| time.since(self.time) < state.extended(CONFIRMATION_TIMEOUT));
+            .is_some_and(|time| time.since(self.time) < state.with_patience(CONFIRMATION_TIMEOUT));
         if !self.has_succeeded && ended_right_after {
             return RuleResult::NotApplicable(format!(
                 "the case ended right after the join of {node} had failed"
@@ -263,26 +269,29 @@ struct ListedMember<'a> {
     list_seq: u64,
 }
 
-fn last_status<'a>(state: &'a ClusterState, node: &str) -> Option<&'a Held<MemberStatus>> {
+fn last_status<'a>(state: &'a ClusterState, node: &str) -> Option<&'a StableValue<MemberStatus>> {
     state.nodes.get(node)?.status.as_ref()
 }
 
 /// The status of the node's member, if it has recently answered as a voter.
-fn fresh_voter_status<'a>(state: &'a ClusterState, node: &str) -> Option<&'a Held<MemberStatus>> {
+fn fresh_voter_status<'a>(
+    state: &'a ClusterState,
+    node: &str,
+) -> Option<&'a StableValue<MemberStatus>> {
     state
-        .fresh(last_status(state, node))
-        .filter(|status| !status.value.learner)
+        .if_fresh(last_status(state, node))
+        .filter(|status| !status.value.is_learner)
 }
 
 /// The node's member in the latest list. It has the name that kubeadm was given, which need not be the container's.
 fn find_started_member<'a>(state: &'a ClusterState, node: &str) -> Option<ListedMember<'a>> {
-    let list = state.latest()?;
+    let list = state.last_changed_member_list()?;
     let answering_id = last_status(state, node).map(|status| status.value.id);
 
     let member = list
         .value
         .iter()
-        .filter(|member| member.started())
+        .filter(|member| member.has_started())
         .find(|member| {
             answering_id == Some(member.id)
                 || member.name == node

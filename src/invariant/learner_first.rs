@@ -2,17 +2,17 @@
 
 use std::collections::BTreeMap;
 
-use super::{About, Examples, Rule, RuleContext, RuleResult, Violation};
-use crate::event::{Entry, Event, MemberId, Moment};
+use super::{Examples, InvariantInfo, Rule, RuleContext, RuleResult, Violation};
+use crate::event::{Event, EventRecord, MemberId, MemberMilestone};
 
-pub(super) const INFO: About = About {
+pub(super) const INFO: InvariantInfo = InvariantInfo {
     title: "learner-first",
-    wanted: "a member that `kubeadm join` adds is a learner before it votes",
+    requirement: "a member that `kubeadm join` adds is a learner before it votes",
     evidence: "the first list that holds the member",
     tolerance: "the feature gate `EtcdLearnerMode: false` of kubeadm 1.30 and 1.31; a member that was there before the join",
-    inconclusive: "a join succeeded, and its member was not seen before it had started and voted",
+    inconclusive_if: "a join succeeded, and its member was not seen before it had started and voted",
     origin: "kubernetes/enhancements#3614",
-    ..About::DEFAULTS
+    ..InvariantInfo::DEFAULTS
 };
 
 #[derive(Default)]
@@ -33,7 +33,7 @@ enum FirstListing {
 }
 
 impl Rule for LearnerFirst {
-    fn apply(&mut self, entry: &Entry, context: &RuleContext) -> Result<(), Violation> {
+    fn apply(&mut self, entry: &EventRecord, context: &RuleContext) -> Result<(), Violation> {
         if !context.setup.adds_learners {
             return Ok(());
         }
@@ -41,7 +41,12 @@ impl Rule for LearnerFirst {
         if let Some(node) = context.node_joined_with_member(&entry.event) {
             self.conclude_join(node, context);
         }
-        if let Event::Member { id, moment, .. } = &entry.event {
+        if let Event::MemberMilestone {
+            id,
+            milestone: moment,
+            ..
+        } = &entry.event
+        {
             self.record_first_listing(*id, *moment, entry.seq, context)?;
         }
         Ok(())
@@ -66,11 +71,11 @@ impl LearnerFirst {
     fn record_first_listing(
         &mut self,
         id: MemberId,
-        moment: Moment,
+        moment: MemberMilestone,
         seq: u64,
         context: &RuleContext,
     ) -> Result<(), Violation> {
-        let Some(member) = context.state.lives.get(&id) else {
+        let Some(member) = context.state.members.get(&id) else {
             return Ok(());
         };
         let Some(node) = member
@@ -82,12 +87,16 @@ impl LearnerFirst {
         };
 
         let listing = match moment {
-            Moment::Announced => FirstListing::Learner { seq },
-            Moment::Founded if member.sight(Moment::Started).is_some() => {
+            MemberMilestone::Announced => FirstListing::Learner { seq },
+            MemberMilestone::Founded
+                if member.observation_of(MemberMilestone::Started).is_some() =>
+            {
                 FirstListing::StartedVoter
             }
-            Moment::Founded => {
-                let list_seq = member.sight(Moment::Founded).map_or(seq, |first| first.seq);
+            MemberMilestone::Founded => {
+                let list_seq = member
+                    .observation_of(MemberMilestone::Founded)
+                    .map_or(seq, |first| first.seq);
                 let actual = format!("member {id} of {node} is a voter before it has started");
                 return Err(Violation::new(actual, [list_seq]).on_node(node));
             }
@@ -101,8 +110,8 @@ impl LearnerFirst {
     fn conclude_join(&mut self, node: &str, context: &RuleContext) {
         let has_member = context
             .state
-            .moments(node)
-            .is_some_and(|moments| !moments.contains_key(&Moment::Removed));
+            .milestones_on_node(node)
+            .is_some_and(|moments| !moments.contains_key(&MemberMilestone::Removed));
 
         match self.added_members.remove(node) {
             Some(FirstListing::Learner { seq }) => self.correct_nodes.push(node.to_owned(), [seq]),
@@ -115,7 +124,7 @@ impl LearnerFirst {
 
 #[cfg(test)]
 mod tests {
-    use crate::event::{Moment, Verdict};
+    use crate::event::{MemberMilestone, Verdict};
     use crate::invariant::Invariant;
     use crate::invariant::fixture::EventFixture;
 
@@ -136,7 +145,7 @@ mod tests {
             verdict(
                 joining()
                     .lists_nameless_voter(1, 2)
-                    .reaches_without_name(2, Moment::Founded)
+                    .reaches_without_name(2, MemberMilestone::Founded)
             ),
             Verdict::Fail
         );
@@ -144,7 +153,7 @@ mod tests {
             verdict(
                 joining()
                     .lists_new_learner(1, 2)
-                    .reaches_without_name(2, Moment::Announced)
+                    .reaches_without_name(2, MemberMilestone::Announced)
                     .lists_voters(1, &[1, 2])
                     .joined(2)
             ),
@@ -158,7 +167,7 @@ mod tests {
             verdict(
                 joining()
                     .lists_voters(1, &[1, 2])
-                    .reaches(2, Moment::Founded)
+                    .reaches(2, MemberMilestone::Founded)
                     .joined(2)
             ),
             Verdict::Inconclusive
@@ -172,7 +181,7 @@ mod tests {
             .lists_voters(1, &[1])
             .does_not_answer(2)
             .lists_nameless_voter(1, 2)
-            .reaches_without_name(2, Moment::Founded);
+            .reaches_without_name(2, MemberMilestone::Founded);
         assert_eq!(
             verdict(
                 before

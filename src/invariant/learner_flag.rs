@@ -4,20 +4,20 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::samples::mention_disagreement;
-use super::{About, Rule, RuleContext, RuleResult, Violation};
-use crate::event::{Entry, EtcdSample, Event};
+use super::{InvariantInfo, Rule, RuleContext, RuleResult, Violation};
+use crate::event::{EtcdSample, Event, EventRecord};
 use crate::state::ClusterState;
-use crate::sys::clock::{Stamp, human};
+use crate::sys::clock::{Stamp, human_duration};
 
-pub(super) const INFO: About = About {
+pub(super) const INFO: InvariantInfo = InvariantInfo {
     title: "I5 learner-flag",
-    wanted: "the member list and the member itself agree within 5s on whether it is a learner",
+    requirement: "the member list and the member itself agree within 5s on whether it is a learner",
     evidence: "each member's status, and the list that changed last",
     tolerance: "5 s: a new voter answers as a learner until it has applied its promotion",
-    inconclusive: "no member answered while a list held it",
+    inconclusive_if: "no member answered while a list held it",
     origin: "etcd-io/etcd#19557",
     needs_all_samples: true,
-    ..About::DEFAULTS
+    ..InvariantInfo::DEFAULTS
 };
 
 /// A new voter answers as a learner until it has applied its promotion.
@@ -48,19 +48,19 @@ impl LearnerFlags {
     /// `None` if the member has not answered, or the list does not contain it.
     fn read(sample: &EtcdSample, state: &ClusterState) -> Option<Self> {
         let status = sample.status.as_ref()?;
-        let list = state.latest()?;
+        let list = state.last_changed_member_list()?;
         let member = list.value.iter().find(|member| member.id == status.id)?;
         Some(Self {
-            in_status: status.learner,
-            in_list: member.learner,
+            in_status: status.is_learner,
+            in_list: member.is_learner,
             list_seq: list.seq,
         })
     }
 }
 
 impl Rule for LearnerFlag {
-    fn apply(&mut self, entry: &Entry, context: &RuleContext) -> Result<(), Violation> {
-        let Event::Etcd { node, sample } = &entry.event else {
+    fn apply(&mut self, entry: &EventRecord, context: &RuleContext) -> Result<(), Violation> {
+        let Event::EtcdSampled { node, sample } = &entry.event else {
             return Ok(());
         };
         let Some(flags) = LearnerFlags::read(sample, context.state) else {
@@ -79,18 +79,21 @@ impl Rule for LearnerFlag {
             .disagreements
             .entry(node.clone())
             .or_insert(Disagreement {
-                since: sample.seen,
+                since: sample.observed_at,
                 samples: 0,
             });
         disagreement.samples += 1;
-        let lasted = sample.seen.since(disagreement.since);
+        let lasted = sample.observed_at.since(disagreement.since);
         self.longest_disagreement = self.longest_disagreement.max(lasted);
 
-        let tolerance = context.state.extended(TOLERANCE);
-        if lasted >= tolerance && disagreement.samples > 1 && context.state.is_quiet(tolerance) {
+        let tolerance = context.state.with_patience(TOLERANCE);
+        if lasted >= tolerance
+            && disagreement.samples > 1
+            && context.state.is_undisturbed_for(tolerance)
+        {
             let actual = format!(
                 "for {} {node} reports that it is {}, but the list says {}",
-                human(lasted),
+                human_duration(lasted),
                 describe_role(flags.in_status),
                 describe_role(flags.in_list)
             );

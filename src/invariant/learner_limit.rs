@@ -3,17 +3,17 @@
 use std::collections::BTreeMap;
 
 use super::samples::describe_list;
-use super::{About, Examples, Rule, RuleContext, RuleResult, Violation};
-use crate::event::{Entry, EtcdSample, Event, MemberId, Moment};
-use crate::sys::clock::{Stamp, human};
+use super::{Examples, InvariantInfo, Rule, RuleContext, RuleResult, Violation};
+use crate::event::{EtcdSample, Event, EventRecord, MemberId, MemberMilestone};
+use crate::sys::clock::{Stamp, human_duration};
 
-pub(super) const INFO: About = About {
+pub(super) const INFO: InvariantInfo = InvariantInfo {
     title: "I4 learner-limit",
-    wanted: "never more learners than etcd's `max-learners` (default: 1)",
+    requirement: "never more learners than etcd's `max-learners` (default: 1)",
     evidence: "each voter's list",
-    inconclusive: "no voter returned a list",
+    inconclusive_if: "no voter returned a list",
     origin: "etcd enforces it; the evidence shows how long each learner held the slot",
-    ..About::DEFAULTS
+    ..InvariantInfo::DEFAULTS
 };
 
 #[derive(Default)]
@@ -25,23 +25,23 @@ pub(super) struct LearnerLimit {
 }
 
 impl Rule for LearnerLimit {
-    fn apply(&mut self, entry: &Entry, context: &RuleContext) -> Result<(), Violation> {
+    fn apply(&mut self, entry: &EventRecord, context: &RuleContext) -> Result<(), Violation> {
         match &entry.event {
-            Event::Member {
+            Event::MemberMilestone {
                 id,
-                moment: Moment::Announced,
-                seen: time,
+                milestone: MemberMilestone::Announced,
+                observed_at: time,
                 ..
             } => {
                 self.learner_since.insert(*id, *time);
             }
-            Event::Member {
+            Event::MemberMilestone {
                 id,
                 name,
-                moment: Moment::Promoted | Moment::Removed,
-                seen: time,
+                milestone: MemberMilestone::Promoted | MemberMilestone::Removed,
+                observed_at: time,
             } => self.release_slot(*id, name, *time, entry.seq),
-            Event::Etcd {
+            Event::EtcdSampled {
                 node,
                 sample:
                     EtcdSample {
@@ -51,7 +51,7 @@ impl Rule for LearnerLimit {
             } => {
                 self.has_list = true;
 
-                let learners = members.iter().filter(|member| member.learner).count();
+                let learners = members.iter().filter(|member| member.is_learner).count();
                 if learners > context.setup.max_learners {
                     let actual = format!(
                         "{learners} learners in the list of {node}: {}",
@@ -82,7 +82,7 @@ impl LearnerLimit {
             return;
         };
 
-        let held_for = human(time.since(since));
+        let held_for = human_duration(time.since(since));
         let description = if name.is_empty() {
             format!("member {id} {held_for}")
         } else {
@@ -94,7 +94,7 @@ impl LearnerLimit {
 
 #[cfg(test)]
 mod tests {
-    use crate::event::{Moment, Verdict};
+    use crate::event::{MemberMilestone, Verdict};
     use crate::invariant::Invariant;
     use crate::invariant::fixture::EventFixture;
 
@@ -104,14 +104,14 @@ mod tests {
     fn two_learners_break_it_and_one_after_the_other_does_not() {
         let promoted = EventFixture::new(3)
             .lists_new_learner(1, 2)
-            .reaches(2, Moment::Announced)
+            .reaches(2, MemberMilestone::Announced)
             .wait_ms(3_000)
             .lists_voters(1, &[1, 2])
-            .reaches(2, Moment::Promoted);
+            .reaches(2, MemberMilestone::Promoted);
         let (verdict, actual) = promoted
             .clone()
             .lists_new_learner(1, 3)
-            .reaches(3, Moment::Announced)
+            .reaches(3, MemberMilestone::Announced)
             .judge(INVARIANT);
         assert_eq!(
             (verdict, actual.as_str()),

@@ -3,20 +3,20 @@
 use std::time::Duration;
 
 use super::samples::{contains_voter, describe_list, mention_disagreement};
-use super::{About, ONE_VOTER, Rule, RuleContext, RuleResult, Violation};
-use crate::event::{Entry, Event, Member, MemberId};
-use crate::state::{ClusterState, Held};
-use crate::sys::clock::human;
+use super::{InvariantInfo, ONE_VOTER, Rule, RuleContext, RuleResult, Violation};
+use crate::event::{Event, EventRecord, Member, MemberId};
+use crate::state::{ClusterState, StableValue};
+use crate::sys::clock::human_duration;
 
-pub(super) const INFO: About = About {
+pub(super) const INFO: InvariantInfo = InvariantInfo {
     title: "I2 same-list",
-    wanted: "all voters hold the same member list within 3s of a change",
+    requirement: "all voters hold the same member list within 3s of a change",
     evidence: "each voter's own list: IDs, names, peer URLs, learner flags",
     tolerance: "two lists differ for 3 s, in two samples each: a change spreads with the log, and on two busy cores that has taken more than 1 s",
-    inconclusive: "a control plane joined, but no two voters returned their lists",
+    inconclusive_if: "a control plane joined, but no two voters returned their lists",
     origin: "etcd-io/etcd#19557, #20995",
     needs_all_samples: true,
-    ..About::DEFAULTS
+    ..InvariantInfo::DEFAULTS
 };
 
 /// A change reaches a member with its next log entries, which took more than a second on a busy machine. After this time, at least two
@@ -39,15 +39,15 @@ pub(super) struct MemberListsAgree {
 struct Voter<'a> {
     node: &'a str,
     id: MemberId,
-    list: &'a Held<Vec<Member>>,
+    list: &'a StableValue<Vec<Member>>,
 }
 
 impl Rule for MemberListsAgree {
-    fn apply(&mut self, entry: &Entry, context: &RuleContext) -> Result<(), Violation> {
+    fn apply(&mut self, entry: &EventRecord, context: &RuleContext) -> Result<(), Violation> {
         if context.node_joined_with_member(&entry.event).is_some() {
             self.has_second_voter = true;
         }
-        let Event::Etcd { node, .. } = &entry.event else {
+        let Event::EtcdSampled { node, .. } = &entry.event else {
             return Ok(());
         };
 
@@ -78,7 +78,7 @@ impl Rule for MemberListsAgree {
             return RuleResult::Inconclusive("no two voters returned their lists".into());
         }
 
-        match context.state.most_voters {
+        match context.state.max_voters {
             0 => context.result_without_answers("no voter returned a list"),
             1 => RuleResult::NotApplicable(ONE_VOTER.into()),
             _ => RuleResult::NotApplicable("there were never two working voters".into()),
@@ -102,18 +102,18 @@ impl MemberListsAgree {
 
         // Only the time counts in which both lists were observed.
         let both_since = first.list.since.max(second.list.since);
-        let both_until = first.list.last.min(second.list.last);
+        let both_until = first.list.last_reported.min(second.list.last_reported);
         let lasted = both_until.since(both_since);
         self.longest_disagreement = self.longest_disagreement.max(lasted);
 
-        let is_confirmed = first.list.samples > 1 && second.list.samples > 1;
-        if lasted >= state.extended(TOLERANCE)
+        let is_confirmed = first.list.sample_count > 1 && second.list.sample_count > 1;
+        if lasted >= state.with_patience(TOLERANCE)
             && is_confirmed
-            && state.is_quiet(state.extended(SETTLE_TIME))
+            && state.is_undisturbed_for(state.with_patience(SETTLE_TIME))
         {
             let actual = format!(
                 "for {}, the list of {} was {}, and that of {} was {}",
-                human(lasted),
+                human_duration(lasted),
                 first.node,
                 describe_list(&first.list.value),
                 second.node,
@@ -127,7 +127,7 @@ impl MemberListsAgree {
 
 fn answering_voters(state: &ClusterState) -> Vec<Voter<'_>> {
     state
-        .voters()
+        .voter_reports()
         .map(|(node, list, status)| Voter {
             node,
             id: status.value.id,
@@ -143,7 +143,7 @@ fn list_each_other(first: &Voter<'_>, second: &Voter<'_>) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use crate::event::{FaultMoment, Verdict};
+    use crate::event::{FaultStatus, Verdict};
     use crate::invariant::Invariant;
     use crate::invariant::fixture::EventFixture;
 
@@ -201,11 +201,11 @@ mod tests {
     #[test]
     fn lists_may_differ_during_a_fault_and_shortly_after_it() {
         let healed = EventFixture::three_voters()
-            .fault(FaultMoment::Injected {
+            .fault(FaultStatus::Confirmed {
                 proof: "12 packets".into(),
             })
             .each_second(20, second_list_differs)
-            .fault(FaultMoment::Healed);
+            .fault(FaultStatus::Healed);
 
         let caught_up = healed
             .clone()

@@ -3,20 +3,20 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::{About, Rule, RuleContext, RuleResult, Violation};
-use crate::event::{Entry, Event, Member, MemberId};
+use super::{InvariantInfo, Rule, RuleContext, RuleResult, Violation};
+use crate::event::{Event, EventRecord, Member, MemberId};
 use crate::state::ClusterState;
-use crate::sys::clock::{Stamp, human};
+use crate::sys::clock::{Stamp, human_duration};
 
-pub(super) const INFO: About = About {
+pub(super) const INFO: InvariantInfo = InvariantInfo {
     title: "I3 started",
-    wanted: "every member has a name 10s after its join has ended",
+    requirement: "every member has a name 10s after its join has ended",
     evidence: "the list that changed last; a peer URL shows which node a member belongs to",
     tolerance: "10 s after the node's `kubeadm join` has ended or the member was first seen, since the kubelet may still be starting it; without Kubernetes, 10 s after its process was seen to start",
-    inconclusive: "no voter returned a list",
+    inconclusive_if: "no voter returned a list",
     origin: "kubernetes-sigs/cluster-api#13221, kubernetes/kubeadm#3269",
-    known_with_join: true,
-    ..About::DEFAULTS
+    excused_by_known_join_failure: true,
+    ..InvariantInfo::DEFAULTS
 };
 
 /// The kubelet may still be starting the container when kubeadm has ended, which takes seconds.
@@ -54,30 +54,35 @@ impl StartAttempt {
         match node {
             Some((name, node)) if state.has_kubeadm => Self {
                 owner: name.clone(),
-                is_pending: node.joining,
-                ended: node.joined,
+                is_pending: node.is_joining,
+                ended: node.last_join_ended,
             },
             Some((name, node)) => Self {
                 owner: name.clone(),
-                is_pending: node.etcd_runs.is_none(),
-                ended: node.etcd_runs,
+                is_pending: node.etcd_started.is_none(),
+                ended: node.etcd_started,
             },
             // Any join may have added it.
             None => Self {
                 owner: member.peer_urls.join(" "),
-                is_pending: state.nodes.values().any(|node| node.joining),
-                ended: state.nodes.values().filter_map(|node| node.joined).max(),
+                is_pending: state.nodes.values().any(|node| node.is_joining),
+                ended: state
+                    .nodes
+                    .values()
+                    .filter_map(|node| node.last_join_ended)
+                    .max(),
             },
         }
     }
 }
 
 impl Rule for MembersStart {
-    fn apply(&mut self, entry: &Entry, context: &RuleContext) -> Result<(), Violation> {
-        let Event::Etcd { sample, .. } = &entry.event else {
+    fn apply(&mut self, entry: &EventRecord, context: &RuleContext) -> Result<(), Violation> {
+        let Event::EtcdSampled { sample, .. } = &entry.event else {
             return Ok(());
         };
-        let (Some(_), Some(list)) = (&sample.members, context.state.latest()) else {
+        let (Some(_), Some(list)) = (&sample.members, context.state.last_changed_member_list())
+        else {
             return Ok(());
         };
         self.max_members = self.max_members.max(list.value.len());
@@ -86,13 +91,13 @@ impl Rule for MembersStart {
         let nameless: Vec<&Member> = list
             .value
             .iter()
-            .filter(|member| !member.started())
+            .filter(|member| !member.has_started())
             .collect();
         self.nameless_members
             .retain(|id, _| nameless.iter().any(|member| member.id == *id));
 
         for member in nameless {
-            self.check_nameless_member(member, sample.seen, entry.seq, context.state)?;
+            self.check_nameless_member(member, sample.observed_at, entry.seq, context.state)?;
         }
         Ok(())
     }
@@ -103,7 +108,7 @@ impl Rule for MembersStart {
         };
 
         if let Some(id) = self.nameless_members.keys().next() {
-            let timeout = human(context.state.extended(START_TIMEOUT));
+            let timeout = human_duration(context.state.with_patience(START_TIMEOUT));
             return RuleResult::NotApplicable(format!(
                 "member {id} had no name at the end, but for less than {timeout}"
             ));
@@ -133,7 +138,7 @@ impl MembersStart {
             None => first_listed.time,
         };
         let waited = now.since(waiting_since);
-        if attempt.is_pending || waited < state.extended(START_TIMEOUT) {
+        if attempt.is_pending || waited < state.with_patience(START_TIMEOUT) {
             return Ok(());
         }
 
@@ -141,7 +146,7 @@ impl MembersStart {
             "member {} of {} is without a name, and no join of it has run for {}",
             member.id,
             attempt.owner,
-            human(waited)
+            human_duration(waited)
         );
         Err(Violation::new(actual, [first_listed.seq, seq]).on_node(&attempt.owner))
     }

@@ -39,9 +39,9 @@ mod stable_leader;
 mod task_timeouts;
 mod write_gap;
 
-pub use checker::{Invariance, InvariantVerdict};
+pub use checker::{InvariantChecker, InvariantVerdict};
 pub use context::CaseSetup;
-pub use rule::About;
+pub use rule::InvariantInfo;
 pub use settings::Invariants;
 
 use after_join::{AfterJoin, InspectedJoin, JoinCheck, Unjudged};

@@ -1,17 +1,17 @@
 //! No member raises an alarm: no space, or corrupt data.
 
-use super::{About, Rule, RuleContext, RuleResult, Violation};
+use super::{InvariantInfo, Rule, RuleContext, RuleResult, Violation};
 use crate::event::upstream::etcd::Alarm;
-use crate::event::{Entry, Event};
+use crate::event::{Event, EventRecord};
 
-pub(super) const INFO: About = About {
+pub(super) const INFO: InvariantInfo = InvariantInfo {
     title: "no-alarm",
-    wanted: "no member raises an alarm",
+    requirement: "no member raises an alarm",
     evidence: "the errors in each member's status: `NOSPACE`, `CORRUPT`",
-    inconclusive: "no member reported its status",
+    inconclusive_if: "no member reported its status",
     origin: "etcd-io/etcd#13766",
     needs_all_samples: true,
-    ..About::DEFAULTS
+    ..InvariantInfo::DEFAULTS
 };
 
 #[derive(Default)]
@@ -21,8 +21,8 @@ pub(super) struct NoAlarm {
 }
 
 impl Rule for NoAlarm {
-    fn apply(&mut self, entry: &Entry, _: &RuleContext) -> Result<(), Violation> {
-        let Event::Etcd { node, sample } = &entry.event else {
+    fn apply(&mut self, entry: &EventRecord, _: &RuleContext) -> Result<(), Violation> {
+        let Event::EtcdSampled { node, sample } = &entry.event else {
             return Ok(());
         };
         let Some(status) = &sample.status else {
@@ -34,7 +34,7 @@ impl Rule for NoAlarm {
         match status
             .errors
             .iter()
-            .find(|error| Alarm::of(error).is_some())
+            .find(|error| Alarm::parse(error).is_some())
         {
             Some(alarm) => Err(Violation::new(format!("{node}: {alarm}"), [entry.seq])),
             None => Ok(()),

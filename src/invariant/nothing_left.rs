@@ -1,14 +1,14 @@
 //! I13: the clean-up leaves nothing behind. Only the last one of a case counts, because earlier ones may have failed.
 
-use super::{About, Rule, RuleContext, RuleResult, Violation};
-use crate::event::{Entry, Event};
+use super::{InvariantInfo, Rule, RuleContext, RuleResult, Violation};
+use crate::event::{Event, EventRecord};
 
-pub(super) const INFO: About = About {
+pub(super) const INFO: InvariantInfo = InvariantInfo {
     title: "I13 nothing-left",
-    wanted: "the clean-up leaves nothing behind",
+    requirement: "the clean-up leaves nothing behind",
     evidence: "the last clean-up of the case",
     origin: "its exit code is 101 if nothing else fails",
-    ..About::DEFAULTS
+    ..InvariantInfo::DEFAULTS
 };
 
 #[derive(Default)]
@@ -23,8 +23,12 @@ struct Cleanup {
 }
 
 impl Rule for NothingLeft {
-    fn apply(&mut self, entry: &Entry, _: &RuleContext) -> Result<(), Violation> {
-        if let Event::Cleaned { removed, left } = &entry.event {
+    fn apply(&mut self, entry: &EventRecord, _: &RuleContext) -> Result<(), Violation> {
+        if let Event::Cleaned {
+            removed,
+            leftovers: left,
+        } = &entry.event
+        {
             self.last_cleanup = Some(Cleanup {
                 removed_count: removed.len(),
                 leftovers: left.clone(),

@@ -2,18 +2,18 @@
 
 use std::collections::BTreeSet;
 
-use super::{About, Rule, RuleContext, RuleResult, Violation};
-use crate::event::{Entry, Event, MemberId};
+use super::{InvariantInfo, Rule, RuleContext, RuleResult, Violation};
+use crate::event::{Event, EventRecord, MemberId};
 use crate::state::ClusterState;
 
-pub(super) const INFO: About = About {
+pub(super) const INFO: InvariantInfo = InvariantInfo {
     title: "I1 one-cluster",
-    wanted: "all running members have the same cluster ID",
+    requirement: "all running members have the same cluster ID",
     evidence: "the cluster ID in the status of each member, also of those that no list holds",
-    inconclusive: "no member reported a cluster ID",
+    inconclusive_if: "no member reported a cluster ID",
     origin: "k0sproject/k0s#5149, gardener/etcd-druid#361",
     needs_all_samples: true,
-    ..About::DEFAULTS
+    ..InvariantInfo::DEFAULTS
 };
 
 #[derive(Default)]
@@ -31,35 +31,35 @@ struct ClusterReport {
 }
 
 impl Rule for OneCluster {
-    fn apply(&mut self, entry: &Entry, context: &RuleContext) -> Result<(), Violation> {
+    fn apply(&mut self, entry: &EventRecord, context: &RuleContext) -> Result<(), Violation> {
         // After a reset, `init` creates a cluster with a new ID.
         if entry.event.begins_cluster() {
             *self = Self::default();
         }
 
-        let Event::Etcd { node, sample } = &entry.event else {
+        let Event::EtcdSampled { node, sample } = &entry.event else {
             return Ok(());
         };
         let Some(status) = sample
             .status
             .as_ref()
-            .filter(|status| status.cluster != MemberId(0))
+            .filter(|status| status.cluster_id != MemberId(0))
         else {
             return Ok(());
         };
 
         let first = self.first_report.get_or_insert_with(|| ClusterReport {
-            cluster: status.cluster,
+            cluster: status.cluster_id,
             node: node.clone(),
             seq: entry.seq,
         });
-        if status.cluster != first.cluster {
+        if status.cluster_id != first.cluster {
             // The first report may have come from this very node.
             let other_node =
                 find_other_node_in(first.cluster, node, context.state).unwrap_or(&first.node);
             let actual = format!(
                 "{node} is in cluster {}, but {other_node} is in {}",
-                status.cluster, first.cluster
+                status.cluster_id, first.cluster
             );
             return Err(Violation::new(actual, [first.seq, entry.seq]));
         }
@@ -88,7 +88,7 @@ fn find_other_node_in<'a>(
         let is_in_cluster = node
             .status
             .as_ref()
-            .is_some_and(|status| status.value.cluster == cluster);
+            .is_some_and(|status| status.value.cluster_id == cluster);
         if is_in_cluster && name != except {
             return Some(name);
         }

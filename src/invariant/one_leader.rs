@@ -4,20 +4,20 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::samples::names_leader;
-use super::{About, ONE_VOTER, Rule, RuleContext, RuleResult, Violation};
-use crate::event::{Entry, Event, MemberId};
+use super::{InvariantInfo, ONE_VOTER, Rule, RuleContext, RuleResult, Violation};
+use crate::event::{Event, EventRecord, MemberId};
 use crate::state::ClusterState;
-use crate::sys::clock::human;
+use crate::sys::clock::human_duration;
 
-pub(super) const INFO: About = About {
+pub(super) const INFO: InvariantInfo = InvariantInfo {
     title: "one-leader",
-    wanted: "no term has two leaders",
+    requirement: "no term has two leaders",
     evidence: "leader and term in each member's status, for the last 64 terms",
     tolerance: "3 s: etcd reads leader and term from two places, so a pair counts once a member has reported it for that long",
-    inconclusive: "no member named a leader",
+    inconclusive_if: "no member named a leader",
     origin: "Raft's election safety",
     needs_all_samples: true,
-    ..About::DEFAULTS
+    ..InvariantInfo::DEFAULTS
 };
 
 /// etcd reads its leader and its term from two places, and the term changes a moment later. So a pair only counts once a member has
@@ -39,12 +39,12 @@ struct LeaderClaim {
 }
 
 impl Rule for OneLeader {
-    fn apply(&mut self, entry: &Entry, context: &RuleContext) -> Result<(), Violation> {
+    fn apply(&mut self, entry: &EventRecord, context: &RuleContext) -> Result<(), Violation> {
         if entry.event.begins_cluster() {
             self.first_report_by_term.clear();
         }
 
-        let Event::Etcd { node, sample } = &entry.event else {
+        let Event::EtcdSampled { node, sample } = &entry.event else {
             return Ok(());
         };
         let Some(status) = &sample.status else {
@@ -96,18 +96,19 @@ fn has_stable_status(node: &str, state: &ClusterState) -> bool {
     let Some(status) = state.nodes.get(node).and_then(|node| node.status.as_ref()) else {
         return false;
     };
-    status.samples >= 2 && status.last.since(status.since) >= state.extended(MIN_REPORT_TIME)
+    status.sample_count >= 2
+        && status.last_reported.since(status.since) >= state.with_patience(MIN_REPORT_TIME)
 }
 
 fn result_without_terms(context: &RuleContext) -> RuleResult {
     let state = context.state;
-    if state.most_voters == 1 {
+    if state.max_voters == 1 {
         // A single voter is always the leader.
         RuleResult::NotApplicable(ONE_VOTER.into())
     } else if state.terms.is_empty() {
         context.result_without_answers("no member named a leader")
     } else {
-        let min_time = human(state.extended(MIN_REPORT_TIME));
+        let min_time = human_duration(state.with_patience(MIN_REPORT_TIME));
         RuleResult::NotApplicable(format!("no term lasted for {min_time}"))
     }
 }

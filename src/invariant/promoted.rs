@@ -3,21 +3,21 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::{About, Examples, Rule, RuleContext, RuleResult, Violation};
+use super::{Examples, InvariantInfo, Rule, RuleContext, RuleResult, Violation};
 use crate::event::upstream::{etcd, kubeadm};
-use crate::event::{Entry, Event, MemberId, Moment, SpanKind};
+use crate::event::{Event, EventRecord, MemberId, MemberMilestone, SpanKind};
 use crate::state::ClusterState;
-use crate::sys::clock::{Stamp, human};
+use crate::sys::clock::{Stamp, human_duration};
 
-pub(super) const INFO: About = About {
+pub(super) const INFO: InvariantInfo = InvariantInfo {
     title: "promoted",
-    wanted: "`kubeadm join` does not go on while its learner is in sync and not promoted",
+    requirement: "`kubeadm join` does not go on while its learner is in sync and not promoted",
     evidence: "kubeadm's output after it has added the member, the member list, and the Raft index of the learner and of the voters",
     tolerance: "5 s in which the learner is in sync",
-    inconclusive: "never: `truthful` reports a join whose member was not seen as a voter",
+    inconclusive_if: "never: `truthful` reports a join whose member was not seen as a voter",
     origin: "the join would hang until kubeadm's own timeouts end it",
-    known_with_join: true,
-    ..About::DEFAULTS
+    excused_by_known_join_failure: true,
+    ..InvariantInfo::DEFAULTS
 };
 
 /// The samples show a promotion within this time, even on a busy machine.
@@ -42,21 +42,25 @@ enum JoinStage {
 }
 
 impl Rule for Promoted {
-    fn apply(&mut self, entry: &Entry, context: &RuleContext) -> Result<(), Violation> {
+    fn apply(&mut self, entry: &EventRecord, context: &RuleContext) -> Result<(), Violation> {
         match &entry.event {
             Event::KubeadmLine { node, line, .. } => self.follow_output(node, line, entry.seq),
             Event::KubeadmFinished {
                 node,
-                code: Some(0),
+                exit_code: Some(0),
                 ..
             } => self.mark_as_gone_on(node, entry.seq),
             Event::KubeadmFinished { node, .. } => {
                 self.joins.remove(node);
             }
-            Event::Member { id, moment, .. } => {
+            Event::MemberMilestone {
+                id,
+                milestone: moment,
+                ..
+            } => {
                 self.follow_member(*id, *moment, entry.seq, context);
             }
-            Event::Etcd { .. } => self.check_waiting_learners(context.state)?,
+            Event::EtcdSampled { .. } => self.check_waiting_learners(context.state)?,
             _ => {}
         }
         Ok(())
@@ -73,7 +77,7 @@ impl Rule for Promoted {
 
 impl Promoted {
     fn follow_output(&mut self, node: &str, line: &str, seq: u64) {
-        match kubeadm::part(line) {
+        match kubeadm::span_begun_by(line) {
             Some(SpanKind::EtcdStart) => {
                 self.joins.insert(node.to_owned(), JoinStage::Added);
             }
@@ -93,10 +97,16 @@ impl Promoted {
         }
     }
 
-    fn follow_member(&mut self, id: MemberId, moment: Moment, seq: u64, context: &RuleContext) {
+    fn follow_member(
+        &mut self,
+        id: MemberId,
+        moment: MemberMilestone,
+        seq: u64,
+        context: &RuleContext,
+    ) {
         let Some(node) = context
             .state
-            .lives
+            .members
             .get(&id)
             .and_then(|member| member.node.as_ref())
         else {
@@ -105,14 +115,14 @@ impl Promoted {
 
         match moment {
             // In case kubeadm's line about the new member was reworded.
-            Moment::Announced if context.is_joining(node) => {
+            MemberMilestone::Announced if context.is_joining(node) => {
                 self.joins.entry(node.clone()).or_insert(JoinStage::Added);
             }
-            Moment::Promoted if self.joins.contains_key(node) => {
+            MemberMilestone::Promoted if self.joins.contains_key(node) => {
                 self.joins.remove(node);
                 self.promoted_nodes.push(node.clone(), [seq]);
             }
-            Moment::Removed => {
+            MemberMilestone::Removed => {
                 self.joins.remove(node);
             }
             _ => {}
@@ -131,11 +141,11 @@ impl Promoted {
 
             let since = *in_sync_since.get_or_insert(state.now);
             let waited = state.now.since(since);
-            if waited >= state.extended(TOLERANCE) {
+            if waited >= state.with_patience(TOLERANCE) {
                 let actual = format!(
                     "kubeadm on {node} has gone on, \
                      but its member has been a learner that is in sync for {}",
-                    human(waited)
+                    human_duration(waited)
                 );
                 return Err(Violation::new(actual, [*seq, sample_seq]).on_node(node));
             }
@@ -146,17 +156,20 @@ impl Promoted {
 
 /// The event that shows that the node's member is a learner that etcd would promote, if it is one.
 fn find_sample_of_promotable_learner(node: &str, state: &ClusterState) -> Option<u64> {
-    let status = state.fresh(state.nodes.get(node)?.status.as_ref())?;
-    let list = state.latest()?;
-    let leader_index = state.voters().map(|(.., voter)| voter.value.index).max()?;
+    let status = state.if_fresh(state.nodes.get(node)?.status.as_ref())?;
+    let list = state.last_changed_member_list()?;
+    let leader_index = state
+        .voter_reports()
+        .map(|(.., voter)| voter.value.raft_index)
+        .max()?;
 
     let is_listed_as_learner = list
         .value
         .iter()
-        .any(|member| member.id == status.value.id && member.learner);
-    let is_promotable = status.value.learner
+        .any(|member| member.id == status.value.id && member.is_learner);
+    let is_promotable = status.value.is_learner
         && is_listed_as_learner
-        && etcd::is_in_sync(status.value.index, leader_index);
+        && etcd::is_in_sync(status.value.raft_index, leader_index);
     is_promotable.then_some(status.seq)
 }
 

@@ -2,18 +2,18 @@
 
 use std::net::IpAddr;
 
-use super::{About, AfterJoin, InspectedJoin, JoinCheck, Unjudged};
+use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, Unjudged};
 use crate::event::NotCollected;
 
-pub(super) const INFO: About = About {
+pub(super) const INFO: InvariantInfo = InvariantInfo {
     title: "reachable",
-    wanted: "the other control planes reach a joined one at the URLs that it advertises",
+    requirement: "the other control planes reach a joined one at the URLs that it advertises",
     evidence: "a TLS handshake from each working control plane with the URLs in etcd's member list, in the pods' annotations, and of the API server",
     tolerance: "10 s; no answer while a fault stops processes or disturbs the network",
-    inconclusive: "the URLs could not be read, another control plane could not be asked, or there was no answer on a busy machine",
+    inconclusive_if: "the URLs could not be read, another control plane could not be asked, or there was no answer on a busy machine",
     origin: "later joins, upgrades and resets use these URLs",
     needs_inspection: true,
-    ..About::DEFAULTS
+    ..InvariantInfo::DEFAULTS
 };
 
 pub(super) type Reachable = AfterJoin<AdvertisedUrls>;
@@ -25,7 +25,7 @@ impl JoinCheck for AdvertisedUrls {
         let probes = join.probes()?;
         if probes.advertised.as_ref()?.is_empty() || probes.neighbours.is_empty() {
             let reason = "there was no URL to try, or no other working control plane";
-            return Err(NotCollected::because(reason).into());
+            return Err(NotCollected::from_error(reason).into());
         }
 
         let mut misleading = Vec::new();
@@ -64,7 +64,7 @@ fn find_wrong_node<'a>(
     }
 
     for (name, node) in &join.context.state.nodes {
-        let is_other_control_plane = name != join.node && node.has_member && !node.gone;
+        let is_other_control_plane = name != join.node && node.has_member && !node.is_removed;
         if is_other_control_plane && node.address.map(IpAddr::V4) == Some(address) {
             return Some(name);
         }

@@ -1,49 +1,45 @@
 //! What an invariant consists of, and the macro for the table of all invariants.
 
 use super::{RuleContext, RuleResult, Violation};
-use crate::event::Entry;
+use crate::event::EventRecord;
 
 /// The description of an invariant. `docs/reference/invariants.md` and the schema are generated from it.
 #[derive(Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own")]
-// RENAME: InvariantInfo
-pub struct About {
+pub struct InvariantInfo {
     /// Its name in verdicts: its number, if it has one, and its name in files.
     pub title: &'static str,
     /// What must hold.
-    // RENAME: requirement
-    pub wanted: &'static str,
+    pub requirement: &'static str,
     /// What it is judged by.
     pub evidence: &'static str,
     /// How long it may be violated before that counts.
     pub tolerance: &'static str,
     /// When its verdict is inconclusive.
-    // RENAME: inconclusive_if
-    pub inconclusive: &'static str,
+    pub inconclusive_if: &'static str,
     /// The issues or rules behind it.
     pub origin: &'static str,
     /// Does a violation stop the workflow's ordinary tasks? Not useful if the task fails anyway.
     pub ends_tasks: bool,
     /// If a node's join fails in a known way and this invariant is violated on that node, is that known too?
-    // RENAME: excused_by_known_join_failure
-    pub known_with_join: bool,
+    pub excused_by_known_join_failure: bool,
     /// Does it need the samples of every member in order to hold?
     pub needs_all_samples: bool,
     /// Does it need the inspection of each control plane that kubeadm has set up?
     pub needs_inspection: bool,
 }
 
-impl About {
+impl InvariantInfo {
     /// The values that most invariants use.
     pub(super) const DEFAULTS: Self = Self {
         title: "",
-        wanted: "",
+        requirement: "",
         evidence: "",
         tolerance: "none",
-        inconclusive: "never",
+        inconclusive_if: "never",
         origin: "",
         ends_tasks: true,
-        known_with_join: false,
+        excused_by_known_join_failure: false,
         needs_all_samples: false,
         needs_inspection: false,
     };
@@ -52,7 +48,7 @@ impl About {
 /// The state machine of one invariant. Its memory must be bounded.
 pub(super) trait Rule: Send {
     /// Applies an event that the state in `context` already includes. After a violation, it gets no more events.
-    fn apply(&mut self, entry: &Entry, context: &RuleContext) -> Result<(), Violation>;
+    fn apply(&mut self, entry: &EventRecord, context: &RuleContext) -> Result<(), Violation>;
 
     /// The result after all events, if none of them was a violation.
     fn finish(&self, context: &RuleContext) -> RuleResult;
@@ -82,8 +78,7 @@ macro_rules! invariants {
                 }
             }
 
-            // RENAME: info
-            pub fn about(self) -> &'static $crate::invariant::About {
+            pub fn info(self) -> &'static $crate::invariant::InvariantInfo {
                 match self {
                     $(Self::$variant => &$file::INFO,)*
                 }

@@ -6,20 +6,20 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::comparison::{Comparison, describe_difference, describe_set_difference, file_name};
-use super::{About, AfterJoin, InspectedJoin, JoinCheck, Unjudged};
-use crate::event::inspection::{Certificate, Content, SHARED_KEYS};
+use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, Unjudged};
+use crate::event::inspection::{Certificate, FileContent, SHARED_KEYS};
 use crate::event::{Inspection, NotCollected};
-use crate::sys::clock::human;
+use crate::sys::clock::human_duration;
 
-pub(super) const INFO: About = About {
+pub(super) const INFO: InvariantInfo = InvariantInfo {
     title: "same-certificates",
-    wanted: "a joined control plane has the cluster's CAs and keys, and certificates like the first one's",
+    requirement: "a joined control plane has the cluster's CAs and keys, and certificates like the first one's",
     evidence: "each certificate's subject, names, usages, issuer, key and lifetime; the fingerprints of the CAs and of the service account key",
     tolerance: "names, addresses, and what the configuration asks for; 15 min of lifetime; new CAs that another control plane has too",
-    inconclusive: "the files or kubeadm's configuration could not be read",
+    inconclusive_if: "the files or kubeadm's configuration could not be read",
     origin: "`join` downloads the shared keys, and signs the other certificates itself",
     needs_inspection: true,
-    ..About::DEFAULTS
+    ..InvariantInfo::DEFAULTS
 };
 
 /// kubeadm counts a certificate's lifetime from its own start, and writes the file a little later.
@@ -182,30 +182,30 @@ fn compare_names(
     if nodes.has_changed("networking")? {
         return Ok(Vec::new());
     }
-    let configured_at_init = configured_names(path, nodes.first.inputs.cluster.as_ref()?);
-    let configured_at_join = configured_names(path, nodes.joined.inputs.cluster.as_ref()?);
+    let configured_at_init = configured_names(path, nodes.first.kubeadm_inputs.cluster.as_ref()?);
+    let configured_at_join = configured_names(path, nodes.joined.kubeadm_inputs.cluster.as_ref()?);
 
     let mut expected: BTreeSet<String> = first
-        .names
+        .alt_names
         .iter()
         .map(|name| nodes.with_joined_identity(name))
         .collect();
 
     // A name that was removed from the configuration may be missing.
     for name in configured_at_init.difference(&configured_at_join) {
-        if !joined.names.contains(name) {
+        if !joined.alt_names.contains(name) {
             expected.remove(name);
         }
     }
 
     // kubeadm leaves out a configured name that is not valid.
     for name in configured_at_join {
-        if first.names.contains(&name) || joined.names.contains(&name) {
+        if first.alt_names.contains(&name) || joined.alt_names.contains(&name) {
             expected.insert(name);
         }
     }
 
-    let differences = describe_set_difference(&joined.names, &expected);
+    let differences = describe_set_difference(&joined.alt_names, &expected);
     Ok(differences
         .into_iter()
         .map(|difference| format!("{difference} among its names"))
@@ -263,7 +263,7 @@ fn mismatches_its_key(path: &str, certificate: &Certificate, node: &Inspection) 
         .get(&format!("{stem}.key"))
         .map(|file| &file.content)
     {
-        Some(Content::PrivateKey(Some(public_key))) => *public_key != certificate.public_key,
+        Some(FileContent::PrivateKey(Some(public_key))) => *public_key != certificate.public_key,
         _ => false,
     }
 }
@@ -273,7 +273,7 @@ fn describe_lifetime(lifetime: Duration) -> String {
     const SECONDS_PER_DAY: u64 = 24 * 3600;
 
     match (lifetime + LIFETIME_TOLERANCE).as_secs() / SECONDS_PER_DAY {
-        0 | 1 => human(lifetime),
+        0 | 1 => human_duration(lifetime),
         days => format!("{days} days"),
     }
 }

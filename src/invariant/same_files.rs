@@ -1,19 +1,19 @@
 //! A control plane that has joined has the same files as the first one, with the same permissions and owners.
 
 use super::comparison::{Comparison, file_name};
-use super::{About, AfterJoin, InspectedJoin, JoinCheck, Unjudged};
+use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, Unjudged};
 use crate::event::Inspection;
-use crate::event::inspection::{Content, File};
+use crate::event::inspection::{FileContent, InspectedFile};
 
-pub(super) const INFO: About = About {
+pub(super) const INFO: InvariantInfo = InvariantInfo {
     title: "same-files",
-    wanted: "a joined control plane has the same files as the first one, with the same permissions, and no secret that everybody can read",
+    requirement: "a joined control plane has the same files as the first one, with the same permissions, and no secret that everybody can read",
     evidence: "manifests, kubeconfigs, certificates, keys, the kubelet's files and etcd's data folder: whether they exist and are valid, their modes and owners",
     tolerance: "only the first has `super-admin.conf`; who may read a public key; files that kubeadm did not write; skipped phases",
-    inconclusive: "the files could not be read",
+    inconclusive_if: "the files could not be read",
     origin: "the CIS Kubernetes Benchmark, section 1.1",
     needs_inspection: true,
-    ..About::DEFAULTS
+    ..InvariantInfo::DEFAULTS
 };
 
 /// The credentials that bypass authorization, which `kubeadm join` does not create.
@@ -91,16 +91,16 @@ fn find_missing_and_extra_files(nodes: Comparison<'_>) -> Vec<String> {
 fn written_paths(node: &Inspection) -> impl Iterator<Item = &str> {
     node.files
         .iter()
-        .filter(|(_, file)| file.is_new && file.content != Content::Folder)
+        .filter(|(_, file)| file.is_new && file.content != FileContent::Folder)
         .map(|(path, _)| path.as_str())
 }
 
-fn compare_permissions(first: &File, joined: &File) -> Option<String> {
+fn compare_permissions(first: &InspectedFile, joined: &InspectedFile) -> Option<String> {
     let relevant_bits = match joined.content {
         // `init` and `join` write these with different functions.
-        Content::Certificates(_) | Content::PublicKey(_) => !READ_BY_GROUP_AND_OTHERS,
+        FileContent::Certificates(_) | FileContent::PublicKey(_) => !READ_BY_GROUP_AND_OTHERS,
         // A folder may be stricter than on the first control plane.
-        Content::Folder => joined.mode,
+        FileContent::Folder => joined.mode,
         _ => u32::MAX,
     };
 
@@ -120,11 +120,13 @@ fn compare_permissions(first: &File, joined: &File) -> Option<String> {
 }
 
 /// What is wrong with a file even if the first control plane has it too.
-fn check_file_by_itself(path: &str, file: &File) -> Option<String> {
+fn check_file_by_itself(path: &str, file: &InspectedFile) -> Option<String> {
     match &file.content {
         _ if path == SUPER_ADMIN => Some("belongs only on the first control plane".into()),
-        Content::Invalid(reason) => Some(format!("is {reason}")),
-        Content::PrivateKey(_) | Content::Kubeconfig(_) if file.mode & ACCESS_BY_OTHERS != 0 => {
+        FileContent::Invalid(reason) => Some(format!("is {reason}")),
+        FileContent::PrivateKey(_) | FileContent::Kubeconfig(_)
+            if file.mode & ACCESS_BY_OTHERS != 0 =>
+        {
             Some(format!("holds a secret, and has mode {:o}", file.mode))
         }
         _ => None,

@@ -2,19 +2,19 @@
 
 use super::comparison::{Comparison, describe_set_difference, file_name};
 use super::same_certificates::{compare_certificates, compare_subjects};
-use super::{About, AfterJoin, InspectedJoin, JoinCheck, Unjudged};
+use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, Unjudged};
 use crate::event::Inspection;
-use crate::event::inspection::{CLUSTER_CA, Content, Kubeconfig};
+use crate::event::inspection::{CLUSTER_CA, FileContent, Kubeconfig};
 
-pub(super) const INFO: About = About {
+pub(super) const INFO: InvariantInfo = InvariantInfo {
     title: "same-kubeconfigs",
-    wanted: "a joined control plane has kubeconfigs like the first one's",
+    requirement: "a joined control plane has kubeconfigs like the first one's",
     evidence: "the server, the CA, the certificate and the names of all other settings in each `/etc/kubernetes/*.conf`",
     tolerance: "names, addresses, and what the configuration asks for; a kubelet may use its own API server instead of the cluster's endpoint",
-    inconclusive: "the files or kubeadm's configuration could not be read",
+    inconclusive_if: "the files or kubeadm's configuration could not be read",
     origin: "a component that uses another node's API server fails with that node",
     needs_inspection: true,
-    ..About::DEFAULTS
+    ..InvariantInfo::DEFAULTS
 };
 
 const ADMIN_CONF: &str = "/etc/kubernetes/admin.conf";
@@ -52,7 +52,7 @@ impl JoinCheck for Kubeconfigs {
 
 fn find_kubeconfig<'a>(node: &'a Inspection, path: &str) -> Option<&'a Kubeconfig> {
     match &node.files.get(path)?.content {
-        Content::Kubeconfig(kubeconfig) => Some(kubeconfig),
+        FileContent::Kubeconfig(kubeconfig) => Some(kubeconfig),
         _ => None,
     }
 }

@@ -1,18 +1,18 @@
 //! The kubelet of a control plane that has joined is configured like the first one's.
 
 use super::comparison::{AllowedDifferences, Comparison, FieldPath};
-use super::{About, AfterJoin, InspectedJoin, JoinCheck, Unjudged};
+use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, Unjudged};
 use crate::event::inspection::{KUBELET_CONFIGS, KUBELET_FLAGS};
 
-pub(super) const INFO: About = About {
+pub(super) const INFO: InvariantInfo = InvariantInfo {
     title: "same-kubelet",
-    wanted: "a joined control plane's kubelet has the same settings as the first one's",
+    requirement: "a joined control plane's kubelet has the same settings as the first one's",
     evidence: "`config.yaml`, `instance-config.yaml` and `kubeadm-flags.env` in `/var/lib/kubelet`",
     tolerance: "names, addresses, and what configuration or patches ask for; between two versions, only flags that both have are compared",
-    inconclusive: "the files or the cluster's `KubeletConfiguration` could not be read",
+    inconclusive_if: "the files or the cluster's `KubeletConfiguration` could not be read",
     origin: "`init` writes them from its own configuration, `join` from the one in the cluster",
     needs_inspection: true,
-    ..About::DEFAULTS
+    ..InvariantInfo::DEFAULTS
 };
 
 /// What kubeadm calls the kubelet's configuration in the name of a patch.
@@ -63,8 +63,8 @@ fn allowed_flags(nodes: Comparison<'_>) -> AllowedDifferences {
         flag_path("pod-infra-container-image"),
     ];
 
-    let first_args = &nodes.first.inputs.node.kubelet_args;
-    let joined_args = &nodes.joined.inputs.node.kubelet_args;
+    let first_args = &nodes.first.kubeadm_inputs.node.kubelet_args;
+    let joined_args = &nodes.joined.kubeadm_inputs.node.kubelet_args;
     for name in first_args.keys().chain(joined_args.keys()) {
         let value_if_alike = first_args
             .get(name)

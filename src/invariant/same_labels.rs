@@ -3,18 +3,18 @@
 use std::collections::BTreeSet;
 
 use super::comparison::{Comparison, describe_set_difference};
-use super::{About, AfterJoin, InspectedJoin, JoinCheck, Unjudged};
+use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, Unjudged};
 use crate::event::inspection::NodeObject;
 
-pub(super) const INFO: About = About {
+pub(super) const INFO: InvariantInfo = InvariantInfo {
     title: "same-labels",
-    wanted: "a joined control plane has the same labels and taints as the first one",
+    requirement: "a joined control plane has the same labels and taints as the first one",
     evidence: "the Node objects",
     tolerance: "the host name; what `node-labels`, `taints` or `skipPhases` ask for; taints for a node's condition; labels of other programs",
-    inconclusive: "a Node object could not be read",
+    inconclusive_if: "a Node object could not be read",
     origin: "without them, ordinary pods run next to etcd, and `kubeadm upgrade` does not find the node",
     needs_inspection: true,
-    ..About::DEFAULTS
+    ..InvariantInfo::DEFAULTS
 };
 
 const CONTROL_PLANE_LABEL: &str = "node-role.kubernetes.io/control-plane";
@@ -94,7 +94,7 @@ fn compare_labels(
 fn configured_label_keys(nodes: Comparison<'_>) -> impl Iterator<Item = &str> {
     [nodes.first, nodes.joined]
         .into_iter()
-        .filter_map(|node| node.inputs.node.kubelet_args.get("node-labels"))
+        .filter_map(|node| node.kubeadm_inputs.node.kubelet_args.get("node-labels"))
         .flat_map(|labels| labels.split(','))
         .filter_map(|label| label.split('=').next())
 }
@@ -118,7 +118,7 @@ fn describe_label(key: &str, value: &str) -> String {
 
 /// Each node's configuration says which taints it gets, so they are not compared with the first one's.
 fn compare_taints(joined: &NodeObject, nodes: Comparison<'_>) -> Vec<String> {
-    let settings = &nodes.joined.inputs.node;
+    let settings = &nodes.joined.kubeadm_inputs.node;
     let mut expected = match &settings.taints {
         Some(taints) => taints.clone(),
         None => BTreeSet::from([CONTROL_PLANE_TAINT.to_owned()]),

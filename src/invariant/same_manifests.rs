@@ -3,18 +3,18 @@
 use serde_json::Value;
 
 use super::comparison::{AllowedDifferences, ChangedSetting, Comparison, FieldPath};
-use super::{About, AfterJoin, InspectedJoin, JoinCheck, Unjudged};
-use crate::event::inspection::MANIFESTS;
+use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, Unjudged};
+use crate::event::inspection::MANIFESTS_DIR;
 
-pub(super) const INFO: About = About {
+pub(super) const INFO: InvariantInfo = InvariantInfo {
     title: "same-manifests",
-    wanted: "a joined control plane has the same static pods as the first one",
+    requirement: "a joined control plane has the same static pods as the first one",
     evidence: "the manifests of etcd, the API server, the controller manager and the scheduler, field by field",
     tolerance: "names, addresses, etcd's `--initial-cluster`, and what configuration or patches ask for; between two versions, only flags that both have are compared",
-    inconclusive: "the files or kubeadm's configuration could not be read",
+    inconclusive_if: "the files or kubeadm's configuration could not be read",
     origin: "`init` and `join` write them with different code",
     needs_inspection: true,
-    ..About::DEFAULTS
+    ..InvariantInfo::DEFAULTS
 };
 
 pub(super) type SameManifests = AfterJoin<Manifests>;
@@ -76,7 +76,7 @@ impl JoinCheck for Manifests {
 
 impl StaticPod {
     fn manifest_path(&self) -> String {
-        format!("{MANIFESTS}/{}.yaml", self.name)
+        format!("{MANIFESTS_DIR}/{}.yaml", self.name)
     }
 
     fn container_field(&self, key: &str) -> FieldPath {
@@ -94,13 +94,13 @@ impl StaticPod {
                 self.flag("initial-cluster"),
                 self.flag("initial-cluster-state"),
             ],
-            shared_fields: self.configured_fields(nodes.joined.inputs.cluster.as_ref()?),
+            shared_fields: self.configured_fields(nodes.joined.kubeadm_inputs.cluster.as_ref()?),
             changed_values: Vec::new(),
             has_other_defaults: nodes.has_version_skew(),
         };
 
-        if nodes.first.inputs.node.health_check_timeout
-            != nodes.joined.inputs.node.health_check_timeout
+        if nodes.first.kubeadm_inputs.node.health_check_timeout
+            != nodes.joined.kubeadm_inputs.node.health_check_timeout
         {
             let threshold = self
                 .container_field("startupProbe")

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::event::{Member, MemberId, MemberStatus};
-use crate::sys::clock::human;
+use crate::sys::clock::human_duration;
 
 /// `cp-1, cp-2, 3 (learner)`.
 pub(super) fn describe_list(members: &[Member]) -> String {
@@ -12,7 +12,7 @@ pub(super) fn describe_list(members: &[Member]) -> String {
 }
 
 fn describe_member(member: &Member) -> String {
-    if member.learner {
+    if member.is_learner {
         format!("{} (learner)", member.label())
     } else {
         member.label()
@@ -24,7 +24,10 @@ pub(super) fn mention_disagreement(text: String, longest: Duration) -> String {
     if longest.is_zero() {
         return text;
     }
-    format!("{text}, apart for {} at the longest", human(longest))
+    format!(
+        "{text}, apart for {} at the longest",
+        human_duration(longest)
+    )
 }
 
 pub(super) fn names_leader(status: &MemberStatus) -> bool {
@@ -34,5 +37,5 @@ pub(super) fn names_leader(status: &MemberStatus) -> bool {
 pub(super) fn contains_voter(members: &[Member], id: MemberId) -> bool {
     members
         .iter()
-        .any(|member| member.id == id && !member.learner)
+        .any(|member| member.id == id && !member.is_learner)
 }

@@ -1,16 +1,16 @@
 //! The API server and the etcd of a control plane that has joined each serve a write.
 
-use super::{About, AfterJoin, InspectedJoin, JoinCheck, Unjudged};
+use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, Unjudged};
 
-pub(super) const INFO: About = About {
+pub(super) const INFO: InvariantInfo = InvariantInfo {
     title: "serves-writes",
-    wanted: "a joined control plane's API server and its etcd each serve a write",
+    requirement: "a joined control plane's API server and its etcd each serve a write",
     evidence: "a write of the key `joinder/probe` to its member, and of the ConfigMap `joinder-probe` to its API server, with its own credentials",
     tolerance: "10 s; no answer while a fault stops processes or disturbs the network",
-    inconclusive: "the node could not be asked, or there was no answer on a busy machine",
+    inconclusive_if: "the node could not be asked, or there was no answer on a busy machine",
     origin: "`/readyz` does not write, and a load balancer hides one API server that cannot",
     needs_inspection: true,
-    ..About::DEFAULTS
+    ..InvariantInfo::DEFAULTS
 };
 
 pub(super) type ServesWrites = AfterJoin<Writes>;

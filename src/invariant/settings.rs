@@ -42,8 +42,7 @@ impl Invariants {
     }
 
     /// The invariants that are checked, in the order of the documentation.
-    // RENAME: enabled
-    pub fn on(&self) -> impl Iterator<Item = Invariant> {
+    pub fn enabled(&self) -> impl Iterator<Item = Invariant> {
         Invariant::ALL
             .into_iter()
             .filter(|invariant| !self.off.contains(invariant))
@@ -51,15 +50,15 @@ impl Invariants {
 
     /// Do control planes have to be inspected?
     pub fn need_inspections(&self) -> bool {
-        self.on()
-            .any(|invariant| invariant.about().needs_inspection)
+        self.enabled()
+            .any(|invariant| invariant.info().needs_inspection)
     }
 }
 
 impl Invariant {
     /// Its name in verdicts, with its number if it has one.
     pub fn title(self) -> &'static str {
-        self.about().title
+        self.info().title
     }
 }
 
@@ -77,7 +76,7 @@ fn schema_of_name(invariant: Invariant) -> Schema {
     json_schema!({
         "type": "string",
         "const": invariant.as_str(),
-        "description": invariant.about().wanted,
+        "description": invariant.info().requirement,
     })
 }
 
@@ -101,7 +100,10 @@ mod tests {
 
     #[test]
     fn all_are_enabled_by_default() {
-        assert_eq!(Invariants::default().on().count(), Invariant::ALL.len());
-        assert_eq!(Invariants::none().on().count(), 0);
+        assert_eq!(
+            Invariants::default().enabled().count(),
+            Invariant::ALL.len()
+        );
+        assert_eq!(Invariants::none().enabled().count(), 0);
     }
 }

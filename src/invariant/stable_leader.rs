@@ -3,19 +3,19 @@
 use std::time::Duration;
 
 use super::samples::names_leader;
-use super::{About, Rule, RuleContext, RuleResult, Violation};
-use crate::event::{Entry, EtcdSample, Event};
+use super::{InvariantInfo, Rule, RuleContext, RuleResult, Violation};
+use crate::event::{EtcdSample, Event, EventRecord};
 use crate::state::ClusterState;
 use crate::sys::clock::Stamp;
 
-pub(super) const INFO: About = About {
+pub(super) const INFO: InvariantInfo = InvariantInfo {
     title: "stable-leader",
-    wanted: "the leader changes only if a member or a fault gave cause, and at most once more for each join",
+    requirement: "the leader changes only if a member or a fault gave cause, and at most once more for each join",
     evidence: "the highest term in which a voter names a leader",
     tolerance: "a cause counts from 15 s before to 3 s after the change: a member that stopped or started answering, a voter that never started, a reset, a fault",
-    inconclusive: "no voter named a leader",
+    inconclusive_if: "no voter named a leader",
     origin: "joins were measured to change no leader; kubeadm's own tests allow one change",
-    ..About::DEFAULTS
+    ..InvariantInfo::DEFAULTS
 };
 
 /// How long after a change its cause may be observed.
@@ -46,16 +46,16 @@ struct LeaderChange {
 }
 
 impl Rule for StableLeader {
-    fn apply(&mut self, entry: &Entry, context: &RuleContext) -> Result<(), Violation> {
+    fn apply(&mut self, entry: &EventRecord, context: &RuleContext) -> Result<(), Violation> {
         if entry.event.begins_cluster() {
             *self = Self::default();
         }
-        let Event::Etcd { node, sample } = &entry.event else {
+        let Event::EtcdSampled { node, sample } = &entry.event else {
             return Ok(());
         };
 
-        self.decide_due_changes(sample.seen, context.state);
-        if self.unexplained_changes.len() > context.state.joins {
+        self.decide_due_changes(sample.observed_at, context.state);
+        if self.unexplained_changes.len() > context.state.join_count {
             return Err(self.too_many_changes(context.state));
         }
 
@@ -77,7 +77,7 @@ impl Rule for StableLeader {
             .iter()
             .chain(recent_without_cause)
             .collect();
-        if without_cause.len() > context.state.joins {
+        if without_cause.len() > context.state.join_count {
             return RuleResult::Violated(Violation::new(
                 describe_changes(without_cause),
                 [term.seq],
@@ -98,7 +98,7 @@ impl Rule for StableLeader {
 impl StableLeader {
     /// Decides about the changes whose causes would have been observed by now.
     fn decide_due_changes(&mut self, now: Stamp, state: &ClusterState) {
-        let margin = state.extended(CAUSE_MARGIN_AFTER);
+        let margin = state.with_patience(CAUSE_MARGIN_AFTER);
         for change in self
             .recent_changes
             .extract_if(.., |change| now.since(change.time) >= margin)
@@ -117,7 +117,7 @@ impl StableLeader {
         let is_new_term = self
             .highest_term
             .is_none_or(|highest| status.term > highest.number);
-        if status.learner || !names_leader(status) || !is_new_term {
+        if status.is_learner || !names_leader(status) || !is_new_term {
             return;
         }
 
@@ -127,7 +127,7 @@ impl StableLeader {
                 status.leader, status.term, previous.number
             );
             self.recent_changes.push(LeaderChange {
-                time: sample.seen,
+                time: sample.observed_at,
                 description,
                 seq,
             });
@@ -148,7 +148,7 @@ impl StableLeader {
         };
         let actual = format!(
             "{changes}; no cause was observed, with {} {unit} so far",
-            state.joins
+            state.join_count
         );
 
         let evidence: Vec<u64> = self
@@ -163,8 +163,8 @@ impl StableLeader {
 impl LeaderChange {
     /// Whether etcd was disturbed shortly before the change, or since.
     fn has_cause(&self, state: &ClusterState) -> bool {
-        state.last_unsettled().is_some_and(|disturbed| {
-            self.time.since(disturbed) <= state.extended(CAUSE_MARGIN_BEFORE)
+        state.last_risk_to_quorum().is_some_and(|disturbed| {
+            self.time.since(disturbed) <= state.with_patience(CAUSE_MARGIN_BEFORE)
         })
     }
 }
@@ -179,7 +179,7 @@ fn describe_changes<'a>(changes: impl IntoIterator<Item = &'a LeaderChange>) -> 
 
 #[cfg(test)]
 mod tests {
-    use crate::event::{Moment, Verdict};
+    use crate::event::{MemberMilestone, Verdict};
     use crate::invariant::Invariant;
     use crate::invariant::fixture::EventFixture;
 
@@ -271,7 +271,7 @@ mod tests {
     #[test]
     fn without_kubernetes_adding_and_promoting_a_learner_each_allow_one_change() {
         let once = EventFixture::three_voters()
-            .reaches(3, Moment::Announced)
+            .reaches(3, MemberMilestone::Announced)
             .all_follow(8, 2)
             .sample_for(5);
         assert_eq!(once.clone().verdict(INVARIANT), Verdict::Pass);
@@ -280,7 +280,7 @@ mod tests {
         assert_eq!(twice.verdict(INVARIANT), Verdict::Fail);
 
         let after_promotion = once
-            .reaches(3, Moment::Promoted)
+            .reaches(3, MemberMilestone::Promoted)
             .all_follow(9, 1)
             .sample_for(5);
         assert_eq!(after_promotion.verdict(INVARIANT), Verdict::Pass);

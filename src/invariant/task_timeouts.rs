@@ -1,16 +1,16 @@
 //! I11: each task ends by itself within its limit, except tasks whose failure is ignored or known.
 
-use super::{About, Rule, RuleContext, RuleResult, Violation};
-use crate::event::{Entry, Event, Outcome};
-use crate::sys::clock::human;
+use super::{InvariantInfo, Rule, RuleContext, RuleResult, Violation};
+use crate::event::{Event, EventRecord, Outcome};
+use crate::sys::clock::human_duration;
 
-pub(super) const INFO: About = About {
+pub(super) const INFO: InvariantInfo = InvariantInfo {
     title: "I11 limits",
-    wanted: "every task ends by itself within its `timeout`",
+    requirement: "every task ends by itself within its `timeout`",
     evidence: "how the tasks ended, except those whose failure is ignored or known",
     origin: "k3s-io/k3s#12794",
     ends_tasks: false,
-    ..About::DEFAULTS
+    ..InvariantInfo::DEFAULTS
 };
 
 #[derive(Default)]
@@ -20,11 +20,11 @@ pub(super) struct TaskTimeouts {
 }
 
 impl Rule for TaskTimeouts {
-    fn apply(&mut self, entry: &Entry, _: &RuleContext) -> Result<(), Violation> {
+    fn apply(&mut self, entry: &EventRecord, _: &RuleContext) -> Result<(), Violation> {
         let Event::TaskFinished {
             name,
             outcome,
-            counts,
+            counts_as_failure: counts,
             ..
         } = &entry.event
         else {
@@ -32,8 +32,11 @@ impl Rule for TaskTimeouts {
         };
 
         match outcome {
-            Outcome::TimedOut { limit } if *counts => {
-                let actual = format!("task {name:?} was ended at its limit of {}", human(*limit));
+            Outcome::TimedOut { timeout: limit } if *counts => {
+                let actual = format!(
+                    "task {name:?} was ended at its limit of {}",
+                    human_duration(*limit)
+                );
                 return Err(Violation::new(actual, [entry.seq]));
             }
             Outcome::Skipped { .. } => {}
@@ -65,7 +68,7 @@ mod tests {
     use crate::invariant::fixture::EventFixture;
 
     const TIMED_OUT: Outcome = Outcome::TimedOut {
-        limit: Duration::from_mins(5),
+        timeout: Duration::from_mins(5),
     };
 
     fn judge_task(outcome: Outcome, counts: bool) -> (Verdict, String) {

@@ -3,21 +3,21 @@
 use std::time::Duration;
 
 use super::samples::contains_voter;
-use super::{About, Rule, RuleContext, RuleResult, Violation};
+use super::{InvariantInfo, Rule, RuleContext, RuleResult, Violation};
 use crate::event::upstream::etcd::quorum;
-use crate::event::{CallEnd, ClientCall, Entry, Event, Op};
+use crate::event::{CallKind, CallOutcome, ClientCall, Event, EventRecord};
 use crate::state::ClusterState;
-use crate::sys::clock::{Stamp, human};
+use crate::sys::clock::{Stamp, human_duration};
 use crate::sys::time_range::TimeRange;
 
-pub(super) const INFO: About = About {
+pub(super) const INFO: InvariantInfo = InvariantInfo {
     title: "I6 write-gap",
-    wanted: "with a quorum, a write is acknowledged at least every 5s; every 10s while the second voter joins",
+    requirement: "with a quorum, a write is acknowledged at least every 5s; every 10s while the second voter joins",
     evidence: "calls of joinder's own clients, and the members' statuses",
     tolerance: "counted from the latest of: the first write that waits, the last acknowledgement, 5 s after a member was away, a reset or a fault",
-    inconclusive: "the clients ran, and no write was acknowledged",
+    inconclusive_if: "the clients ran, and no write was acknowledged",
     origin: "with two voters instead of one, every write needs both",
-    ..About::DEFAULTS
+    ..InvariantInfo::DEFAULTS
 };
 
 /// Maximum time without an acknowledgement from any voter: an unexpected election takes one to two seconds.
@@ -47,10 +47,10 @@ struct Acknowledgement {
 }
 
 impl Rule for WriteGap {
-    fn apply(&mut self, entry: &Entry, context: &RuleContext) -> Result<(), Violation> {
+    fn apply(&mut self, entry: &EventRecord, context: &RuleContext) -> Result<(), Violation> {
         match &entry.event {
-            Event::Etcd { .. } => self.track_quorum(context.state),
-            Event::Called { call } if call.op == Op::Write => {
+            Event::EtcdSampled { .. } => self.track_quorum(context.state),
+            Event::ClientCallFinished { call } if call.kind == CallKind::Write => {
                 self.check_write(call, entry.seq, context.state)?;
             }
             _ => {}
@@ -63,7 +63,7 @@ impl Rule for WriteGap {
             let actual = format!(
                 "{} writes, at most {} between two",
                 self.acknowledged_count,
-                human(self.longest_gap)
+                human_duration(self.longest_gap)
             );
             RuleResult::held(actual, self.longest_gap_evidence.clone())
         } else if context.setup.has_load {
@@ -76,19 +76,23 @@ impl Rule for WriteGap {
 
 impl WriteGap {
     fn track_quorum(&mut self, state: &ClusterState) {
-        let Some(list) = state.latest() else {
+        let Some(list) = state.last_changed_member_list() else {
             self.last_without_quorum = Some(state.now);
             return;
         };
 
-        let voter_count = list.value.iter().filter(|member| !member.learner).count();
+        let voter_count = list
+            .value
+            .iter()
+            .filter(|member| !member.is_learner)
+            .count();
         if self.voter_count == 1 && voter_count == 2 {
             self.second_voter_promoted = Some(state.now);
         }
         self.voter_count = voter_count;
 
         let answering = state
-            .voters()
+            .voter_reports()
             .filter(|(.., status)| contains_voter(&list.value, status.value.id));
         if answering.count() < quorum(voter_count) {
             self.last_without_quorum = Some(state.now);
@@ -116,7 +120,7 @@ impl WriteGap {
         if gap.duration() > self.max_duration_of(gap, state) {
             let actual = format!(
                 "no write was acknowledged for {}, with {} voters",
-                human(gap.duration()),
+                human_duration(gap.duration()),
                 self.voter_count
             );
             return Err(Violation::new(actual, evidence));
@@ -126,7 +130,7 @@ impl WriteGap {
             self.longest_gap_evidence = evidence;
         }
 
-        if write.end == CallEnd::Ok {
+        if write.outcome == CallOutcome::Ok {
             self.acknowledged_count += 1;
             self.last_acknowledgement = Some(Acknowledgement {
                 time: write.ended,
@@ -141,8 +145,8 @@ impl WriteGap {
     fn start_of_gap(&self, waiting_since: Stamp, state: &ClusterState) -> Stamp {
         let acknowledged = self.last_acknowledgement.map(|last| last.time);
         let settled = state
-            .disturbed()
-            .map(|time| time.after(state.extended(SETTLE_TIME)));
+            .last_disturbance()
+            .map(|time| time.after(state.with_patience(SETTLE_TIME)));
 
         [acknowledged, settled, self.last_without_quorum]
             .into_iter()
@@ -152,14 +156,14 @@ impl WriteGap {
 
     fn max_duration_of(&self, gap: TimeRange, state: &ClusterState) -> Duration {
         let is_at_second_voter = self.second_voter_promoted.is_some_and(|promoted| {
-            let settled = promoted.after(state.extended(SETTLE_TIME));
+            let settled = promoted.after(state.with_patience(SETTLE_TIME));
             gap.start.mono <= settled.mono && promoted <= gap.end
         });
 
         if is_at_second_voter {
-            state.extended(MAX_GAP_AT_SECOND_VOTER)
+            state.with_patience(MAX_GAP_AT_SECOND_VOTER)
         } else {
-            state.extended(MAX_GAP)
+            state.with_patience(MAX_GAP)
         }
     }
 }

@@ -4,5 +4,5 @@ pub mod action;
 mod language;
 mod migrate;
 
-pub use language::{go_duration, plans, plans_of_text};
-pub use migrate::{Migration, migrate};
+pub use language::{parse_go_duration, plan_workflow_file, plan_workflow_text};
+pub use migrate::{Migration, migrate_workflow};

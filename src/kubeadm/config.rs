@@ -6,10 +6,10 @@ use std::time::Duration;
 use serde_json::{Map, Value, json};
 
 use super::overrides::{ALLOCATE_NODE_CIDRS, KubeadmOverrides};
-use super::version_rules::Policy;
+use super::version_rules::VersionRules;
 use crate::cluster::node::path;
-use crate::cluster::{PodSubnet, Secrets, Settings};
-use crate::event::Limits;
+use crate::cluster::{KubeadmSettings, PodSubnet, Secrets};
+use crate::event::JoinTimeouts;
 
 /// Preflight errors that a container cannot avoid.
 const IGNORED_PREFLIGHT_ERRORS: &[&str] = &[
@@ -26,14 +26,13 @@ const MAX_LEASE_FACTOR: u32 = 4;
 
 /// Settings that all nodes of a cluster share.
 #[derive(Clone, Debug)]
-// RENAME: ClusterSettings
-pub struct Shared {
+pub struct ClusterSettings {
     /// `v1.36.3`.
     pub kubernetes: String,
     /// Tag of etcd's image, `3.6.16-0`; default: kubeadm's own.
     pub etcd_tag: Option<String>,
     /// kubeadm's settings in the workflow.
-    pub settings: Settings,
+    pub settings: KubeadmSettings,
     /// The cluster's name.
     pub name: String,
     /// `IP:PORT` of the load balancer or the first control plane.
@@ -47,7 +46,7 @@ pub struct Shared {
     pub kubeadm_overrides: KubeadmOverrides,
 }
 
-impl Shared {
+impl ClusterSettings {
     fn is_slow_machine(&self) -> bool {
         self.patience > 1
     }
@@ -57,10 +56,9 @@ impl Shared {
 ///
 /// # Errors
 /// A timeout that this kubeadm does not know.
-// RENAME: init_documents
-pub fn init(
-    shared: &Shared,
-    policy: &Policy,
+pub fn init_documents(
+    shared: &ClusterSettings,
+    policy: &VersionRules,
     node: &str,
     address: Ipv4Addr,
 ) -> Result<String, String> {
@@ -73,7 +71,7 @@ pub fn init(
     render(shared, documents)
 }
 
-fn cluster_configuration(shared: &Shared, policy: &Policy) -> Value {
+fn cluster_configuration(shared: &ClusterSettings, policy: &VersionRules) -> Value {
     let mut cluster = json!({
         "apiVersion": policy.config_api_version(),
         "kind": "ClusterConfiguration",
@@ -106,7 +104,7 @@ fn cluster_configuration(shared: &Shared, policy: &Policy) -> Value {
 }
 
 /// Longer leases for the controller manager and the scheduler: on a slow machine, both would give up their lease and restart.
-fn lease_flags(shared: &Shared) -> Vec<(String, String)> {
+fn lease_flags(shared: &ClusterSettings) -> Vec<(String, String)> {
     if !shared.is_slow_machine() {
         return Vec::new();
     }
@@ -125,8 +123,8 @@ fn lease_flags(shared: &Shared) -> Vec<(String, String)> {
 }
 
 fn init_configuration(
-    shared: &Shared,
-    policy: &Policy,
+    shared: &ClusterSettings,
+    policy: &VersionRules,
     node: &str,
     address: Ipv4Addr,
 ) -> Result<Value, String> {
@@ -144,7 +142,7 @@ fn init_configuration(
     Ok(init)
 }
 
-fn kubelet_configuration(policy: &Policy) -> Value {
+fn kubelet_configuration(policy: &VersionRules) -> Value {
     let mut kubelet = json!({
         "apiVersion": "kubelet.config.k8s.io/v1beta1",
         "kind": "KubeletConfiguration",
@@ -176,10 +174,9 @@ fn kube_proxy_configuration() -> Value {
 ///
 /// # Errors
 /// A timeout that this kubeadm does not know.
-// RENAME: join_document
-pub fn join(
-    shared: &Shared,
-    policy: &Policy,
+pub fn join_document(
+    shared: &ClusterSettings,
+    policy: &VersionRules,
     node: &str,
     address: Ipv4Addr,
     control_plane: bool,
@@ -207,9 +204,12 @@ pub fn join(
 ///
 /// # Errors
 /// A timeout that this kubeadm does not know.
-// RENAME: upgrade_document
-pub fn upgrade(shared: &Shared, policy: &Policy, version: &str) -> Result<String, String> {
-    let ignored = match &shared.kubeadm_overrides.ignored {
+pub fn upgrade_document(
+    shared: &ClusterSettings,
+    policy: &VersionRules,
+    version: &str,
+) -> Result<String, String> {
+    let ignored = match &shared.kubeadm_overrides.ignored_preflight_errors {
         Some(errors) => json!(errors),
         None => json!(IGNORED_PREFLIGHT_ERRORS),
     };
@@ -233,9 +233,9 @@ pub fn upgrade(shared: &Shared, policy: &Policy, version: &str) -> Result<String
         },
         "diff": {"kubernetesVersion": version},
     });
-    if shared.kubeadm_overrides.patches || shared.is_slow_machine() {
+    if shared.kubeadm_overrides.has_patches_dir || shared.is_slow_machine() {
         for part in ["apply", "node"] {
-            upgrade[part]["patches"] = json!({"directory": path::PATCHES});
+            upgrade[part]["patches"] = json!({"directory": path::PATCHES_DIR});
         }
     }
 
@@ -244,21 +244,25 @@ pub fn upgrade(shared: &Shared, policy: &Policy, version: &str) -> Result<String
 }
 
 /// Names the folder with joinder's own patches, which only nodes on slow machines have (`cluster/node/files.rs`).
-fn set_patches_dir(document: &mut Value, shared: &Shared) {
+fn set_patches_dir(document: &mut Value, shared: &ClusterSettings) {
     if shared.is_slow_machine() {
-        document["patches"] = json!({"directory": path::PATCHES});
+        document["patches"] = json!({"directory": path::PATCHES_DIR});
     }
 }
 
 /// Sets kubeadm's timeouts that the workflow gives, and all of them on a slow machine.
-fn set_timeouts(document: &mut Value, shared: &Shared, policy: &Policy) -> Result<(), String> {
-    let Settings {
+fn set_timeouts(
+    document: &mut Value,
+    shared: &ClusterSettings,
+    policy: &VersionRules,
+) -> Result<(), String> {
+    let KubeadmSettings {
         etcd_api_call,
         tls_bootstrap,
         discovery,
         etcd_args: _,
     } = shared.settings;
-    let defaults = Limits::default();
+    let defaults = JoinTimeouts::default();
     let timeouts = [
         ("etcdAPICall", etcd_api_call, defaults.etcd_api_call),
         ("tlsBootstrap", tls_bootstrap, defaults.tls_bootstrap),
@@ -276,7 +280,7 @@ fn set_timeouts(document: &mut Value, shared: &Shared, policy: &Policy) -> Resul
     for (name, given, default) in timeouts {
         let timeout = match given {
             Some(timeout) => {
-                policy.timeouts()?;
+                policy.check_has_timeouts()?;
                 timeout
             }
             None if shared.is_slow_machine() && policy.has_timeouts() => default,
@@ -288,7 +292,7 @@ fn set_timeouts(document: &mut Value, shared: &Shared, policy: &Policy) -> Resul
     Ok(())
 }
 
-fn node_registration(policy: &Policy, node: &str, address: Ipv4Addr) -> Value {
+fn node_registration(policy: &VersionRules, node: &str, address: Ipv4Addr) -> Value {
     let kubelet_flags = [("node-ip".to_owned(), address.to_string())];
     json!({
         "name": node,
@@ -299,8 +303,8 @@ fn node_registration(policy: &Policy, node: &str, address: Ipv4Addr) -> Value {
 }
 
 /// Flags with their values, as a list in v1beta4 and as a map in v1beta3.
-fn extra_args(policy: &Policy, flags: &[(String, String)]) -> Value {
-    if policy.v1beta4() {
+fn extra_args(policy: &VersionRules, flags: &[(String, String)]) -> Value {
+    if policy.uses_v1beta4() {
         let list = flags
             .iter()
             .map(|(name, value)| json!({"name": name, "value": value}));
@@ -315,7 +319,7 @@ fn extra_args(policy: &Policy, flags: &[(String, String)]) -> Value {
 }
 
 /// Applies the user's changes, and writes the documents as one YAML file.
-fn render(shared: &Shared, mut documents: Vec<Value>) -> Result<String, String> {
+fn render(shared: &ClusterSettings, mut documents: Vec<Value>) -> Result<String, String> {
     shared.kubeadm_overrides.apply(&mut documents);
 
     let mut texts = Vec::new();
@@ -331,11 +335,11 @@ mod tests {
 
     const ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 213, 0, 11);
 
-    fn shared() -> Shared {
-        Shared {
+    fn shared() -> ClusterSettings {
+        ClusterSettings {
             kubernetes: "v1.36.3".into(),
             etcd_tag: Some("3.6.16-0".into()),
-            settings: Settings::default(),
+            settings: KubeadmSettings::default(),
             name: "joinder".into(),
             endpoint: "10.213.0.2:6443".into(),
             secrets: Secrets {
@@ -348,15 +352,15 @@ mod tests {
         }
     }
 
-    fn policy(version: &str) -> Policy {
-        Policy::of(version).expect("a version")
+    fn policy(version: &str) -> VersionRules {
+        VersionRules::for_version(version).expect("a version")
     }
 
-    fn join_control_plane(shared: &Shared, version: &str) -> Result<String, String> {
-        join(shared, &policy(version), "cp-2", ADDRESS, true, &json!({}))
+    fn join_control_plane(shared: &ClusterSettings, version: &str) -> Result<String, String> {
+        join_document(shared, &policy(version), "cp-2", ADDRESS, true, &json!({}))
     }
 
-    fn join_timeouts(shared: &Shared, version: &str) -> Vec<String> {
+    fn join_timeouts(shared: &ClusterSettings, version: &str) -> Vec<String> {
         let text = join_control_plane(shared, version).expect("made");
         text.lines()
             .filter(|line| line.ends_with("ms"))
@@ -375,18 +379,18 @@ mod tests {
 
     #[test]
     fn settings_are_written_where_kubeadm_reads_them() {
-        let settings = Settings {
+        let settings = KubeadmSettings {
             etcd_api_call: Some(Duration::from_secs(20)),
             discovery: Some(Duration::from_mins(1)),
             tls_bootstrap: None,
             etcd_args: vec![("max-learners".into(), "3".into())],
         };
-        let shared = Shared {
+        let shared = ClusterSettings {
             settings,
             ..shared()
         };
 
-        let text = init(&shared, &policy("v1.36.3"), "cp-1", ADDRESS).expect("made");
+        let text = init_documents(&shared, &policy("v1.36.3"), "cp-1", ADDRESS).expect("made");
         assert!(
             text.contains("    extraArgs:\n") && text.contains("name: max-learners"),
             "{text}"
@@ -408,11 +412,11 @@ mod tests {
 
     #[test]
     fn on_a_slow_machine_all_timeouts_are_multiplied_where_kubeadm_has_them() {
-        let settings = Settings {
+        let settings = KubeadmSettings {
             etcd_api_call: Some(Duration::from_secs(20)),
-            ..Settings::default()
+            ..KubeadmSettings::default()
         };
-        let slow = Shared {
+        let slow = ClusterSettings {
             patience: 5,
             settings,
             ..shared()
@@ -428,13 +432,13 @@ mod tests {
         ];
         assert_eq!(join_timeouts(&slow, "v1.36.3"), expected);
 
-        let slow_with_defaults = Shared {
+        let slow_with_defaults = ClusterSettings {
             patience: 5,
             ..shared()
         };
         assert!(join_timeouts(&slow_with_defaults, "v1.30.0").is_empty());
 
-        let text = init(&slow, &policy("v1.36.3"), "cp-1", ADDRESS).expect("made");
+        let text = init_documents(&slow, &policy("v1.36.3"), "cp-1", ADDRESS).expect("made");
         assert_eq!(
             text.matches("leader-elect-renew-deadline\n").count(),
             2,
@@ -445,7 +449,7 @@ mod tests {
 
     #[test]
     fn plan_diff_and_apply_of_an_upgrade_get_the_new_version() {
-        let text = upgrade(&shared(), &policy("v1.37.0"), "v1.37.0").expect("made");
+        let text = upgrade_document(&shared(), &policy("v1.37.0"), "v1.37.0").expect("made");
 
         let document: Value = serde_saphyr::from_str(&text).expect("YAML");
         for part in ["plan", "diff", "apply"] {
@@ -465,10 +469,11 @@ mod tests {
             let policy = policy(version);
             let name = version.replace('.', "_");
 
-            let text = init(&shared, &policy, "cp-1", ADDRESS).expect("made");
+            let text = init_documents(&shared, &policy, "cp-1", ADDRESS).expect("made");
             insta::assert_snapshot!(format!("init_{name}"), text);
 
-            let text = join(&shared, &policy, "cp-2", ADDRESS, true, &discovery).expect("made");
+            let text =
+                join_document(&shared, &policy, "cp-2", ADDRESS, true, &discovery).expect("made");
             insta::assert_snapshot!(format!("join_{name}"), text);
         }
     }

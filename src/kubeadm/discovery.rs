@@ -23,8 +23,7 @@ pub struct Discovery {
 
 /// What discovery needs to know of the cluster.
 #[derive(Clone, Copy, Debug)]
-// RENAME: DiscoveryInput
-pub struct Known<'a> {
+pub struct DiscoveryInput<'a> {
     /// `IP:PORT`.
     pub endpoint: &'a str,
     /// The bootstrap token.
@@ -32,15 +31,14 @@ pub struct Known<'a> {
     /// The cluster's CA; empty before `kubeadm init`.
     pub ca: &'a [u8],
     /// The administrator's kubeconfig, if the mode needs it; empty before `kubeadm init`.
-    // RENAME: admin_kubeconfig
-    pub admin: &'a str,
+    pub admin_kubeconfig: &'a str,
 }
 
 #[derive(Debug, Error)]
 enum DiscoveryError {
-    #[error("{}: {}", path::CA, .0)]
+    #[error("{}: {}", path::CLUSTER_CA, .0)]
     CaNotPem(#[from] pem::Error),
-    #[error("{}: {}", path::CA, .0)]
+    #[error("{}: {}", path::CLUSTER_CA, .0)]
     CaNotX509(#[from] x509_parser::nom::Err<X509Error>),
     #[error("{}: {}", path::ADMIN_CONF, .0)]
     KubeconfigNotYaml(#[source] Box<serde_saphyr::Error>),
@@ -51,8 +49,7 @@ enum DiscoveryError {
 }
 
 impl DiscoveryMode {
-    // RENAME: needs_admin_kubeconfig
-    pub fn wants_admin(self) -> bool {
+    pub fn needs_admin_kubeconfig(self) -> bool {
         matches!(
             self,
             Self::FileWithEmbeddedCertificates | Self::FileWithExternalCertificates
@@ -65,8 +62,7 @@ impl Discovery {
     ///
     /// # Errors
     /// When the CA or the kubeconfig cannot be read.
-    // RENAME: new
-    pub fn of(mode: DiscoveryMode, input: &Known<'_>) -> Result<Self, String> {
+    pub fn new(mode: DiscoveryMode, input: &DiscoveryInput<'_>) -> Result<Self, String> {
         let result = match mode {
             DiscoveryMode::Token => Self::by_token(input),
             DiscoveryMode::File => Ok(Self::by_file_without_credentials(input)),
@@ -81,7 +77,7 @@ impl Discovery {
         result.map_err(|error| error.to_string())
     }
 
-    fn by_token(input: &Known<'_>) -> Result<Self, DiscoveryError> {
+    fn by_token(input: &DiscoveryInput<'_>) -> Result<Self, DiscoveryError> {
         let mut bootstrap_token =
             json!({"token": input.token, "apiServerEndpoint": input.endpoint});
         if input.ca.is_empty() {
@@ -96,25 +92,29 @@ impl Discovery {
         })
     }
 
-    fn by_file_without_credentials(input: &Known<'_>) -> Self {
+    fn by_file_without_credentials(input: &DiscoveryInput<'_>) -> Self {
         let mut discovery = Self::by_file(input, None);
         discovery.document["tlsBootstrapToken"] = json!(input.token);
         discovery
     }
 
-    fn by_file_with_token(input: &Known<'_>) -> Self {
+    fn by_file_with_token(input: &DiscoveryInput<'_>) -> Self {
         let user = format!("    token: {}\n", input.token);
         Self::by_file(input, Some(&user))
     }
 
-    fn by_file_with_embedded_certificates(input: &Known<'_>) -> Result<Self, DiscoveryError> {
-        let Credentials { cert, key } = Credentials::from_kubeconfig(input.admin)?;
+    fn by_file_with_embedded_certificates(
+        input: &DiscoveryInput<'_>,
+    ) -> Result<Self, DiscoveryError> {
+        let Credentials { cert, key } = Credentials::from_kubeconfig(input.admin_kubeconfig)?;
         let user = format!("    client-certificate-data: {cert}\n    client-key-data: {key}\n");
         Ok(Self::by_file(input, Some(&user)))
     }
 
-    fn by_file_with_external_certificates(input: &Known<'_>) -> Result<Self, DiscoveryError> {
-        let Credentials { cert, key } = Credentials::from_kubeconfig(input.admin)?;
+    fn by_file_with_external_certificates(
+        input: &DiscoveryInput<'_>,
+    ) -> Result<Self, DiscoveryError> {
+        let Credentials { cert, key } = Credentials::from_kubeconfig(input.admin_kubeconfig)?;
         let cert_path = path::DISCOVERY_CLIENT_CERT;
         let key_path = path::DISCOVERY_CLIENT_KEY;
         let user = format!("    client-certificate: {cert_path}\n    client-key: {key_path}\n");
@@ -125,7 +125,7 @@ impl Discovery {
         Ok(discovery)
     }
 
-    fn by_file(input: &Known<'_>, user: Option<&str>) -> Self {
+    fn by_file(input: &DiscoveryInput<'_>, user: Option<&str>) -> Self {
         let kubeconfig = render_kubeconfig(input, user);
         Self {
             document: json!({"file": {"kubeConfigPath": path::DISCOVERY_KUBECONFIG}}),
@@ -144,7 +144,7 @@ fn ca_hash(pem: &[u8]) -> Result<String, DiscoveryError> {
 }
 
 /// A kubeconfig with CA and server. `user`: the indented lines of its user's credentials.
-fn render_kubeconfig(input: &Known<'_>, user: Option<&str>) -> String {
+fn render_kubeconfig(input: &DiscoveryInput<'_>, user: Option<&str>) -> String {
     let ca = STANDARD.encode(input.ca);
     let endpoint = input.endpoint;
     let cluster = format!("certificate-authority-data: {ca}\n    server: https://{endpoint}");
@@ -195,11 +195,11 @@ mod tests {
     use super::*;
 
     const ADMIN: &str = "users:\n- name: a\n  user:\n    client-certificate-data: Q0VSVA==\n    client-key-data: S0VZ\n";
-    const INPUT: Known<'static> = Known {
+    const INPUT: DiscoveryInput<'static> = DiscoveryInput {
         endpoint: "10.0.0.2:6443",
         token: "abcdef.0123",
         ca: b"CA",
-        admin: ADMIN,
+        admin_kubeconfig: ADMIN,
     };
 
     #[test]
@@ -230,7 +230,7 @@ mod tests {
                 "client-key: /kinder/discovery-client-key.pem",
             ),
         ] {
-            let Discovery { document, files } = Discovery::of(mode, &INPUT).expect("made");
+            let Discovery { document, files } = Discovery::new(mode, &INPUT).expect("made");
 
             assert!(
                 document.to_string().contains(in_document),
@@ -249,7 +249,7 @@ mod tests {
         }
 
         let external =
-            Discovery::of(DiscoveryMode::FileWithExternalCertificates, &INPUT).expect("made");
+            Discovery::new(DiscoveryMode::FileWithExternalCertificates, &INPUT).expect("made");
         assert_eq!(
             external.files[1],
             ("/kinder/discovery-client-cert.pem", b"CERT".to_vec())
@@ -258,9 +258,9 @@ mod tests {
 
     #[test]
     fn before_there_is_a_ca_it_is_not_verified() {
-        let input = Known { ca: b"", ..INPUT };
+        let input = DiscoveryInput { ca: b"", ..INPUT };
 
-        let discovery = Discovery::of(DiscoveryMode::Token, &input).expect("made");
+        let discovery = Discovery::new(DiscoveryMode::Token, &input).expect("made");
 
         assert_eq!(
             discovery.document["bootstrapToken"]["unsafeSkipCAVerification"],
@@ -270,13 +270,13 @@ mod tests {
 
     #[test]
     fn a_ca_or_kubeconfig_without_a_certificate_is_refused() {
-        let error = Discovery::of(DiscoveryMode::Token, &INPUT).expect_err("no certificate");
+        let error = Discovery::new(DiscoveryMode::Token, &INPUT).expect_err("no certificate");
         assert!(error.starts_with("/etc/kubernetes/pki/ca.crt"));
 
-        let input = Known {
-            admin: "users: []",
+        let input = DiscoveryInput {
+            admin_kubeconfig: "users: []",
             ..INPUT
         };
-        assert!(Discovery::of(DiscoveryMode::FileWithEmbeddedCertificates, &input).is_err());
+        assert!(Discovery::new(DiscoveryMode::FileWithEmbeddedCertificates, &input).is_err());
     }
 }

@@ -114,7 +114,7 @@ mod tests {
     use super::*;
 
     fn overrides(settings: &str) -> KubeadmOverrides {
-        KubeadmOverrides::of(Some(&format!("kind: ClusterConfiguration\n{settings}")))
+        KubeadmOverrides::from_documents(Some(&format!("kind: ClusterConfiguration\n{settings}")))
             .expect("a document")
     }
 

@@ -5,7 +5,7 @@ use std::str::FromStr;
 use serde_json::{Map, Value, json};
 use thiserror::Error;
 
-use super::version_rules::{Policy, UnsupportedKeyAlgorithm, check_key_algorithm};
+use super::version_rules::{UnsupportedKeyAlgorithm, VersionRules, check_key_algorithm};
 use crate::cluster::node::path;
 
 /// The controller manager's flag. It stays off: joinder gives each node a range and routes it, and the controller would choose others.
@@ -100,25 +100,20 @@ pub struct KubeadmOverrides {
     /// kubeadm's `--v`.
     pub verbosity: Option<u8>,
     /// Run each phase as a command of its own.
-    // RENAME: run_phases_separately
-    pub phases: bool,
+    pub run_phases_separately: bool,
     /// How certificates get to the other control planes.
     pub copy_certs: CopyCerts,
     /// How joining nodes find the cluster; default: the mode in the topology.
     pub discovery: Option<DiscoveryMode>,
     /// Preflight errors to ignore; default: joinder's own list.
-    // RENAME: ignored_preflight_errors
-    pub ignored: Option<Vec<String>>,
+    pub ignored_preflight_errors: Option<Vec<String>>,
     /// The configuration API's version, `v1beta4`; default: the newest that kubeadm knows.
     pub config_api: Option<String>,
-    // RENAME: feature_gates
-    pub gates: Vec<(String, bool)>,
+    pub feature_gates: Vec<(String, bool)>,
     /// `encryptionAlgorithm` of the keys that kubeadm makes.
-    // RENAME: encryption_algorithm
-    pub encryption: Option<String>,
+    pub encryption_algorithm: Option<String>,
     /// Is there a folder of patches for kubeadm in the nodes?
-    // RENAME: has_patches_dir
-    pub patches: bool,
+    pub has_patches_dir: bool,
     /// Write documents even before there is a CA, without its hash.
     pub allow_no_ca: bool,
     /// Documents that are merged into those of the same kind after all other changes (RFC 7386).
@@ -147,18 +142,16 @@ fn summarize_yaml_error(error: &serde_saphyr::Error) -> String {
 
 impl KubeadmOverrides {
     /// The changes that a workflow makes by `cluster.kubeadm`.
-    // RENAME: from_documents
-    pub fn of(documents: Option<&str>) -> Result<Self, String> {
+    pub fn from_documents(documents: Option<&str>) -> Result<Self, String> {
         let mut overrides = Self::default();
         if let Some(text) = documents {
-            overrides.patch(text)?;
+            overrides.add_documents(text)?;
         }
         Ok(overrides)
     }
 
     /// Adds the documents of a file to those that are merged.
-    // RENAME: add_documents
-    pub fn patch(&mut self, text: &str) -> Result<(), String> {
+    pub fn add_documents(&mut self, text: &str) -> Result<(), String> {
         self.parse_and_add(text).map_err(|error| error.to_string())
     }
 
@@ -174,8 +167,7 @@ impl KubeadmOverrides {
     }
 
     /// kubeadm's `--v`; joinder needs the lines of level 5.
-    // RENAME: log_level
-    pub fn level(&self) -> u8 {
+    pub fn log_level(&self) -> u8 {
         self.verbosity.unwrap_or(5)
     }
 
@@ -183,9 +175,8 @@ impl KubeadmOverrides {
     ///
     /// # Errors
     /// When that is no version, or there is no such API.
-    // RENAME: version_rules
-    pub fn policy(&self, kubernetes: &str) -> Result<Policy, String> {
-        let policy = Policy::of(kubernetes)?;
+    pub fn version_rules(&self, kubernetes: &str) -> Result<VersionRules, String> {
+        let policy = VersionRules::for_version(kubernetes)?;
         match &self.config_api {
             Some(api) => policy
                 .with_config_api(api)
@@ -223,15 +214,15 @@ impl KubeadmOverrides {
     }
 
     fn apply_to_cluster(&self, cluster: &mut Value) {
-        if !self.gates.is_empty() {
+        if !self.feature_gates.is_empty() {
             let gates: Map<String, Value> = self
-                .gates
+                .feature_gates
                 .iter()
                 .map(|(name, is_enabled)| (name.clone(), json!(is_enabled)))
                 .collect();
             cluster["featureGates"] = gates.into();
         }
-        if let Some(algorithm) = &self.encryption {
+        if let Some(algorithm) = &self.encryption_algorithm {
             cluster["encryptionAlgorithm"] = json!(algorithm);
         }
 
@@ -266,11 +257,11 @@ impl KubeadmOverrides {
     }
 
     fn apply_node_settings(&self, document: &mut Value) {
-        if let Some(ignored) = &self.ignored {
+        if let Some(ignored) = &self.ignored_preflight_errors {
             document["nodeRegistration"]["ignorePreflightErrors"] = json!(ignored);
         }
-        if self.patches {
-            document["patches"] = json!({"directory": path::PATCHES});
+        if self.has_patches_dir {
+            document["patches"] = json!({"directory": path::PATCHES_DIR});
         }
     }
 
@@ -384,7 +375,7 @@ mod tests {
     fn patches_are_merged_into_documents_of_the_same_kind() {
         let mut overrides = KubeadmOverrides::default();
         let text = "kind: ClusterConfiguration\nnetworking: {podSubnet: null, dnsDomain: x}\nnew: {a: {b: null, c: 1}}\n---\nkind: InitConfiguration\nskipPhases: [addon]\n";
-        overrides.patch(text).expect("fine");
+        overrides.add_documents(text).expect("fine");
         let mut documents = [
             json!({"apiVersion": "v1", "kind": "ClusterConfiguration", "networking": {"podSubnet": "p", "serviceSubnet": "s"}}),
             json!({"kind": "KubeletConfiguration"}),
@@ -426,7 +417,7 @@ mod tests {
                 "cannot read ML-DSA-44 keys",
             ),
         ] {
-            let error = KubeadmOverrides::of(Some(text)).expect_err("wrong");
+            let error = KubeadmOverrides::from_documents(Some(text)).expect_err("wrong");
             assert!(error.contains(expected), "{text}: {error}");
         }
     }
@@ -435,10 +426,10 @@ mod tests {
     fn each_flag_changes_its_field() {
         let overrides = KubeadmOverrides {
             copy_certs: CopyCerts::Manual,
-            ignored: Some(vec!["Swap".into()]),
-            gates: vec![("A".into(), true), ("B".into(), false)],
-            encryption: Some("ECDSA-P384".into()),
-            patches: true,
+            ignored_preflight_errors: Some(vec!["Swap".into()]),
+            feature_gates: vec![("A".into(), true), ("B".into(), false)],
+            encryption_algorithm: Some("ECDSA-P384".into()),
+            has_patches_dir: true,
             ..KubeadmOverrides::default()
         };
         let mut documents = [

@@ -1,6 +1,6 @@
 //! The commands that make up `kubeadm init` and `kubeadm join`: one, or one for each phase.
 
-use super::version_rules::Policy;
+use super::version_rules::VersionRules;
 
 /// A kubeadm command and its additional flags.
 pub type Invocation = (&'static str, &'static [&'static str]);
@@ -14,7 +14,7 @@ const INIT_PHASES: &[Invocation] = &[
     INIT_ETCD,
     ("init phase control-plane all", &[]),
     ("init phase kubelet-start", &[]),
-    (WANTS_API_SERVER, &[]),
+    (FIRST_PHASE_WITH_API_SERVER, &[]),
     UPLOAD_CERTS,
     ("init phase mark-control-plane", &[]),
     ("init phase bootstrap-token", &[]),
@@ -41,8 +41,7 @@ const CONTROL_PLANE_JOIN_PHASES_BEFORE_1_33: &[Invocation] = &[
 const WORKER_JOIN_PHASES: &[Invocation] = &[JOIN_PREFLIGHT, JOIN_KUBELET_START];
 
 /// The first phase of `kubeadm init` that needs the API server.
-// RENAME: FIRST_PHASE_WITH_API_SERVER
-pub const WANTS_API_SERVER: &str = "init phase upload-config all";
+pub const FIRST_PHASE_WITH_API_SERVER: &str = "init phase upload-config all";
 const UPLOAD_CERTS: Invocation = ("init phase upload-certs", &["--upload-certs"]);
 const INIT_ETCD: Invocation = ("init phase etcd local", &[]);
 const JOIN_PREFLIGHT: Invocation = ("join phase preflight", &[]);
@@ -51,8 +50,7 @@ const JOIN_KUBELET_START: Invocation = ("join phase kubelet-start", &[]);
 const ETCD_JOIN: Invocation = ("join phase etcd-join", &[]);
 const CONTROL_PLANE_JOIN: Invocation = ("join phase control-plane-join all", &[]);
 
-// RENAME: init_commands
-pub fn init(in_phases: bool, upload_certs: bool, stacked_etcd: bool) -> Vec<Invocation> {
+pub fn init_commands(in_phases: bool, upload_certs: bool, stacked_etcd: bool) -> Vec<Invocation> {
     if !in_phases {
         let flags: &[&str] = if upload_certs {
             &["--upload-certs"]
@@ -72,11 +70,10 @@ pub fn init(in_phases: bool, upload_certs: bool, stacked_etcd: bool) -> Vec<Invo
     phases
 }
 
-// RENAME: join_commands
-pub fn join(
+pub fn join_commands(
     in_phases: bool,
     is_control_plane: bool,
-    policy: &Policy,
+    policy: &VersionRules,
     stacked_etcd: bool,
 ) -> Vec<Invocation> {
     if !in_phases {
@@ -102,17 +99,20 @@ mod tests {
 
     #[test]
     fn phases_depend_on_role_version_and_etcd() {
-        let new = Policy::of("v1.36.3").expect("a version");
-        let old = Policy::of("v1.31.0").expect("a version");
-        assert_eq!(join(false, true, &new, true), [("join", &[][..])]);
-        assert_eq!(join(true, true, &new, true).len(), 6);
-        assert_eq!(join(true, true, &new, false).len(), 5);
-        assert_eq!(join(true, true, &old, true).len(), 4);
-        assert_eq!(join(true, false, &new, true), WORKER_JOIN_PHASES);
+        let new = VersionRules::for_version("v1.36.3").expect("a version");
+        let old = VersionRules::for_version("v1.31.0").expect("a version");
+        assert_eq!(join_commands(false, true, &new, true), [("join", &[][..])]);
+        assert_eq!(join_commands(true, true, &new, true).len(), 6);
+        assert_eq!(join_commands(true, true, &new, false).len(), 5);
+        assert_eq!(join_commands(true, true, &old, true).len(), 4);
+        assert_eq!(join_commands(true, false, &new, true), WORKER_JOIN_PHASES);
 
-        assert_eq!(init(false, true, true), [("init", &["--upload-certs"][..])]);
-        assert_eq!(init(true, true, true).len(), 12);
-        assert_eq!(init(true, false, true).len(), 11);
-        assert_eq!(init(true, false, false).len(), 10);
+        assert_eq!(
+            init_commands(false, true, true),
+            [("init", &["--upload-certs"][..])]
+        );
+        assert_eq!(init_commands(true, true, true).len(), 12);
+        assert_eq!(init_commands(true, false, true).len(), 11);
+        assert_eq!(init_commands(true, false, false).len(), 10);
     }
 }

@@ -11,12 +11,12 @@ use super::predict::{
 };
 use crate::cluster::node::{Node, Role};
 use crate::cluster::observe::Observer;
-use crate::cluster::{Absent, member_list};
-use crate::event::upstream::etcd::MAX_LEARNERS;
-use crate::event::{EtcdSample, Limits, Member};
+use crate::cluster::{AbsentNode, member_list};
+use crate::event::upstream::etcd::DEFAULT_MAX_LEARNERS;
+use crate::event::{EtcdSample, JoinTimeouts, Member};
 use crate::state::ClusterState;
-use crate::sys::clock::{Stamp, human};
-use crate::sys::wait::{Patience, extended, last_seen};
+use crate::sys::clock::{Stamp, human_duration};
+use crate::sys::wait::{WaitOptions, extend_by_patience, sample_until};
 
 const QUERY_TIMEOUT: Duration = Duration::from_secs(3);
 /// Samples come at least once a second; an older one may be out of date.
@@ -34,8 +34,7 @@ done 2>/dev/null
 echo "version $(kubeadm version -o short)""#;
 
 /// May the next control plane join now? `absent`: control planes whose containers do not run.
-// RENAME: advise_now
-pub async fn advice(nodes: &[Arc<Node>], absent: &[Absent], observer: &Observer) -> Advice {
+pub async fn advise_now(nodes: &[Arc<Node>], absent: &[AbsentNode], observer: &Observer) -> Advice {
     let situation = probe_cluster(nodes, absent, observer).await;
     advise(&situation)
 }
@@ -44,14 +43,13 @@ pub async fn advice(nodes: &[Arc<Node>], absent: &[Absent], observer: &Observer)
 ///
 /// # Errors
 /// Why that cannot be predicted.
-// RENAME: predict_now
-pub async fn predict(
+pub async fn predict_now(
     nodes: &[Arc<Node>],
-    absent: &[Absent],
+    absent: &[AbsentNode],
     observer: &Observer,
     joining: Vec<String>,
     in_parallel: bool,
-    timeouts: Limits,
+    timeouts: JoinTimeouts,
 ) -> Result<Prediction, String> {
     wait_for_fresh_samples(nodes, observer).await;
 
@@ -64,15 +62,15 @@ pub async fn predict(
 /// Changes that were made just now are only in the next samples. A node without a new sample counts as one that could not be asked.
 async fn wait_for_fresh_samples(nodes: &[Arc<Node>], observer: &Observer) {
     let began = Stamp::now();
-    let patience = Patience {
+    let patience = WaitOptions {
         limit: MAX_SAMPLE_AGE,
-        every: POLL_INTERVAL,
+        interval: POLL_INTERVAL,
         stop: CancellationToken::new(),
     };
 
-    last_seen(
+    sample_until(
         &patience,
-        async || observer.look(|state| are_samples_newer(state, nodes, began)),
+        async || observer.read_state(|state| are_samples_newer(state, nodes, began)),
         |are_fresh| *are_fresh,
     )
     .await;
@@ -82,12 +80,16 @@ async fn wait_for_fresh_samples(nodes: &[Arc<Node>], observer: &Observer) {
 fn are_samples_newer(state: &ClusterState, nodes: &[Arc<Node>], time: Stamp) -> bool {
     nodes
         .iter()
-        .filter_map(|node| state.last(&node.name))
-        .all(|sample| sample.seen > time)
+        .filter_map(|node| state.last_sample(&node.name))
+        .all(|sample| sample.observed_at > time)
 }
 
 /// What a join would meet.
-async fn probe_cluster(nodes: &[Arc<Node>], absent: &[Absent], observer: &Observer) -> Situation {
+async fn probe_cluster(
+    nodes: &[Arc<Node>],
+    absent: &[AbsentNode],
+    observer: &Observer,
+) -> Situation {
     let control_planes: Vec<&Node> = nodes
         .iter()
         .map(Arc::as_ref)
@@ -97,7 +99,7 @@ async fn probe_cluster(nodes: &[Arc<Node>], absent: &[Absent], observer: &Observ
     let queries = join_all(control_planes.iter().map(|node| QueriedNode::query(node)));
     let (member_list, queried) = tokio::join!(read_member_list(&control_planes), queries);
 
-    observer.look(|state| build_situation(state, &queried, absent, member_list))
+    observer.read_state(|state| build_situation(state, &queried, absent, member_list))
 }
 
 /// The member list of the first member that has a quorum.
@@ -119,13 +121,13 @@ async fn read_member_list(nodes: &[&Node]) -> Result<Vec<Member>, String> {
 fn build_situation(
     state: &ClusterState,
     queried: &[QueriedNode<'_>],
-    absent: &[Absent],
+    absent: &[AbsentNode],
     member_list: Result<Vec<Member>, String>,
 ) -> Situation {
     let now = Stamp::now();
     let members = match &member_list {
         Ok(members) => members.clone(),
-        Err(_) => state.newest_list().cloned().unwrap_or_default(),
+        Err(_) => state.newest_member_list().cloned().unwrap_or_default(),
     };
 
     let mut nodes: Vec<ControlPlaneProbe> = queried
@@ -156,10 +158,10 @@ fn joining_kubeadm_version(queried: &[QueriedNode<'_>], members: &[Member]) -> O
 }
 
 fn has_started_member(node: &Node, members: &[Member]) -> bool {
-    Member::of_node(members, &node.name, node.address).is_some_and(Member::started)
+    Member::find_for_node(members, &node.name, node.address).is_some_and(Member::has_started)
 }
 
-fn absent_node_probe(node: &Absent) -> ControlPlaneProbe {
+fn absent_node_probe(node: &AbsentNode) -> ControlPlaneProbe {
     let reason = UnknownLearnerLimit::ContainerNotRunning {
         state: node.state.clone(),
     };
@@ -183,7 +185,7 @@ struct QueriedNode<'a> {
 
 impl<'a> QueriedNode<'a> {
     async fn query(node: &'a Node) -> Self {
-        let facts = match node.script(NODE_FACTS_SCRIPT, &[], QUERY_TIMEOUT).await {
+        let facts = match node.run_script(NODE_FACTS_SCRIPT, &[], QUERY_TIMEOUT).await {
             Ok(output) => NodeFacts::parse(&output),
             Err(error) => NodeFacts {
                 max_learners: Err(UnknownLearnerLimit::QueryFailed(error.to_string())),
@@ -197,18 +199,20 @@ impl<'a> QueriedNode<'a> {
     /// Adds what the samples of its member show.
     fn to_probe(&self, state: &ClusterState, now: Stamp) -> ControlPlaneProbe {
         let name = &self.node.name;
-        let sample = state.last(name);
+        let sample = state.last_sample(name);
         let status = sample.and_then(|sample| sample.status.as_ref());
         let metrics = state.nodes.get(name).and_then(|node| node.metrics.as_ref());
 
         ControlPlaneProbe {
             name: name.clone(),
             address: Some(self.node.address),
-            reply: member_reply(sample, state.lost(name), now),
+            reply: member_reply(sample, state.lost_reason(name), now),
             max_learners: self.facts.max_learners.clone(),
             kubeadm_runs: self.facts.kubeadm_runs,
             last_status: state.last_status(name).cloned(),
-            connections: status.and_then(|status| state.held(status.id)).cloned(),
+            connections: status
+                .and_then(|status| state.connections_of(status.id))
+                .cloned(),
             lacks_peer_metric: metrics.is_some_and(|(_, metrics)| metrics.lacks_active_peers),
         }
     }
@@ -251,7 +255,7 @@ fn parse_max_learners(etcd_argv: &[&str]) -> Result<usize, UnknownLearnerLimit> 
         Some(value) => value
             .parse()
             .map_err(|_| UnknownLearnerLimit::InvalidFlag(value.to_owned())),
-        None => Ok(MAX_LEARNERS),
+        None => Ok(DEFAULT_MAX_LEARNERS),
     }
 }
 
@@ -274,9 +278,9 @@ fn member_reply(sample: Option<&EtcdSample>, agent_error: Option<&str>, now: Sta
         return MemberReply::NotAsked("there is no sample yet".to_owned());
     };
 
-    let age = now.since(sample.seen);
-    if age > extended(MAX_SAMPLE_AGE) {
-        return MemberReply::NotAsked(format!("there was no sample for {}", human(age)));
+    let age = now.since(sample.observed_at);
+    if age > extend_by_patience(MAX_SAMPLE_AGE) {
+        return MemberReply::NotAsked(format!("there was no sample for {}", human_duration(age)));
     }
 
     match &sample.status {
@@ -289,7 +293,7 @@ fn member_reply(sample: Option<&EtcdSample>, agent_error: Option<&str>, now: Sta
 mod tests {
     use super::*;
     use crate::event::{EtcdMetrics, MemberId, MemberStatus};
-    use crate::state::Since;
+    use crate::state::ObservedSince;
 
     #[test]
     fn a_nodes_answer_is_read() {
@@ -333,13 +337,13 @@ mod tests {
 
     fn refused_sample(seconds: u64) -> EtcdSample {
         EtcdSample {
-            seen: second(seconds),
+            observed_at: second(seconds),
             members: None,
             status: None,
             error: Some("refused".to_owned()),
-            gap_ms: None,
-            looks: 1,
-            missed: 0,
+            ms_since_last_list: None,
+            samples_taken: 1,
+            samples_missed: 0,
         }
     }
 
@@ -388,25 +392,32 @@ mod tests {
             active_peers: peers.iter().copied().map(MemberId).collect(),
             ..EtcdMetrics::default()
         };
-        state.metrics(seconds, "cp-1", second(seconds), &metrics);
+        state.apply_metrics(seconds, "cp-1", second(seconds), &metrics);
     }
 
-    fn connected_since(state: &ClusterState, peer: u64) -> Option<Since> {
-        state.held(MemberId(1))?.get(&MemberId(peer)).copied()
+    fn connected_since(state: &ClusterState, peer: u64) -> Option<ObservedSince> {
+        state
+            .connections_of(MemberId(1))?
+            .get(&MemberId(peer))
+            .copied()
     }
 
-    fn since(seconds: u64, begin_seen: bool) -> Since {
-        Since {
-            at: second(seconds),
-            begin_seen,
+    fn since(seconds: u64, begin_seen: bool) -> ObservedSince {
+        ObservedSince {
+            time: second(seconds),
+            is_start_observed: begin_seen,
         }
     }
 
     #[test]
     fn connections_count_since_they_were_reported_and_start_again_after_silence() {
         let mut state = ClusterState::default();
-        state.sample(1, "cp-1", &answered_sample(1));
-        assert_eq!(state.held(MemberId(1)), None, "its metrics were not read");
+        state.apply_sample(1, "cp-1", &answered_sample(1));
+        assert_eq!(
+            state.connections_of(MemberId(1)),
+            None,
+            "its metrics were not read"
+        );
 
         report_peers(&mut state, 2, &[2]);
         report_peers(&mut state, 5, &[2, 3]);
@@ -417,7 +428,7 @@ mod tests {
         report_peers(&mut state, 11, &[2, 3]);
         assert_eq!(connected_since(&state, 2), Some(since(11, true)));
 
-        state.sample(12, "cp-1", &refused_sample(12));
-        assert_eq!(state.held(MemberId(1)), None);
+        state.apply_sample(12, "cp-1", &refused_sample(12));
+        assert_eq!(state.connections_of(MemberId(1)), None);
     }
 }

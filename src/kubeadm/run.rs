@@ -3,7 +3,7 @@
 use thiserror::Error;
 use tokio::time::Instant;
 
-use crate::agent::{Output, Pipe};
+use crate::agent::{Pipe, ProcessEvent};
 use crate::cluster::node::{Node, NodeError, path};
 use crate::event::Event;
 use crate::event::upstream::kubeadm;
@@ -23,7 +23,7 @@ const KILLED_MESSAGE: &str = "it was killed";
 /// Why a kubeadm command did not succeed.
 #[derive(Debug, Error)]
 pub enum KubeadmError {
-    #[error("kubeadm {command} failed on {node} {}: {error}", kubeadm::in_phase(.phase.as_deref()))]
+    #[error("kubeadm {command} failed on {node} {}: {error}", kubeadm::describe_phase(.phase.as_deref()))]
     Failed {
         /// `init`, `join`.
         command: String,
@@ -37,12 +37,8 @@ pub enum KubeadmError {
     Stopped { command: String, node: String },
     #[error(transparent)]
     Node(#[from] NodeError),
-    #[error("cannot write kubeadm's configuration for {node}: {why}")]
-    Config {
-        node: String,
-        // RENAME: reason
-        why: String,
-    },
+    #[error("cannot write kubeadm's configuration for {node}: {reason}")]
+    Config { node: String, reason: String },
 }
 
 /// Runs kubeadm commands, and reports what they do.
@@ -50,13 +46,11 @@ pub struct Kubeadm {
     /// Receives lines and phases.
     pub events: Bus,
     /// Removes secrets from each line.
-    // RENAME: redactor
-    pub redact: Redactor,
+    pub redactor: Redactor,
     /// A soft stop ends the command in the node.
     pub stop: Stop,
     /// kubeadm's `--v`.
-    // RENAME: log_level
-    pub level: u8,
+    pub log_level: u8,
 }
 
 impl Kubeadm {
@@ -64,19 +58,18 @@ impl Kubeadm {
     ///
     /// # Errors
     /// [`KubeadmError`]; [`KubeadmError::Failed`] has kubeadm's own error.
-    // RENAME: run_with_config
-    pub async fn run(
+    pub async fn run_with_config(
         &self,
         node: &Node,
         command: &str,
         config: &str,
         args: &[&str],
     ) -> Result<(), KubeadmError> {
-        node.write(path::KUBEADM_CONFIG, 0o600, config.as_bytes())
+        node.write_file(path::KUBEADM_CONFIG, 0o600, config.as_bytes())
             .await?;
 
         let args = [&["--config", path::KUBEADM_CONFIG], args].concat();
-        self.plain(node, command, &args).await
+        self.run_without_config(node, command, &args).await
     }
 
     /// Runs `kubeadm reset`, which takes the node's member out of etcd.
@@ -84,7 +77,7 @@ impl Kubeadm {
     /// # Errors
     /// As [`Kubeadm::run`]. If the member could not be removed, kubeadm only warns.
     pub async fn reset(&self, node: &Node) -> Result<(), KubeadmError> {
-        self.plain(
+        self.run_without_config(
             node,
             "reset",
             &["--force", "--cri-socket", path::CRI_ENDPOINT],
@@ -96,8 +89,7 @@ impl Kubeadm {
     ///
     /// # Errors
     /// As [`Kubeadm::run`].
-    // RENAME: run_without_config
-    pub async fn plain(
+    pub async fn run_without_config(
         &self,
         node: &Node,
         command: &str,
@@ -118,10 +110,10 @@ impl Kubeadm {
         let phase = transcript.final_phase(error.as_deref());
         self.events.publish(Event::KubeadmFinished {
             node: node.name.clone(),
-            code: exit.and_then(Exit::code),
+            exit_code: exit.and_then(Exit::code),
             phase: phase.clone(),
             error: error.clone(),
-            took: began.elapsed(),
+            duration: began.elapsed(),
         });
 
         let error = match result? {
@@ -146,7 +138,7 @@ impl Kubeadm {
     }
 
     fn command_line(&self, command: &str, args: &[&str]) -> Vec<String> {
-        let verbosity = format!("--v={}", self.level);
+        let verbosity = format!("--v={}", self.log_level);
 
         let mut argv = vec!["kubeadm"];
         argv.extend(command.split(' '));
@@ -163,31 +155,31 @@ impl Kubeadm {
         transcript: &mut Transcript,
     ) -> Result<Exit, NodeError> {
         let mut process = node.agent().run(argv);
-        let mut redactor = self.redact.lines_to_judge();
+        let mut redactor = self.redactor.lines_to_judge();
 
         while let Some(output) = process.next_or_stop(&self.stop).await {
             match output? {
-                Output::Line {
+                ProcessEvent::Line {
                     pipe,
-                    seen,
+                    time: seen,
                     text,
-                    more,
+                    continues: more,
                 } => {
-                    let line = redactor.piece(&text, more);
+                    let line = redactor.apply_to_piece(&text, more);
                     // the raw line: the text that replaces a secret looks like a phase
                     self.publish_new_phase(node, &text, seen, transcript);
                     self.events.publish(Event::KubeadmLine {
                         node: node.name.clone(),
-                        seen,
+                        observed_at: seen,
                         line: line.clone(),
                     });
                     transcript.append(pipe, line, more);
                 }
-                Output::Exited { .. } if process.is_stopped() => break,
-                Output::Exited {
+                ProcessEvent::Exited { .. } if process.is_stopped() => break,
+                ProcessEvent::Exited {
                     code: Some(code), ..
                 } => return Ok(Exit::Code(code)),
-                Output::Exited { code: None, .. } => return Ok(Exit::Killed),
+                ProcessEvent::Exited { code: None, .. } => return Ok(Exit::Killed),
             }
         }
         Ok(Exit::Stopped)
@@ -195,7 +187,7 @@ impl Kubeadm {
 
     /// Does nothing unless the line announces another phase than the current one.
     fn publish_new_phase(&self, node: &Node, line: &str, time: Stamp, transcript: &mut Transcript) {
-        let Some(phase) = kubeadm::phase(line) else {
+        let Some(phase) = kubeadm::parse_phase(line) else {
             return;
         };
         if transcript.current_phase.as_deref() == Some(phase) {
@@ -205,7 +197,7 @@ impl Kubeadm {
         transcript.current_phase = Some(phase.to_owned());
         self.events.publish(Event::KubeadmPhase {
             node: node.name.clone(),
-            seen: time,
+            observed_at: time,
             phase: phase.to_owned(),
         });
     }
@@ -270,7 +262,7 @@ impl Transcript {
             return None;
         }
 
-        match kubeadm::error(&self.recent_lines) {
+        match kubeadm::find_error(&self.recent_lines) {
             None if exit == Some(Exit::Killed) => Some(KILLED_MESSAGE.to_owned()),
             error => error,
         }

@@ -7,8 +7,7 @@ use crate::event::upstream::etcd;
 
 /// The rules for one version of Kubernetes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-// RENAME: VersionRules
-pub struct Policy {
+pub struct VersionRules {
     version: Version,
     /// Default: the newest that this kubeadm knows.
     chosen_config_api: Option<ConfigApi>,
@@ -31,13 +30,12 @@ pub(super) enum ConfigApiError {
     Unknown(String),
 }
 
-impl Policy {
+impl VersionRules {
     /// The rules for `v1.36.3` or `1.36.3`.
     ///
     /// # Errors
     /// If that is not a version, or one that is too old.
-    // RENAME: for_version
-    pub fn of(text: &str) -> Result<Self, String> {
+    pub fn for_version(text: &str) -> Result<Self, String> {
         let version = Version::parse(text.trim().trim_start_matches('v')).map_err(|error| {
             format!("{text:?} is not a Kubernetes version such as v1.36.3: {error}")
         })?;
@@ -69,8 +67,7 @@ impl Policy {
     }
 
     /// v1beta4 came with 1.31. It writes extra arguments as a list of name and value, v1beta3 as a map.
-    // RENAME: uses_v1beta4
-    pub fn v1beta4(&self) -> bool {
+    pub fn uses_v1beta4(&self) -> bool {
         match self.chosen_config_api {
             Some(api) => api == ConfigApi::V1beta4,
             None => self.is_at_least(31),
@@ -84,7 +81,7 @@ impl Policy {
 
     /// The `apiVersion` of kubeadm's documents.
     pub fn config_api_version(&self) -> &'static str {
-        if self.v1beta4() {
+        if self.uses_v1beta4() {
             "kubeadm.k8s.io/v1beta4"
         } else {
             "kubeadm.k8s.io/v1beta3"
@@ -113,8 +110,7 @@ impl Policy {
     ///
     /// # Errors
     /// They came with 1.31.
-    // RENAME: check_has_timeouts
-    pub fn timeouts(&self) -> Result<(), String> {
+    pub fn check_has_timeouts(&self) -> Result<(), String> {
         if self.has_timeouts() {
             return Ok(());
         }
@@ -128,8 +124,7 @@ impl Policy {
     ///
     /// # Errors
     /// Since 1.36 it always writes flags that came with etcd 3.6 (`phases/etcd/local.go`).
-    // RENAME: check_can_start_etcd
-    pub fn runs_etcd(&self, etcd: &str) -> Result<(), String> {
+    pub fn check_can_start_etcd(&self, etcd: &str) -> Result<(), String> {
         let is_before_3_6 =
             Version::parse(etcd).is_ok_and(|etcd| (etcd.major, etcd.minor) < (3, 6));
         if !is_before_3_6 || !self.is_at_least(36) {
@@ -147,8 +142,7 @@ impl Policy {
     }
 
     /// Checks that a join can be run in stages.
-    // RENAME: check_can_join_in_stages
-    pub fn stages(&self) -> Result<(), String> {
+    pub fn check_can_join_in_stages(&self) -> Result<(), String> {
         if self.has_etcd_join_phase() {
             return Ok(());
         }
@@ -209,8 +203,8 @@ pub const SKIPPED_AFTER_ETCD: &str =
 mod tests {
     use super::*;
 
-    fn policy(version: &str) -> Policy {
-        Policy::of(version).expect("a version")
+    fn policy(version: &str) -> VersionRules {
+        VersionRules::for_version(version).expect("a version")
     }
 
     #[test]
@@ -222,7 +216,7 @@ mod tests {
         ] {
             assert_eq!(policy(version).config_api_version(), api);
         }
-        assert!(Policy::of("latest").is_err());
+        assert!(VersionRules::for_version("latest").is_err());
 
         for (version, chosen, api) in [
             ("v1.36.3", "v1beta3", Some("kubeadm.k8s.io/v1beta3")),
@@ -251,12 +245,13 @@ mod tests {
             ("v1.31.14", "v1.38.0-alpha.1.12+0123456789abcd"),
         ] {
             assert_eq!(
-                Policy::of(last_with_each).map(|policy| policy.etcd_health_check()),
+                VersionRules::for_version(last_with_each).map(|policy| policy.etcd_health_check()),
                 Ok(HealthCheck::Each),
                 "{last_with_each}"
             );
             assert_eq!(
-                Policy::of(first_with_majority).map(|policy| policy.etcd_health_check()),
+                VersionRules::for_version(first_with_majority)
+                    .map(|policy| policy.etcd_health_check()),
                 Ok(HealthCheck::Majority),
                 "{first_with_majority}"
             );
@@ -272,7 +267,7 @@ mod tests {
             ("v1.36.3", "3.5.35", false),
         ] {
             assert_eq!(
-                policy(kubernetes).runs_etcd(etcd).is_ok(),
+                policy(kubernetes).check_can_start_etcd(etcd).is_ok(),
                 can_start,
                 "{kubernetes} {etcd}"
             );
@@ -281,10 +276,12 @@ mod tests {
 
     #[test]
     fn stages_need_the_phase_etcd_join() {
-        let error = policy("v1.32.9").stages().expect_err("too old");
+        let error = policy("v1.32.9")
+            .check_can_join_in_stages()
+            .expect_err("too old");
         assert!(error.contains("1.32.9 has no phase etcd-join"));
 
-        assert!(policy("v1.33.0").stages().is_ok());
-        assert!(policy("v1.37.2").stages().is_ok());
+        assert!(policy("v1.33.0").check_can_join_in_stages().is_ok());
+        assert!(policy("v1.37.2").check_can_join_in_stages().is_ok());
     }
 }

@@ -5,4 +5,4 @@ mod skipped_lines;
 pub(crate) mod statistics;
 mod workflow_name;
 
-pub use file::{Entry as LedgerEntry, merge};
+pub use file::{LedgerEntry, merge_ledgers};

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::event::Work;
-use crate::state::{Case, CaseEnd, State};
-use crate::sys::clock::human;
+use crate::event::Operation;
+use crate::state::{Case, CaseStatus, RunState};
+use crate::sys::clock::human_duration;
 
 const CONFIDENCE: f64 = 0.95;
 /// Each step halves the interval; this many exhaust the precision of a float.
@@ -16,23 +16,21 @@ const BISECTION_STEPS: usize = 60;
 /// The result of a round, the worst last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-// RENAME: RoundOutcome
-pub(crate) enum Outcome {
+pub(crate) enum RoundOutcome {
     Passed,
     /// Something could not be observed, or the machine was too busy.
     Inconclusive,
     Failed,
 }
 
-impl Outcome {
+impl RoundOutcome {
     /// `None` if a signal stopped it, because then it does not count.
-    // RENAME: from_case
-    pub(crate) fn of(case: &Case) -> Option<Self> {
-        match case.end() {
-            CaseEnd::Passed | CaseEnd::Left => Some(Self::Passed),
-            CaseEnd::Failed => Some(Self::Failed),
-            CaseEnd::Inconclusive => Some(Self::Inconclusive),
-            CaseEnd::Stopped => None,
+    pub(crate) fn from_case(case: &Case) -> Option<Self> {
+        match case.status() {
+            CaseStatus::Passed | CaseStatus::PassedWithLeftovers => Some(Self::Passed),
+            CaseStatus::Failed => Some(Self::Failed),
+            CaseStatus::Inconclusive => Some(Self::Inconclusive),
+            CaseStatus::Stopped => None,
         }
     }
 }
@@ -48,16 +46,16 @@ pub(super) struct Tally {
 }
 
 impl Tally {
-    pub(super) fn add(&mut self, outcome: Outcome, join_time: Option<Duration>) {
+    pub(super) fn add(&mut self, outcome: RoundOutcome, join_time: Option<Duration>) {
         match outcome {
-            Outcome::Passed => {
+            RoundOutcome::Passed => {
                 self.passed += 1;
                 if let Some(join_time) = join_time {
                     self.join_times.push(join_time);
                 }
             }
-            Outcome::Failed => self.failed += 1,
-            Outcome::Inconclusive => self.inconclusive += 1,
+            RoundOutcome::Failed => self.failed += 1,
+            RoundOutcome::Inconclusive => self.inconclusive += 1,
         }
     }
 
@@ -76,7 +74,7 @@ impl Tally {
     }
 
     pub(super) fn join_time_quantile(&self, fraction: f64) -> Option<String> {
-        quantile(&self.join_times, fraction).map(human)
+        quantile(&self.join_times, fraction).map(human_duration)
     }
 
     fn summarize(&self) -> String {
@@ -105,25 +103,29 @@ impl Tally {
 }
 
 /// A line for each case with several rounds, in the order of their first rounds.
-// RENAME: summarize_rounds
-pub(crate) fn lines(run: &State) -> Vec<String> {
+pub(crate) fn summarize_rounds(run: &RunState) -> Vec<String> {
     let mut first_rounds: Vec<&Case> = Vec::new();
     let mut tallies_by_name_and_file: BTreeMap<&str, BTreeMap<&str, Tally>> = BTreeMap::new();
-    for case in run.done.iter().filter(|case| case.rounds > 1) {
-        let tallies_by_file = tallies_by_name_and_file.entry(case.base()).or_default();
+    for case in run.finished_cases.iter().filter(|case| case.rounds > 1) {
+        let tallies_by_file = tallies_by_name_and_file
+            .entry(case.name_without_round())
+            .or_default();
         if !tallies_by_file.contains_key(case.file.as_str()) {
             first_rounds.push(case);
         }
 
         let tally = tallies_by_file.entry(&case.file).or_default();
-        if let Some(outcome) = Outcome::of(case) {
-            tally.add(outcome, case.works.get(&Work::Joins).copied());
+        if let Some(outcome) = RoundOutcome::from_case(case) {
+            tally.add(
+                outcome,
+                case.operation_durations.get(&Operation::Joins).copied(),
+            );
         }
     }
 
     let mut lines = Vec::new();
     for case in first_rounds {
-        let name = case.base();
+        let name = case.name_without_round();
         let tallies_by_file = &tallies_by_name_and_file[name];
         let summary = tallies_by_file[case.file.as_str()].summarize();
         if tallies_by_file.len() == 1 {
@@ -166,16 +168,17 @@ fn binomial_cdf(rounds: usize, max_failures: usize, failure_rate: f64) -> f64 {
     for failures in 0..=max_failures {
         let successes = rounds - failures;
         if failures > 0 {
-            log_combinations += (count(successes + 1) / count(failures)).ln();
+            log_combinations += (count_as_f64(successes + 1) / count_as_f64(failures)).ln();
         }
-        sum += (log_combinations + count(failures) * log_failure + count(successes) * log_success)
+        sum += (log_combinations
+            + count_as_f64(failures) * log_failure
+            + count_as_f64(successes) * log_success)
             .exp();
     }
     sum
 }
 
-// RENAME: count_as_f64
-pub(crate) fn count(number: usize) -> f64 {
+pub(crate) fn count_as_f64(number: usize) -> f64 {
     f64::from(u32::try_from(number).unwrap_or(u32::MAX))
 }
 
@@ -184,8 +187,8 @@ pub(crate) fn quantile(durations: &[Duration], fraction: f64) -> Option<Duration
     let mut sorted = durations.to_vec();
     sorted.sort();
 
-    let min_rank = fraction * count(sorted.len());
-    let rank = (1..=sorted.len()).find(|rank| count(*rank) >= min_rank)?;
+    let min_rank = fraction * count_as_f64(sorted.len());
+    let rank = (1..=sorted.len()).find(|rank| count_as_f64(*rank) >= min_rank)?;
     Some(sorted[rank - 1])
 }
 

@@ -12,8 +12,8 @@ use crate::image::ImageError;
 use crate::image::version::{Version, VersionRequest};
 use crate::invariant::Invariants;
 use crate::kubeadm::overrides::KubeadmOverrides;
-use crate::workflow::file::{Node, Problem, decode};
-use crate::workflow::{ClusterSpec, Findings, Load, Named, Path, Scalar};
+use crate::workflow::file::{Problem, YamlNode, decode};
+use crate::workflow::{ClusterSpec, Findings, KeyPath, Load, OrderedMap, Scalar};
 
 /// A workflow of joinder: which cluster is created, what is done to it, and what is expected.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
@@ -26,13 +26,13 @@ pub struct Workflow {
     pub summary: String,
     /// Values for `{{ .vars.NAME }}`. `--var` and the matrix override them; they override those of imported files.
     #[serde(default)]
-    pub vars: Named<Scalar>,
+    pub vars: OrderedMap<Scalar>,
     /// Environment of `cmd` tasks, in addition to joinder's own; `{{ .env.NAME }}` reads it.
     #[serde(default)]
-    pub env: Named<Scalar>,
+    pub env: OrderedMap<Scalar>,
     /// Each combination of its values is one case; `{{ .vars.NAME }}` reads the choice.
     #[serde(default)]
-    pub matrix: Named<Vec<Scalar>>,
+    pub matrix: OrderedMap<Vec<Scalar>>,
     /// The cluster.
     #[serde(default)]
     pub cluster: ClusterSpec,
@@ -84,7 +84,7 @@ pub(super) enum NoPlan {
 
 /// Plans one case. Errors go to `problems`; there can be some even if a plan is returned.
 pub(super) fn plan_case(
-    root: &Node,
+    root: &YamlNode,
     inputs: CaseInputs<'_>,
     problems: &mut Vec<Problem>,
 ) -> Result<Plan, NoPlan> {
@@ -98,13 +98,13 @@ pub(super) fn plan_case(
     client_load::check_load(&workflow.load, &mut findings);
 
     // what a task seems to lack may have been left out because of an error
-    if !inputs.is_tree_complete || !decoded.whole {
+    if !inputs.is_tree_complete || !decoded.is_complete {
         return Err(NoPlan::TasksUnchecked);
     }
 
-    let tasks_path = Path::default().key("tasks");
+    let tasks_path = KeyPath::default().key("tasks");
     if workflow.tasks.is_empty() {
-        findings.wrong(&tasks_path, "the workflow has no tasks");
+        findings.report(&tasks_path, "the workflow has no tasks");
     }
     TaskNumbering::default().number_tasks(&mut workflow.tasks, &tasks_path, &mut findings);
 
@@ -119,11 +119,11 @@ pub(super) fn plan_case(
     );
 
     let plan = Plan {
-        workflow: root.json(&["vars", "env"]),
+        workflow: root.to_json(&["vars", "env"]),
         language: Language::V2,
         file: inputs.file.display().to_string(),
         case: inputs.case_name(),
-        choice: inputs.matrix_values.to_vec(),
+        matrix_values: inputs.matrix_values.to_vec(),
         summary: workflow.summary,
         env: inputs.env,
         cluster: workflow.cluster,
@@ -147,7 +147,12 @@ struct TaskNumbering {
 
 impl TaskNumbering {
     /// The tasks of a group are numbered after it.
-    fn number_tasks(&mut self, tasks: &mut [Task], list_path: &Path, findings: &mut Findings<'_>) {
+    fn number_tasks(
+        &mut self,
+        tasks: &mut [Task],
+        list_path: &KeyPath,
+        findings: &mut Findings<'_>,
+    ) {
         for (position, task) in tasks.iter_mut().enumerate() {
             let path = list_path.index(position);
             self.last_index += 1;
@@ -161,16 +166,21 @@ impl TaskNumbering {
     }
 
     /// Checks a task's name. One that an imported file repeats gets a number.
-    fn register_name(&mut self, name: &mut String, task_path: &Path, findings: &mut Findings<'_>) {
+    fn register_name(
+        &mut self,
+        name: &mut String,
+        task_path: &KeyPath,
+        findings: &mut Findings<'_>,
+    ) {
         let name_path = task_path.key("name");
         if name.trim().is_empty() {
-            findings.wrong_with(
+            findings.report_with_help(
                 task_path,
                 "this task has no name",
                 "add `name: …`, which logs and reports show",
             );
         } else if name.contains(char::is_control) {
-            findings.wrong(
+            findings.report(
                 &name_path,
                 format!("the name {name:?} contains a character that would break log lines"),
             );
@@ -178,7 +188,7 @@ impl TaskNumbering {
             if findings.is_imported(&name_path) {
                 *name = self.next_free_name(name);
             } else {
-                findings.wrong(
+                findings.report(
                     &name_path,
                     format!("an earlier task is already named {name:?}"),
                 );
@@ -204,7 +214,7 @@ impl TaskNumbering {
 
 /// Checks versions and kubeadm documents, whose format the types do not check.
 fn check_cluster_texts(spec: &ClusterSpec, findings: &mut Findings<'_>) {
-    let path = Path::default().key("cluster");
+    let path = KeyPath::default().key("cluster");
 
     if let Some(version) = &spec.kubernetes
         && let Err(error) = VersionRequest::parse(version)
@@ -212,24 +222,24 @@ fn check_cluster_texts(spec: &ClusterSpec, findings: &mut Findings<'_>) {
         report_invalid_version(&error, &path.key("kubernetes"), findings);
     }
     if let Some(version) = &spec.etcd.version
-        && let Err(error) = Version::etcd(version)
+        && let Err(error) = Version::parse_etcd(version)
     {
         report_invalid_version(&error, &path.key("etcd").key("version"), findings);
     }
-    if let Err(reason) = KubeadmOverrides::of(spec.kubeadm.as_deref()) {
-        findings.wrong(&path.key("kubeadm"), reason);
+    if let Err(reason) = KubeadmOverrides::from_documents(spec.kubeadm.as_deref()) {
+        findings.report(&path.key("kubeadm"), reason);
     }
 }
 
-fn report_invalid_version(error: &ImageError, path: &Path, findings: &mut Findings<'_>) {
-    if let ImageError::Version {
-        what: kind,
+fn report_invalid_version(error: &ImageError, path: &KeyPath, findings: &mut Findings<'_>) {
+    if let ImageError::InvalidVersionOrName {
+        subject: kind,
         given,
-        why: reason,
-        like: example,
+        reason,
+        example,
     } = error
     {
-        findings.wrong_with(
+        findings.report_with_help(
             path,
             format!("{given:?} is not a {kind}: {reason}"),
             format!("write it as in {example}"),
@@ -241,9 +251,9 @@ fn report_invalid_version(error: &ImageError, path: &Path, findings: &mut Findin
 fn check_supported_by_kubernetes(plan: &Plan, findings: &mut Findings<'_>) {
     if let Some(version) = &plan.cluster.kubernetes
         && let Ok(request) = VersionRequest::parse(version)
-        && let Err(reason) = plan.supported_by(&request.oldest(), None)
+        && let Err(reason) = plan.check_supported_by(&request.oldest_release(), None)
     {
-        findings.wrong(&Path::default().key("cluster").key("kubernetes"), reason);
+        findings.report(&KeyPath::default().key("cluster").key("kubernetes"), reason);
     }
 }
 
@@ -252,19 +262,19 @@ fn plan_topology(
     cluster_name: Option<&str>,
     findings: &mut Findings<'_>,
 ) -> Option<Topology> {
-    let mut topology = match Topology::of(spec, cluster_name) {
+    let mut topology = match Topology::from_spec(spec, cluster_name) {
         Ok(topology) => topology,
         Err(errors) => {
             for error in errors {
-                findings.wrong(&error.at, error.to_string());
+                findings.report(&error.path, error.to_string());
             }
             return None;
         }
     };
 
     if let Err(error) = set_pod_subnet(&mut topology, spec) {
-        findings.wrong(
-            &Path::default().key("cluster").key("kubeadm"),
+        findings.report(
+            &KeyPath::default().key("cluster").key("kubeadm"),
             error.to_string(),
         );
     }
@@ -274,7 +284,7 @@ fn plan_topology(
 /// Takes the pods' subnet from kubeadm's documents, if it has a range for each node. [`check_cluster_texts`] reports documents that cannot
 /// be read.
 fn set_pod_subnet(topology: &mut Topology, spec: &ClusterSpec) -> Result<(), PodSubnetError> {
-    let overrides = KubeadmOverrides::of(spec.kubeadm.as_deref()).unwrap_or_default();
+    let overrides = KubeadmOverrides::from_documents(spec.kubeadm.as_deref()).unwrap_or_default();
     let settings = overrides.pod_settings()?;
 
     let candidate = Topology {
@@ -298,7 +308,7 @@ mod tests {
         let mut problems = Vec::new();
         match Sources::default().parse("x.yaml".as_ref(), text) {
             Ok(tree) => {
-                let root = tree.read_as(Dialect::Yaml12, text, &mut problems);
+                let root = tree.into_tree(Dialect::Yaml12, text, &mut problems);
                 decode::<Workflow>(&root, &mut problems);
             }
             Err(problem) => problems.push(problem),
@@ -306,7 +316,7 @@ mod tests {
 
         problems
             .into_iter()
-            .map(|problem| format!("{} | {}", problem.what, problem.help.unwrap_or_default()))
+            .map(|problem| format!("{} | {}", problem.message, problem.help.unwrap_or_default()))
             .collect()
     }
 

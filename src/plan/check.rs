@@ -3,10 +3,10 @@
 use super::suggest::suggest_name;
 use super::{Step, Task};
 use crate::cluster::Topology;
-use crate::expect::{Check, Joins};
+use crate::expect::{CheckContext, Joins};
 use crate::fault::{Fault, FaultChecker};
 use crate::step::PlannedCluster;
-use crate::workflow::{ClusterSpec, Findings, Load, Path, Span};
+use crate::workflow::{ClusterSpec, DurationSpec, Findings, KeyPath, Load};
 
 /// Checks each task, in order, against the cluster that the earlier ones will have left.
 pub(super) fn check_tasks(
@@ -22,7 +22,7 @@ pub(super) fn check_tasks(
         load,
     };
 
-    let list_path = Path::default().key("tasks");
+    let list_path = KeyPath::default().key("tasks");
     for (position, task) in tasks.iter().enumerate() {
         let path = list_path.index(position);
         checker.check_task(task, &path, findings);
@@ -39,7 +39,7 @@ struct TaskChecker<'a> {
 }
 
 impl TaskChecker<'_> {
-    fn check_task(&mut self, task: &Task, path: &Path, findings: &mut Findings<'_>) {
+    fn check_task(&mut self, task: &Task, path: &KeyPath, findings: &mut Findings<'_>) {
         let step_path = path.key(task.step.key());
         self.check_timeout(task, &step_path, findings);
         self.check_step(task, &step_path, findings);
@@ -51,13 +51,13 @@ impl TaskChecker<'_> {
     fn check_tasks_of_group(
         &mut self,
         group: &Task,
-        list_path: &Path,
+        list_path: &KeyPath,
         findings: &mut Findings<'_>,
     ) {
         let had_backup = self.cluster.has_backup;
         let mut has_backup_afterwards = had_backup;
 
-        for (position, task) in group.tasks().iter().enumerate() {
+        for (position, task) in group.group_tasks().iter().enumerate() {
             let path = list_path.index(position);
             if !check_allowed_in_group(task, group, &path, findings) {
                 continue;
@@ -72,19 +72,19 @@ impl TaskChecker<'_> {
         self.cluster.has_backup = has_backup_afterwards;
     }
 
-    fn check_timeout(&self, task: &Task, step_path: &Path, findings: &mut Findings<'_>) {
-        let min_duration = Span(task.step.min_duration(&self.cluster));
+    fn check_timeout(&self, task: &Task, step_path: &KeyPath, findings: &mut Findings<'_>) {
+        let min_duration = DurationSpec(task.step.min_duration(&self.cluster));
         if min_duration >= task.timeout {
             let message = format!(
                 "this task takes at least {min_duration}, but its timeout is {}",
                 task.timeout
             );
-            findings.wrong_with(step_path, message, "give the task a longer `timeout`");
+            findings.report_with_help(step_path, message, "give the task a longer `timeout`");
         }
     }
 
     /// Checks the step, and applies it to the planned cluster.
-    fn check_step(&mut self, task: &Task, step_path: &Path, findings: &mut Findings<'_>) {
+    fn check_step(&mut self, task: &Task, step_path: &KeyPath, findings: &mut Findings<'_>) {
         let step = &task.step;
         if !self
             .cluster
@@ -107,12 +107,12 @@ impl TaskChecker<'_> {
     fn track_standing_faults(
         &mut self,
         step: &Step,
-        step_path: &Path,
+        step_path: &KeyPath,
         findings: &mut Findings<'_>,
     ) {
         match step {
             Step::Fault(fault) if self.find_standing_fault(&fault.id).is_some() => {
-                findings.wrong_with(
+                findings.report_with_help(
                     &step_path.key("id"),
                     format!("fault {:?} already exists", fault.id),
                     "`heal` it first, or give this one another id",
@@ -130,7 +130,7 @@ impl TaskChecker<'_> {
     }
 
     /// Reports it if no earlier task has injected the fault.
-    fn heal_standing_fault(&mut self, id: &str, path: &Path, findings: &mut Findings<'_>) {
+    fn heal_standing_fault(&mut self, id: &str, path: &KeyPath, findings: &mut Findings<'_>) {
         if let Some(index) = self.find_standing_fault(id) {
             self.standing_faults.remove(index);
             return;
@@ -146,10 +146,10 @@ impl TaskChecker<'_> {
         } else {
             suggest_name(id, &ids, "faults at this point")
         };
-        findings.wrong_with(path, format!("there is no fault {id:?} to end"), help);
+        findings.report_with_help(path, format!("there is no fault {id:?} to end"), help);
     }
 
-    fn check_faults(&self, task: &Task, task_path: &Path, findings: &mut Findings<'_>) {
+    fn check_faults(&self, task: &Task, task_path: &KeyPath, findings: &mut Findings<'_>) {
         let step_key = task.step.key();
         let checker = FaultChecker {
             topology: &self.cluster.topology,
@@ -171,32 +171,32 @@ impl TaskChecker<'_> {
     }
 
     /// Must be called after the step was applied to the planned cluster.
-    fn check_expectations(&self, task: &Task, path: &Path, findings: &mut Findings<'_>) {
+    fn check_expectations(&self, task: &Task, path: &KeyPath, findings: &mut Findings<'_>) {
         if task.expect.is_empty() {
             if task.step == Step::Expect {
                 let help = format!(
                     "add one of: {}, or expectations alone",
                     Step::KEYS.join(", ")
                 );
-                findings.wrong_with(path, "this task has no step", help);
+                findings.report_with_help(path, "this task has no step", help);
             }
             return;
         }
 
         if !self.cluster.is_initialized() {
-            findings.wrong_with(
+            findings.report_with_help(
                 path,
                 "`expect` needs an initialized cluster, which does not exist after this task",
                 "move `expect` to a task after `init` and before `delete`",
             );
         }
 
-        for (key, expectation) in task.expect.each() {
-            expectation.check(&mut Check {
+        for (key, expectation) in task.expect.by_key() {
+            expectation.check(&mut CheckContext {
                 step: task.step.kind(),
                 faults: &task.faults,
-                standing: &self.standing_faults,
-                nodes: &self.cluster.topology,
+                earlier_faults: &self.standing_faults,
+                topology: &self.cluster.topology,
                 load: self.load,
                 path: path.key(key),
                 findings,
@@ -209,14 +209,14 @@ impl TaskChecker<'_> {
 fn check_allowed_in_group(
     task: &Task,
     group: &Task,
-    path: &Path,
+    path: &KeyPath,
     findings: &mut Findings<'_>,
 ) -> bool {
     if task.step.changes_nodes()
         || matches!(task.step, Step::Group(_) | Step::Fault(_) | Step::Heal(_))
     {
         let key = task.step.key();
-        findings.wrong_with(
+        findings.report_with_help(
             &path.key(key),
             format!("`{key}` cannot run in a group, next to other tasks"),
             "make it a task of its own before or after the group",
@@ -225,7 +225,7 @@ fn check_allowed_in_group(
     }
 
     if task.force {
-        findings.wrong(
+        findings.report(
             &path.key("force"),
             "`force` belongs to the group, not to a task in it",
         );
@@ -233,7 +233,7 @@ fn check_allowed_in_group(
 
     let group_has_faults = group.with_group_tasks().any(|task| !task.faults.is_empty());
     if task.expect.joins == Some(Joins::Oracle) && group_has_faults {
-        findings.wrong(
+        findings.report(
             &path.key("expect").key("joins"),
             "the oracle cannot predict a join while faults of the group disturb it",
         );

@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use crate::workflow::{Findings, Load, Path, Size};
+use crate::workflow::{Findings, KeyPath, Load, Size};
 
 /// Calls per second of one client.
 const RATES: RangeInclusive<u32> = 1..=1_000;
@@ -13,18 +13,18 @@ const PRELOAD_SIZES: RangeInclusive<Size> = Size(10 << 20)..=Size(1 << 30);
 const MAX_BYTES_PER_SECOND: Size = Size(64 << 10);
 
 pub(super) fn check_load(load: &Load, findings: &mut Findings<'_>) {
-    let path = Path::default().key("load");
+    let path = KeyPath::default().key("load");
     if load.off {
         check_has_no_settings(load, &path, findings);
         return;
     }
-    if !RATES.contains(&load.writes()) {
+    if !RATES.contains(&load.write_rate()) {
         let message = format!(
             "`rate` must be {} to {} calls per second",
             RATES.start(),
             RATES.end()
         );
-        findings.wrong(&path.key("rate"), message);
+        findings.report(&path.key("rate"), message);
         return;
     }
 
@@ -38,18 +38,18 @@ pub(super) fn check_load(load: &Load, findings: &mut Findings<'_>) {
             PRELOAD_SIZES.start(),
             PRELOAD_SIZES.end()
         );
-        findings.wrong(&path.key("preload"), message);
+        findings.report(&path.key("preload"), message);
     }
 }
 
-fn check_has_no_settings(load: &Load, path: &Path, findings: &mut Findings<'_>) {
+fn check_has_no_settings(load: &Load, path: &KeyPath, findings: &mut Findings<'_>) {
     for (key, is_set) in [
         ("rate", load.rate.is_some()),
         ("valueSize", load.value_size.is_some()),
         ("preload", load.preload.is_some()),
     ] {
         if is_set {
-            findings.wrong(
+            findings.report(
                 &path.key(key),
                 format!("`{key}` has no effect while the load is off"),
             );
@@ -57,19 +57,19 @@ fn check_has_no_settings(load: &Load, path: &Path, findings: &mut Findings<'_>) 
     }
 }
 
-fn check_value_size(load: &Load, path: &Path, findings: &mut Findings<'_>) {
-    let value_size = load.value();
+fn check_value_size(load: &Load, path: &KeyPath, findings: &mut Findings<'_>) {
+    let value_size = load.effective_value_size();
     if !VALUE_SIZES.contains(&value_size) {
         let message = format!(
             "`valueSize` must be {} to {}",
             VALUE_SIZES.start(),
             VALUE_SIZES.end()
         );
-        findings.wrong(path, message);
+        findings.report(path, message);
         return;
     }
 
-    let bytes_per_second = Size(value_size.0.saturating_mul(load.writes().into()));
+    let bytes_per_second = Size(value_size.0.saturating_mul(load.write_rate().into()));
     if bytes_per_second > MAX_BYTES_PER_SECOND {
         let message = format!(
             "each writer would write {bytes_per_second} per second, and etcd's store holds only 2GiB"
@@ -77,6 +77,6 @@ fn check_value_size(load: &Load, path: &Path, findings: &mut Findings<'_>) {
         let help = format!(
             "keep rate × valueSize at {MAX_BYTES_PER_SECOND} or less; `preload` fills the store"
         );
-        findings.wrong_with(path, message, help);
+        findings.report_with_help(path, message, help);
     }
 }

@@ -1,10 +1,10 @@
 //! Settings that apply only to etcd alone, or only to a cluster with Kubernetes.
 
-use crate::workflow::{ClusterSpec, Findings, Path, Timeouts};
+use crate::workflow::{ClusterSpec, Findings, KeyPath, Timeouts};
 
 /// Reports settings for Kubernetes in a cluster of only etcd, and the reverse: they would be ignored.
 pub(super) fn check_ignored_settings(spec: &ClusterSpec, findings: &mut Findings<'_>) {
-    let path = Path::default().key("cluster");
+    let path = KeyPath::default().key("cluster");
     if spec.etcd.members.is_some() {
         check_has_no_kubernetes_settings(spec, &path, findings);
     } else {
@@ -12,7 +12,11 @@ pub(super) fn check_ignored_settings(spec: &ClusterSpec, findings: &mut Findings
     }
 }
 
-fn check_has_no_kubernetes_settings(spec: &ClusterSpec, path: &Path, findings: &mut Findings<'_>) {
+fn check_has_no_kubernetes_settings(
+    spec: &ClusterSpec,
+    path: &KeyPath,
+    findings: &mut Findings<'_>,
+) {
     let settings = [
         ("kubernetes", spec.kubernetes.is_some()),
         ("controlPlanes", spec.control_planes.is_some()),
@@ -25,7 +29,7 @@ fn check_has_no_kubernetes_settings(spec: &ClusterSpec, path: &Path, findings: &
 
     for (key, is_set) in settings {
         if is_set {
-            findings.wrong_with(
+            findings.report_with_help(
                 &path.key(key),
                 "this needs Kubernetes, but `members` makes the cluster etcd alone",
                 "remove this or `members`",
@@ -34,7 +38,11 @@ fn check_has_no_kubernetes_settings(spec: &ClusterSpec, path: &Path, findings: &
     }
 }
 
-fn check_has_no_etcd_only_settings(spec: &ClusterSpec, path: &Path, findings: &mut Findings<'_>) {
+fn check_has_no_etcd_only_settings(
+    spec: &ClusterSpec,
+    path: &KeyPath,
+    findings: &mut Findings<'_>,
+) {
     let settings = [
         ("nodes", spec.etcd.nodes.is_some()),
         ("env", !spec.etcd.env.0.is_empty()),
@@ -42,7 +50,7 @@ fn check_has_no_etcd_only_settings(spec: &ClusterSpec, path: &Path, findings: &m
 
     for (key, is_set) in settings {
         if is_set {
-            findings.wrong_with(
+            findings.report_with_help(
                 &path.key(key),
                 "this is for etcd alone",
                 "remove it, or set `members` and no `kubernetes`",

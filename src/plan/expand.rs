@@ -7,58 +7,55 @@ use super::Step;
 use super::case::{CaseInputs, NoPlan, plan_case};
 use super::types::Plan;
 use crate::sys::secret;
-use crate::workflow::expand::{self, Choice, Complete, Labels, Raw, Unknown, Values};
-use crate::workflow::file::{self, Dialect, Node, Place, Problem, Problems, Sources, Value};
-use crate::workflow::limits::{MAX_PROBLEMS, PLANNED_SIZE, PLANNED_TASKS};
+use crate::workflow::expand::{
+    self, CaseFilter, FlattenedFile, RawText, ReleaseLabels, TemplateValues, UnknownNames,
+};
+use crate::workflow::file::{
+    self, Dialect, Position, Problem, Problems, Sources, YamlNode, YamlValue,
+};
+use crate::workflow::limits::{MAX_PROBLEMS, PLANNED_SIZE_LIMIT, PLANNED_TASKS_LIMIT};
 
 /// What is given in addition to the file.
 #[derive(Clone, Debug, Default)]
-// RENAME: PlanOptions
-pub struct Request {
+pub struct PlanOptions {
     /// Replaces the cluster's name.
-    // RENAME: cluster_name
-    pub name: Option<String>,
+    pub cluster_name: Option<String>,
     /// `--var`: these override the matrix and the file's vars.
     pub vars: Vec<(String, String)>,
     /// `--case`: plan only these; empty: all.
-    pub cases: Vec<Choice>,
+    pub cases: Vec<CaseFilter>,
     /// joinder's own environment.
     pub env: BTreeMap<String, String>,
     /// Looks versions up for `resolve`.
-    pub labels: Labels,
+    pub labels: ReleaseLabels,
     /// Where artifacts go, for `.env.ARTIFACTS` in a file of version 1.
-    pub artifacts: Artifacts,
+    pub artifacts: ArtifactsLocation,
 }
 
 /// Where artifacts go.
 #[derive(Clone, Debug)]
-// RENAME: ArtifactsLocation
-pub enum Artifacts {
+pub enum ArtifactsLocation {
     /// To this folder, whatever the file says.
-    // RENAME: Fixed
-    Here(PathBuf),
+    Fixed(PathBuf),
     /// Where the environment or the file says; default: this folder.
-    // RENAME: Fallback
-    Else(PathBuf),
+    Fallback(PathBuf),
 }
 
-impl Default for Artifacts {
+impl Default for ArtifactsLocation {
     fn default() -> Self {
-        Self::Else("_artifacts".into())
+        Self::Fallback("_artifacts".into())
     }
 }
 
 /// The result of planning a file.
 #[derive(Clone, Debug, Default)]
-// RENAME: PlannedFile
-pub struct Loaded {
+pub struct PlannedFile {
     /// One plan for each case, in the order of the matrix.
     pub plans: Vec<Plan>,
     /// Names that `--var` can set: the file's vars, imported vars, and the axes of the matrix.
     pub vars: BTreeSet<String>,
     /// Were tasks left out because of errors, so that the others could not be checked against each other?
-    // RENAME: has_unchecked_tasks
-    pub(crate) partial: bool,
+    pub(crate) has_unchecked_tasks: bool,
     /// The axes of the matrix with all their values, regardless of `--case`.
     pub axes: BTreeMap<String, BTreeSet<String>>,
 }
@@ -67,46 +64,43 @@ pub struct Loaded {
 #[derive(Clone, Copy)]
 pub(crate) struct OtherLanguage {
     /// Is this file written in it?
-    // RENAME: recognizes
-    pub(crate) is_in: fn(&Node) -> bool,
+    pub(crate) recognizes: fn(&YamlNode) -> bool,
     /// Plans a file; errors go to the problems.
-    // RENAME: plan_tree
-    pub(crate) plans: fn(&Path, Node, &Request, &mut Sources, &mut Vec<Problem>) -> Loaded,
+    pub(crate) plan_tree:
+        fn(&Path, YamlNode, &PlanOptions, &mut Sources, &mut Vec<Problem>) -> PlannedFile,
 }
 
 /// Reads a workflow file, and plans each of its cases. `other_language` is accepted in addition to joinder's.
-// RENAME: plan_file
-pub(crate) fn plans(
+pub(crate) fn plan_file(
     path: &Path,
-    options: &Request,
+    options: &PlanOptions,
     other_language: OtherLanguage,
-) -> Result<Loaded, Problems> {
-    let text = file::read(path)?;
-    plans_of_text(path, &text, options, Some(other_language))
+) -> Result<PlannedFile, Problems> {
+    let text = file::read_workflow(path)?;
+    plan_text(path, &text, options, Some(other_language))
 }
 
 /// Plans a text as if it were in the file `path`.
-// RENAME: plan_text
-pub(crate) fn plans_of_text(
+pub(crate) fn plan_text(
     path: &Path,
     text: &str,
-    options: &Request,
+    options: &PlanOptions,
     other_language: Option<OtherLanguage>,
-) -> Result<Loaded, Problems> {
+) -> Result<PlannedFile, Problems> {
     let mut sources = Sources::default();
     let mut problems = Vec::new();
     let planned = match (sources.parse(path, text), other_language) {
-        (Ok(tree), Some(language)) if (language.is_in)(&tree.raw) => {
-            let root = tree.read_as(Dialect::Yaml11, text, &mut problems);
-            (language.plans)(path, root, options, &mut sources, &mut problems)
+        (Ok(tree), Some(language)) if (language.recognizes)(&tree.raw_root) => {
+            let root = tree.into_tree(Dialect::Yaml11, text, &mut problems);
+            (language.plan_tree)(path, root, options, &mut sources, &mut problems)
         }
         (Ok(tree), _) => {
-            let root = tree.read_as(Dialect::Yaml12, text, &mut problems);
+            let root = tree.into_tree(Dialect::Yaml12, text, &mut problems);
             plan_workflow(path, root, options, &mut sources, &mut problems)
         }
         (Err(problem), _) => {
             problems.push(problem);
-            Loaded::default()
+            PlannedFile::default()
         }
     };
 
@@ -117,7 +111,11 @@ pub(crate) fn plans_of_text(
     if problems.is_empty() {
         Ok(planned)
     } else {
-        Err(Problems::new(sources, problems, planned.partial))
+        Err(Problems::new(
+            sources,
+            problems,
+            planned.has_unchecked_tasks,
+        ))
     }
 }
 
@@ -134,20 +132,22 @@ fn remember_secrets(plan: &Plan) {
 /// Plans the cases of a file in joinder's language.
 fn plan_workflow(
     path: &Path,
-    root: Node,
-    options: &Request,
+    root: YamlNode,
+    options: &PlanOptions,
     sources: &mut Sources,
     problems: &mut Vec<Problem>,
-) -> Loaded {
-    let Some(mut workflow) = expand::load(path, root, &mut Vec::new(), sources, problems) else {
-        return Loaded::default();
+) -> PlannedFile {
+    let Some(mut workflow) =
+        expand::resolve_imports(path, root, &mut Vec::new(), sources, problems)
+    else {
+        return PlannedFile::default();
     };
 
     let matrix = remove_key(&mut workflow.root, "matrix");
     let var_names = settable_var_names(&workflow, matrix.as_ref());
     let var_overrides = var_overrides(options, &var_names);
-    let axes = expand::axes(matrix.as_ref(), &var_overrides, problems);
-    let combinations = expand::combinations(&axes, matrix.as_ref(), problems);
+    let axes = expand::read_axes(matrix.as_ref(), &var_overrides, problems);
+    let combinations = expand::combine_axes(&axes, matrix.as_ref(), problems);
 
     // with `--case`, it is only known afterwards how many are planned
     let min_case_count = if options.cases.is_empty() {
@@ -158,7 +158,7 @@ fn plan_workflow(
     let case_size = CaseSize::measure(&workflow);
     if let Err(problem) = case_size.check_limits(combinations.len(), min_case_count) {
         problems.push(problem);
-        return Loaded::default();
+        return PlannedFile::default();
     }
 
     let planner = MatrixPlanner {
@@ -171,35 +171,35 @@ fn plan_workflow(
     };
     let planned = planner.plan_combinations(&combinations, problems);
 
-    if problems.is_empty() && planned.partial {
+    if problems.is_empty() && planned.has_unchecked_tasks {
         // whatever left something out should have reported why; an incomplete plan must never look valid
-        problems.push(Problem::of(format!(
+        problems.push(Problem::without_position(format!(
             "{} could not be planned, but no error was reported; please report this bug",
             path.display()
         )));
     }
-    Loaded {
+    PlannedFile {
         vars: var_names,
         ..planned
     }
 }
 
-fn settable_var_names(workflow: &Complete, matrix: Option<&Node>) -> BTreeSet<String> {
-    let axes = matrix.into_iter().flat_map(Node::entries);
+fn settable_var_names(workflow: &FlattenedFile, matrix: Option<&YamlNode>) -> BTreeSet<String> {
+    let axes = matrix.into_iter().flat_map(YamlNode::entries);
     let axis_names = axes.map(|entry| entry.key.clone());
     workflow.vars.keys().cloned().chain(axis_names).collect()
 }
 
 /// The values of `--var` for this file. A var that it lacks may belong to another file of the run.
-fn var_overrides(options: &Request, var_names: &BTreeSet<String>) -> BTreeMap<String, Raw> {
+fn var_overrides(options: &PlanOptions, var_names: &BTreeSet<String>) -> BTreeMap<String, RawText> {
     let mut overrides = BTreeMap::new();
     for (name, text) in &options.vars {
         if var_names.contains(name) {
             overrides.insert(
                 name.clone(),
-                Raw {
+                RawText {
                     text: text.clone(),
-                    place: None,
+                    position: None,
                 },
             );
         }
@@ -208,16 +208,16 @@ fn var_overrides(options: &Request, var_names: &BTreeSet<String>) -> BTreeMap<St
 }
 
 /// One value for each axis of the matrix, before its templates are evaluated.
-type Combination = Vec<(String, Raw)>;
+type Combination = Vec<(String, RawText)>;
 
 /// What the cases of one file have in common.
 struct MatrixPlanner<'a> {
     path: &'a Path,
     /// With its imports, and without its matrix.
-    workflow: Complete,
-    options: &'a Request,
+    workflow: FlattenedFile,
+    options: &'a PlanOptions,
     sources: &'a Sources,
-    var_overrides: BTreeMap<String, Raw>,
+    var_overrides: BTreeMap<String, RawText>,
     case_size: CaseSize,
 }
 
@@ -226,8 +226,8 @@ impl MatrixPlanner<'_> {
         &self,
         combinations: &[Combination],
         problems: &mut Vec<Problem>,
-    ) -> Loaded {
-        let mut planned = Loaded::default();
+    ) -> PlannedFile {
+        let mut planned = PlannedFile::default();
         let mut tally = ProblemTally::default();
         let mut case_count = 0;
 
@@ -257,11 +257,11 @@ impl MatrixPlanner<'_> {
 
                 match self.plan_one_case(&values, &matrix_values, &mut case_problems) {
                     Ok(plan) => planned.plans.push(plan),
-                    Err(NoPlan::TasksUnchecked) => planned.partial = true,
+                    Err(NoPlan::TasksUnchecked) => planned.has_unchecked_tasks = true,
                     Err(NoPlan::Unreadable) => {}
                 }
             }
-            tally.add(case_problems, &Choice::of(&matrix_values));
+            tally.add(case_problems, &CaseFilter::from_pairs(&matrix_values));
         }
 
         problems.extend(tally.into_problems(case_count));
@@ -269,13 +269,17 @@ impl MatrixPlanner<'_> {
     }
 
     /// `--var` overrides the matrix, and that overrides the file's vars.
-    fn evaluate_vars(&self, combination: &Combination, problems: &mut Vec<Problem>) -> Values {
+    fn evaluate_vars(
+        &self,
+        combination: &Combination,
+        problems: &mut Vec<Problem>,
+    ) -> TemplateValues {
         let mut vars = self.workflow.vars.clone();
         vars.extend(combination.iter().cloned());
         vars.extend(self.var_overrides.clone());
 
-        let rules = (self.options.labels.clone(), Unknown::Everywhere);
-        expand::resolve(
+        let rules = (self.options.labels.clone(), UnknownNames::RejectAlways);
+        expand::resolve_values(
             &vars,
             &self.workflow.env,
             &self.options.env,
@@ -287,17 +291,17 @@ impl MatrixPlanner<'_> {
 
     fn is_requested(&self, matrix_values: &[(String, String)]) -> bool {
         let requested = &self.options.cases;
-        requested.is_empty() || requested.iter().any(|case| case.holds(matrix_values))
+        requested.is_empty() || requested.iter().any(|case| case.matches(matrix_values))
     }
 
     /// `case_problems` has only the problems of this case.
     fn plan_one_case(
         &self,
-        values: &Values,
+        values: &TemplateValues,
         matrix_values: &[(String, String)],
         case_problems: &mut Vec<Problem>,
     ) -> Result<Plan, NoPlan> {
-        let root = expand::written_out(&self.workflow, values, self.sources, case_problems);
+        let root = expand::render_case(&self.workflow, values, self.sources, case_problems);
 
         let mut env = Vec::new();
         for name in self.workflow.env.keys() {
@@ -309,16 +313,16 @@ impl MatrixPlanner<'_> {
         let inputs = CaseInputs {
             file: self.path,
             matrix_values,
-            cluster_name: self.options.name.as_deref(),
+            cluster_name: self.options.cluster_name.as_deref(),
             env,
-            is_tree_complete: self.workflow.whole && case_problems.is_empty(),
+            is_tree_complete: self.workflow.is_complete && case_problems.is_empty(),
         };
         plan_case(&root, inputs, case_problems)
     }
 }
 
 /// The axes of a combination with their evaluated values.
-fn matrix_values(combination: &Combination, values: &Values) -> Vec<(String, String)> {
+fn matrix_values(combination: &Combination, values: &TemplateValues) -> Vec<(String, String)> {
     let mut evaluated = Vec::new();
     for (axis, _) in combination {
         let value = values.vars.get(axis).cloned().unwrap_or_default();
@@ -329,7 +333,7 @@ fn matrix_values(combination: &Combination, values: &Values) -> Vec<(String, Str
 
 /// What one case costs.
 struct CaseSize {
-    place: Place,
+    place: Position,
     tasks: usize,
     /// Vars are evaluated for each combination of the matrix, also if it is not selected.
     var_bytes: usize,
@@ -340,15 +344,15 @@ impl CaseSize {
     /// The memory of a value, in addition to its text.
     const BYTES_PER_VALUE: usize = 64;
 
-    fn measure(workflow: &Complete) -> Self {
-        let tree_size = workflow.root.amount();
+    fn measure(workflow: &FlattenedFile) -> Self {
+        let tree_size = workflow.root.size();
         let vars = workflow.vars.iter().chain(&workflow.env);
         let var_bytes = vars
             .map(|(name, value)| name.len() + value.text.len() + Self::BYTES_PER_VALUE)
             .sum();
 
         Self {
-            place: workflow.root.place,
+            place: workflow.root.position,
             tasks: count_tasks(&workflow.root),
             var_bytes,
             plan_bytes: tree_size.bytes + tree_size.values * Self::BYTES_PER_VALUE,
@@ -360,16 +364,18 @@ impl CaseSize {
         let tasks = case_count * self.tasks;
         let bytes = (case_count * self.plan_bytes).max(combination_count * self.var_bytes);
 
-        PLANNED_TASKS
+        PLANNED_TASKS_LIMIT
             .check(tasks, self.place)
-            .and_then(|()| PLANNED_SIZE.check(bytes, self.place))
-            .map_err(|problem| problem.help("split the file, or select fewer cases with --var"))
+            .and_then(|()| PLANNED_SIZE_LIMIT.check(bytes, self.place))
+            .map_err(|problem| {
+                problem.with_help("split the file, or select fewer cases with --var")
+            })
     }
 }
 
 /// The tasks of a file or a group, with those in its groups.
-fn count_tasks(parent: &Node) -> usize {
-    let Some(Value::List(tasks)) = parent.get("tasks").map(|node| &node.value) else {
+fn count_tasks(parent: &YamlNode) -> usize {
+    let Some(YamlValue::List(tasks)) = parent.get("tasks").map(|node| &node.value) else {
         return 0;
     };
     tasks
@@ -387,7 +393,7 @@ struct ProblemTally {
 struct CountedProblem {
     problem: Problem,
     count: usize,
-    first_case: Choice,
+    first_case: CaseFilter,
 }
 
 impl ProblemTally {
@@ -395,7 +401,7 @@ impl ProblemTally {
         self.entries.len() >= MAX_PROBLEMS
     }
 
-    fn add(&mut self, problems: Vec<Problem>, case: &Choice) {
+    fn add(&mut self, problems: Vec<Problem>, case: &CaseFilter) {
         for problem in problems.into_iter().take(MAX_PROBLEMS) {
             match self
                 .entries
@@ -418,9 +424,9 @@ impl ProblemTally {
         for entry in self.entries {
             let mut problem = entry.problem;
             if entry.count < case_count {
-                problem.what = format!(
+                problem.message = format!(
                     "{} (in {} of {case_count} cases, first in {})",
-                    problem.what, entry.count, entry.first_case
+                    problem.message, entry.count, entry.first_case
                 );
             }
             problems.push(problem);
@@ -429,8 +435,8 @@ impl ProblemTally {
     }
 }
 
-fn remove_key(map: &mut Node, key: &str) -> Option<Node> {
-    let Value::Map(entries) = &mut map.value else {
+fn remove_key(map: &mut YamlNode, key: &str) -> Option<YamlNode> {
+    let YamlValue::Map(entries) = &mut map.value else {
         return None;
     };
     let index = entries.iter().position(|entry| entry.key == key)?;

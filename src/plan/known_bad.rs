@@ -3,12 +3,12 @@
 use super::suggest::suggest_name;
 use super::{Step, Task};
 use crate::expect::KnownBad;
-use crate::workflow::{Findings, Path};
+use crate::workflow::{Findings, KeyPath};
 
 pub(super) fn check_entries(entries: &[KnownBad], tasks: &[Task], findings: &mut Findings<'_>) {
     let all_tasks: Vec<&Task> = tasks.iter().flat_map(Task::with_group_tasks).collect();
 
-    let list_path = Path::default().key("knownBad");
+    let list_path = KeyPath::default().key("knownBad");
     for (position, entry) in entries.iter().enumerate() {
         let path = list_path.index(position);
         check_versions(entry, &path, findings);
@@ -26,9 +26,9 @@ pub(super) fn check_entries(entries: &[KnownBad], tasks: &[Task], findings: &mut
     }
 }
 
-fn check_versions(entry: &KnownBad, path: &Path, findings: &mut Findings<'_>) {
+fn check_versions(entry: &KnownBad, path: &KeyPath, findings: &mut Findings<'_>) {
     if entry.kubeadm.is_empty() && entry.etcd.is_empty() {
-        findings.wrong_with(
+        findings.report_with_help(
             path,
             "no version is named",
             "add `kubeadm: {\"1.34\": \">=1.34.4\"}`, or the same with `etcd`",
@@ -37,12 +37,12 @@ fn check_versions(entry: &KnownBad, path: &Path, findings: &mut Findings<'_>) {
 
     for (key, constraints) in [("kubeadm", &entry.kubeadm), ("etcd", &entry.etcd)] {
         for (minor, constraint) in constraints {
-            let message = match constraint.allows(minor) {
+            let message = match constraint.matches_any_patch_of(minor) {
                 Some(true) => continue,
                 Some(false) => format!("{constraint} excludes every patch version of {minor}"),
                 None => format!("{minor:?} is not a minor version: write it as in \"1.34\""),
             };
-            findings.wrong(&path.key(key), message);
+            findings.report(&path.key(key), message);
         }
     }
 }
@@ -51,7 +51,7 @@ fn check_versions(entry: &KnownBad, path: &Path, findings: &mut Findings<'_>) {
 fn find_task<'a>(
     name: &str,
     tasks: &[&'a Task],
-    path: &Path,
+    path: &KeyPath,
     findings: &mut Findings<'_>,
 ) -> Option<&'a Task> {
     if let Some(task) = tasks.iter().find(|task| task.name == name) {
@@ -59,7 +59,7 @@ fn find_task<'a>(
     }
 
     let names: Vec<&str> = tasks.iter().map(|task| task.name.as_str()).collect();
-    findings.wrong_with(
+    findings.report_with_help(
         path,
         format!("there is no task {name:?}"),
         suggest_name(name, &names, "tasks"),
@@ -70,7 +70,7 @@ fn find_task<'a>(
 fn check_task_can_fail(
     entry: &KnownBad,
     task: &Task,
-    fails_path: &Path,
+    fails_path: &KeyPath,
     findings: &mut Findings<'_>,
 ) {
     if task.ignore_error {
@@ -78,7 +78,7 @@ fn check_task_can_fail(
             "`ignoreError` hides failures of {:?}, so this entry can never match",
             task.name
         );
-        findings.wrong_with(
+        findings.report_with_help(
             &fails_path.key("step"),
             message,
             "remove `ignoreError`: a known failure does not make the run fail",
@@ -91,7 +91,7 @@ fn check_task_can_fail(
             "no node joins in `{}`, so no failed join can leave anything",
             task.step.key()
         );
-        findings.wrong_with(
+        findings.report_with_help(
             &fails_path.key("residue"),
             message,
             "name a task with `join` or `scale`",
@@ -102,10 +102,10 @@ fn check_task_can_fail(
 fn check_expectations_exist(
     keys: &[String],
     task: &Task,
-    list_path: &Path,
+    list_path: &KeyPath,
     findings: &mut Findings<'_>,
 ) {
-    let task_keys: Vec<&str> = task.expect.each().map(|(key, _)| key).collect();
+    let task_keys: Vec<&str> = task.expect.by_key().map(|(key, _)| key).collect();
 
     for (position, key) in keys.iter().enumerate() {
         if task_keys.contains(&key.as_str()) {
@@ -117,7 +117,7 @@ fn check_expectations_exist(
         } else {
             suggest_name(key, &task_keys, "its expectations")
         };
-        findings.wrong_with(
+        findings.report_with_help(
             &list_path.index(position),
             format!("task {:?} has no expectation `{key}`", task.name),
             help,

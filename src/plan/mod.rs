@@ -11,7 +11,7 @@ mod task;
 mod types;
 
 pub use case::Workflow;
-pub use expand::{Artifacts, Loaded, Request};
-pub(crate) use expand::{OtherLanguage, plans, plans_of_text};
+pub use expand::{ArtifactsLocation, PlanOptions, PlannedFile};
+pub(crate) use expand::{OtherLanguage, plan_file, plan_text};
 pub use task::{Group, Step, Task};
 pub use types::{Language, Plan};

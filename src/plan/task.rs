@@ -9,10 +9,10 @@ use crate::cluster::Topology;
 use crate::expect::{Expectations, StepKind};
 use crate::fault::{Fault, FaultPoints};
 use crate::step::{
-    self, ImageNeed, PlannedCluster, Prerequisite, RunStep, StepError, TaskContext, World,
+    self, CaseContext, ImageNeed, PlannedCluster, Prerequisite, RunStep, StepError, TaskContext,
     all_steps,
 };
-use crate::workflow::{Findings, Path, Span, When};
+use crate::workflow::{DurationSpec, Findings, KeyPath, When};
 
 /// One task: a name, exactly one step, and what is expected after it.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
@@ -29,7 +29,7 @@ pub struct Task {
     pub description: String,
     /// How long the step may take.
     #[serde(default = "default_timeout")]
-    pub timeout: Span,
+    pub timeout: DurationSpec,
     /// Run it even after a failure or a stop.
     #[serde(default)]
     pub force: bool,
@@ -49,8 +49,8 @@ pub struct Task {
     pub expect: Expectations,
 }
 
-fn default_timeout() -> Span {
-    Span(Duration::from_mins(10))
+fn default_timeout() -> DurationSpec {
+    DurationSpec(Duration::from_mins(10))
 }
 
 fn deserialize_step<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Step, D::Error> {
@@ -75,17 +75,15 @@ impl Task {
     }
 
     /// Do its expectations allow this many failed joins? `failed_joins` is `None` if the step has failed in another way.
-    // RENAME: allows_failed_joins
-    pub(crate) fn may_fail(&self, failed_joins: Option<usize>) -> bool {
+    pub(crate) fn allows_failed_joins(&self, failed_joins: Option<usize>) -> bool {
         match (failed_joins, &self.expect.joins) {
-            (Some(count), Some(expected_joins)) => expected_joins.allow(count),
+            (Some(count), Some(expected_joins)) => expected_joins.allows_failed_joins(count),
             _ => false,
         }
     }
 
     /// The tasks of its group; none if its step is not a group.
-    // RENAME: group_tasks
-    pub fn tasks(&self) -> &[Self] {
+    pub fn group_tasks(&self) -> &[Self] {
         match &self.step {
             Step::Group(group) => &group.tasks,
             _ => &[],
@@ -94,7 +92,7 @@ impl Task {
 
     /// The task itself, then those of its group.
     pub(super) fn with_group_tasks(&self) -> impl Iterator<Item = &Self> {
-        std::iter::once(self).chain(self.tasks())
+        std::iter::once(self).chain(self.group_tasks())
     }
 }
 
@@ -243,7 +241,7 @@ macro_rules! steps {
                 }
             }
 
-            pub(super) fn check(&self, path: &Path, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
+            pub(super) fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
                 match self {
                     $(Self::$step(step) => step.check(path, cluster, findings),)*
                     _ => {}
@@ -251,7 +249,7 @@ macro_rules! steps {
             }
 
             /// Runs the step while other tasks may run.
-            pub(crate) async fn run(&self, context: &World, task: &TaskContext<'_>) -> Result<(), StepError> {
+            pub(crate) async fn run(&self, context: &CaseContext, task: &TaskContext<'_>) -> Result<(), StepError> {
                 match self {
                     $(Self::$step(step) => step.run(context, task).await,)*
                     _ => Ok(()),
@@ -259,7 +257,7 @@ macro_rules! steps {
             }
 
             /// Runs the step while no other task runs.
-            pub(crate) async fn run_alone(&self, context: &mut World, task: &TaskContext<'_>) -> Result<(), StepError> {
+            pub(crate) async fn run_alone(&self, context: &mut CaseContext, task: &TaskContext<'_>) -> Result<(), StepError> {
                 match self {
                     $(Self::$step(step) => step.run_alone(context, task).await,)*
                     _ => Ok(()),

@@ -44,8 +44,7 @@ pub struct Plan {
     /// The case's name: the file's name without extension, then the matrix values.
     pub case: String,
     /// The case's matrix values, in the order of the file.
-    // RENAME: matrix_values
-    pub choice: Vec<(String, String)>,
+    pub matrix_values: Vec<(String, String)>,
     /// One line on what the workflow shows.
     pub summary: String,
     /// Environment of `cmd` tasks, in addition to joinder's own.
@@ -68,18 +67,17 @@ pub struct Plan {
 
 impl Plan {
     /// Does any task create nodes?
-    // RENAME: creates_nodes
-    pub fn makes_nodes(&self) -> bool {
+    pub fn creates_nodes(&self) -> bool {
         self.tasks
             .iter()
             .any(|task| matches!(task.step, Step::Create(_) | Step::Init(_) | Step::Capi(_)))
     }
 
     /// What the invariants need to know about the case.
-    // RENAME: case_setup
-    pub fn setup(&self) -> CaseSetup {
+    pub fn case_setup(&self) -> CaseSetup {
         // a plan only exists if its documents can be read
-        let kubeadm = KubeadmOverrides::of(self.cluster.kubeadm.as_deref()).unwrap_or_default();
+        let kubeadm =
+            KubeadmOverrides::from_documents(self.cluster.kubeadm.as_deref()).unwrap_or_default();
         let learner_mode = kubeadm.cluster_setting("/featureGates/EtcdLearnerMode");
 
         CaseSetup {
@@ -91,8 +89,7 @@ impl Plan {
     }
 
     /// Is anything random, without a seed in the file?
-    // RENAME: uses_round_seed
-    pub fn is_random(&self) -> bool {
+    pub fn uses_round_seed(&self) -> bool {
         self.all_tasks().any(|task| match &task.step {
             Step::Join(join) => join.jitter.is_some() && join.seed.is_none(),
             _ => false,
@@ -103,18 +100,17 @@ impl Plan {
     ///
     /// # Errors
     /// What it cannot do, and what to change.
-    // RENAME: check_supported_by
-    pub fn supported_by(&self, kubernetes: &str, etcd: Option<&str>) -> Result<(), String> {
-        let overrides = KubeadmOverrides::of(self.cluster.kubeadm.as_deref())?;
-        let rules = overrides.policy(kubernetes)?;
+    pub fn check_supported_by(&self, kubernetes: &str, etcd: Option<&str>) -> Result<(), String> {
+        let overrides = KubeadmOverrides::from_documents(self.cluster.kubeadm.as_deref())?;
+        let rules = overrides.version_rules(kubernetes)?;
 
         if self.cluster.timeouts != Timeouts::default() {
-            rules.timeouts()?;
+            rules.check_has_timeouts()?;
         }
         if let Some(etcd) = etcd
-            && !self.topology.is_etcd_alone()
+            && !self.topology.is_etcd_only()
         {
-            rules.runs_etcd(etcd)?;
+            rules.check_can_start_etcd(etcd)?;
         }
 
         let staged_task = self
@@ -122,7 +118,7 @@ impl Plan {
             .find(|task| joins_in_stages(&task.step) && runs_with(task, kubernetes, etcd));
         if let Some(task) = staged_task {
             rules
-                .stages()
+                .check_can_join_in_stages()
                 .map_err(|reason| format!("task {:?}: {reason}", task.name))?;
         }
         Ok(())
@@ -138,7 +134,7 @@ impl Plan {
         let mut outline = Vec::new();
         for task in &self.tasks {
             outline.push(self.outline_task(task, None));
-            for inner in task.tasks() {
+            for inner in task.group_tasks() {
                 outline.push(self.outline_task(inner, Some(task.index)));
             }
         }
@@ -160,9 +156,9 @@ impl Plan {
             index: task.index,
             group: group_index,
             name: task.name.clone(),
-            what: step_description,
+            summary: step_description,
             description: task.description.clone(),
-            limit: task.timeout.0,
+            timeout: task.timeout.0,
             force: task.force,
         }
     }
@@ -179,7 +175,9 @@ fn joins_in_stages(step: &Step) -> bool {
 /// Does the task's `when` allow these versions?
 fn runs_with(task: &Task, kubernetes: &str, etcd: Option<&str>) -> bool {
     match &task.when {
-        Some(condition) => condition.unmet(Some(kubernetes), etcd).is_none(),
+        Some(condition) => condition
+            .describe_mismatch(Some(kubernetes), etcd)
+            .is_none(),
         None => true,
     }
 }

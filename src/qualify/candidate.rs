@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use crate::event::UsedImage;
-use crate::expect::{BESIDES_KNOWN_BUG, KNOWN_BAD};
-use crate::ledger::file::{Entry, Reason};
+use crate::expect::{BESIDES_KNOWN_BUG, KNOWN_BAD_PREFIX};
+use crate::ledger::file::{LedgerEntry, Reason};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Side {
@@ -53,7 +53,7 @@ impl ImageContents {
     fn from_image(image: &UsedImage) -> Self {
         Self {
             etcd: image.etcd.clone(),
-            own_id: image.own_id.clone(),
+            own_id: image.custom_id.clone(),
         }
     }
 
@@ -66,7 +66,7 @@ impl ImageContents {
     }
 
     fn matches(&self, image: &UsedImage) -> bool {
-        self.own_id == image.own_id && (image.etcd.is_empty() || self.etcd == image.etcd)
+        self.own_id == image.custom_id && (image.etcd.is_empty() || self.etcd == image.etcd)
     }
 }
 
@@ -108,13 +108,13 @@ impl Candidates {
     }
 
     /// Did the round run with this side only?
-    pub(super) fn ran_with(&self, side: Side, round: &Entry) -> bool {
+    pub(super) fn ran_with(&self, side: Side, round: &LedgerEntry) -> bool {
         images_of_round(round).all(|image| self.image_counts_for(side, &image))
     }
 
     /// Did the round begin with the old side, and upgrade to the new one?
-    pub(super) fn upgraded_in(&self, round: &Entry) -> bool {
-        let ends_with_new = match &round.upgrade {
+    pub(super) fn upgraded_in(&self, round: &LedgerEntry) -> bool {
+        let ends_with_new = match &round.upgrade_image {
             Some(image) => self.image_counts_for(Side::New, image),
             // a ledger without the key `upgrade` names only the version, in `case`
             None => self.new.image.is_none(),
@@ -123,7 +123,7 @@ impl Candidates {
     }
 
     /// Removes the rounds that belong to neither side. Returns a warning for each kind of them.
-    pub(super) fn remove_foreign_rounds(&mut self, rounds: &mut Vec<Entry>) -> Vec<String> {
+    pub(super) fn remove_foreign_rounds(&mut self, rounds: &mut Vec<LedgerEntry>) -> Vec<String> {
         self.most_recorded.clear();
         for side in Side::BOTH {
             if let Some(contents) = self.most_frequent_contents(side, rounds) {
@@ -169,7 +169,7 @@ impl Candidates {
     }
 
     fn is_release(&self, image: &UsedImage) -> bool {
-        image.own_id.is_none() && !self.new.names_image(image) && !self.old.names_image(image)
+        image.custom_id.is_none() && !self.new.names_image(image) && !self.old.names_image(image)
     }
 
     fn image_counts_for(&self, side: Side, image: &UsedImage) -> bool {
@@ -180,9 +180,12 @@ impl Candidates {
     }
 
     /// Contents with a known etcd win over more frequent ones without.
-    fn most_frequent_contents(&self, side: Side, rounds: &[Entry]) -> Option<ImageContents> {
+    fn most_frequent_contents(&self, side: Side, rounds: &[LedgerEntry]) -> Option<ImageContents> {
         let mut counts: BTreeMap<ImageContents, usize> = BTreeMap::new();
-        for round in rounds.iter().filter(|round| round.custom.is_empty()) {
+        for round in rounds
+            .iter()
+            .filter(|round| round.customizations.is_empty())
+        {
             for image in images_of_round(round) {
                 if self.image_belongs_to(side, &image) {
                     *counts.entry(ImageContents::from_image(&image)).or_default() += 1;
@@ -197,9 +200,9 @@ impl Candidates {
     }
 
     /// What a round ran with that neither side has.
-    fn describe_foreign_setup(&self, round: &Entry) -> Option<String> {
-        if !round.custom.is_empty() {
-            return Some(format!("custom {}", round.custom.join(" and ")));
+    fn describe_foreign_setup(&self, round: &LedgerEntry) -> Option<String> {
+        if !round.customizations.is_empty() {
+            return Some(format!("custom {}", round.customizations.join(" and ")));
         }
 
         let foreign_image = images_of_round(round).find(|image| {
@@ -213,7 +216,7 @@ impl Candidates {
             name,
             kubernetes,
             etcd,
-            own_id,
+            custom_id: own_id,
         } = image;
         if kubernetes.is_empty() {
             return "etcd alone".to_owned();
@@ -241,29 +244,29 @@ impl Candidates {
     }
 }
 
-fn images_of_round(round: &Entry) -> impl Iterator<Item = UsedImage> {
-    std::iter::once(round.node_image()).chain(round.upgrade.clone())
+fn images_of_round(round: &LedgerEntry) -> impl Iterator<Item = UsedImage> {
+    std::iter::once(round.node_image()).chain(round.upgrade_image.clone())
 }
 
 /// No bug is expected in an own build, so a known one fails its round. This records it as with a release, so that the two can be compared.
-pub(super) fn mark_known_bugs(round: &mut Entry) {
-    if images_of_round(round).all(|image| image.own_id.is_none()) {
+pub(super) fn mark_known_bugs(round: &mut LedgerEntry) {
+    if images_of_round(round).all(|image| image.custom_id.is_none()) {
         return;
     }
 
     let known_bugs: Vec<Reason> = round
         .reasons
-        .extract_if(.., |reason| reason.check.contains(KNOWN_BAD))
+        .extract_if(.., |reason| reason.check.contains(KNOWN_BAD_PREFIX))
         .collect();
     for bug in &known_bugs {
-        let task = bug.task();
+        let task = bug.task_name();
         let has_other_failure = round
             .reasons
             .iter()
-            .any(|reason| reason.task() == task && reason.check.ends_with(BESIDES_KNOWN_BUG));
+            .any(|reason| reason.task_name() == task && reason.check.ends_with(BESIDES_KNOWN_BUG));
         if !has_other_failure {
-            round.reasons.retain(|reason| reason.task() != task);
+            round.reasons.retain(|reason| reason.task_name() != task);
         }
     }
-    round.known.extend(known_bugs);
+    round.known_failures.extend(known_bugs);
 }

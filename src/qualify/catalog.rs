@@ -83,7 +83,7 @@ pub(crate) fn load_tests(versions: Option<VersionPair<'_>>) -> Result<Vec<Test>,
 fn test_of_case(file: &WorkflowFile, plan: &Plan) -> Test {
     let workflow = file.path.display().to_string();
     let matrix_values: Vec<String> = plan
-        .choice
+        .matrix_values
         .iter()
         .map(|(name, value)| format!("{name}={value}"))
         .collect();
@@ -114,7 +114,7 @@ pub(crate) fn largest_cluster() -> Result<Option<Topology>, LoadError> {
         .flat_map(|file| file.contents.plans);
     let kubernetes_clusters = plans
         .map(|plan| plan.topology)
-        .filter(|topology| topology.etcd.is_none());
+        .filter(|topology| topology.etcd_only.is_none());
 
     Ok(kubernetes_clusters.max_by_key(|topology| topology.nodes.len()))
 }

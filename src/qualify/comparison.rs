@@ -7,8 +7,8 @@ use super::candidate::{Candidate, Candidates, Side, mark_known_bugs};
 use super::results::{TestResults, failure_reasons};
 use super::test::Test;
 use crate::event::UsedImage;
-use crate::ledger::file::{self, Entry, Rounds};
-use crate::ledger::statistics::Outcome;
+use crate::ledger::file::{self, LedgerContents, LedgerEntry};
+use crate::ledger::statistics::RoundOutcome;
 
 /// The task of `lifecycle/upgrade` in which the new version first runs.
 const UPGRADE_TASK: &str = "upgrade";
@@ -17,7 +17,7 @@ const UPGRADE_TASK: &str = "upgrade";
 pub(crate) struct Comparison {
     candidates: Candidates,
     tests: Vec<Test>,
-    ledger: Rounds,
+    ledger: LedgerContents,
 }
 
 impl Comparison {
@@ -26,7 +26,7 @@ impl Comparison {
         Self {
             candidates: Candidates::new(new, old),
             tests,
-            ledger: Rounds::default(),
+            ledger: LedgerContents::default(),
         }
     }
 
@@ -37,18 +37,20 @@ impl Comparison {
 
     /// Replaces the rounds with those of these files. Returns warnings about what was left out.
     pub(crate) fn read_ledgers(&mut self, ledgers: &[PathBuf]) -> io::Result<Vec<String>> {
-        self.ledger = file::read(ledgers)?;
+        self.ledger = file::read_ledgers(ledgers)?;
 
-        let warnings = self.candidates.remove_foreign_rounds(&mut self.ledger.all);
-        self.ledger.doubts.extend(warnings);
-        for round in &mut self.ledger.all {
+        let warnings = self
+            .candidates
+            .remove_foreign_rounds(&mut self.ledger.entries);
+        self.ledger.warnings.extend(warnings);
+        for round in &mut self.ledger.entries {
             mark_known_bugs(round);
         }
         Ok(self.warnings().to_vec())
     }
 
     pub(super) fn warnings(&self) -> &[String] {
-        &self.ledger.doubts
+        &self.ledger.warnings
     }
 
     pub(super) fn has_damaged_ledger(&self) -> bool {
@@ -72,9 +74,9 @@ impl Comparison {
         &self.tests[index]
     }
 
-    pub(super) fn rounds(&self, test: &Test, side: Side) -> impl Iterator<Item = &Entry> {
+    pub(super) fn rounds(&self, test: &Test, side: Side) -> impl Iterator<Item = &LedgerEntry> {
         self.ledger
-            .all
+            .entries
             .iter()
             .filter(move |round| self.is_round_of(round, test, side))
     }
@@ -90,7 +92,7 @@ impl Comparison {
                 results.inconclusive += 1;
             } else if failure_reasons(round).next().is_some() {
                 results.failed.push(round);
-            } else if round.outcome == Outcome::Inconclusive {
+            } else if round.outcome == RoundOutcome::Inconclusive {
                 results.inconclusive += 1;
             } else {
                 results.passed += 1;
@@ -108,7 +110,7 @@ impl Comparison {
         }
     }
 
-    fn is_round_of(&self, round: &Entry, test: &Test, side: Side) -> bool {
+    fn is_round_of(&self, round: &LedgerEntry, test: &Test, side: Side) -> bool {
         if round.workflow != test.workflow || round.case != test.case {
             return false;
         }
@@ -122,8 +124,8 @@ impl Comparison {
 }
 
 /// Such a failure says nothing about the new version.
-fn failed_before_upgrade(round: &Entry) -> bool {
-    round.outcome == Outcome::Failed && !round.ms.tasks.contains_key(UPGRADE_TASK)
+fn failed_before_upgrade(round: &LedgerEntry) -> bool {
+    round.outcome == RoundOutcome::Failed && !round.millis.tasks.contains_key(UPGRADE_TASK)
 }
 
 #[cfg(test)]

@@ -13,7 +13,7 @@ use super::test::Test;
 use crate::event::UsedImage;
 use crate::sys::file::write_atomic;
 use crate::sys::stop::Stop;
-use crate::sys::wait::{Attempt, FOREVER, Patience, wait};
+use crate::sys::wait::{Attempt, FOREVER, WaitOptions, wait};
 
 const LOCK_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -46,7 +46,7 @@ impl ComparisonFolder {
 
     /// Both sides may have the same version, so the names also tell their images apart.
     pub(super) fn round_paths(&self, test: &Test, image: &UsedImage, round: usize) -> RoundPaths {
-        let build = match &image.own_id {
+        let build = match &image.custom_id {
             Some(id) => id.clone(),
             None => format!("etcd{}", image.etcd),
         };
@@ -112,9 +112,9 @@ impl ComparisonFolder {
             path.display()
         );
         show_message(&description);
-        let options = Patience {
+        let options = WaitOptions {
             limit: FOREVER,
-            every: LOCK_INTERVAL,
+            interval: LOCK_INTERVAL,
             stop: stop.soft.clone(),
         };
         wait(description, &options, async || {

@@ -5,7 +5,7 @@ use super::comparison::Comparison;
 use super::error::QualifyError;
 use crate::event::UsedImage;
 use crate::image::ImageProvider;
-use crate::image::lookup::local_images::reference;
+use crate::image::lookup::local_images::image_reference;
 use crate::runner::describe_node_image;
 
 /// The images with which the tests run.
@@ -23,7 +23,10 @@ impl ImagePair {
         let new = provide_image(comparison, Side::New, provider).await?;
         let old = provide_image(comparison, Side::Old, provider).await?;
 
-        if new.kubernetes == old.kubernetes && new.etcd == old.etcd && new.own_id == old.own_id {
+        if new.kubernetes == old.kubernetes
+            && new.etcd == old.etcd
+            && new.custom_id == old.custom_id
+        {
             return Err(QualifyError::SameContents {
                 new: new.name,
                 old: old.name,
@@ -48,9 +51,9 @@ async fn provide_image(
     let candidate = comparison.candidate(side);
     let version = &candidate.version;
     let image = match (&candidate.image, comparison.etcd_version(side)) {
-        (Some(name), _) => provider.named(name).await?,
+        (Some(name), _) => provider.named_image(name).await?,
         (None, Some(etcd)) => {
-            (provider.say)(&format!(
+            (provider.on_progress)(&format!(
                 "{version} continues with etcd {etcd}, as in the ledger"
             ));
             provider.node_image(Some(version), Some(etcd)).await?
@@ -62,7 +65,7 @@ async fn provide_image(
     let name = candidate
         .image
         .as_deref()
-        .unwrap_or_else(|| reference(&image));
+        .unwrap_or_else(|| image_reference(&image));
     let description = describe_node_image(&image, name, provider).await?;
 
     if description.kubernetes != *version {
@@ -72,7 +75,7 @@ async fn provide_image(
             expected: version.clone(),
         });
     }
-    if candidate.image.is_none() && description.own_id.is_some() {
+    if candidate.image.is_none() && description.custom_id.is_some() {
         return Err(QualifyError::NotTheRelease {
             version: version.clone(),
             image: description.name,

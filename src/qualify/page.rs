@@ -10,11 +10,11 @@ use super::results::RoundFailure;
 use super::test::Test;
 use super::timing::{MIN_TIMED_ROUNDS, TimeComparison};
 use crate::event::upstream::kubeadm::NEWEST_KNOWN_MINOR;
-use crate::expect::KNOWN_BAD;
-use crate::ledger::file::Entry;
-use crate::ledger::statistics::Outcome;
+use crate::expect::KNOWN_BAD_PREFIX;
+use crate::ledger::file::LedgerEntry;
+use crate::ledger::statistics::RoundOutcome;
 use crate::sys::shell;
-use crate::text::markdown::{code_cell, code_span, markdown};
+use crate::text::markdown::{code_cell, code_span, escape_markdown};
 
 const PASSED_NOTE: &str = "Each line names a situation that was tested. *Passed* means that kubeadm and etcd did what the test expects. \
                            Some tests expect a failure, because no known version avoids it.";
@@ -109,8 +109,8 @@ impl<'a> PageWriter<'a> {
 
         Self {
             comparison,
-            new: markdown(&comparison.candidate(Side::New).label()),
-            old: markdown(&comparison.candidate(Side::Old).label()),
+            new: escape_markdown(&comparison.candidate(Side::New).label()),
+            old: escape_markdown(&comparison.candidate(Side::Old).label()),
             sections,
         }
     }
@@ -205,8 +205,8 @@ impl<'a> PageWriter<'a> {
     /// What a reader must know to weigh the results.
     fn method(&self) -> String {
         let Self { new, old, .. } = self;
-        let new_etcd = self.comparison.etcd_version(Side::New).map(markdown);
-        let old_etcd = self.comparison.etcd_version(Side::Old).map(markdown);
+        let new_etcd = self.comparison.etcd_version(Side::New).map(escape_markdown);
+        let old_etcd = self.comparison.etcd_version(Side::Old).map(escape_markdown);
 
         let etcd_note = match (new_etcd, old_etcd) {
             (Some(new_etcd), Some(old_etcd)) if new_etcd == old_etcd => {
@@ -233,7 +233,7 @@ impl<'a> PageWriter<'a> {
             }
         }
         for warning in self.comparison.warnings() {
-            let _ = writeln!(text, "\nWarning: {}", markdown(warning));
+            let _ = writeln!(text, "\nWarning: {}", escape_markdown(warning));
         }
         text
     }
@@ -315,7 +315,7 @@ impl<'a> PageWriter<'a> {
             return String::new();
         }
 
-        let test = markdown(&self.comparison.test(0).summary);
+        let test = escape_markdown(&self.comparison.test(0).summary);
         let mut text = format!(
             "\n## Times\n\n{test}: {TIMES_NOTE}.\n\n| | {} | {} | ratio | |\n|---|---|---|---|---|\n",
             self.new, self.old
@@ -336,24 +336,27 @@ impl<'a> PageWriter<'a> {
 
 fn test_title(test: &Test) -> String {
     if test.case.is_empty() {
-        markdown(&test.summary)
+        escape_markdown(&test.summary)
     } else {
-        markdown(&format!("{}, with {}", test.summary, test.case))
+        escape_markdown(&format!("{}, with {}", test.summary, test.case))
     }
 }
 
-fn repeat_command(test: &Test, round: &Entry) -> String {
-    let upgrade_image = round.upgrade.as_ref().map(|image| image.name.as_str());
+fn repeat_command(test: &Test, round: &LedgerEntry) -> String {
+    let upgrade_image = round
+        .upgrade_image
+        .as_ref()
+        .map(|image| image.name.as_str());
     let arguments = test.arguments(&round.kubernetes, &round.image, upgrade_image);
-    format!("joinder {}", shell::line(&arguments))
+    format!("joinder {}", shell::command_line(&arguments))
 }
 
 fn describe_failure(version: &str, failure: RoundFailure<'_>) -> String {
     let mut text = format!(
         "  - Error with {version}: {}\n",
-        markdown(&failure.reason.saw)
+        escape_markdown(&failure.reason.actual)
     );
-    if let Some((_task, issue)) = failure.reason.check.split_once(KNOWN_BAD) {
+    if let Some((_task, issue)) = failure.reason.check.split_once(KNOWN_BAD_PREFIX) {
         let _ = writeln!(
             text,
             "    - This is a known bug. Its report, cause or fix: <{}>",
@@ -390,11 +393,11 @@ struct TimedOperation {
 }
 
 /// Reads the time of an operation from a round.
-type Milliseconds = fn(&Entry) -> Option<u64>;
+type Milliseconds = fn(&LedgerEntry) -> Option<u64>;
 
 const TIMED_OPERATIONS: [(&str, Milliseconds); 2] = [
-    ("`kubeadm init`", |round| round.ms.init),
-    ("the joins", |round| round.ms.joins),
+    ("`kubeadm init`", |round| round.millis.init),
+    ("the joins", |round| round.millis.joins),
 ];
 
 /// The operations for which the first test has enough rounds.
@@ -415,11 +418,11 @@ fn compare_times(comparison: &Comparison) -> Vec<TimedOperation> {
 }
 
 fn times_of_passed_rounds<'a>(
-    rounds: impl Iterator<Item = &'a Entry>,
+    rounds: impl Iterator<Item = &'a LedgerEntry>,
     milliseconds: Milliseconds,
 ) -> Vec<Duration> {
     rounds
-        .filter(|round| round.outcome == Outcome::Passed)
+        .filter(|round| round.outcome == RoundOutcome::Passed)
         .filter_map(milliseconds)
         .map(Duration::from_millis)
         .collect()

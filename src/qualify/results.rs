@@ -1,8 +1,8 @@
 //! The results of one test with one version, and whether they are worse than those with another.
 
-use crate::expect::KNOWN_BAD;
-use crate::ledger::file::{Entry, Reason};
-use crate::ledger::statistics::{Outcome, count};
+use crate::expect::KNOWN_BAD_PREFIX;
+use crate::ledger::file::{LedgerEntry, Reason};
+use crate::ledger::statistics::{RoundOutcome, count_as_f64};
 
 /// Rounds with each version for a test whose failure is not a known bug.
 pub(super) const CONFIRMATION_ROUNDS: usize = 3;
@@ -15,13 +15,13 @@ const SIGNIFICANCE_LEVEL: f64 = 0.05;
 pub(super) struct TestResults<'a> {
     pub(super) passed: usize,
     /// Rounds that failed, also in a known way.
-    pub(super) failed: Vec<&'a Entry>,
+    pub(super) failed: Vec<&'a LedgerEntry>,
     pub(super) inconclusive: usize,
 }
 
 #[derive(Clone, Copy)]
 pub(super) struct RoundFailure<'a> {
-    pub(super) round: &'a Entry,
+    pub(super) round: &'a LedgerEntry,
     pub(super) reason: &'a Reason,
 }
 
@@ -43,7 +43,7 @@ impl<'a> TestResults<'a> {
     /// Is there a failure that is not a known bug?
     pub(super) fn has_unknown_failure(&self) -> bool {
         self.failures()
-            .any(|failure| !failure.round.known.contains(failure.reason))
+            .any(|failure| !failure.round.known_failures.contains(failure.reason))
     }
 
     /// A failure that `old` does not have, or has much less often. A known bug only equals itself, because its check names the issue.
@@ -65,8 +65,8 @@ impl<'a> TestResults<'a> {
         if !self.has_failures() {
             return false;
         }
-        let pass_rate = count(self.passed) / count(self.conclusive());
-        pass_rate.powf(count(passes)) < SIGNIFICANCE_LEVEL
+        let pass_rate = count_as_f64(self.passed) / count_as_f64(self.conclusive());
+        pass_rate.powf(count_as_f64(passes)) < SIGNIFICANCE_LEVEL
     }
 
     /// `failed in 2 of 3 rounds`.
@@ -118,10 +118,9 @@ impl FailureRate {
 }
 
 /// All reasons why a round counts as failed. That a known failure did not happen is no failure here.
-pub(super) fn failure_reasons(round: &Entry) -> impl Iterator<Item = &Reason> {
-    let unknown_failures = round
-        .reasons
-        .iter()
-        .filter(|reason| round.outcome == Outcome::Failed && !reason.check.contains(KNOWN_BAD));
-    round.known.iter().chain(unknown_failures)
+pub(super) fn failure_reasons(round: &LedgerEntry) -> impl Iterator<Item = &Reason> {
+    let unknown_failures = round.reasons.iter().filter(|reason| {
+        round.outcome == RoundOutcome::Failed && !reason.check.contains(KNOWN_BAD_PREFIX)
+    });
+    round.known_failures.iter().chain(unknown_failures)
 }

@@ -14,8 +14,8 @@ use super::folder::ComparisonFolder;
 use super::images::ImagePair;
 use super::schedule::{Round, next_round};
 use super::test::Test;
-use crate::sys::clock::human;
-use crate::sys::process::{self, End, Program};
+use crate::sys::clock::human_duration;
+use crate::sys::process::{self, ProcessExit, Program};
 use crate::sys::stop::Stop;
 
 /// Time for a run to remove its cluster after a signal.
@@ -47,7 +47,7 @@ impl RoundRunner<'_> {
             let test = comparison.test(round.test_index).name();
             (self.show_message)(&format!(
                 "{:>7}  {candidate}  {test}",
-                human(started.elapsed())
+                human_duration(started.elapsed())
             ));
 
             let has_result = self.run_round(comparison, round).await?;
@@ -116,12 +116,16 @@ impl RoundRunner<'_> {
         Ok(Program {
             program: joinder.display().to_string(),
             args,
-            joined: true,
+            merge_streams: true,
             ..Program::default()
         })
     }
 
-    async fn run_with_log(&self, program: &Program, log_path: &Path) -> Result<End, QualifyError> {
+    async fn run_with_log(
+        &self,
+        program: &Program,
+        log_path: &Path,
+    ) -> Result<ProcessExit, QualifyError> {
         let mut log = File::create(log_path).map_err(|source| QualifyError::WriteFile {
             path: log_path.to_owned(),
             source,
@@ -137,6 +141,6 @@ impl RoundRunner<'_> {
             },
         )
         .await;
-        Ok(result.end)
+        Ok(result.exit)
     }
 }

@@ -5,18 +5,17 @@ use std::path::PathBuf;
 
 use thiserror::Error;
 
-use crate::event::{FORMAT, OLDEST_FORMAT};
+use crate::event::{EVENT_FORMAT, OLDEST_EVENT_FORMAT};
 
 /// A record cannot be read, or what was asked for cannot be made from it.
 #[derive(Debug, Error)]
-// RENAME: RecordError
-pub enum RebuildError {
+pub enum RecordError {
     #[error(
         "cannot read {path}: {cause}; name the artifacts folder of a run (`joinder get runs` lists them)"
     )]
     Read { path: PathBuf, cause: io::Error },
     #[error(
-        "{path} has format {format}, but this joinder reads formats {OLDEST_FORMAT} to {FORMAT}; use the version that wrote it{}",
+        "{path} has format {format}, but this joinder reads formats {OLDEST_EVENT_FORMAT} to {EVENT_FORMAT}; use the version that wrote it{}",
         in_brackets(.written_by.as_deref())
     )]
     UnsupportedFormat {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use super::EVENTS_FILE;
-use super::error::RebuildError;
+use super::error::RecordError;
 use super::read::read_unmasked_events;
 use crate::event::Event;
 
@@ -17,21 +17,18 @@ pub struct FailedCase {
     pub name: String,
     /// As given on the command line; empty if the case did not come from a file.
     pub file: String,
-    // RENAME: matrix_values
-    pub choice: Vec<(String, String)>,
+    pub matrix_values: Vec<(String, String)>,
     pub seed: u64,
     /// Variables from the command line.
     pub vars: Vec<(String, String)>,
-    // RENAME: repeat_command
-    pub repeat: String,
+    pub repeat_command: String,
 }
 
 /// The failed and inconclusive cases of the run in `dir`, in order, and warnings about its record. A case without an end counts too.
 ///
 /// # Errors
 /// If the events cannot be used, or contain no failure but are incomplete.
-// RENAME: read_failed_cases
-pub fn failed_cases(dir: &Path) -> Result<(Vec<FailedCase>, Vec<String>), RebuildError> {
+pub fn read_failed_cases(dir: &Path) -> Result<(Vec<FailedCase>, Vec<String>), RecordError> {
     let mut progress = RunProgress::default();
     let read_warnings = read_unmasked_events(dir, |entry| progress.apply(entry.event))?;
 
@@ -50,10 +47,10 @@ pub fn failed_cases(dir: &Path) -> Result<(Vec<FailedCase>, Vec<String>), Rebuil
         if let Some(exit_code) = progress.exit_code
             && FAILURE_EXIT_CODES.contains(&exit_code)
         {
-            return Err(RebuildError::FailureNotRecorded { path, exit_code });
+            return Err(RecordError::FailureNotRecorded { path, exit_code });
         }
         if !warnings.is_empty() {
-            return Err(RebuildError::IncompleteWithoutFailure { path, warnings });
+            return Err(RecordError::IncompleteWithoutFailure { path, warnings });
         }
     }
     Ok((progress.not_passed.into_values().collect(), warnings))
@@ -73,13 +70,13 @@ impl RunProgress {
         match event {
             Event::CaseStarted {
                 index,
-                of: total,
+                case_count: total,
                 case: name,
                 file,
-                choice,
+                matrix_values: choice,
                 seed,
                 vars,
-                repeat,
+                repeat_command: repeat,
                 ..
             } => {
                 self.total = total;
@@ -87,22 +84,24 @@ impl RunProgress {
                 let case = FailedCase {
                     name,
                     file,
-                    choice,
+                    matrix_values: choice,
                     seed,
                     vars,
-                    repeat,
+                    repeat_command: repeat,
                 };
                 self.not_passed.insert(index, case);
             }
             Event::CaseFinished {
                 index,
-                failed: None,
+                failed_task: None,
                 inconclusive: false,
                 ..
             } => {
                 self.not_passed.remove(&index);
             }
-            Event::RunFinished { exit, .. } => self.exit_code = Some(exit),
+            Event::RunFinished {
+                exit_code: exit, ..
+            } => self.exit_code = Some(exit),
             _ => {}
         }
     }
@@ -111,32 +110,34 @@ impl RunProgress {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::event::Entry;
+    use crate::event::EventRecord;
     use crate::record::fixture::{record_text, run_folder};
-    use crate::state::fixture::Script;
+    use crate::state::fixture::RunFixture;
 
-    fn error_for(entries: &[Entry]) -> String {
+    fn error_for(entries: &[EventRecord]) -> String {
         let dir = run_folder(&record_text(entries));
-        failed_cases(dir.path()).expect_err("refused").to_string()
+        read_failed_cases(dir.path())
+            .expect_err("refused")
+            .to_string()
     }
 
     #[test]
     fn cases_that_failed_or_have_no_end_are_run_again() {
-        let dir = run_folder(&record_text(&Script::matrix().entries));
+        let dir = run_folder(&record_text(&RunFixture::matrix().entries));
 
-        let (cases, _) = failed_cases(dir.path()).expect("read");
+        let (cases, _) = read_failed_cases(dir.path()).expect("read");
 
         let values_and_seeds: Vec<_> = cases
             .iter()
-            .map(|case| (case.choice[0].1.as_str(), case.seed))
+            .map(|case| (case.matrix_values[0].1.as_str(), case.seed))
             .collect();
         assert_eq!(values_and_seeds, [("parallel", 7), ("it's all", 7)]);
-        assert!(failed_cases(&dir.path().join("no-such-run")).is_err());
+        assert!(read_failed_cases(&dir.path().join("no-such-run")).is_err());
     }
 
     #[test]
     fn a_record_that_has_lost_its_failed_case_is_refused() {
-        let mut entries = Script::failing().entries;
+        let mut entries = RunFixture::failing().entries;
         entries.retain(|entry| !matches!(entry.event, Event::CaseStarted { .. }));
 
         let error = error_for(&entries);
@@ -149,7 +150,7 @@ mod tests {
 
     #[test]
     fn a_run_that_was_stopped_after_a_passed_case_is_refused() {
-        let first_case: Vec<Entry> = Script::matrix()
+        let first_case: Vec<EventRecord> = RunFixture::matrix()
             .entries
             .into_iter()
             .take_while(|entry| !matches!(entry.event, Event::CaseStarted { index: 2, .. }))

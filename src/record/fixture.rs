@@ -3,9 +3,9 @@
 use tempfile::TempDir;
 
 use super::EVENTS_FILE;
-use crate::event::Entry;
+use crate::event::EventRecord;
 
-pub(crate) fn json_lines(entries: &[Entry]) -> Vec<String> {
+pub(crate) fn json_lines(entries: &[EventRecord]) -> Vec<String> {
     entries
         .iter()
         .map(|entry| serde_json::to_string(entry).expect("JSON"))
@@ -13,7 +13,7 @@ pub(crate) fn json_lines(entries: &[Entry]) -> Vec<String> {
 }
 
 /// The text that a run would record.
-pub(crate) fn record_text(entries: &[Entry]) -> String {
+pub(crate) fn record_text(entries: &[EventRecord]) -> String {
     json_lines(entries).join("\n") + "\n"
 }
 

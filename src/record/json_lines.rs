@@ -3,7 +3,7 @@
 use std::io::{self, BufRead, Read};
 
 use crate::sys::secret;
-use crate::text::style::shorten;
+use crate::text::style::shorten_middle;
 
 /// joinder never writes longer lines.
 const MAX_LINE_BYTES: u64 = 64 << 20;
@@ -55,7 +55,7 @@ pub(crate) fn describe_error(line: &[u8], error: &serde_json::Error) -> String {
             let position = format!(" at line {} column {}", error.line(), error.column());
             let message = error.to_string();
             let cause = message.strip_suffix(&position).unwrap_or(&message);
-            shorten(&secret::mask(cause), MAX_CAUSE_CHARS)
+            shorten_middle(&secret::mask(cause), MAX_CAUSE_CHARS)
         }
     }
 }

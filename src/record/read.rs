@@ -6,10 +6,10 @@ use std::path::{Component, Path, PathBuf};
 use serde::Deserialize;
 
 use super::EVENTS_FILE;
-use super::error::{DamagedLine, RebuildError};
+use super::error::{DamagedLine, RecordError};
 use super::json_lines::{Line, describe_error, read_line};
 use super::warnings::ReadWarnings;
-use crate::event::{Entry, Event, FORMAT, OLDEST_FORMAT};
+use crate::event::{EVENT_FORMAT, Event, EventRecord, OLDEST_EVENT_FORMAT};
 use crate::sys::input;
 
 const COMPRESSED_EVENTS_FILE: &str = "events.jsonl.gz";
@@ -22,9 +22,11 @@ struct Header {
 }
 
 /// Passes on each event of the run in `dir`, in order and without secrets. None of them is trusted.
-// RENAME: read_events
-pub fn events(dir: &Path, mut on_event: impl FnMut(&Entry)) -> Result<ReadWarnings, RebuildError> {
-    read_unmasked_events(dir, |entry| on_event(&entry.masked()))
+pub fn read_events(
+    dir: &Path,
+    mut on_event: impl FnMut(&EventRecord),
+) -> Result<ReadWarnings, RecordError> {
+    read_unmasked_events(dir, |entry| on_event(&entry.mask_secrets()))
 }
 
 /// The record in a run's folder. It may have been compressed since.
@@ -41,8 +43,8 @@ pub fn events_file(dir: &Path) -> PathBuf {
 /// Passes on each event with the secrets that joinder 0.2.0 has recorded. Not for output.
 pub(super) fn read_unmasked_events(
     dir: &Path,
-    mut on_event: impl FnMut(Entry),
-) -> Result<ReadWarnings, RebuildError> {
+    mut on_event: impl FnMut(EventRecord),
+) -> Result<ReadWarnings, RecordError> {
     let mut parser = LineParser {
         path: events_file(dir),
         ..LineParser::default()
@@ -69,13 +71,13 @@ struct LineParser {
 
 impl LineParser {
     /// `None` if the line is skipped.
-    fn parse(&mut self, line: &Line) -> Result<Option<Entry>, RebuildError> {
+    fn parse(&mut self, line: &Line) -> Result<Option<EventRecord>, RecordError> {
         self.line_number += 1;
         if !self.has_read_event {
             self.check_format(line)?;
         }
 
-        match serde_json::from_slice::<Entry>(&line.bytes) {
+        match serde_json::from_slice::<EventRecord>(&line.bytes) {
             Ok(entry) => {
                 self.has_read_event = true;
                 self.track_sequence(entry.seq);
@@ -89,10 +91,10 @@ impl LineParser {
         }
     }
 
-    fn check_format(&self, line: &Line) -> Result<(), RebuildError> {
+    fn check_format(&self, line: &Line) -> Result<(), RecordError> {
         match serde_json::from_slice::<Header>(&line.bytes) {
-            Ok(header) if !(OLDEST_FORMAT..=FORMAT).contains(&header.format) => {
-                Err(RebuildError::UnsupportedFormat {
+            Ok(header) if !(OLDEST_EVENT_FORMAT..=EVENT_FORMAT).contains(&header.format) => {
+                Err(RecordError::UnsupportedFormat {
                     path: self.path.clone(),
                     format: header.format,
                     written_by: header.joinder,
@@ -114,7 +116,7 @@ impl LineParser {
     }
 
     /// Reports are written into a case's folder, so it must be below that of the run.
-    fn check_case_folder(&self, event: &Event) -> Result<(), RebuildError> {
+    fn check_case_folder(&self, event: &Event) -> Result<(), RecordError> {
         let Event::CaseStarted { folder, .. } = event else {
             return Ok(());
         };
@@ -125,7 +127,7 @@ impl LineParser {
         if is_inside_run {
             Ok(())
         } else {
-            Err(RebuildError::FolderOutsideRun {
+            Err(RecordError::FolderOutsideRun {
                 path: self.path.clone(),
                 folder: folder.clone(),
             })
@@ -152,18 +154,18 @@ impl LineParser {
         }
     }
 
-    fn read_error(&self, cause: io::Error) -> RebuildError {
-        RebuildError::Read {
+    fn read_error(&self, cause: io::Error) -> RecordError {
+        RecordError::Read {
             path: self.path.clone(),
             cause,
         }
     }
 
-    fn finish(self) -> Result<ReadWarnings, RebuildError> {
+    fn finish(self) -> Result<ReadWarnings, RecordError> {
         if self.has_read_event {
             return Ok(self.warnings);
         }
-        Err(RebuildError::NoEvent {
+        Err(RecordError::NoEvent {
             path: self.path,
             reason: self.warnings.into_no_event_reason(),
         })
@@ -181,17 +183,19 @@ mod tests {
 
     use super::*;
     use crate::record::fixture::{json_lines, record_text, run_folder};
-    use crate::state::fixture::Script;
+    use crate::state::fixture::RunFixture;
     use crate::sys::arbitrary::check_texts;
 
     fn warnings_for(lines: &[String]) -> Vec<String> {
         let dir = run_folder(&(lines.join("\n") + "\n"));
-        events(dir.path(), |_| {}).expect("read").messages(true)
+        read_events(dir.path(), |_| {})
+            .expect("read")
+            .messages(true)
     }
 
     #[test]
     fn lines_that_are_lost_doubled_or_moved_are_noticed_by_their_numbers() {
-        let lines = json_lines(&Script::passing().entries);
+        let lines = json_lines(&RunFixture::passing().entries);
         assert_eq!(warnings_for(&lines), [""; 0]);
 
         let with_blank_lines: Vec<String> = lines.iter().map(|line| format!("{line}\n")).collect();
@@ -215,14 +219,16 @@ mod tests {
         let dir = tempfile::tempdir().expect("a folder");
         nix::unistd::mkfifo(&dir.path().join(EVENTS_FILE), Mode::S_IRWXU).expect("made");
 
-        let error = events(dir.path(), |_| {}).expect_err("refused").to_string();
+        let error = read_events(dir.path(), |_| {})
+            .expect_err("refused")
+            .to_string();
 
         assert!(error.contains("events.jsonl is no regular file"), "{error}");
     }
 
     #[test]
     fn events_are_read_as_they_were_written_whatever_their_texts() {
-        let record = record_text(&Script::failing().entries);
+        let record = record_text(&RunFixture::failing().entries);
         let task_name = r#""name":"join""#;
         assert!(record.contains(task_name));
 

@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use thiserror::Error;
 
 use super::EVENTS_FILE;
-use crate::event::Entry;
-use crate::sys::file::replaceable;
+use crate::event::EventRecord;
+use crate::sys::file::check_replaceable;
 
 #[derive(Debug, Error)]
 pub(crate) enum FinishError {
@@ -28,13 +28,13 @@ impl RecordWriter {
     /// Starts an empty record in `dir`. Fails if its name is taken by something that is no regular file.
     pub(crate) fn create(dir: &Path) -> io::Result<Self> {
         let path = dir.join(EVENTS_FILE);
-        replaceable(&path)?;
+        check_replaceable(&path)?;
         let file = BufWriter::new(File::create(&path)?);
         Ok(Self { path, file })
     }
 
     /// Flushes at once, so that a run that is killed loses no event.
-    pub(crate) fn append(&mut self, entry: &Entry) -> io::Result<()> {
+    pub(crate) fn append(&mut self, entry: &EventRecord) -> io::Result<()> {
         serde_json::to_writer(&mut self.file, entry)?;
         self.file.write_all(b"\n")?;
         self.file.flush()

@@ -9,10 +9,10 @@ use thiserror::Error;
 use super::case_files::{ReportFile, render_case_files, render_junit_file, render_run_files};
 use super::ci::junit;
 use super::task_logs::TaskLogs;
-use crate::event::{Entry, Event};
-use crate::ledger::file::Ledger;
+use crate::event::{Event, EventRecord};
+use crate::ledger::file::LedgerWriter;
 use crate::record::{FinishError, RecordWriter};
-use crate::state::{Case, State};
+use crate::state::{Case, RunState};
 
 /// Up to this many tasks, a killed run leaves a JUnit file with all that it had done.
 const ALWAYS_CURRENT_TASKS: usize = 100;
@@ -27,17 +27,16 @@ pub(super) enum ArtifactsError {
 }
 
 /// Writes a run's artifacts. An error does not end the run; the first one is reported at its end.
-// RENAME: ArtifactsWriter
-pub struct Artifacts {
+pub struct ArtifactsWriter {
     dir: PathBuf,
     record: RecordWriter,
     logs: TaskLogs,
-    ledger: Option<Ledger>,
+    ledger: Option<LedgerWriter>,
     junit_changes: usize,
     first_error: Option<io::Error>,
 }
 
-impl Artifacts {
+impl ArtifactsWriter {
     /// Creates the folder if needed, and starts `events.jsonl` in it.
     pub fn create(dir: &Path) -> io::Result<Self> {
         fs::create_dir_all(dir).map_err(|error| with_path(&error, dir))?;
@@ -54,15 +53,14 @@ impl Artifacts {
     }
 
     /// From now on, also appends each round to this ledger.
-    // RENAME: open_ledger
-    pub fn append_rounds(&mut self, path: &Path) -> io::Result<()> {
-        let ledger = Ledger::open(path).map_err(|error| with_path(&error, path))?;
+    pub fn open_ledger(&mut self, path: &Path) -> io::Result<()> {
+        let ledger = LedgerWriter::open(path).map_err(|error| with_path(&error, path))?;
         self.ledger = Some(ledger);
         Ok(())
     }
 
     /// Records an event and updates the other files; `run` already includes it.
-    pub(super) fn write_event(&mut self, entry: &Entry, run: &State) {
+    pub(super) fn write_event(&mut self, entry: &EventRecord, run: &RunState) {
         let result = self.record.append(entry);
         self.remember_error(result);
 
@@ -70,12 +68,15 @@ impl Artifacts {
         if let Some(case) = run.just_ended() {
             self.write_ended_case(entry, run, case);
         }
-        if let Some(case) = &run.case {
+        if let Some(case) = &run.current_case {
             self.update_running_case(entry, case);
         }
 
-        if let Event::RunFinished { exit, took } = &entry.event
-            && run.done.is_empty()
+        if let Event::RunFinished {
+            exit_code: exit,
+            duration: took,
+        } = &entry.event
+            && run.finished_cases.is_empty()
         {
             self.write_file(ReportFile {
                 path: junit::FILE_NAME.into(),
@@ -85,7 +86,7 @@ impl Artifacts {
     }
 
     /// Writes the files about the whole run, and returns the folder.
-    pub(super) fn finish(&mut self, run: &State) -> Result<PathBuf, ArtifactsError> {
+    pub(super) fn finish(&mut self, run: &RunState) -> Result<PathBuf, ArtifactsError> {
         for file in render_run_files(run) {
             self.write_file(file);
         }
@@ -101,24 +102,24 @@ impl Artifacts {
         Ok(self.dir.clone())
     }
 
-    fn write_ended_case(&mut self, entry: &Entry, run: &State, case: &Case) {
+    fn write_ended_case(&mut self, entry: &EventRecord, run: &RunState, case: &Case) {
         if let Some(ledger) = &mut self.ledger {
             let result = ledger.append(run, case);
             self.remember_error(result);
         }
-        for file in render_case_files(run, case, entry.at) {
+        for file in render_case_files(run, case, entry.time) {
             self.write_file(file);
         }
     }
 
-    fn update_running_case(&mut self, entry: &Entry, case: &Case) {
+    fn update_running_case(&mut self, entry: &EventRecord, case: &Case) {
         if junit::is_changed_by(&entry.event) {
             self.junit_changes += 1;
             if self
                 .junit_changes
                 .is_multiple_of(changes_per_junit_write(case))
             {
-                self.write_file(render_junit_file(case, entry.at));
+                self.write_file(render_junit_file(case, entry.time));
             }
         }
 

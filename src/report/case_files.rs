@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use super::case_queries::is_one_of_several;
 use super::ci::junit;
 use super::{html, trace};
-use crate::state::{Case, State};
+use crate::state::{Case, RunState};
 use crate::sys::clock::Stamp;
 use crate::sys::file::write_atomic;
 
@@ -31,14 +31,14 @@ impl ReportFile {
 }
 
 /// The files of a case that has just ended or was interrupted.
-pub(super) fn render_case_files(run: &State, case: &Case, now: Stamp) -> Vec<ReportFile> {
+pub(super) fn render_case_files(run: &RunState, case: &Case, now: Stamp) -> Vec<ReportFile> {
     let mut files = vec![render_junit_file(case, now)];
     files.extend(render_page_and_trace(run, case));
     files
 }
 
 /// The files about the whole run. The last case's page is among them, because it shows the exit code.
-pub(super) fn render_run_files(run: &State) -> Vec<ReportFile> {
+pub(super) fn render_run_files(run: &RunState) -> Vec<ReportFile> {
     let mut files = Vec::new();
     if let Some(case) = run.cases().last() {
         files.extend(render_page_and_trace(run, case));
@@ -56,7 +56,7 @@ pub(super) fn render_junit_file(case: &Case, now: Stamp) -> ReportFile {
     ReportFile::in_case_folder(case, junit::FILE_NAME, junit::render_case(case, now))
 }
 
-fn render_page_and_trace(run: &State, case: &Case) -> [ReportFile; 2] {
+fn render_page_and_trace(run: &RunState, case: &Case) -> [ReportFile; 2] {
     [
         ReportFile::in_case_folder(case, html::PAGE_FILE, html::render_page(run, case)),
         ReportFile::in_case_folder(case, trace::FILE_NAME, trace::render_trace(run, case)),

@@ -3,33 +3,33 @@
 use std::time::Duration;
 
 use crate::event::Outcome;
-use crate::state::{Case, CaseEnd, Seen, State, Task, TaskState};
+use crate::state::{Case, CaseStatus, ExplainedVerdict, RunState, TaskRecord, TaskState};
 use crate::text::style::join_counts;
 
 /// Whether the case's run has planned other cases too.
 pub(super) fn is_one_of_several(case: &Case) -> bool {
-    case.of > 1
+    case.case_count > 1
 }
 
-pub(super) fn find_task(case: &Case, index: usize) -> Option<&Task> {
+pub(super) fn find_task(case: &Case, index: usize) -> Option<&TaskRecord> {
     case.tasks.iter().find(|task| task.plan.index == index)
 }
 
 pub(super) fn tasks_in_group<'a>(
     case: &'a Case,
-    group: &'a Task,
-) -> impl Iterator<Item = &'a Task> {
+    group: &'a TaskRecord,
+) -> impl Iterator<Item = &'a TaskRecord> {
     case.tasks
         .iter()
         .filter(move |task| task.plan.group == Some(group.plan.index))
 }
 
-pub(super) fn is_group(case: &Case, task: &Task) -> bool {
+pub(super) fn is_group(case: &Case, task: &TaskRecord) -> bool {
     tasks_in_group(case, task).next().is_some()
 }
 
 /// Whether the task was stopped while it ran. [`Task::stopped`] also holds for one that never started or never ended.
-pub(super) fn was_interrupted(task: &Task) -> bool {
+pub(super) fn was_interrupted(task: &TaskRecord) -> bool {
     matches!(
         task.state,
         TaskState::Ended {
@@ -40,30 +40,30 @@ pub(super) fn was_interrupted(task: &Task) -> bool {
 }
 
 /// `None` for a task that was not planned.
-pub(super) fn task_timeout(task: &Task) -> Option<Duration> {
-    if task.plan.limit == Duration::MAX {
+pub(super) fn task_timeout(task: &TaskRecord) -> Option<Duration> {
+    if task.plan.timeout == Duration::MAX {
         None
     } else {
-        Some(task.plan.limit)
+        Some(task.plan.timeout)
     }
 }
 
 /// The verdicts on all expectations, each with its task.
-pub(super) fn task_verdicts(case: &Case) -> impl Iterator<Item = (&Task, &Seen)> {
+pub(super) fn task_verdicts(case: &Case) -> impl Iterator<Item = (&TaskRecord, &ExplainedVerdict)> {
     case.tasks
         .iter()
         .flat_map(|task| task.verdicts.iter().map(move |verdict| (task, verdict)))
 }
 
 /// The verdicts on all expectations, then those on the invariants.
-pub(super) fn all_verdicts(case: &Case) -> impl Iterator<Item = &Seen> {
+pub(super) fn all_verdicts(case: &Case) -> impl Iterator<Item = &ExplainedVerdict> {
     case.tasks
         .iter()
         .flat_map(|task| &task.verdicts)
         .chain(&case.invariants)
 }
 
-pub(super) fn join_task_names(case: &Case, is_included: impl Fn(&Task) -> bool) -> String {
+pub(super) fn join_task_names(case: &Case, is_included: impl Fn(&TaskRecord) -> bool) -> String {
     let names: Vec<&str> = case
         .tasks
         .iter()
@@ -74,28 +74,31 @@ pub(super) fn join_task_names(case: &Case, is_included: impl Fn(&Task) -> bool) 
 }
 
 /// `wanted 3 voters; saw 2`.
-pub(super) fn expected_and_actual(verdict: &Seen) -> String {
+pub(super) fn expected_and_actual(verdict: &ExplainedVerdict) -> String {
     format!(
         "wanted {}; saw {}",
-        verdict.judgement.wanted, verdict.judgement.saw
+        verdict.judgement.expected, verdict.judgement.actual
     )
 }
 
 /// [`expected_and_actual`], and below it the samples that show it.
-pub(super) fn explain_with_samples(verdict: &Seen) -> String {
+pub(super) fn explain_with_samples(verdict: &ExplainedVerdict) -> String {
     let mut lines = vec![expected_and_actual(verdict)];
-    lines.extend(verdict.lines());
+    lines.extend(verdict.evidence_lines());
     lines.join("\n")
 }
 
 /// `1 failed, 2 passed`.
-pub(super) fn describe_case_counts(run: &State) -> String {
+pub(super) fn describe_case_counts(run: &RunState) -> String {
     let counts = join_counts(&[
-        (run.count(CaseEnd::Failed), "failed"),
-        (run.count(CaseEnd::Stopped), "stopped"),
-        (run.count(CaseEnd::Inconclusive), "inconclusive"),
-        (run.count(CaseEnd::Left), "not cleaned up"),
-        (run.count(CaseEnd::Passed), "passed"),
+        (run.count_cases(CaseStatus::Failed), "failed"),
+        (run.count_cases(CaseStatus::Stopped), "stopped"),
+        (run.count_cases(CaseStatus::Inconclusive), "inconclusive"),
+        (
+            run.count_cases(CaseStatus::PassedWithLeftovers),
+            "not cleaned up",
+        ),
+        (run.count_cases(CaseStatus::Passed), "passed"),
     ]);
     if counts.is_empty() {
         "none ended".into()

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use thiserror::Error;
 
 use super::html::{COMPARISON_FILE, CaseState, render_comparison};
-use crate::record::{RebuildError, events};
-use crate::state::State;
+use crate::record::{RecordError, read_events};
+use crate::state::RunState;
 use crate::sys::file::write_atomic;
 
 #[derive(Debug)]
@@ -15,14 +15,13 @@ pub struct RunComparison {
     /// The page of the first case that both runs have.
     pub page: PathBuf,
     /// Problems with the events of the other run.
-    // RENAME: warnings
-    pub doubts: Vec<String>,
+    pub warnings: Vec<String>,
 }
 
 #[derive(Debug, Error)]
 pub enum CompareError {
     #[error(transparent)]
-    Events(#[from] RebuildError),
+    Events(#[from] RecordError),
     #[error(
         "{0} and {1} have no case in common; name two runs of the same workflow, or two runs with one case each"
     )]
@@ -32,8 +31,7 @@ pub enum CompareError {
 }
 
 /// Compares cases of the same name, and writes the pages into `dir`. Two runs of one case each are compared whatever their names are.
-// RENAME: compare_runs
-pub fn compare(dir: &Path, other_dir: &Path) -> Result<RunComparison, CompareError> {
+pub fn compare_runs(dir: &Path, other_dir: &Path) -> Result<RunComparison, CompareError> {
     let run = RecordedRun::read(dir)?;
     let other_run = RecordedRun::read(other_dir)?;
     let is_one_pair = run.cases.len() == 1 && other_run.cases.len() == 1;
@@ -66,10 +64,7 @@ pub fn compare(dir: &Path, other_dir: &Path) -> Result<RunComparison, CompareErr
         .iter()
         .map(|warning| format!("{}: {warning}", other_dir.display()))
         .collect();
-    Ok(RunComparison {
-        page,
-        doubts: warnings,
-    })
+    Ok(RunComparison { page, warnings })
 }
 
 struct RecordedRun {
@@ -78,10 +73,10 @@ struct RecordedRun {
 }
 
 impl RecordedRun {
-    fn read(dir: &Path) -> Result<Self, RebuildError> {
-        let mut state = State::default();
+    fn read(dir: &Path) -> Result<Self, RecordError> {
+        let mut state = RunState::default();
         let mut cases = Vec::new();
-        let warnings = events(dir, |entry| {
+        let warnings = read_events(dir, |entry| {
             state.apply(entry);
             if let Some(case) = state.just_ended() {
                 cases.push(CaseState::new(&state, case));
@@ -89,7 +84,7 @@ impl RecordedRun {
         })?;
 
         // the case of a run that was killed has no end
-        if let Some(case) = &state.case {
+        if let Some(case) = &state.current_case {
             cases.push(CaseState::new(&state, case));
         }
         for case in &mut cases {
@@ -109,21 +104,21 @@ mod tests {
 
     use super::*;
     use crate::record::fixture::{json_lines, run_folder};
-    use crate::state::fixture::Script;
+    use crate::state::fixture::RunFixture;
 
-    fn record(script: &Script) -> tempfile::TempDir {
+    fn record(script: &RunFixture) -> tempfile::TempDir {
         run_folder(&json_lines(&script.entries).join("\n"))
     }
 
     fn comparison_page(dir: &Path, other_dir: &Path) -> String {
-        let comparison = compare(dir, other_dir).expect("compared");
+        let comparison = compare_runs(dir, other_dir).expect("compared");
         fs::read_to_string(comparison.page).expect("written")
     }
 
     #[test]
     fn only_rows_whose_verdicts_differ_are_marked() {
-        let passing = record(&Script::passing());
-        let failing = record(&Script::failing());
+        let passing = record(&RunFixture::passing());
+        let failing = record(&RunFixture::failing());
         let marked_row = r#"<tr class="differs">"#;
 
         assert!(comparison_page(passing.path(), failing.path()).contains(marked_row));
@@ -132,14 +127,14 @@ mod tests {
 
     #[test]
     fn runs_with_several_cases_are_compared_case_by_case() {
-        let matrix = record(&Script::matrix());
-        let single = record(&Script::passing());
+        let matrix = record(&RunFixture::matrix());
+        let single = record(&RunFixture::passing());
 
-        let compared = compare(matrix.path(), matrix.path()).expect("compared");
+        let compared = compare_runs(matrix.path(), matrix.path()).expect("compared");
         assert_eq!(compared.page, matrix.path().join("01-case/compare.html"));
         assert!(matrix.path().join("03-case/compare.html").is_file());
 
-        let refused = compare(single.path(), matrix.path());
+        let refused = compare_runs(single.path(), matrix.path());
         assert!(
             matches!(refused, Err(CompareError::NothingInCommon(..))),
             "{refused:?}"

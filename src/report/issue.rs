@@ -7,12 +7,14 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::case_queries::task_verdicts;
-use crate::event::{Entry, Event, FaultMoment, INVARIANTS, Judgement, Moment, Verdict};
-use crate::record::{EVENTS_FILE, RebuildError, events};
-use crate::state::{Case, CaseEnd, State};
-use crate::sys::clock::{Stamp, human};
+use crate::event::{
+    Event, EventRecord, FaultStatus, INVARIANTS_TASK, Judgement, MemberMilestone, Verdict,
+};
+use crate::record::{EVENTS_FILE, RecordError, read_events};
+use crate::state::{Case, CaseStatus, RunState};
+use crate::sys::clock::{Stamp, human_duration};
 use crate::sys::shell;
-use crate::text::markdown::{code_block, code_cell, markdown};
+use crate::text::markdown::{code_block, code_cell, escape_markdown};
 use crate::text::style::surround_nonempty;
 
 const MAX_KUBEADM_LINES: usize = 20;
@@ -23,10 +25,9 @@ const MAX_HISTORY_ROWS: usize = 100;
 ///
 /// # Errors
 /// If the events cannot be used, or contain no failure.
-// RENAME: render_issue
-pub fn issue(dir: &Path) -> Result<(String, Vec<String>), RebuildError> {
+pub fn render_issue(dir: &Path) -> Result<(String, Vec<String>), RecordError> {
     let mut search = FailureSearch::default();
-    let read_warnings = events(dir, |entry| search.apply(entry))?;
+    let read_warnings = read_events(dir, |entry| search.apply(entry))?;
     let warnings = read_warnings.messages(search.run.finished.is_some());
 
     if let Some(failure) = search.first_failure() {
@@ -35,23 +36,23 @@ pub fn issue(dir: &Path) -> Result<(String, Vec<String>), RebuildError> {
 
     let path = dir.join(EVENTS_FILE);
     if warnings.is_empty() {
-        Err(RebuildError::NothingFailed { path })
+        Err(RecordError::NothingFailed { path })
     } else {
-        Err(RebuildError::IncompleteWithoutFailure { path, warnings })
+        Err(RecordError::IncompleteWithoutFailure { path, warnings })
     }
 }
 
 /// Replays a run, and remembers its first failed case.
 #[derive(Default)]
 struct FailureSearch {
-    run: State,
+    run: RunState,
     highest_seq: u64,
     current_history: CaseHistory,
     first_failed: Option<(Case, CaseHistory)>,
 }
 
 impl FailureSearch {
-    fn apply(&mut self, entry: &Entry) {
+    fn apply(&mut self, entry: &EventRecord) {
         // a repeated case would be counted twice
         if entry.seq <= self.highest_seq {
             return;
@@ -66,7 +67,7 @@ impl FailureSearch {
 
         if self.first_failed.is_none()
             && let Some(case) = self.run.just_ended()
-            && case.end() == CaseEnd::Failed
+            && case.status() == CaseStatus::Failed
         {
             self.first_failed = Some((case.clone(), std::mem::take(&mut self.current_history)));
         }
@@ -86,10 +87,10 @@ impl FailureSearch {
 }
 
 /// The case that had failed but not ended when the run was killed.
-fn unfinished_failed_case(run: &State) -> Option<&Case> {
-    run.case
+fn unfinished_failed_case(run: &RunState) -> Option<&Case> {
+    run.current_case
         .as_ref()
-        .filter(|case| case.end() == CaseEnd::Failed)
+        .filter(|case| case.status() == CaseStatus::Failed)
 }
 
 /// What kubeadm, etcd and faults have done in a case.
@@ -108,41 +109,48 @@ struct HistoryRow {
 }
 
 impl CaseHistory {
-    fn apply(&mut self, entry: &Entry) {
+    fn apply(&mut self, entry: &EventRecord) {
         match &entry.event {
             Event::KubeadmLine { node, line, .. } => self.add_kubeadm_line(node, line),
             Event::KubeadmStarted { node, argv } => {
-                self.add_row(entry.at, node, code_cell(&shell::line(argv)));
+                self.add_row(entry.time, node, code_cell(&shell::command_line(argv)));
             }
             Event::KubeadmFinished {
                 node,
-                code,
+                exit_code: code,
                 error,
-                took,
+                duration: took,
                 ..
             } => {
                 if *code != Some(0) {
                     self.failed_node.get_or_insert_with(|| node.clone());
                 }
                 self.add_row(
-                    entry.at,
+                    entry.time,
                     node,
                     describe_kubeadm_end(*code, error.as_deref(), *took),
                 );
             }
-            Event::Member {
-                id, name, moment, ..
+            Event::MemberMilestone {
+                id,
+                name,
+                milestone: moment,
+                ..
             } => {
                 if let Some(change) = describe_membership_change(*moment) {
-                    self.add_row(entry.at, name, format!("etcd: member {id} {change}"));
+                    self.add_row(entry.time, name, format!("etcd: member {id} {change}"));
                 }
             }
-            Event::Fault {
+            Event::FaultChanged {
                 node,
-                what,
-                moment: FaultMoment::Done { .. },
+                description: what,
+                status: FaultStatus::Triggered { .. },
                 ..
-            } => self.add_row(entry.at, node, format!("fault: {}", markdown(what))),
+            } => self.add_row(
+                entry.time,
+                node,
+                format!("fault: {}", escape_markdown(what)),
+            ),
             _ => {}
         }
     }
@@ -178,31 +186,33 @@ impl CaseHistory {
 }
 
 fn describe_kubeadm_end(exit_code: Option<i32>, error: Option<&str>, took: Duration) -> String {
-    let took = human(took);
+    let took = human_duration(took);
     match (error, exit_code) {
         (None, Some(0)) => format!("kubeadm has finished after {took}"),
         (None, Some(code)) => format!("**kubeadm fails** after {took} with exit code {code}"),
         (None, None) => {
             format!("**kubeadm has not finished** after {took}: it is stopped, or its node is lost")
         }
-        (Some(error), _) => format!("**kubeadm fails** after {took}: {}", markdown(error)),
+        (Some(error), _) => format!("**kubeadm fails** after {took}: {}", escape_markdown(error)),
     }
 }
 
-fn describe_membership_change(milestone: Moment) -> Option<&'static str> {
+fn describe_membership_change(milestone: MemberMilestone) -> Option<&'static str> {
     match milestone {
-        Moment::Announced => Some("is added as a learner"),
-        Moment::Founded => Some("is a voter"),
-        Moment::Started => Some("has started"),
-        Moment::Promoted => Some("becomes a voter"),
-        Moment::Removed => Some("is removed"),
-        Moment::PeerActive | Moment::CaughtUp | Moment::GatePassed => None,
+        MemberMilestone::Announced => Some("is added as a learner"),
+        MemberMilestone::Founded => Some("is a voter"),
+        MemberMilestone::Started => Some("has started"),
+        MemberMilestone::Promoted => Some("becomes a voter"),
+        MemberMilestone::Removed => Some("is removed"),
+        MemberMilestone::PeerActive | MemberMilestone::CaughtUp | MemberMilestone::GatePassed => {
+            None
+        }
     }
 }
 
 /// What an issue reports.
 struct Failure<'a> {
-    run: &'a State,
+    run: &'a RunState,
     case: &'a Case,
     history: &'a CaseHistory,
 }
@@ -218,7 +228,7 @@ impl Failure<'_> {
         let _ = writeln!(
             text,
             "#### Kubernetes version\n\n{}",
-            markdown(&self.describe_versions())
+            escape_markdown(&self.describe_versions())
         );
         text
     }
@@ -228,7 +238,7 @@ impl Failure<'_> {
 
         for task in &self.case.tasks {
             if task.failed()
-                && let Some(reason) = task.trouble()
+                && let Some(reason) = task.step_error()
             {
                 let _ = writeln!(
                     text,
@@ -244,8 +254,8 @@ impl Failure<'_> {
                 "- {} / {}: wanted {}; saw {}",
                 self.quote(task),
                 self.quote(&judgement.name),
-                self.quote(&judgement.wanted),
-                self.quote(&judgement.saw)
+                self.quote(&judgement.expected),
+                self.quote(&judgement.actual)
             );
         }
     }
@@ -258,7 +268,7 @@ impl Failure<'_> {
             text.push_str("- every command succeeds\n");
         }
         for (_, judgement) in failed_checks {
-            let _ = writeln!(text, "- {}", self.quote(&judgement.wanted));
+            let _ = writeln!(text, "- {}", self.quote(&judgement.expected));
         }
     }
 
@@ -272,13 +282,13 @@ impl Failure<'_> {
             let _ = writeln!(
                 text,
                 "| {} | {} | {} |",
-                human(row.time.since(self.case.began)),
+                human_duration(row.time.since(self.case.began)),
                 self.quote(&row.node),
                 shorten_names_in_markdown(self.case, &row.markdown)
             );
         }
 
-        if let Some(command) = self.case.repeat() {
+        if let Some(command) = self.case.repeat_command() {
             let _ = write!(
                 text,
                 "\n[joinder]({}) repeats it:\n\n{}",
@@ -291,11 +301,17 @@ impl Failure<'_> {
     fn write_failure_rate(&self, text: &mut String) {
         let mut failed = 0;
         let mut passed = 0;
-        let cases = self.run.done.iter().chain(unfinished_failed_case(self.run));
-        for round in cases.filter(|case| case.base() == self.case.base()) {
-            match round.end() {
-                CaseEnd::Failed => failed += 1,
-                CaseEnd::Passed => passed += 1,
+        let cases = self
+            .run
+            .finished_cases
+            .iter()
+            .chain(unfinished_failed_case(self.run));
+        for round in
+            cases.filter(|case| case.name_without_round() == self.case.name_without_round())
+        {
+            match round.status() {
+                CaseStatus::Failed => failed += 1,
+                CaseStatus::Passed => passed += 1,
                 _ => {}
             }
         }
@@ -325,12 +341,12 @@ impl Failure<'_> {
     fn failed_checks(&self) -> Vec<(&str, &Judgement)> {
         let mut checks = Vec::new();
         for (task, verdict) in task_verdicts(self.case) {
-            if verdict.judgement.verdict == Verdict::Fail && !task.forgiven() {
+            if verdict.judgement.verdict == Verdict::Fail && !task.ignores_failures() {
                 checks.push((task.plan.name.as_str(), &verdict.judgement));
             }
         }
-        for verdict in self.case.invariants(Verdict::Fail) {
-            checks.push((INVARIANTS, &verdict.judgement));
+        for verdict in self.case.invariants_with(Verdict::Fail) {
+            checks.push((INVARIANTS_TASK, &verdict.judgement));
         }
         checks
     }
@@ -339,7 +355,7 @@ impl Failure<'_> {
         let Case {
             kubernetes,
             etcd,
-            custom,
+            customizations: custom,
             ..
         } = self.case;
         if kubernetes.is_empty() && etcd.is_empty() {
@@ -353,19 +369,19 @@ impl Failure<'_> {
         };
         let etcd = surround_nonempty(etcd_prefix, etcd, "");
         let custom = surround_nonempty(", with a custom ", &custom.join(" and "), "");
-        let engine = self.run.about.as_ref().map_or("", |(.., engine)| engine);
+        let engine = self.run.info.as_ref().map_or("", |(.., engine)| engine);
         format!("{kubernetes}{etcd}{custom}. Each node is a container in {engine}.")
     }
 
     /// Text as Markdown, with short names of nodes.
     fn quote(&self, text: &str) -> String {
-        markdown(&self.case.without_cluster(text))
+        escape_markdown(&self.case.strip_cluster_name(text))
     }
 }
 
 /// A cluster's name with unusual characters is from an edited record, and could match markup. Then nothing is shortened.
 fn shorten_names_in_markdown(case: &Case, quoted: &str) -> String {
-    let shortened = case.without_cluster(quoted);
+    let shortened = case.strip_cluster_name(quoted);
     if without_name_characters(&shortened) == without_name_characters(quoted) {
         shortened
     } else {
@@ -381,23 +397,23 @@ fn without_name_characters(text: &str) -> String {
 mod tests {
     use super::*;
     use crate::record::fixture::{record_text, run_folder};
-    use crate::state::fixture::Script;
+    use crate::state::fixture::RunFixture;
 
-    fn issue_of(events: &[Entry]) -> Result<(String, Vec<String>), RebuildError> {
+    fn issue_of(events: &[EventRecord]) -> Result<(String, Vec<String>), RecordError> {
         let dir = run_folder(&record_text(events));
-        issue(dir.path())
+        render_issue(dir.path())
     }
 
     #[test]
     fn a_failed_run_becomes_an_issue() {
-        let (text, warnings) = issue_of(&Script::failing().entries).expect("made");
+        let (text, warnings) = issue_of(&RunFixture::failing().entries).expect("made");
         insta::assert_snapshot!("issue", text);
         assert_eq!(warnings, [""; 0]);
     }
 
     #[test]
     fn nothing_is_reported_of_a_run_without_a_failure() {
-        let error = issue_of(&Script::passing().entries)
+        let error = issue_of(&RunFixture::passing().entries)
             .expect_err("nothing failed")
             .to_string();
         assert!(
@@ -408,7 +424,7 @@ mod tests {
 
     #[test]
     fn missing_events_are_reported() {
-        let events = Script::failing().entries;
+        let events = RunFixture::failing().entries;
         let error = issue_of(&events[events.len() / 2..])
             .expect_err("its start is missing")
             .to_string();
@@ -422,7 +438,7 @@ mod tests {
 
     #[test]
     fn a_run_that_was_killed_after_its_failure_becomes_an_issue() {
-        let events = Script::failing().entries;
+        let events = RunFixture::failing().entries;
         let end = events
             .iter()
             .position(|entry| {
@@ -445,10 +461,10 @@ mod tests {
             (None, "**kubeadm has not finished**"),
             (Some(2), "with exit code 2"),
         ] {
-            let mut events = Script::failing().entries;
+            let mut events = RunFixture::failing().entries;
             for entry in &mut events {
                 if let Event::KubeadmFinished {
-                    code: recorded_code @ Some(1),
+                    exit_code: recorded_code @ Some(1),
                     error,
                     ..
                 } = &mut entry.event
@@ -467,7 +483,7 @@ mod tests {
 
     #[test]
     fn versions_and_arguments_of_a_record_stay_text() {
-        let mut events = Script::failing().entries;
+        let mut events = RunFixture::failing().entries;
         for entry in &mut events {
             match &mut entry.event {
                 Event::CaseStarted {

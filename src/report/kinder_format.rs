@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::ci::test_result::{CANCELED, NOT_RUN, STILL_RUNNING, TestResult, timeout_message};
 use crate::event::Outcome;
-use crate::state::{Case, Task, TaskState};
+use crate::state::{Case, TaskRecord, TaskState};
 
 /// The `version` of a workflow in kinder's language.
 pub(super) const KINDER_LANGUAGE: u32 = 1;
@@ -31,12 +31,14 @@ pub(super) fn format_go_duration(duration: Duration) -> String {
     }
 }
 
-pub(super) fn task_result(task: &Task) -> TestResult {
+pub(super) fn task_result(task: &TaskRecord) -> TestResult {
     match &task.state {
         TaskState::Waiting => TestResult::Skipped(NOT_RUN.into()),
         TaskState::Running { .. } => TestResult::Failure(STILL_RUNNING.into()),
         TaskState::Ended {
-            outcome, counts, ..
+            outcome,
+            counts_as_failure: counts,
+            ..
         } => outcome_result(outcome, *counts),
     }
 }
@@ -49,7 +51,7 @@ pub(super) fn outcome_result(outcome: &Outcome, fails_case: bool) -> TestResult 
         Outcome::Failed { reason } | Outcome::NotStarted { reason } => {
             TestResult::Failure(reason.clone())
         }
-        Outcome::TimedOut { limit } => {
+        Outcome::TimedOut { timeout: limit } => {
             TestResult::Failure(timeout_message(&format_go_duration(*limit)))
         }
         Outcome::Stopped => TestResult::Failure(CANCELED.into()),

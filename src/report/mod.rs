@@ -20,13 +20,15 @@ mod task_names;
 mod terminal;
 mod trace;
 
-pub use artifacts::Artifacts;
-pub use compare::compare;
-pub use issue::issue;
-pub use rebuild::rebuild;
-pub use reporter::{Reporter, Written};
-pub use terminal::cluster_snapshot::{Board, Member, Row, Slot, Use};
-pub use terminal::event_text::words;
+pub use artifacts::ArtifactsWriter;
+pub use compare::compare_runs;
+pub use issue::render_issue;
+pub use rebuild::rebuild_report;
+pub use reporter::{ArtifactsResult, Reporter};
+pub use terminal::cluster_snapshot::{
+    ClusterSnapshot, ComponentUsage, MemberSnapshot, NodeSnapshot, SlotSnapshot,
+};
+pub use terminal::event_text::verbose_event_text;
 pub use terminal::kinder_lines::KinderLines;
-pub use terminal::mode::{harmless, harmless_json, printable};
-pub use terminal::watch_output::{Screen, reader_gone};
+pub use terminal::mode::{escape_ci_commands, escape_ci_commands_in_json, sanitize_for_output};
+pub use terminal::watch_output::{WatchDisplay, wait_for_closed_stdout};

@@ -2,59 +2,59 @@
 
 use std::time::Duration;
 
-use crate::event::{Moment, Work};
+use crate::event::{MemberMilestone, Operation};
 use crate::state::{Case, ClusterState, NodeState};
-use crate::sys::clock::human;
-use crate::text::style::plain;
+use crate::sys::clock::human_duration;
+use crate::text::style::make_printable;
 
 const COLUMNS: [(&str, Timing); 7] = [
     (
         "create",
         Timing::Work {
-            on_node: Work::CreateNode,
-            on_cluster: Work::CreateNodes,
+            on_node: Operation::CreateNode,
+            on_cluster: Operation::CreateNodes,
         },
     ),
     (
         "boot",
         Timing::Work {
-            on_node: Work::Boot,
-            on_cluster: Work::Boot,
+            on_node: Operation::Boot,
+            on_cluster: Operation::Boot,
         },
     ),
     (
         "init",
         Timing::Work {
-            on_node: Work::Init,
-            on_cluster: Work::Init,
+            on_node: Operation::Init,
+            on_cluster: Operation::Init,
         },
     ),
     (
         "join",
         Timing::Work {
-            on_node: Work::Join,
-            on_cluster: Work::Joins,
+            on_node: Operation::Join,
+            on_cluster: Operation::Joins,
         },
     ),
     (
         "ready",
         Timing::Work {
-            on_node: Work::Ready,
-            on_cluster: Work::Ready,
+            on_node: Operation::Ready,
+            on_cluster: Operation::Ready,
         },
     ),
     (
         "→started",
         Timing::Member {
-            from: Moment::Announced,
-            to: Moment::Started,
+            from: MemberMilestone::Announced,
+            to: MemberMilestone::Started,
         },
     ),
     (
         "→promoted",
         Timing::Member {
-            from: Moment::Started,
-            to: Moment::Promoted,
+            from: MemberMilestone::Started,
+            to: MemberMilestone::Promoted,
         },
     ),
 ];
@@ -62,24 +62,30 @@ const COLUMNS: [(&str, Timing); 7] = [
 /// What a column measures.
 #[derive(Clone, Copy)]
 enum Timing {
-    Work { on_node: Work, on_cluster: Work },
-    Member { from: Moment, to: Moment },
+    Work {
+        on_node: Operation,
+        on_cluster: Operation,
+    },
+    Member {
+        from: MemberMilestone,
+        to: MemberMilestone,
+    },
 }
 
 impl Timing {
     fn for_node(self, cluster: &ClusterState, name: &str, node: &NodeState) -> Option<Duration> {
         match self {
-            Self::Work { on_node, .. } => node.took(on_node),
+            Self::Work { on_node, .. } => node.total_duration(on_node),
             Self::Member { from, to } => {
-                let milestones = cluster.moments(name)?;
-                Some(milestones.get(&to)?.at.since(milestones.get(&from)?.at))
+                let milestones = cluster.milestones_on_node(name)?;
+                Some(milestones.get(&to)?.time.since(milestones.get(&from)?.time))
             }
         }
     }
 
     fn for_cluster(self, case: &Case) -> Option<Duration> {
         match self {
-            Self::Work { on_cluster, .. } => case.works.get(&on_cluster).copied(),
+            Self::Work { on_cluster, .. } => case.operation_durations.get(&on_cluster).copied(),
             Self::Member { .. } => None,
         }
     }
@@ -104,9 +110,9 @@ pub(super) struct Measurement<'a> {
 impl NodeTimes {
     pub(super) fn new(cluster: &ClusterState, case: &Case) -> Self {
         let mut rows = Vec::new();
-        for (name, node) in cluster.sorted() {
+        for (name, node) in cluster.sorted_nodes() {
             rows.push(TimesRow {
-                name: plain(case.short(name)),
+                name: make_printable(case.short_node_name(name)),
                 times: COLUMNS.map(|(_, timing)| timing.for_node(cluster, name, node)),
             });
         }
@@ -135,7 +141,7 @@ impl NodeTimes {
         for row in &self.rows {
             let mut cells = vec![row.name.clone()];
             for &column in &columns {
-                cells.push(row.times[column].map_or("-".into(), human));
+                cells.push(row.times[column].map_or("-".into(), human_duration));
             }
             table.push(cells);
         }

@@ -1,7 +1,9 @@
 //! When tasks, terms, phases and members' states started and ended. The timeline, the highlights and the trace show them.
 
-use crate::event::{MemberId, Moment};
-use crate::state::{ClusterState, KubeadmRun, LeaderTerm, Life, NodeState, Stretch, Task};
+use crate::event::{MemberId, MemberMilestone};
+use crate::state::{
+    ClusterState, JoinSpan, KubeadmRun, LeaderTerm, MemberHistory, NodeState, TaskRecord,
+};
 use crate::sys::clock::Stamp;
 use crate::sys::time_range::TimeRange;
 
@@ -28,19 +30,19 @@ impl Period {
 }
 
 /// `None` if the task never started.
-pub(super) fn task_period(task: &Task) -> Option<Period> {
-    let (start, end) = task.ran?;
+pub(super) fn task_period(task: &TaskRecord) -> Option<Period> {
+    let (start, end) = task.run_time?;
     Some(Period { start, end })
 }
 
 /// Each term lasts until the next one.
 pub(super) fn leader_terms(cluster: &ClusterState) -> impl Iterator<Item = (&LeaderTerm, Period)> {
     cluster.terms.iter().enumerate().map(|(index, term)| {
-        let end = cluster.terms.get(index + 1).map(|next| next.from);
+        let end = cluster.terms.get(index + 1).map(|next| next.start);
         (
             term,
             Period {
-                start: term.from,
+                start: term.start,
                 end,
             },
         )
@@ -53,7 +55,7 @@ pub(super) fn has_leader(term: &LeaderTerm) -> bool {
 }
 
 pub(super) fn leader_node<'a>(cluster: &'a ClusterState, term: &LeaderTerm) -> Option<&'a str> {
-    cluster.lives.get(&term.leader)?.node.as_deref()
+    cluster.members.get(&term.leader)?.node.as_deref()
 }
 
 /// Each phase lasts until the next one; the last one has no end.
@@ -69,37 +71,37 @@ pub(super) fn kubeadm_phases(run: &KubeadmRun) -> impl Iterator<Item = (&str, Pe
 
 /// The times during which a node's etcd did not answer.
 pub(super) fn unanswered_periods(node: &NodeState) -> impl Iterator<Item = Period> {
-    node.silent
+    node.outages
         .iter()
         .map(|&(start, end)| Period { start, end })
 }
 
-pub(super) fn join_spans(node: &NodeState) -> impl DoubleEndedIterator<Item = &Stretch> {
+pub(super) fn join_spans(node: &NodeState) -> impl DoubleEndedIterator<Item = &JoinSpan> {
     node.spans.iter().map(|(span, _seq)| span)
 }
 
-pub(super) fn span_range(span: &Stretch) -> TimeRange {
-    TimeRange::new(span.began, span.began.after(span.took))
+pub(super) fn span_range(span: &JoinSpan) -> TimeRange {
+    TimeRange::new(span.began, span.began.after(span.duration))
 }
 
-pub(super) fn milestone_time(member: &Life, milestone: Moment) -> Option<Stamp> {
-    Some(member.sight(milestone)?.at)
+pub(super) fn milestone_time(member: &MemberHistory, milestone: MemberMilestone) -> Option<Stamp> {
+    Some(member.observation_of(milestone)?.time)
 }
 
-pub(super) fn milestones_by_time(member: &Life) -> Vec<(Stamp, Moment)> {
-    let mut milestones: Vec<(Stamp, Moment)> = member
-        .moments
+pub(super) fn milestones_by_time(member: &MemberHistory) -> Vec<(Stamp, MemberMilestone)> {
+    let mut milestones: Vec<(Stamp, MemberMilestone)> = member
+        .milestones
         .iter()
-        .map(|(milestone, observation)| (observation.at, *milestone))
+        .map(|(milestone, observation)| (observation.time, *milestone))
         .collect();
     milestones.sort();
     milestones
 }
 
 /// `None` if the member never was a learner.
-pub(super) fn learner_period(member: &Life) -> Option<Period> {
-    let start = milestone_time(member, Moment::Announced)?;
-    let end = [Moment::Promoted, Moment::Removed]
+pub(super) fn learner_period(member: &MemberHistory) -> Option<Period> {
+    let start = milestone_time(member, MemberMilestone::Announced)?;
+    let end = [MemberMilestone::Promoted, MemberMilestone::Removed]
         .into_iter()
         .filter_map(|milestone| milestone_time(member, milestone))
         .min();

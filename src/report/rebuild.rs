@@ -6,8 +6,8 @@ use super::case_files::{ReportFile, render_case_files, render_run_files};
 use super::case_queries::is_one_of_several;
 use super::html;
 use super::terminal::summary::render_summary;
-use crate::record::{RebuildError, events, events_file};
-use crate::state::State;
+use crate::record::{RecordError, events_file, read_events};
+use crate::state::RunState;
 use crate::sys::clock::Stamp;
 
 #[derive(Debug)]
@@ -17,34 +17,32 @@ pub struct RebuiltReport {
     /// The run's closing lines; empty if it did not end.
     pub summary: String,
     /// Problems with the events.
-    // RENAME: warnings
-    pub doubts: Vec<String>,
+    pub warnings: Vec<String>,
 }
 
 /// Recreates the pages, traces and JUnit files of the run in `dir`.
-// RENAME: rebuild_report
-pub fn rebuild(dir: &Path) -> Result<RebuiltReport, RebuildError> {
-    let mut run = State::default();
+pub fn rebuild_report(dir: &Path) -> Result<RebuiltReport, RecordError> {
+    let mut run = RunState::default();
     let mut last_event_time = Stamp::default();
     let mut write_result = Ok(());
-    let warnings = events(dir, |entry| {
+    let warnings = read_events(dir, |entry| {
         run.apply(entry);
-        last_event_time = entry.at;
+        last_event_time = entry.time;
         // written immediately, because a run may have a thousand rounds
         if let Some(case) = run.just_ended()
             && write_result.is_ok()
         {
-            write_result = write_files(dir, render_case_files(&run, case, entry.at));
+            write_result = write_files(dir, render_case_files(&run, case, entry.time));
         }
     })?;
     write_result?;
 
     if run.cases().next().is_none() {
-        return Err(RebuildError::NoCase {
+        return Err(RecordError::NoCase {
             path: events_file(dir),
         });
     }
-    if let Some(unfinished) = &run.case {
+    if let Some(unfinished) = &run.current_case {
         write_files(dir, render_case_files(&run, unfinished, last_event_time))?;
     }
     write_files(dir, render_run_files(&run))?;
@@ -57,15 +55,15 @@ pub fn rebuild(dir: &Path) -> Result<RebuiltReport, RebuildError> {
     Ok(RebuiltReport {
         page: dir.join(first_page),
         summary: render_summary(&run, None, false),
-        doubts: warnings.messages(run.finished.is_some()),
+        warnings: warnings.messages(run.finished.is_some()),
     })
 }
 
-fn write_files(dir: &Path, files: Vec<ReportFile>) -> Result<(), RebuildError> {
+fn write_files(dir: &Path, files: Vec<ReportFile>) -> Result<(), RecordError> {
     for file in files {
         let path = dir.join(&file.path);
         file.write_into(dir)
-            .map_err(|cause| RebuildError::Write { path, cause })?;
+            .map_err(|cause| RecordError::Write { path, cause })?;
     }
     Ok(())
 }
@@ -75,9 +73,9 @@ mod tests {
     use std::fs;
 
     use super::*;
-    use crate::event::{Entry, FORMAT};
+    use crate::event::{EVENT_FORMAT, EventRecord};
     use crate::record::fixture::{json_lines, record_text, run_folder};
-    use crate::state::fixture::Script;
+    use crate::state::fixture::RunFixture;
 
     fn file_names(dir: &Path) -> Vec<String> {
         let mut names = Vec::new();
@@ -89,14 +87,14 @@ mod tests {
     }
 
     fn has_warning(report: &RebuiltReport, text: &str) -> bool {
-        report.doubts.iter().any(|warning| warning.contains(text))
+        report.warnings.iter().any(|warning| warning.contains(text))
     }
 
     #[test]
     fn all_files_of_a_case_are_made_from_its_events() {
-        let dir = run_folder(&record_text(&Script::failing().entries));
+        let dir = run_folder(&record_text(&RunFixture::failing().entries));
 
-        let report = rebuild(dir.path()).expect("made");
+        let report = rebuild_report(dir.path()).expect("made");
 
         assert_eq!(
             file_names(dir.path()),
@@ -108,7 +106,7 @@ mod tests {
             ]
         );
         assert_eq!(report.page, dir.path().join("report.html"));
-        assert_eq!(report.doubts.len(), 0);
+        assert_eq!(report.warnings.len(), 0);
         assert!(
             report.summary.contains("exit code 100"),
             "{}",
@@ -118,9 +116,9 @@ mod tests {
 
     #[test]
     fn several_cases_get_their_folders_and_an_index() {
-        let dir = run_folder(&json_lines(&Script::matrix().entries).join("\n"));
+        let dir = run_folder(&json_lines(&RunFixture::matrix().entries).join("\n"));
 
-        let report = rebuild(dir.path()).expect("made");
+        let report = rebuild_report(dir.path()).expect("made");
 
         assert_eq!(report.page, dir.path().join("index.html"));
         assert_eq!(
@@ -141,7 +139,7 @@ mod tests {
 
     #[test]
     fn wherever_the_file_is_cut_there_is_a_page_or_a_reason() {
-        let complete = record_text(&Script::passing().entries);
+        let complete = record_text(&RunFixture::passing().entries);
         for cut in (0..complete.len()).step_by(97) {
             let record = &complete[..cut];
             let dir = run_folder(record);
@@ -149,7 +147,7 @@ mod tests {
                 .lines()
                 .any(|line| line.contains("case-started") && line.ends_with('}'));
 
-            match rebuild(dir.path()) {
+            match rebuild_report(dir.path()) {
                 Ok(report) => {
                     assert!(
                         dir.path().join("report.html").is_file() && has_case,
@@ -158,23 +156,23 @@ mod tests {
                     assert!(
                         has_warning(&report, "has no end"),
                         "cut at {cut}: {:?}",
-                        report.doubts
+                        report.warnings
                     );
 
                     let last_line = record.lines().last().expect("a line");
                     let is_cut_in_line = !record.ends_with('\n')
-                        && serde_json::from_str::<Entry>(last_line).is_err();
+                        && serde_json::from_str::<EventRecord>(last_line).is_err();
                     assert_eq!(
                         has_warning(&report, "last line"),
                         is_cut_in_line,
                         "cut at {cut}"
                     );
                 }
-                Err(RebuildError::NoEvent { .. }) => {
+                Err(RecordError::NoEvent { .. }) => {
                     assert!(cut < complete.find('\n').expect("a line"), "cut at {cut}");
                 }
                 Err(error) => assert!(
-                    matches!(error, RebuildError::NoCase { .. }) && !has_case,
+                    matches!(error, RecordError::NoCase { .. }) && !has_case,
                     "cut at {cut}: {error}"
                 ),
             }
@@ -183,7 +181,7 @@ mod tests {
 
     #[test]
     fn unknown_and_damaged_events_are_left_out_and_counted() {
-        let mut lines = json_lines(&Script::passing().entries);
+        let mut lines = json_lines(&RunFixture::passing().entries);
         let unknown =
             r#"{"seq":5,"mono_ns":1,"wall":"2026-12-01T15:03:21Z","type":"teleported","node":"x"}"#;
         lines.insert(4, unknown.into());
@@ -196,7 +194,7 @@ mod tests {
         lines.insert(6, format!(r#"{{"seq":5,"mono_ns":1000000000,"wall":"2026-12-01T15:03:21Z","type":"output","index":1,"node":"","error":false,"line":"{long}"}}"#));
         let dir = run_folder(&lines.join("\n"));
 
-        let warnings = rebuild(dir.path()).expect("made").doubts;
+        let warnings = rebuild_report(dir.path()).expect("made").warnings;
 
         assert_eq!(warnings.len(), 3, "{warnings:?}");
         assert!(
@@ -216,13 +214,13 @@ mod tests {
 
     #[test]
     fn another_format_is_refused_with_its_number() {
-        let record = record_text(&Script::passing().entries).replace(
-            &format!("\"format\":{FORMAT}"),
+        let record = record_text(&RunFixture::passing().entries).replace(
+            &format!("\"format\":{EVENT_FORMAT}"),
             "\"format\":99,\"later\":true",
         );
         let dir = run_folder(&record);
 
-        let error = rebuild(dir.path()).expect_err("refused").to_string();
+        let error = rebuild_report(dir.path()).expect_err("refused").to_string();
 
         assert!(
             error.contains("has format 99") && error.contains("(0.1.0)"),
@@ -238,14 +236,14 @@ mod tests {
     #[test]
     fn no_case_is_written_outside_of_its_run() {
         for folder in ["../elsewhere", "/tmp/elsewhere", "a/../../b"] {
-            let record = record_text(&Script::passing().entries)
+            let record = record_text(&RunFixture::passing().entries)
                 .replace("\"folder\":\"\"", &format!("\"folder\":\"{folder}\""));
             let dir = run_folder(&record);
 
-            let result = rebuild(dir.path());
+            let result = rebuild_report(dir.path());
 
             assert!(
-                matches!(result, Err(RebuildError::FolderOutsideRun { .. })),
+                matches!(result, Err(RecordError::FolderOutsideRun { .. })),
                 "{folder}"
             );
             assert_eq!(file_names(dir.path()), ["events.jsonl"]);
@@ -254,18 +252,18 @@ mod tests {
 
     #[test]
     fn a_missing_folder_is_refused() {
-        let result = rebuild(Path::new("/no/such/folder"));
-        assert!(matches!(result, Err(RebuildError::Read { .. })));
+        let result = rebuild_report(Path::new("/no/such/folder"));
+        assert!(matches!(result, Err(RecordError::Read { .. })));
     }
 
     #[test]
     fn the_pages_of_a_case_do_not_wait_for_those_of_later_ones() {
-        let record = record_text(&Script::matrix().entries).replace("03-case", "../03-case");
+        let record = record_text(&RunFixture::matrix().entries).replace("03-case", "../03-case");
         let dir = run_folder(&record);
 
-        let result = rebuild(dir.path());
+        let result = rebuild_report(dir.path());
 
-        assert!(matches!(result, Err(RebuildError::FolderOutsideRun { .. })));
+        assert!(matches!(result, Err(RecordError::FolderOutsideRun { .. })));
         assert_eq!(
             file_names(dir.path()),
             ["01-case", "02-case", "events.jsonl"],

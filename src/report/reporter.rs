@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::time::{MissedTickBehavior, interval};
 
-use super::artifacts::Artifacts;
+use super::artifacts::ArtifactsWriter;
 use super::ci::github;
 use super::terminal::live_frame::render_frame;
 use super::terminal::live_view::LiveView;
@@ -16,8 +16,8 @@ use super::terminal::mode::{LogReader, OutputMode, View};
 use super::terminal::print::{render_event, render_notice};
 use super::terminal::slow_tasks::SlowTasks;
 use super::terminal::summary::render_summary;
-use crate::event::Entry;
-use crate::state::State;
+use crate::event::EventRecord;
+use crate::state::RunState;
 use crate::sys::clock::Stamp;
 use crate::sys::env;
 use crate::text::style::paint_lines;
@@ -26,14 +26,13 @@ use crate::text::style::paint_lines;
 const REFRESH_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The path of a run's artifacts, or why they are incomplete; `None` if it has none.
-// RENAME: ArtifactsResult
-pub type Written = Option<Result<PathBuf, String>>;
+pub type ArtifactsResult = Option<Result<PathBuf, String>>;
 
 pub struct Reporter {
-    artifacts: Option<Artifacts>,
+    artifacts: Option<ArtifactsWriter>,
     mode: OutputMode,
     output: Output,
-    run: State,
+    run: RunState,
     slow_tasks: SlowTasks,
 }
 
@@ -50,7 +49,7 @@ impl Output {
 
 impl Reporter {
     /// Shows events in the way that fits the terminal, and records them in `artifacts` if given.
-    pub fn new(artifacts: Option<Artifacts>, verbose: bool) -> Self {
+    pub fn new(artifacts: Option<ArtifactsWriter>, verbose: bool) -> Self {
         let mode = OutputMode::detect(verbose);
         let output = match mode.view {
             View::Live => Output::Live(LiveView::new()),
@@ -60,13 +59,16 @@ impl Reporter {
             artifacts,
             mode,
             output,
-            run: State::default(),
+            run: RunState::default(),
             slow_tasks: SlowTasks::default(),
         }
     }
 
     /// Runs until the bus closes.
-    pub async fn listen(mut self, mut events: mpsc::UnboundedReceiver<Entry>) -> Written {
+    pub async fn listen(
+        mut self,
+        mut events: mpsc::UnboundedReceiver<EventRecord>,
+    ) -> ArtifactsResult {
         let mut refresh_timer = interval(REFRESH_INTERVAL);
         refresh_timer.set_missed_tick_behavior(MissedTickBehavior::Skip);
 
@@ -82,7 +84,7 @@ impl Reporter {
         self.finish()
     }
 
-    fn report_event(&mut self, entry: &Entry) {
+    fn report_event(&mut self, entry: &EventRecord) {
         self.run.apply(entry);
         if let Some(artifacts) = &mut self.artifacts {
             artifacts.write_event(entry, &self.run);
@@ -102,7 +104,7 @@ impl Reporter {
         }
     }
 
-    fn finish(mut self) -> Written {
+    fn finish(mut self) -> ArtifactsResult {
         if let Output::Live(view) = &self.output {
             view.close();
             self.output = Output::stderr_lines();
@@ -123,7 +125,7 @@ impl Reporter {
         artifacts
     }
 
-    fn finish_artifacts(&mut self) -> Written {
+    fn finish_artifacts(&mut self) -> ArtifactsResult {
         let result = self.artifacts.as_mut()?.finish(&self.run);
         Some(result.map_err(|error| error.to_string()))
     }
@@ -159,20 +161,20 @@ mod tests {
     use super::*;
     use crate::event::Event;
     use crate::report::ci::junit;
-    use crate::state::fixture::Script;
+    use crate::state::fixture::RunFixture;
 
     /// The files that a run leaves in its folder if it publishes these events and then ends or crashes.
-    async fn files_after(entries: &[Entry]) -> BTreeMap<String, String> {
+    async fn files_after(entries: &[EventRecord]) -> BTreeMap<String, String> {
         let dir = tempfile::tempdir().expect("a folder");
         let reporter = Reporter {
-            artifacts: Some(Artifacts::create(dir.path()).expect("made")),
+            artifacts: Some(ArtifactsWriter::create(dir.path()).expect("made")),
             mode: OutputMode {
                 view: View::Plain,
                 use_colour: false,
                 reader: LogReader::Person,
             },
             output: Output::Lines(Box::new(io::sink())),
-            run: State::default(),
+            run: RunState::default(),
             slow_tasks: SlowTasks::default(),
         };
 
@@ -209,7 +211,7 @@ mod tests {
         files
     }
 
-    fn ends_during_task(entries: &[Entry]) -> bool {
+    fn ends_during_task(entries: &[EventRecord]) -> bool {
         let mut is_running = false;
         for entry in entries {
             match entry.event {
@@ -223,7 +225,7 @@ mod tests {
 
     #[tokio::test]
     async fn each_case_has_its_folder() {
-        let files = files_after(&Script::matrix().entries).await;
+        let files = files_after(&RunFixture::matrix().entries).await;
 
         let names: Vec<String> = files.into_keys().collect();
         assert_eq!(
@@ -251,7 +253,7 @@ mod tests {
 
     #[tokio::test]
     async fn wherever_a_run_breaks_off_its_junit_file_is_there() {
-        let entries = Script::passing().entries;
+        let entries = RunFixture::passing().entries;
         let case_start = entries
             .iter()
             .position(|entry| matches!(entry.event, Event::CaseStarted { .. }))
@@ -274,7 +276,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_run_that_ends_before_its_first_case_says_so() {
-        let files = files_after(&Script::new().finish(4).entries).await;
+        let files = files_after(&RunFixture::new().finish(4).entries).await;
         assert!(files[junit::FILE_NAME].contains("exit code 4"), "{files:?}");
     }
 }

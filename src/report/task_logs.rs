@@ -8,10 +8,10 @@ use std::path::{Path, PathBuf};
 use super::case_queries::{expected_and_actual, find_task, is_group};
 use super::kinder_format::{format_go_duration, is_kinder_case};
 use super::task_names::{kinder_log_file_name, log_file_name, numbered_name};
-use crate::event::{Entry, Event, Outcome, TaskPlan};
-use crate::state::{Case, Task, TaskState};
-use crate::sys::clock::human;
-use crate::text::style::{one_line, plain, surround_nonempty, verdict_label};
+use crate::event::{Event, EventRecord, Outcome, TaskPlan};
+use crate::state::{Case, TaskRecord, TaskState};
+use crate::sys::clock::human_duration;
+use crate::text::style::{make_printable, one_line, surround_nonempty, verdict_label};
 
 const RULE_WIDTH: usize = 80;
 
@@ -45,7 +45,7 @@ impl TaskLogs {
     }
 
     /// Writes an event to the logs; `case` already includes it.
-    pub(super) fn apply(&mut self, entry: &Entry, case: &Case) -> io::Result<()> {
+    pub(super) fn apply(&mut self, entry: &EventRecord, case: &Case) -> io::Result<()> {
         match &entry.event {
             Event::CaseStarted { .. } => {
                 self.logs_by_task.clear();
@@ -57,7 +57,10 @@ impl TaskLogs {
                 }
             }
             Event::Output {
-                index, node, line, ..
+                task_index: index,
+                node,
+                line,
+                ..
             } => self.write_line(*index, node, line)?,
             Event::KubeadmStarted { node, argv } => {
                 let command = argv.get(1).map_or("", String::as_str);
@@ -135,7 +138,7 @@ fn task_running_kubeadm(case: &Case, command: &str) -> Option<usize> {
         if let TaskState::Running { began } = task.state
             && !is_group(case, task)
         {
-            let names_command = task.plan.what.contains(command);
+            let names_command = task.plan.summary.contains(command);
             candidates.push((names_command, began, task.plan.index));
         }
     }
@@ -147,14 +150,14 @@ fn task_running_kubeadm(case: &Case, command: &str) -> Option<usize> {
 pub(super) fn render_header(task: &TaskPlan, format: LogFormat) -> String {
     let rule = "-".repeat(RULE_WIDTH);
     let name = numbered_name(task.index, &task.name);
-    let description = surround_nonempty("", &plain(&task.description), "\n");
+    let description = surround_nonempty("", &make_printable(&task.description), "\n");
     let timeout = match format {
-        LogFormat::Joinder => human(task.limit),
-        LogFormat::Kinder => format_go_duration(task.limit),
+        LogFormat::Joinder => human_duration(task.timeout),
+        LogFormat::Kinder => format_go_duration(task.timeout),
     };
     let settings = format!(
         "command : {}\ntimeout : {timeout}\nforce   : {}",
-        plain(&task.what),
+        make_printable(&task.summary),
         task.force
     );
 
@@ -164,7 +167,7 @@ pub(super) fn render_header(task: &TaskPlan, format: LogFormat) -> String {
     }
 }
 
-fn render_footer(task: &Task) -> String {
+fn render_footer(task: &TaskRecord) -> String {
     let mut lines = vec!["-".repeat(RULE_WIDTH)];
 
     for verdict in &task.verdicts {
@@ -175,19 +178,26 @@ fn render_footer(task: &Task) -> String {
             judgement.name,
             expected_and_actual(verdict)
         ));
-        lines.extend(verdict.lines().map(|sample| format!("     {sample}")));
+        lines.extend(
+            verdict
+                .evidence_lines()
+                .map(|sample| format!("     {sample}")),
+        );
     }
 
     if let TaskState::Ended {
         outcome,
-        counts,
-        took,
+        counts_as_failure: counts,
+        duration: took,
     } = &task.state
     {
         lines.push(format!("outcome : {}", describe_outcome(outcome, *counts)));
-        lines.push(format!("time    : {}", human(*took)));
+        lines.push(format!("time    : {}", human_duration(*took)));
     }
-    lines.iter().map(|line| plain(line) + "\n").collect()
+    lines
+        .iter()
+        .map(|line| make_printable(line) + "\n")
+        .collect()
 }
 
 fn describe_outcome(outcome: &Outcome, fails_case: bool) -> String {
@@ -197,7 +207,9 @@ fn describe_outcome(outcome: &Outcome, fails_case: bool) -> String {
         Outcome::Passed => "passed".into(),
         Outcome::Failed { reason } => format!("failed{ignored}: {reason}"),
         Outcome::NotStarted { reason } => format!("could not start{ignored}: {reason}"),
-        Outcome::TimedOut { limit } => format!("timed out after {}{ignored}", human(*limit)),
+        Outcome::TimedOut { timeout: limit } => {
+            format!("timed out after {}{ignored}", human_duration(*limit))
+        }
         Outcome::Stopped => "stopped".into(),
         Outcome::Skipped { reason } => format!("skipped: {reason}"),
     }
@@ -206,8 +218,8 @@ fn describe_outcome(outcome: &Outcome, fails_case: bool) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::state::State;
-    use crate::state::fixture::Script;
+    use crate::state::RunState;
+    use crate::state::fixture::RunFixture;
 
     #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
     struct LogFile {
@@ -215,13 +227,13 @@ mod tests {
         text: String,
     }
 
-    fn write_logs(script: &Script) -> Vec<LogFile> {
+    fn write_logs(script: &RunFixture) -> Vec<LogFile> {
         let dir = tempfile::tempdir().expect("a folder");
-        let mut run = State::default();
+        let mut run = RunState::default();
         let mut logs = TaskLogs::new(dir.path());
         for entry in &script.entries {
             run.apply(entry);
-            if let Some(case) = &run.case {
+            if let Some(case) = &run.current_case {
                 logs.apply(entry, case).expect("written");
             }
         }
@@ -247,7 +259,7 @@ mod tests {
 
     #[test]
     fn a_log_has_kinders_header_the_output_and_the_outcome() {
-        let files = write_logs(&Script::failing());
+        let files = write_logs(&RunFixture::failing());
 
         let names: Vec<&str> = files.iter().map(|file| file.name.as_str()).collect();
         assert_eq!(
@@ -263,12 +275,12 @@ mod tests {
 
     #[test]
     fn kubeadms_lines_go_to_the_task_of_a_group_that_runs_it() {
-        let mut script = Script::grouped();
-        script.output(3, "", "mine");
-        script.kubeadm("n", "join");
-        script.kubeadm_line("n", "[etcd] joining");
-        script.ends(3, "exec in all", Outcome::Passed, false);
-        script.kubeadm_line("n", "[etcd] joined");
+        let mut script = RunFixture::grouped();
+        script.publish_output(3, "", "mine");
+        script.start_kubeadm("n", "join");
+        script.publish_kubeadm_line("n", "[etcd] joining");
+        script.finish_task(3, "exec in all", Outcome::Passed, false);
+        script.publish_kubeadm_line("n", "[etcd] joined");
 
         let files = write_logs(&script);
 
@@ -286,7 +298,7 @@ mod tests {
 
     #[test]
     fn output_cannot_command_the_terminal_that_reads_it() {
-        let files = write_logs(&Script::hostile());
+        let files = write_logs(&RunFixture::hostile());
 
         assert_eq!(
             files.len(),

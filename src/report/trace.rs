@@ -8,9 +8,10 @@ use super::periods::{
     has_leader, join_spans, kubeadm_phases, leader_node, leader_terms, milestones_by_time,
     span_range, task_period,
 };
-use crate::event::{MemberId, Moment, Op, Work};
+use crate::event::{CallKind, MemberId, MemberMilestone, Operation};
 use crate::state::{
-    Case, ClusterState, KeptCall, KubeadmRun, Life, Measure, NodeState, State, Task,
+    CallSummary, Case, ClusterState, KubeadmRun, Measure, MemberHistory, NodeState, RunState,
+    TaskRecord,
 };
 use crate::sys::clock::Stamp;
 use crate::sys::time_range::TimeRange;
@@ -34,12 +35,12 @@ const SPANS_TID: usize = 3;
 /// Viewers read times as doubles, which are exact up to here.
 const MAX_MICROSECONDS: u64 = (1 << 53) - 1;
 
-pub(super) fn render_trace(run: &State, case: &Case) -> io::Result<Vec<u8>> {
+pub(super) fn render_trace(run: &RunState, case: &Case) -> io::Result<Vec<u8>> {
     let cluster = &run.cluster;
     let mut trace = TraceBuilder {
         case,
         cluster,
-        origin: run.zero.unwrap_or(case.began),
+        origin: run.time_origin.unwrap_or(case.began),
         events: Vec::new(),
     };
 
@@ -49,7 +50,7 @@ pub(super) fn render_trace(run: &State, case: &Case) -> io::Result<Vec<u8>> {
     }
     trace.add_leaders();
     trace.add_clients();
-    for (index, (name, node)) in cluster.sorted().into_iter().enumerate() {
+    for (index, (name, node)) in cluster.sorted_nodes().into_iter().enumerate() {
         trace.add_node(FIRST_NODE_PID + index, name, node);
     }
 
@@ -81,7 +82,7 @@ struct TraceBuilder<'a> {
 
 /// What a case consists of.
 impl TraceBuilder<'_> {
-    fn add_task(&mut self, task: &Task) {
+    fn add_task(&mut self, task: &TaskRecord) {
         let Some(period) = task_period(task) else {
             return;
         };
@@ -94,8 +95,7 @@ impl TraceBuilder<'_> {
             FIRST_TASK_TID + index,
             &format!("task {index}"),
         );
-        let args =
-            json!({"does": task.plan.what, "failed": task.failed(), "trouble": task.trouble()});
+        let args = json!({"does": task.plan.summary, "failed": task.failed(), "trouble": task.step_error()});
         self.add_slice(thread, &task.plan.name, range, &args);
 
         for verdict in &task.verdicts {
@@ -103,8 +103,8 @@ impl TraceBuilder<'_> {
             let name = format!("{}: {}", verdict_label(judgement.verdict), judgement.name);
             let args = json!({
                 "verdict": judgement.verdict,
-                "wanted": judgement.wanted,
-                "saw": judgement.saw,
+                "wanted": judgement.expected,
+                "saw": judgement.actual,
                 "events": judgement.evidence,
             });
             self.add_instant(thread, &name, range.end, &args);
@@ -119,7 +119,7 @@ impl TraceBuilder<'_> {
         let thread = self.add_thread(CLUSTER_PID, LEADER_TID, "leader");
         for (term, period) in leader_terms(self.cluster) {
             let leader = match leader_node(self.cluster, term) {
-                Some(node) => self.case.short(node).to_owned(),
+                Some(node) => self.case.short_node_name(node).to_owned(),
                 None if has_leader(term) => term.leader.to_string(),
                 None => "no leader".to_owned(),
             };
@@ -136,24 +136,24 @@ impl TraceBuilder<'_> {
         self.add_process(CLIENTS_PID, "clients");
         for (index, (name, client)) in self.cluster.clients.iter().enumerate() {
             let thread = self.add_thread(CLIENTS_PID, index + 1, name);
-            for call in &client.calls {
+            for call in &client.first_calls {
                 self.add_client_call(thread, call);
             }
         }
     }
 
-    fn add_client_call(&mut self, thread: Thread, call: &KeptCall) {
-        let operation = match call.op {
-            Op::Write => "write",
-            Op::Read => "read",
+    fn add_client_call(&mut self, thread: Thread, call: &CallSummary) {
+        let operation = match call.kind {
+            CallKind::Write => "write",
+            CallKind::Read => "read",
         };
-        let result = match call.why {
+        let result = match call.failure_reason {
             None => "ok",
-            Some(_) if call.unknown => "unknown",
+            Some(_) if call.is_result_unknown => "unknown",
             Some(_) => "failed",
         };
 
-        let args = json!({"end": result, "why": call.why});
+        let args = json!({"end": result, "why": call.failure_reason});
         self.add_slice(
             thread,
             operation,
@@ -163,17 +163,17 @@ impl TraceBuilder<'_> {
     }
 
     fn add_node(&mut self, pid: usize, name: &str, node: &NodeState) {
-        self.add_process(pid, self.case.short(name));
+        self.add_process(pid, self.case.short_node_name(name));
         let kubeadm_thread = self.add_thread(pid, KUBEADM_TID, "kubeadm");
         let member_thread = self.add_thread(pid, MEMBER_TID, "etcd member");
         let spans_thread = self.add_thread(pid, SPANS_TID, "spans");
 
         self.add_node_start(kubeadm_thread, node);
-        for run in &node.kubeadm {
+        for run in &node.kubeadm_runs {
             self.add_kubeadm_run(kubeadm_thread, run);
         }
-        for (id, member) in &self.cluster.lives {
-            if member.is_on(name) {
+        for (id, member) in &self.cluster.members {
+            if member.is_on_node(name) {
                 self.add_member(member_thread, *id, member);
             }
         }
@@ -189,10 +189,10 @@ impl TraceBuilder<'_> {
     }
 
     fn add_node_start(&mut self, thread: Thread, node: &NodeState) {
-        for &(work, start, took) in &node.works {
+        for &(work, start, took) in &node.operations {
             let name = match work {
-                Work::CreateNode => "create",
-                Work::Boot => "boot",
+                Operation::CreateNode => "create",
+                Operation::Boot => "boot",
                 // kubeadm has its own slices
                 _ => continue,
             };
@@ -227,18 +227,18 @@ impl TraceBuilder<'_> {
         }
     }
 
-    fn add_member(&mut self, thread: Thread, id: MemberId, member: &Life) {
+    fn add_member(&mut self, thread: Thread, id: MemberId, member: &MemberHistory) {
         let milestones = milestones_by_time(member);
         for (index, &(start, milestone)) in milestones.iter().enumerate() {
             let state = match milestone {
-                Moment::Announced => "announced",
-                Moment::Founded => "founded",
-                Moment::Started => "started",
-                Moment::PeerActive => "peers connected",
-                Moment::CaughtUp => "caught up",
-                Moment::Promoted => "voter",
-                Moment::GatePassed => "connected for long enough",
-                Moment::Removed => continue,
+                MemberMilestone::Announced => "announced",
+                MemberMilestone::Founded => "founded",
+                MemberMilestone::Started => "started",
+                MemberMilestone::PeerActive => "peers connected",
+                MemberMilestone::CaughtUp => "caught up",
+                MemberMilestone::Promoted => "voter",
+                MemberMilestone::GatePassed => "connected for long enough",
+                MemberMilestone::Removed => continue,
             };
             let end = milestones
                 .get(index + 1)
@@ -253,7 +253,7 @@ impl TraceBuilder<'_> {
     }
 
     fn add_counters(&mut self, pid: usize, node: &str) {
-        for (component, measure, points) in self.cluster.measures.over_time(node) {
+        for (component, measure, points) in self.cluster.measurements.over_time(node) {
             let name = format!("{component} {}", name_with_unit(measure));
             for (time, value) in points {
                 self.events.push(json!({
@@ -331,7 +331,7 @@ fn name_with_unit(measure: Measure) -> &'static str {
         Measure::Cpu => "CPU time (µs/s)",
         Measure::Rss => "resident memory (bytes)",
         Measure::WorkingSet => "working set (bytes)",
-        Measure::Peak => "peak memory (bytes)",
+        Measure::PeakMemory => "peak memory (bytes)",
         Measure::PeerBytes => "peers (bytes/s)",
         Measure::DbSize => "store (bytes)",
         Measure::FsyncP99 => "fsync p99 (µs)",
@@ -343,10 +343,10 @@ pub(super) mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::state::fixture::{Script, run_of};
+    use crate::state::fixture::{RunFixture, final_state};
 
-    fn trace_of(script: &Script) -> Value {
-        let run = run_of(script);
+    fn trace_of(script: &RunFixture) -> Value {
+        let run = final_state(script);
         let bytes = render_trace(&run, run.cases().last().expect("a case")).expect("written");
         serde_json::from_slice(&bytes).expect("JSON")
     }
@@ -435,12 +435,12 @@ pub(super) mod tests {
     #[test]
     fn every_event_follows_the_format() {
         for script in [
-            Script::passing(),
-            Script::failing(),
-            Script::stopped(),
-            Script::grouped(),
-            Script::hostile(),
-            Script::matrix(),
+            RunFixture::passing(),
+            RunFixture::failing(),
+            RunFixture::stopped(),
+            RunFixture::grouped(),
+            RunFixture::hostile(),
+            RunFixture::matrix(),
         ] {
             let trace = trace_of(&script);
             assert!(events(&trace).len() > 3);
@@ -450,7 +450,7 @@ pub(super) mod tests {
 
     #[test]
     fn the_check_of_the_format_finds_invalid_events() {
-        let text = trace_of(&Script::passing()).to_string();
+        let text = trace_of(&RunFixture::passing()).to_string();
         for (valid, invalid) in [
             (r#""ph":"X""#, r#""ph":"Z""#),
             (r#""dur":"#, r#""duration":"#),
@@ -488,11 +488,11 @@ pub(super) mod tests {
     #[test]
     fn slices_of_a_thread_are_separate_or_nested() {
         for script in [
-            Script::passing(),
-            Script::failing(),
-            Script::stopped(),
-            Script::grouped(),
-            Script::hostile(),
+            RunFixture::passing(),
+            RunFixture::failing(),
+            RunFixture::stopped(),
+            RunFixture::grouped(),
+            RunFixture::hostile(),
         ] {
             let slices = slices(&trace_of(&script));
             for first in &slices {
@@ -508,7 +508,7 @@ pub(super) mod tests {
 
     #[test]
     fn what_a_node_did_is_under_its_name() {
-        let trace = trace_of(&Script::passing());
+        let trace = trace_of(&RunFixture::passing());
         let events = events(&trace);
         let process = events
             .iter()

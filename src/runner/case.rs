@@ -14,22 +14,26 @@ use crate::cluster::Cluster;
 use crate::event::{Event, Outcome};
 use crate::plan::{Plan, Step, Task};
 use crate::state::Bus;
-use crate::step::{self, StepError, World};
-use crate::sys::clock::human;
+use crate::step::{self, CaseContext, StepError};
+use crate::sys::clock::human_duration;
 use crate::sys::stop::Stop;
 
 /// So that an engine that hangs does not delay cleanup.
 const LOG_EXPORT_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Runs all tasks, reports each exactly once, and removes what is left unless `retain`.
-// RENAME: run_case
-pub async fn run(plan: &Plan, context: &mut World, stop: &Stop, retain: bool) -> CaseResult {
+pub async fn run_case(
+    plan: &Plan,
+    context: &mut CaseContext,
+    stop: &Stop,
+    retain: bool,
+) -> CaseResult {
     let case = RunningCase {
         known_bad: &plan.known_bad,
         facts: RefCell::default(),
     };
     // a violated invariant stops ordinary tasks, but not cleanup
-    let ordinary_stop = stop.part();
+    let ordinary_stop = stop.child();
     let invariants = InvariantMonitor::start(plan, &context.events, stop, &ordinary_stop);
     context.inspects_nodes = plan.invariants.need_inspections();
     for warning in &plan.topology.warnings {
@@ -83,13 +87,13 @@ pub async fn run(plan: &Plan, context: &mut World, stop: &Stop, retain: bool) ->
 /// Runs a case. After an abort its nodes are of no use, so they are removed in spite of `retain`.
 pub(super) async fn run_and_clean_up_after_abort(
     plan: &Plan,
-    context: &mut World,
+    context: &mut CaseContext,
     stop: &Stop,
     retain: bool,
 ) -> CaseResult {
-    let mut result = run(plan, context, stop, retain).await;
+    let mut result = run_case(plan, context, stop, retain).await;
     if retain && is_aborted(stop) {
-        result.left = clean_up(context, stop).await.is_err();
+        result.has_leftovers = clean_up(context, stop).await.is_err();
     }
     result
 }
@@ -104,15 +108,15 @@ pub(crate) struct CreationResult {
 /// Runs a case and keeps its cluster. After a failure the cluster is removed unless `retain`, and after an abort in any case.
 pub(crate) async fn run_and_keep_on_success(
     plan: &Plan,
-    context: &mut World,
+    context: &mut CaseContext,
     stop: &Stop,
     retain: bool,
 ) -> CreationResult {
-    let mut case = run(plan, context, stop, true).await;
+    let mut case = run_case(plan, context, stop, true).await;
 
-    let is_complete = case.failed.is_none() && !stop.soft.is_cancelled();
+    let is_complete = case.first_failure.is_none() && !stop.soft.is_cancelled();
     if !is_complete && (!retain || is_aborted(stop)) {
-        case.left = clean_up(context, stop).await.is_err();
+        case.has_leftovers = clean_up(context, stop).await.is_err();
     }
     CreationResult { case, is_complete }
 }
@@ -124,7 +128,7 @@ fn is_aborted(stop: &Stop) -> bool {
 /// Why a task does not run. A forced task runs also after a failure or a stop.
 fn skip_reason(
     task: &Task,
-    context: &World,
+    context: &CaseContext,
     stop: &Stop,
     retain: bool,
     earlier_failure: Option<&str>,
@@ -167,8 +171,8 @@ fn describe_failure(
 }
 
 /// Heals the remaining faults, and judges those that no task has healed.
-async fn heal_standing_faults(context: &World, stop: &Stop, case: &RunningCase<'_>) {
-    let (heal_errors, verdicts) = context.faults.end().await;
+async fn heal_standing_faults(context: &CaseContext, stop: &Stop, case: &RunningCase<'_>) {
+    let (heal_errors, verdicts) = context.faults.heal_remaining().await;
     for error in heal_errors {
         context.events.warn(format!(
             "a fault of an earlier task may still be active: {error}"
@@ -186,27 +190,27 @@ async fn heal_standing_faults(context: &World, stop: &Stop, case: &RunningCase<'
         };
         case.facts.borrow_mut().standing_faults.push(fault);
         context.events.publish(Event::Judged {
-            index: task_index,
-            task: task_name,
+            task_index,
+            task_name,
             judgement,
         });
     }
 }
 
 /// Reports broken containers and saves the nodes' logs, before cleanup removes the nodes.
-async fn save_diagnostics(context: &World, stop: &Stop) {
+async fn save_diagnostics(context: &CaseContext, stop: &Stop) {
     let Some(cluster) = &context.cluster else {
         return;
     };
 
     for node in &cluster.nodes {
-        if let Ok(Some(state)) = node.trouble().await {
+        if let Ok(Some(state)) = node.container_problem().await {
             context
                 .events
                 .warn(format!("container {} {state}", node.name));
         }
     }
-    if let Some(folder) = &context.logs {
+    if let Some(folder) = &context.node_logs_dir {
         export_logs(cluster, folder, &context.events, stop).await;
     }
 }
@@ -215,7 +219,7 @@ async fn export_logs(cluster: &Cluster, folder: &Path, events: &Bus, stop: &Stop
     let errors = tokio::select! {
         errors = cluster.export_logs(folder) => errors,
         () = stop.soft.cancelled() => vec!["stopped".to_owned()],
-        () = sleep(LOG_EXPORT_TIMEOUT) => vec![format!("timeout after {}", human(LOG_EXPORT_TIMEOUT))],
+        () = sleep(LOG_EXPORT_TIMEOUT) => vec![format!("timeout after {}", human_duration(LOG_EXPORT_TIMEOUT))],
     };
 
     events.note(format!("logs of the nodes are in {}", folder.display()));
@@ -225,8 +229,8 @@ async fn export_logs(cluster: &Cluster, folder: &Path, events: &Bus, stop: &Stop
 }
 
 /// Removes all that the run has made, also after a soft stop. The error names what could not be removed.
-async fn clean_up(context: &mut World, stop: &Stop) -> Result<(), StepError> {
-    step::delete(context, &stop_for_cleanup(stop)).await
+async fn clean_up(context: &mut CaseContext, stop: &Stop) -> Result<(), StepError> {
+    step::delete_cluster(context, &stop_for_cleanup(stop)).await
 }
 
 /// Publishes the verdicts that could only be given at the end of the case, and returns its result.
@@ -236,8 +240,8 @@ fn publish_final_verdicts(decision: Decision<'_>, events: &Bus) -> CaseResult {
     }
     for bug in decision.absent_bugs {
         events.publish(Event::Judged {
-            index: bug.task.index,
-            task: bug.task.name.clone(),
+            task_index: bug.task.index,
+            task_name: bug.task.name.clone(),
             judgement: bug.judgement,
         });
     }

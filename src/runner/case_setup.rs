@@ -9,16 +9,16 @@ use super::images::provide_images;
 use super::options::NodeOptions;
 use super::schedule::ScheduledCase;
 use super::setup_error::SetupError;
-use crate::cluster::node::Overrides;
-use crate::cluster::{self, Images};
+use crate::cluster::node::FileOverrides;
+use crate::cluster::{self, ClusterImages};
 use crate::engine::label::Lifetime;
-use crate::engine::{Engine, Runtime};
-use crate::fault::Faults;
+use crate::engine::{ContainerEngine, EngineInfo};
+use crate::fault::FaultManager;
 use crate::image::ImageProvider;
 use crate::kubeadm::overrides::KubeadmOverrides;
 use crate::plan::Plan;
 use crate::state::Bus;
-use crate::step::World;
+use crate::step::CaseContext;
 use crate::sys::stop::Stop;
 
 /// Time limit for removing a cluster.
@@ -28,8 +28,8 @@ const ELF_MAGIC: &[u8] = b"\x7fELF";
 
 /// A container engine that has answered.
 pub(crate) struct ConnectedEngine {
-    pub(crate) runtime: Arc<dyn Runtime>,
-    pub(crate) info: Engine,
+    pub(crate) runtime: Arc<dyn ContainerEngine>,
+    pub(crate) info: EngineInfo,
 }
 
 /// Where a case writes its files; `None` for those that it does not write.
@@ -66,49 +66,49 @@ impl ContextBuilder<'_> {
         &self,
         case: &ScheduledCase,
         paths: CasePaths,
-    ) -> Result<World, SetupError> {
+    ) -> Result<CaseContext, SetupError> {
         let plan = &*case.plan;
-        let images = if plan.makes_nodes() {
+        let images = if plan.creates_nodes() {
             self.prepare_for_nodes(plan).await?
         } else {
-            Images::default()
+            ClusterImages::default()
         };
         check_replaced_programs(plan, self.nodes)?;
-        let kubeadm_overrides = KubeadmOverrides::of(plan.cluster.kubeadm.as_deref())
+        let kubeadm_overrides = KubeadmOverrides::from_documents(plan.cluster.kubeadm.as_deref())
             .map_err(|reason| SetupError::KubeadmDocuments { reason })?;
 
-        Ok(World {
+        Ok(CaseContext {
             topology: plan.topology.clone(),
             images,
-            overrides: Overrides {
+            overrides: FileOverrides {
                 kubeadm: self.nodes.kubeadm.clone(),
                 kubelet: self.nodes.kubelet.clone(),
                 etcd: self.nodes.etcd.clone(),
-                ..Overrides::default()
+                ..FileOverrides::default()
             },
-            run: self.run_id.to_owned(),
+            run_id: self.run_id.to_owned(),
             seed: case.seed,
             lifetime: self.lifetime,
-            removal: REMOVAL_TIMEOUT,
-            logs: paths.logs,
+            removal_timeout: REMOVAL_TIMEOUT,
+            node_logs_dir: paths.logs,
             kubeconfig: paths.kubeconfig,
             env: plan.env.clone(),
             load: if plan.load.off { None } else { Some(plan.load) },
-            runtime: self.engine.runtime.clone(),
+            engine: self.engine.runtime.clone(),
             events: self.events.clone(),
             cluster: None,
             management: None,
             observer: None,
             inspects_nodes: plan.invariants.need_inspections(),
-            faults: Faults::default(),
+            faults: FaultManager::default(),
             kubeadm_overrides,
         })
     }
 
     /// Warns if this machine may be too small for the nodes of a case.
-    pub(crate) fn warn_of_low_capacity(&self, context: &World) {
+    pub(crate) fn warn_of_low_capacity(&self, context: &CaseContext) {
         let creates_kubernetes_nodes =
-            !context.images.node.is_empty() && context.topology.etcd.is_none();
+            !context.images.node.is_empty() && context.topology.etcd_only.is_none();
         if !creates_kubernetes_nodes {
             return;
         }
@@ -123,9 +123,9 @@ impl ContextBuilder<'_> {
     }
 
     /// Checks that the cluster can be created, and gets its images.
-    async fn prepare_for_nodes(&self, plan: &Plan) -> Result<Images, SetupError> {
+    async fn prepare_for_nodes(&self, plan: &Plan) -> Result<ClusterImages, SetupError> {
         let runtime = self.engine.runtime.as_ref();
-        cluster::refuse_taken(&plan.topology, runtime).await?;
+        cluster::check_names_are_free(&plan.topology, runtime).await?;
         self.frontend
             .preflight(runtime, &plan.topology)
             .await
@@ -136,7 +136,7 @@ impl ContextBuilder<'_> {
         let images = provide_images(plan, self.nodes, &provider).await?;
 
         if let Some(kubernetes) = &images.kubernetes
-            && let Err(reason) = plan.supported_by(kubernetes, images.etcd.as_deref())
+            && let Err(reason) = plan.check_supported_by(kubernetes, images.etcd.as_deref())
         {
             return Err(SetupError::UnsupportedImage {
                 file: plan.file.clone(),
@@ -149,7 +149,7 @@ impl ContextBuilder<'_> {
 }
 
 fn check_replaced_programs(plan: &Plan, nodes: &NodeOptions) -> Result<(), SetupError> {
-    let runs_only_etcd = plan.topology.etcd.is_some();
+    let runs_only_etcd = plan.topology.etcd_only.is_some();
     if runs_only_etcd && (nodes.kubeadm.is_some() || nodes.kubelet.is_some()) {
         return Err(SetupError::KubernetesProgramForEtcd {
             file: plan.file.clone(),

@@ -11,26 +11,24 @@ use crate::plan::{Plan, Task};
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CaseResult {
     /// The first task whose failure counts, a violated invariant, or a known failure that did not happen.
-    // RENAME: first_failure
-    pub failed: Option<String>,
+    pub first_failure: Option<String>,
     /// Was something judged inconclusive?
     pub inconclusive: bool,
     /// Could something not be removed?
-    // RENAME: has_leftovers
-    pub left: bool,
+    pub has_leftovers: bool,
     /// Did a signal stop it before anything had failed?
     pub stopped: bool,
 }
 
 impl CaseResult {
     pub(crate) fn conclusion(&self, policy: InconclusivePolicy) -> Conclusion {
-        if self.failed.is_some() {
+        if self.first_failure.is_some() {
             return Conclusion::Failed;
         }
         match policy {
             InconclusivePolicy::CountAsFailed if self.inconclusive => Conclusion::Failed,
             InconclusivePolicy::Report if self.inconclusive => Conclusion::Inconclusive,
-            _ if self.left => Conclusion::Leftovers,
+            _ if self.has_leftovers => Conclusion::Leftovers,
             _ => Conclusion::Passed,
         }
     }
@@ -124,9 +122,9 @@ pub(super) fn decide_case<'plan>(plan: &'plan Plan, facts: &CaseFacts) -> Decisi
         || any_inconclusive(invariants.iter().map(|verdict| &verdict.judgement));
 
     let result = CaseResult {
-        failed,
+        first_failure: failed,
         inconclusive,
-        left: facts.has_leftovers,
+        has_leftovers: facts.has_leftovers,
         stopped,
     };
     Decision {
@@ -165,7 +163,7 @@ pub(super) fn decide_task(task: &Task, facts: &TaskFacts, known_bad: &[KnownBad]
         name: &task.name,
         failures: &failures,
         residues: &assessment.residues,
-        expectations: task.expect.each().count(),
+        expectation_count: task.expect.by_key().count(),
     };
     let explanation = failed_task.explain(known_bad, &facts.builds);
     decision.inconclusive |= explanation.verdict == Verdict::Inconclusive;
@@ -189,13 +187,13 @@ fn depends_on_verdicts(task: &Task, facts: &TaskFacts, known_bad: &[KnownBad]) -
     let may_be_known = known_bad.iter().any(|entry| {
         entry.fails.step == task.name && entry.affects(&facts.builds) == Affected::Yes
     });
-    may_be_known || task.may_fail(facts.step.failed_joins)
+    may_be_known || task.allows_failed_joins(facts.step.failed_joins)
 }
 
 /// All that went wrong in a task, except joins that were to fail.
 fn unexpected_failures(facts: &TaskFacts, assessment: &Assessment) -> Vec<Failure> {
     let mut failures = Vec::new();
-    for failure in facts.step.failures.iter().map(Failure::of_step) {
+    for failure in facts.step.failures.iter().map(Failure::from_step) {
         let was_expected = failure
             .node
             .as_ref()
@@ -218,7 +216,7 @@ fn unexpected_failures(facts: &TaskFacts, assessment: &Assessment) -> Vec<Failur
     }
 
     if facts.assessment.is_some() {
-        failures.extend(Failure::of_verdicts(
+        failures.extend(Failure::from_judgements(
             FailedPart::Fault,
             &facts.fault_verdicts,
         ));
@@ -344,14 +342,14 @@ fn excuse_known_violation(
     tasks: &[DecidedTask<'_, '_>],
 ) -> InvariantVerdict {
     let mut verdict = verdict.clone();
-    let follows_from_join =
-        verdict.judgement.verdict == Verdict::Fail && verdict.invariant.about().known_with_join;
+    let follows_from_join = verdict.judgement.verdict == Verdict::Fail
+        && verdict.invariant.info().excused_by_known_join_failure;
 
     if follows_from_join
         && let Some(node) = &verdict.node
         && tasks.iter().any(|task| task.has_known_failure_on(node))
     {
-        verdict.judgement.verdict = Verdict::Known;
+        verdict.judgement.verdict = Verdict::KnownFailure;
     }
     verdict
 }

@@ -1,9 +1,9 @@
 //! Collects the evidence for a task's expectations, and judges them.
 
 use crate::event::{Event, Evidence};
-use crate::expect::{Ask, Assessment};
+use crate::expect::{Assessment, GatherContext};
 use crate::plan::Task;
-use crate::step::World;
+use crate::step::CaseContext;
 use crate::sys::stop::Stop;
 use crate::sys::time_range::TimeRange;
 
@@ -15,15 +15,18 @@ pub(super) struct FinishedStep {
 }
 
 /// Collects and publishes what the expectations need to know before the step runs.
-pub(super) async fn collect_evidence_before_step(task: &Task, context: &World) -> Vec<Evidence> {
+pub(super) async fn collect_evidence_before_step(
+    task: &Task,
+    context: &CaseContext,
+) -> Vec<Evidence> {
     let mut collected = Vec::new();
-    for (_key, expectation) in task.expect.each() {
+    for (_key, expectation) in task.expect.by_key() {
         collected.extend(expectation.prepare(task.step.kind(), context).await);
     }
 
     for evidence in &collected {
         context.events.publish(Event::Evidence {
-            index: task.index,
+            task_index: task.index,
             evidence: evidence.clone(),
         });
     }
@@ -33,11 +36,11 @@ pub(super) async fn collect_evidence_before_step(task: &Task, context: &World) -
 /// Waits for the cluster to reach the expected state, and judges it. `None` if the stop ended a wait early.
 pub(super) async fn judge_expectations(
     task: &Task,
-    context: &World,
+    context: &CaseContext,
     step: FinishedStep,
     stop: &Stop,
 ) -> Option<Assessment> {
-    let gathering = Ask::new(
+    let gathering = GatherContext::new(
         context,
         task.index,
         (step.time.start, step.time.end),
@@ -47,13 +50,14 @@ pub(super) async fn judge_expectations(
     );
 
     let has_nothing_to_gather =
-        task.expect.is_empty() && gathering.seen(|facts| facts.residues().is_empty());
+        task.expect.is_empty() && gathering.read_current(|facts| facts.residues().is_empty());
     if has_nothing_to_gather {
-        return Some(gathering.seen(|facts| task.expect.assess(facts)));
+        return Some(gathering.read_current(|facts| task.expect.assess(facts)));
     }
 
-    for (key, expectation) in task.expect.each() {
-        let unmet_condition = gathering.seen(|facts| facts.unmet(expectation.when()));
+    for (key, expectation) in task.expect.by_key() {
+        let unmet_condition =
+            gathering.read_current(|facts| facts.reason_to_skip(expectation.when()));
         match unmet_condition {
             Some(reason) => {
                 context
@@ -63,5 +67,5 @@ pub(super) async fn judge_expectations(
             None => expectation.gather(&gathering).await,
         }
     }
-    gathering.end(|facts| task.expect.assess(facts)).await
+    gathering.finish(|facts| task.expect.assess(facts)).await
 }

@@ -100,7 +100,7 @@ impl OwnPrograms {
 
 fn identify_build(is_own_build: bool, version: Option<&str>) -> Build {
     if is_own_build {
-        return Build::Own;
+        return Build::Custom;
     }
     match version {
         Some(version) => Build::Release(version.to_owned()),

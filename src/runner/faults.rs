@@ -3,10 +3,10 @@
 use tokio::sync::mpsc::UnboundedReceiver;
 
 use super::facts::StepResult;
-use crate::event::{Entry, Event, FaultMoment, Judgement, Outcome};
-use crate::fault::{Armed, Cause, Fault, Faults};
+use crate::event::{Event, EventRecord, FaultStatus, Judgement, Outcome};
+use crate::fault::{ArmedFaults, Fault, FaultManager, TriggerCause};
 use crate::plan::{Step, Task};
-use crate::step::{StepError, World};
+use crate::step::{CaseContext, StepError};
 use crate::sys::stop::Stop;
 
 /// How a step ended, and the verdicts on the faults that ended with it.
@@ -27,9 +27,9 @@ impl From<StepResult> for StepWithFaults {
 /// Arms a task's faults; `None` if it has no faults, and kubeadm's calls are not watched.
 pub(super) async fn arm_faults(
     task: &Task,
-    context: &World,
+    context: &CaseContext,
     stop: &Stop,
-) -> Result<Option<Armed>, StepError> {
+) -> Result<Option<ArmedFaults>, StepError> {
     let watches_calls = matches!(&task.step, Step::Join(join) if join.watch_calls);
     if task.faults.is_empty() && !watches_calls {
         return Ok(None);
@@ -52,8 +52,8 @@ pub(super) async fn arm_faults(
 
 /// Runs the step while its faults are active, and heals them. A fault that breaks stops the step, and makes it fail.
 pub(super) async fn run_with_faults(
-    armed: Option<Armed>,
-    faults: &Faults,
+    armed: Option<ArmedFaults>,
+    faults: &FaultManager,
     stop: &Stop,
     run_step: impl AsyncFnOnce(&Stop) -> StepResult,
 ) -> StepWithFaults {
@@ -61,14 +61,14 @@ pub(super) async fn run_with_faults(
         return run_step(stop).await.into();
     };
 
-    let step_stop = stop.part();
+    let step_stop = stop.child();
     let step = {
         let running_step = run_step(&step_stop);
         tokio::pin!(running_step);
         tokio::select! {
             biased;
             step = &mut running_step => step,
-            reason = armed.broken() => {
+            reason = armed.wait_for_proxy_failure() => {
                 step_stop.soft.cancel();
                 running_step.await;
                 Outcome::Failed { reason }.into()
@@ -87,7 +87,7 @@ pub(super) async fn run_with_faults(
 pub(super) async fn inject_standing_fault(
     task: &Task,
     fault: &Fault,
-    context: &World,
+    context: &CaseContext,
     stop: &Stop,
 ) -> Result<(), StepError> {
     let mut events = context.events.subscribe();
@@ -104,9 +104,12 @@ pub(super) async fn inject_standing_fault(
             &stop.hard,
         )
         .await?;
-    context.faults.keep(armed, &fault.id, &task.name).await;
+    context
+        .faults
+        .keep_until_healed(armed, &fault.id, &task.name)
+        .await;
 
-    let is_triggered_by_time = matches!(fault.on.cause, None | Some(Cause::After(_)));
+    let is_triggered_by_time = matches!(fault.on.cause, None | Some(TriggerCause::After(_)));
     if !is_triggered_by_time {
         return Ok(());
     }
@@ -115,7 +118,7 @@ pub(super) async fn inject_standing_fault(
         injection = wait_for_injection(fault, &mut events) => injection,
         () = stop.soft.cancelled() => None,
     };
-    if let Some(FaultMoment::Failed { why: reason }) = injection {
+    if let Some(FaultStatus::Failed { reason }) = injection {
         // its verdict is this task's failure
         context.faults.heal(&fault.id).await;
         return Err(StepError::Failed(format!(
@@ -129,12 +132,14 @@ pub(super) async fn inject_standing_fault(
 /// The first thing that happens to a fault after it is armed; `None` if the events end before that.
 async fn wait_for_injection(
     fault: &Fault,
-    events: &mut UnboundedReceiver<Entry>,
-) -> Option<FaultMoment> {
+    events: &mut UnboundedReceiver<EventRecord>,
+) -> Option<FaultStatus> {
     while let Some(entry) = events.recv().await {
-        if let Event::Fault { id, moment, .. } = entry.event
+        if let Event::FaultChanged {
+            id, status: moment, ..
+        } = entry.event
             && id == fault.id
-            && !matches!(moment, FaultMoment::Armed)
+            && !matches!(moment, FaultStatus::Armed)
         {
             return Some(moment);
         }
@@ -143,7 +148,11 @@ async fn wait_for_injection(
 }
 
 /// The step `heal`: heals the fault with this ID, and adds its verdict. If there is no such fault, the step counts as skipped.
-pub(super) async fn heal_standing_fault(id: &str, context: &World, result: &mut StepWithFaults) {
+pub(super) async fn heal_standing_fault(
+    id: &str,
+    context: &CaseContext,
+    result: &mut StepWithFaults,
+) {
     match context.faults.heal(id).await {
         Some(verdicts) => result.fault_verdicts.extend(verdicts),
         None if result.step.outcome.passed() => {

@@ -5,7 +5,7 @@ use std::error::Error;
 use async_trait::async_trait;
 
 use crate::cluster::Topology;
-use crate::engine::{Engine, Runtime};
+use crate::engine::{ContainerEngine, EngineInfo};
 
 pub(crate) type PreflightError = Box<dyn Error + Send + Sync>;
 
@@ -18,10 +18,10 @@ pub(crate) trait Frontend: Sync {
     /// Fails if the cluster is certain not to work with this engine.
     async fn preflight(
         &self,
-        runtime: &dyn Runtime,
+        runtime: &dyn ContainerEngine,
         topology: &Topology,
     ) -> Result<(), PreflightError>;
 
     /// A warning if the engine's machine may be too small for this many Kubernetes nodes.
-    fn capacity_warning(&self, engine: &Engine, node_count: usize) -> Option<String>;
+    fn capacity_warning(&self, engine: &EngineInfo, node_count: usize) -> Option<String>;
 }

@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use super::options::NodeOptions;
 use super::setup_error::SetupError;
 use super::step_images::{self, PlannedUpgrade};
-use crate::cluster::Images;
+use crate::cluster::ClusterImages;
 use crate::engine::{Image, label};
 use crate::event::UsedImage;
-use crate::image::lookup::local_images::{self, reference};
+use crate::image::lookup::local_images::{self, image_reference};
 use crate::image::version::VersionRequest;
-use crate::image::{ImageError, ImageProvider, Published, is_own_build, node_versions};
+use crate::image::{ImageError, ImageProvider, PublishedImages, is_custom_build, node_versions};
 use crate::plan::{Plan, Task};
 use crate::step::Upgrade;
 
@@ -22,20 +22,20 @@ pub(super) async fn provide_images(
     plan: &Plan,
     options: &NodeOptions,
     provider: &ImageProvider<'_>,
-) -> Result<Images, SetupError> {
+) -> Result<ClusterImages, SetupError> {
     let mut images = provide_initial_image(plan, options, provider).await?;
 
     for version in node_kubernetes_versions(plan) {
         let image = provider.node_image(Some(version), None).await?;
         images
-            .others
-            .insert(version.to_owned(), reference(&image).to_owned());
+            .skewed_node_images
+            .insert(version.to_owned(), image_reference(&image).to_owned());
     }
     for version in step_images::etcd_versions(plan) {
         let image = provider.etcd_image(Some(version)).await?;
         images
-            .more_etcd
-            .insert(version.to_owned(), reference(&image).to_owned());
+            .etcd_images
+            .insert(version.to_owned(), image_reference(&image).to_owned());
     }
     add_upgrade_images(
         plan,
@@ -45,7 +45,7 @@ pub(super) async fn provide_images(
     )
     .await?;
     if let Some(version) = step_images::cluster_api_version(plan) {
-        let image = local_images::cluster_api(provider.runtime, version).await?;
+        let image = local_images::find_cluster_api_image(provider.engine, version).await?;
         images.management = Some(Box::new(inspect_node_image(&image, provider).await?));
     }
     Ok(images)
@@ -62,15 +62,15 @@ pub(crate) async fn external_etcd_image(
         provider.etcd_image(version).await?
     } else {
         let node_image = find_cluster_image(plan, options, provider).await?;
-        provider.etcd_image_of(node_image).await?
+        provider.etcd_image_from_node_image(node_image).await?
     };
-    Ok(reference(&image).to_owned())
+    Ok(image_reference(&image).to_owned())
 }
 
 /// What these plans need in addition to the published node images: downloads, and commands that the user has to run.
 pub(crate) fn unpublished_needs<'a>(
     plans: impl IntoIterator<Item = &'a Plan>,
-    published: &Published,
+    published: &PublishedImages,
 ) -> Vec<String> {
     let mut needs = BTreeSet::new();
     for plan in plans {
@@ -88,7 +88,7 @@ pub(crate) fn unpublished_needs<'a>(
             needs.insert(format!("image {name}"));
         }
         if let Some(version) = step_images::cluster_api_version(plan) {
-            needs.insert(local_images::cluster_api_command(version));
+            needs.insert(local_images::cluster_api_build_command(version));
         }
     }
     needs.into_iter().collect()
@@ -109,16 +109,16 @@ async fn provide_initial_image(
     plan: &Plan,
     options: &NodeOptions,
     provider: &ImageProvider<'_>,
-) -> Result<Images, ImageError> {
+) -> Result<ClusterImages, ImageError> {
     let name = requested_image_name(plan, options);
     let image = find_cluster_image(plan, options, provider).await?;
 
-    let mut images = if plan.topology.etcd.is_some() {
+    let mut images = if plan.topology.etcd_only.is_some() {
         inspect_etcd_image(&image)
     } else {
         inspect_node_image(&image, provider).await?
     };
-    images.is_own = is_own_build(&image, name);
+    images.is_custom_build = is_custom_build(&image, name);
     // nodes of an image that does not fix its etcd pull the version that the workflow names
     if !image.labels.contains_key(label::ETCD) && plan.cluster.etcd.version.is_some() {
         images.etcd.clone_from(&plan.cluster.etcd.version);
@@ -140,41 +140,45 @@ async fn find_cluster_image(
     let kubernetes = plan.cluster.kubernetes.as_deref();
     let etcd = plan.cluster.etcd.version.as_deref();
     match requested_image_name(plan, options) {
-        Some(name) => provider.named(name).await,
-        None if plan.topology.etcd.is_some() => provider.etcd_image(etcd).await,
+        Some(name) => provider.named_image(name).await,
+        None if plan.topology.etcd_only.is_some() => provider.etcd_image(etcd).await,
         None => provider.node_image(kubernetes, etcd).await,
     }
 }
 
-fn inspect_etcd_image(image: &Image) -> Images {
-    Images {
-        node: reference(image).to_owned(),
+fn inspect_etcd_image(image: &Image) -> ClusterImages {
+    ClusterImages {
+        node: image_reference(image).to_owned(),
         etcd: image.labels.get(label::ETCD).cloned(),
-        ..Images::default()
+        ..ClusterImages::default()
     }
 }
 
 async fn inspect_node_image(
     image: &Image,
     provider: &ImageProvider<'_>,
-) -> Result<Images, ImageError> {
-    let versions = node_versions(provider.runtime, image).await?;
-    Ok(Images {
-        node: reference(image).to_owned(),
+) -> Result<ClusterImages, ImageError> {
+    let versions = node_versions(provider.engine, image).await?;
+    Ok(ClusterImages {
+        node: image_reference(image).to_owned(),
         kubernetes: Some(versions.kubernetes),
         etcd: versions.etcd.map(|version| version.to_string()),
-        ..Images::default()
+        ..ClusterImages::default()
     })
 }
 
-fn describe_image(image: &Image, requested_name: Option<&str>, contents: &Images) -> UsedImage {
+fn describe_image(
+    image: &Image,
+    requested_name: Option<&str>,
+    contents: &ClusterImages,
+) -> UsedImage {
     let id = image.id.trim_start_matches("sha256:");
     let short_id = id.chars().take(SHORT_ID_LENGTH).collect();
     UsedImage {
         name: requested_name.unwrap_or(&contents.node).to_owned(),
         kubernetes: contents.kubernetes.clone().unwrap_or_default(),
         etcd: contents.etcd.clone().unwrap_or_default(),
-        own_id: is_own_build(image, requested_name).then_some(short_id),
+        custom_id: is_custom_build(image, requested_name).then_some(short_id),
     }
 }
 
@@ -182,7 +186,7 @@ fn describe_image(image: &Image, requested_name: Option<&str>, contents: &Images
 async fn add_upgrade_images(
     plan: &Plan,
     final_image: Option<&str>,
-    images: &mut Images,
+    images: &mut ClusterImages,
     provider: &ImageProvider<'_>,
 ) -> Result<(), SetupError> {
     let upgrades = step_images::upgrades(plan);
@@ -193,7 +197,9 @@ async fn add_upgrade_images(
         if is_skipped_with(task, &running) {
             continue;
         }
-        if let Err(reason) = step.follows(running.kubernetes.as_deref().unwrap_or_default()) {
+        if let Err(reason) =
+            step.check_reachable_from(running.kubernetes.as_deref().unwrap_or_default())
+        {
             return Err(SetupError::UnsupportedUpgrade {
                 task: task.name.clone(),
                 reason,
@@ -217,7 +223,7 @@ async fn add_upgrade_images(
         let description = describe_image(&image, name, &running);
         if name.is_some() {
             check_upgrade_image(&description, step, &task.name)?;
-            images.is_own |= description.own_id.is_some();
+            images.is_custom_build |= description.custom_id.is_some();
         }
         images.last_upgrade = Some(description);
         images.upgrades.insert(step.versions(), running.clone());
@@ -225,12 +231,12 @@ async fn add_upgrade_images(
     Ok(())
 }
 
-fn is_skipped_with(task: &Task, running: &Images) -> bool {
+fn is_skipped_with(task: &Task, running: &ClusterImages) -> bool {
     let Some(condition) = &task.when else {
         return false;
     };
     condition
-        .unmet(running.kubernetes.as_deref(), running.etcd.as_deref())
+        .describe_mismatch(running.kubernetes.as_deref(), running.etcd.as_deref())
         .is_some()
 }
 
@@ -240,7 +246,7 @@ async fn find_upgrade_image(
     provider: &ImageProvider<'_>,
 ) -> Result<Image, ImageError> {
     match name {
-        Some(name) => provider.named(name).await,
+        Some(name) => provider.named_image(name).await,
         None => {
             provider
                 .node_image(Some(&upgrade.to), upgrade.etcd.as_deref())
@@ -318,20 +324,20 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::engine::fake::{FakeEngine, Prints};
+    use crate::engine::fake::{FakeEngine, FixedOutput};
     use crate::runner::{base_request, load_workflows};
     use crate::sys::stop::Stop;
-    use crate::workflow::examples;
+    use crate::workflow::list_examples;
 
     /// An engine without images, whose registry has kind's.
     fn new_engine() -> FakeEngine {
-        let engine = FakeEngine::new(Arc::new(Prints("r.example/etcd:3.6.8-0\n")));
+        let engine = FakeEngine::new(Arc::new(FixedOutput("r.example/etcd:3.6.8-0\n")));
         for name in include_str!("../../images/kindest-node")
             .lines()
             .filter(|line| !line.starts_with('#'))
         {
             let version = name.split([':', '@']).nth(1).expect("a tag");
-            engine.publish(name, [("/kind/version".to_owned(), version.into())]);
+            engine.add_to_registry(name, [("/kind/version".to_owned(), version.into())]);
         }
         engine
     }
@@ -348,22 +354,22 @@ mod tests {
         engine: &FakeEngine,
         plan: &Plan,
         options: &NodeOptions,
-    ) -> Result<Images, SetupError> {
+    ) -> Result<ClusterImages, SetupError> {
         let cache = tempfile::tempdir().expect("a folder");
         let stop = Stop::new();
         let provider = ImageProvider {
-            runtime: engine,
-            published: Published::built_in(),
-            cache: cache.path().to_owned(),
+            engine,
+            published: PublishedImages::built_in(),
+            cache_dir: cache.path().to_owned(),
             stop: &stop,
-            say: &|_| {},
+            on_progress: &|_| {},
         };
         provide_images(plan, options, &provider).await
     }
 
     #[tokio::test(start_paused = true)]
     async fn each_shipped_workflow_finds_its_images_on_an_empty_machine_or_says_what_it_needs() {
-        let mut workflows: Vec<PathBuf> = examples()
+        let mut workflows: Vec<PathBuf> = list_examples()
             .into_iter()
             .map(|(name, _)| name.into())
             .collect();
@@ -371,7 +377,7 @@ mod tests {
         let mut provided = 0;
 
         for plan in workflows.into_iter().flat_map(load_plans) {
-            let needs = unpublished_needs([&plan], &Published::built_in());
+            let needs = unpublished_needs([&plan], &PublishedImages::built_in());
             if needs.is_empty() {
                 provide_from(&new_engine(), &plan, &NodeOptions::default())
                     .await
@@ -396,9 +402,9 @@ mod tests {
     }
 
     /// The images of `lifecycle/upgrade`, from v1.36 to v1.37, with an own build of this version as its target.
-    async fn with_upgrade_image(version: &str) -> Result<Images, SetupError> {
+    async fn with_upgrade_image(version: &str) -> Result<ClusterImages, SetupError> {
         let engine = new_engine();
-        engine.publish(
+        engine.add_to_registry(
             "my/node:fix",
             [("/kind/version".to_owned(), version.into())],
         );
@@ -421,12 +427,12 @@ mod tests {
             .collect();
         assert_eq!(targets, ["my/node:fix"]);
         assert!(
-            images.is_own
+            images.is_custom_build
                 && images
                     .last_upgrade
-                    .is_some_and(|image| image.own_id.is_some())
+                    .is_some_and(|image| image.custom_id.is_some())
         );
-        assert_eq!(images.used.expect("described").own_id, None);
+        assert_eq!(images.used.expect("described").custom_id, None);
 
         let error = with_upgrade_image("v1.36.4")
             .await
@@ -446,7 +452,7 @@ mod tests {
         std::fs::write(&file, text).expect("written");
 
         assert_eq!(
-            unpublished_needs(&load_plans(file), &Published::built_in()),
+            unpublished_needs(&load_plans(file), &PublishedImages::built_in()),
             ["etcd 3.7.4", "release v1.36.1"]
         );
     }

@@ -5,10 +5,10 @@ use std::sync::{Arc, Mutex};
 use tokio_util::sync::CancellationToken;
 
 use super::facts::CaseFacts;
-use crate::event::{Entry, Event, INVARIANTS, Judgement};
-use crate::invariant::{Invariance, InvariantVerdict};
+use crate::event::{Event, EventRecord, INVARIANTS_TASK, Judgement};
+use crate::invariant::{InvariantChecker, InvariantVerdict};
 use crate::plan::Plan;
-use crate::state::{Bus, State};
+use crate::state::{Bus, RunState};
 use crate::sys::lock;
 use crate::sys::stop::Stop;
 
@@ -17,8 +17,8 @@ pub(super) const INVARIANT_TASK_INDEX: usize = 0;
 
 pub(super) fn invariant_event(judgement: Judgement) -> Event {
     Event::Judged {
-        index: INVARIANT_TASK_INDEX,
-        task: INVARIANTS.to_owned(),
+        task_index: INVARIANT_TASK_INDEX,
+        task_name: INVARIANTS_TASK.to_owned(),
         judgement,
     }
 }
@@ -31,7 +31,7 @@ pub(super) struct InvariantMonitor {
 
 struct Judge {
     /// The invariants that still hold; `None` once the case has ended.
-    checker: Option<Invariance>,
+    checker: Option<InvariantChecker>,
     /// Cancelled by a signal. A violation after that is reported, but may be caused by the signal.
     signal: CancellationToken,
     /// Ends the case's ordinary tasks; `None` without `failFast`.
@@ -55,7 +55,7 @@ impl InvariantMonitor {
             None
         };
         let judge = Arc::new(Mutex::new(Judge {
-            checker: Some(Invariance::new(&plan.invariants, plan.setup())),
+            checker: Some(InvariantChecker::new(&plan.invariants, plan.case_setup())),
             signal: stop.soft.clone(),
             ordinary_tasks,
             has_known_failures: !plan.known_bad.is_empty(),
@@ -64,10 +64,10 @@ impl InvariantMonitor {
             postponed: Vec::new(),
         }));
 
-        let has_invariants = plan.invariants.on().next().is_some();
+        let has_invariants = plan.invariants.enabled().next().is_some();
         if has_invariants {
             let judge = judge.clone();
-            events.watch(Box::new(move |entry, state| {
+            events.add_watcher(Box::new(move |entry, state| {
                 lock(&judge).apply(entry, state)
             }));
         }
@@ -92,7 +92,9 @@ impl InvariantMonitor {
         drop(judge);
 
         if let Some(checker) = checker {
-            let verdicts = self.events.state(|state| checker.end(&state.cluster));
+            let verdicts = self
+                .events
+                .read_state(|state| checker.finish(&state.cluster));
             facts.invariants.extend(verdicts);
         }
     }
@@ -100,12 +102,12 @@ impl InvariantMonitor {
 
 impl Judge {
     /// The events that report new violations; `None` once the case has ended.
-    fn apply(&mut self, entry: &Entry, state: &State) -> Option<Vec<Event>> {
+    fn apply(&mut self, entry: &EventRecord, state: &RunState) -> Option<Vec<Event>> {
         let violations = self.checker.as_mut()?.apply(entry, &state.cluster);
 
         let mut events = Vec::new();
         for violation in violations {
-            if self.has_known_failures && violation.invariant.about().known_with_join {
+            if self.has_known_failures && violation.invariant.info().excused_by_known_join_failure {
                 self.postponed.push(violation);
             } else {
                 self.record_violation(&violation);
@@ -123,7 +125,7 @@ impl Judge {
 
         if let Some(ordinary_tasks) = &self.ordinary_tasks
             && !ordinary_tasks.is_cancelled()
-            && violation.invariant.about().ends_tasks
+            && violation.invariant.info().ends_tasks
         {
             // set before the cancellation, so that the next task can give the reason
             self.fatal_violation.get_or_insert_with(|| name.clone());

@@ -13,12 +13,12 @@ use tokio::time::{Instant, sleep};
 use super::decision::CaseResult;
 use super::task::{TaskResult, publish_task_end, publish_task_start, stop_for_cleanup};
 use crate::event::{Event, Outcome};
-use crate::image::executable;
+use crate::image::is_executable_file;
 use crate::plan::{Plan, Step, Task};
 use crate::state::Bus;
 use crate::step::Cmd;
 use crate::sys::env;
-use crate::sys::process::{self, End, Program, Ran};
+use crate::sys::process::{self, ProcessExit, ProcessResult, Program};
 use crate::sys::redact::Redactor;
 use crate::sys::stop::Stop;
 
@@ -54,7 +54,7 @@ pub(super) async fn run_kinder_case(plan: &Plan, events: &Bus, stop: &Stop) -> C
 
     CaseResult {
         stopped: case.first_failed_task.is_none() && stop.soft.is_cancelled(),
-        failed: case.first_failed_task,
+        first_failure: case.first_failed_task,
         ..CaseResult::default()
     }
 }
@@ -131,8 +131,8 @@ impl KinderCase<'_> {
 
     fn let_cleanup_run_until_third_signal(&mut self) {
         self.cleanup_stop = Stop {
-            soft: self.stop.last.child_token(),
-            hard: self.stop.last.clone(),
+            soft: self.stop.after_hard.child_token(),
+            hard: self.stop.after_hard.clone(),
             ..self.stop.clone()
         };
     }
@@ -170,7 +170,7 @@ impl KinderCase<'_> {
                 args: args.clone(),
                 dir: dir.clone(),
                 env: self.env.to_vec(),
-                joined: true,
+                merge_streams: true,
             },
         })
     }
@@ -178,23 +178,23 @@ impl KinderCase<'_> {
     async fn run_program(&mut self, task: &Task, command: &TaskCommand) -> Outcome {
         let events = self.events;
         let program_stop = if task.force {
-            self.cleanup_stop.part()
+            self.cleanup_stop.child()
         } else {
-            self.stop.part()
+            self.stop.child()
         };
         let redactor = Redactor::default();
         let mut redacted_lines = redactor.lines();
 
         let publish_line = |_pipe, line: String, continues| {
-            let line = redacted_lines.piece(&line, continues);
+            let line = redacted_lines.apply_to_piece(&line, continues);
             events.publish(Event::Output {
-                index: task.index,
+                task_index: task.index,
                 node: String::new(),
-                error: false,
+                is_stderr: false,
                 line,
             });
         };
-        let running = process::follow(
+        let running = process::run_with_background(
             &command.program,
             GRACE_PERIOD,
             &program_stop,
@@ -217,10 +217,10 @@ impl KinderCase<'_> {
         warn_of_remaining_processes(&command.name, &result, &redactor, events);
         if timed_out {
             Outcome::TimedOut {
-                limit: task.timeout.0,
+                timeout: task.timeout.0,
             }
         } else {
-            outcome_of_exit(result.end)
+            outcome_of_exit(result.exit)
         }
     }
 }
@@ -247,7 +247,7 @@ enum StartError {
 fn find_in_path(program: &str) -> Result<PathBuf, StartError> {
     for folder in env::var("PATH").unwrap_or_default().split(':') {
         let path = Path::new(folder).join(program);
-        if executable(&path) {
+        if is_executable_file(&path) {
             return Ok(path);
         }
     }
@@ -259,10 +259,15 @@ fn find_in_path(program: &str) -> Result<PathBuf, StartError> {
     }
 }
 
-fn warn_of_remaining_processes(program: &str, result: &Ran, redactor: &Redactor, events: &Bus) {
+fn warn_of_remaining_processes(
+    program: &str,
+    result: &ProcessResult,
+    redactor: &Redactor,
+    events: &Bus,
+) {
     for (problem, processes) in [
         ("leaves processes running", &result.leaked),
-        ("LEFT processes that could not be ended", &result.left),
+        ("LEFT processes that could not be ended", &result.survivors),
     ] {
         if !processes.is_empty() {
             let processes = processes.join(", ");
@@ -274,17 +279,17 @@ fn warn_of_remaining_processes(program: &str, result: &Ran, redactor: &Redactor,
     }
 }
 
-fn outcome_of_exit(exit: End) -> Outcome {
+fn outcome_of_exit(exit: ProcessExit) -> Outcome {
     match exit {
-        End::Exited(0) => Outcome::Passed,
-        End::Exited(code) => Outcome::Failed {
+        ProcessExit::Exited(0) => Outcome::Passed,
+        ProcessExit::Exited(code) => Outcome::Failed {
             reason: format!("exit status {code}"),
         },
-        End::Signalled(_) => Outcome::Failed {
+        ProcessExit::Signalled(_) => Outcome::Failed {
             reason: exit.to_string(),
         },
-        End::NotStarted(reason) => Outcome::NotStarted { reason },
-        End::Stopped => Outcome::Stopped,
+        ProcessExit::NotStarted(reason) => Outcome::NotStarted { reason },
+        ProcessExit::Stopped => Outcome::Stopped,
     }
 }
 

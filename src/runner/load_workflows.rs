@@ -6,14 +6,14 @@ use std::path::{Path, PathBuf};
 
 use crate::image;
 use crate::kinder;
-use crate::plan::{Loaded, Request};
+use crate::plan::{PlanOptions, PlannedFile};
 use crate::sys::env;
-use crate::workflow::{Labels, Problems, suggestion};
+use crate::workflow::{Problems, ReleaseLabels, closest_name};
 
 #[derive(Debug)]
 pub(crate) struct WorkflowFile {
     pub(crate) path: PathBuf,
-    pub(crate) contents: Loaded,
+    pub(crate) contents: PlannedFile,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -41,19 +41,19 @@ fn join_paragraphs(problems: &[FileProblem]) -> String {
 }
 
 /// The part of a request that is the same for all commands.
-pub(crate) fn base_request(vars: &[(String, String)]) -> Request {
-    Request {
+pub(crate) fn base_request(vars: &[(String, String)]) -> PlanOptions {
+    PlanOptions {
         vars: vars.to_vec(),
-        env: env::all(),
-        labels: Labels::new(image::version_of_label),
-        ..Request::default()
+        env: env::all_vars(),
+        labels: ReleaseLabels::new(image::resolve_release_label),
+        ..PlanOptions::default()
     }
 }
 
 /// Plans every file, or reports all mistakes in all of them.
 pub(crate) fn load_workflows(
     paths: &[PathBuf],
-    request: &Request,
+    request: &PlanOptions,
 ) -> Result<Vec<WorkflowFile>, LoadError> {
     let mut problems = Vec::new();
     let mut file_paths = Vec::new();
@@ -67,7 +67,7 @@ pub(crate) fn load_workflows(
 
     let mut files = Vec::new();
     for path in file_paths {
-        match kinder::plans(&path, request) {
+        match kinder::plan_workflow_file(&path, request) {
             Ok(contents) => files.push(WorkflowFile { path, contents }),
             Err(mistakes) => problems.push(FileProblem::Mistakes(mistakes)),
         }
@@ -80,7 +80,7 @@ pub(crate) fn load_workflows(
     Ok(files)
 }
 
-fn check_variables(request: &Request, files: &[WorkflowFile]) -> Result<(), LoadError> {
+fn check_variables(request: &PlanOptions, files: &[WorkflowFile]) -> Result<(), LoadError> {
     let declared: BTreeSet<&str> = files
         .iter()
         .flat_map(|file| &file.contents.vars)
@@ -100,7 +100,7 @@ fn check_variables(request: &Request, files: &[WorkflowFile]) -> Result<(), Load
 
 /// The end of a message about an unknown name: the one that was probably meant, or else all that there are.
 pub(crate) fn suggest_name(unknown: &str, known: &BTreeSet<&str>) -> String {
-    if let Some(similar) = suggestion(unknown, known.iter().copied()) {
+    if let Some(similar) = closest_name(unknown, known.iter().copied()) {
         return format!("; did you mean {similar:?}?");
     }
     if known.is_empty() {

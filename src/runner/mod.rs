@@ -23,7 +23,7 @@ mod setup_error;
 mod step_images;
 mod task;
 
-pub use case::run;
+pub use case::run_case;
 pub use decision::CaseResult;
 pub use replay::Replay;
 

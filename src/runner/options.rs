@@ -4,12 +4,12 @@ use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
 
 use super::decision::InconclusivePolicy;
-use crate::plan::Request;
+use crate::plan::PlanOptions;
 
 #[derive(Debug)]
 pub(crate) struct RunOptions {
     /// What the cases were planned with.
-    pub(crate) request: Request,
+    pub(crate) request: PlanOptions,
     pub(crate) nodes: NodeOptions,
     pub(crate) rounds: RoundOptions,
     pub(crate) inconclusive: InconclusivePolicy,

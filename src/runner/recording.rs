@@ -7,17 +7,17 @@ use tokio::task::JoinSet;
 use super::decision::CaseResult;
 use super::options::NodeOptions;
 use super::schedule::ScheduledCase;
-use crate::cluster::Images;
-use crate::engine::Engine;
+use crate::cluster::ClusterImages;
+use crate::engine::EngineInfo;
 use crate::event::{self, CasePlan, Event};
-use crate::report::{Reporter, Written};
+use crate::report::{ArtifactsResult, Reporter};
 use crate::state::Bus;
-use crate::sys::wait::patience;
+use crate::sys::wait::patience_factor;
 
 /// A run whose events are being shown and written.
 pub(crate) struct Recording {
     events: Bus,
-    reporter: JoinSet<Written>,
+    reporter: JoinSet<ArtifactsResult>,
 }
 
 impl Recording {
@@ -26,16 +26,16 @@ impl Recording {
         reporter: Reporter,
         events: &Bus,
         run_id: &str,
-        engine: Option<&Engine>,
+        engine: Option<&EngineInfo>,
     ) -> Self {
         let mut reporter_task = JoinSet::new();
         reporter_task.spawn(reporter.listen(events.subscribe()));
 
         events.publish(Event::RunStarted {
-            format: event::FORMAT,
-            run: run_id.to_owned(),
-            joinder: env!("CARGO_PKG_VERSION").into(),
-            engine: engine.map_or_else(|| "no engine used".to_owned(), Engine::describe),
+            format: event::EVENT_FORMAT,
+            run_id: run_id.to_owned(),
+            joinder_version: env!("CARGO_PKG_VERSION").into(),
+            engine: engine.map_or_else(|| "no engine used".to_owned(), EngineInfo::describe),
         });
         Self {
             events: events.clone(),
@@ -46,8 +46,8 @@ impl Recording {
     /// Publishes the run's last event, and waits for the reporter. If the artifacts are incomplete, returns the reason.
     pub(crate) async fn finish(self, exit_code: u8, took: Duration) -> Option<String> {
         self.events.publish(Event::RunFinished {
-            exit: exit_code,
-            took,
+            exit_code,
+            duration: took,
         });
         self.events.close();
 
@@ -61,7 +61,7 @@ pub(crate) struct CaseStart<'a> {
     pub(crate) case: &'a ScheduledCase,
     /// The variables from the command line.
     pub(crate) vars: &'a [(String, String)],
-    pub(crate) images: &'a Images,
+    pub(crate) images: &'a ClusterImages,
     pub(crate) nodes: &'a NodeOptions,
     /// The command that runs this case again.
     pub(crate) repeat_command: String,
@@ -83,15 +83,15 @@ impl CaseStart<'_> {
 
         Event::CaseStarted {
             index: case.number,
-            of: case.schedule_length,
+            case_count: case.schedule_length,
             round: case.round,
             rounds: case.rounds,
             seed: case.seed,
             vars: vars.to_vec(),
             case: case.name(),
             language: plan.language.version(),
-            choice: plan.choice.clone(),
-            repeat: repeat_command,
+            matrix_values: plan.matrix_values.clone(),
+            repeat_command,
             folder: case.folder_name(),
             file: plan.file.clone(),
             summary: plan.summary.clone(),
@@ -102,9 +102,9 @@ impl CaseStart<'_> {
             plan: CasePlan {
                 cluster: plan.topology.name.clone(),
                 max_learners: plan.topology.max_learners(),
-                patience: patience(),
-                replaced: replaced.collect(),
-                own_image: images.is_own,
+                patience: patience_factor(),
+                replaced_programs: replaced.collect(),
+                has_custom_image: images.is_custom_build,
                 node_image: images.used.clone().map(Box::new),
                 upgrade_image: images.last_upgrade.clone().map(Box::new),
                 requires_evidence: true,
@@ -121,10 +121,10 @@ pub(super) fn case_finished_event(
 ) -> Event {
     Event::CaseFinished {
         index: case.number,
-        failed: result.failed.clone(),
+        failed_task: result.first_failure.clone(),
         inconclusive: result.inconclusive,
-        left: result.left,
+        has_leftovers: result.has_leftovers,
         stopped: result.stopped,
-        took,
+        duration: took,
     }
 }

@@ -6,26 +6,29 @@ use std::path::Path;
 use super::decision::{CaseResult, decide_case, find_task};
 use super::facts::{CaseFacts, OwnPrograms, StandingFault, StepResult, TaskFacts};
 use super::invariants::INVARIANT_TASK_INDEX;
-use crate::event::{CasePlan, Entry, Event, Evidence, Judgement, Outcome, StepFailure, Verdict};
-use crate::expect::{Assessment, Expectations, FailedPart, KNOWN_BAD, Seen, Window};
-use crate::invariant::Invariance;
-use crate::plan::{Plan, Request, plans_of_text};
-use crate::state::{ClusterState, State};
+use crate::event::{
+    CasePlan, Event, EventRecord, Evidence, Judgement, Outcome, StepFailure, Verdict,
+};
+use crate::expect::{
+    Assessment, Expectations, FailedPart, JudgeContext, KNOWN_BAD_PREFIX, TaskWindow,
+};
+use crate::invariant::InvariantChecker;
+use crate::plan::{Plan, PlanOptions, plan_text};
+use crate::state::{ClusterState, RunState};
 use crate::sys::clock::Stamp;
 use crate::workflow::Problems;
 
 /// A recorded run, as far as its events were read.
 #[derive(Default)]
 pub struct Replay {
-    state: State,
+    state: RunState,
     case: Option<ReplayedCase>,
     compares_wording: bool,
 }
 
 impl Replay {
     /// A replay for which other words for the same verdict are a difference too.
-    // RENAME: comparing_wording
-    pub fn word_for_word() -> Self {
+    pub fn comparing_wording() -> Self {
         Self {
             compares_wording: true,
             ..Self::default()
@@ -34,7 +37,7 @@ impl Replay {
 
     /// Takes the next event. If it is a verdict or the result of a case, and this version of joinder reaches another one, returns the
     /// difference. Verdicts on faults are taken as they were recorded: their proofs were read in the nodes.
-    pub fn apply(&mut self, entry: &Entry) -> Option<String> {
+    pub fn apply(&mut self, entry: &EventRecord) -> Option<String> {
         self.state.apply(entry);
 
         if let Event::CaseStarted {
@@ -72,11 +75,11 @@ fn plan_again(recorded: &CasePlan, file: &Path) -> Result<Option<Plan>, Problems
         return Ok(None);
     }
 
-    let request = Request {
-        name: Some(recorded.cluster.clone()),
-        ..Request::default()
+    let request = PlanOptions {
+        cluster_name: Some(recorded.cluster.clone()),
+        ..PlanOptions::default()
     };
-    let loaded = plans_of_text(file, &recorded.workflow_text(), &request, None)?;
+    let loaded = plan_text(file, &recorded.workflow_text(), &request, None)?;
     Ok(loaded.plans.into_iter().next())
 }
 
@@ -93,7 +96,7 @@ struct ReplayedCase {
     /// The tasks that have started and not ended, by index.
     running_tasks: BTreeMap<usize, ReplayedTask>,
     /// Invariants that are not violated yet; `None` once the case has ended.
-    invariants: Option<Invariance>,
+    invariants: Option<InvariantChecker>,
     facts: CaseFacts,
 }
 
@@ -107,7 +110,7 @@ impl ReplayedCase {
     ) -> Self {
         Self {
             name: name.to_owned(),
-            invariants: Some(Invariance::new(&plan.invariants, plan.setup())),
+            invariants: Some(InvariantChecker::new(&plan.invariants, plan.case_setup())),
             plan,
             initial_etcd: if etcd.is_empty() {
                 None
@@ -125,32 +128,37 @@ impl ReplayedCase {
         }
     }
 
-    fn apply(&mut self, entry: &Entry, state: &ClusterState) -> Option<String> {
+    fn apply(&mut self, entry: &EventRecord, state: &ClusterState) -> Option<String> {
         match &entry.event {
             Event::TaskStarted { index, .. } => {
                 self.running_tasks.insert(*index, ReplayedTask::default());
             }
-            Event::Evidence { index, evidence } => self.add_evidence(*index, evidence, state),
+            Event::Evidence {
+                task_index: index,
+                evidence,
+            } => self.add_evidence(*index, evidence, state),
             Event::TaskFinished { index, outcome, .. } => self.finish_task(*index, outcome),
             Event::Judged {
-                index: INVARIANT_TASK_INDEX,
+                task_index: INVARIANT_TASK_INDEX,
                 judgement,
                 ..
             } => return self.compare_invariant(judgement, state),
             Event::Judged {
-                index, judgement, ..
+                task_index: index,
+                judgement,
+                ..
             } => return self.compare_task_verdict(*index, judgement, state),
             Event::CaseFinished {
-                failed,
+                failed_task: failed,
                 inconclusive,
-                left,
+                has_leftovers: left,
                 stopped,
                 ..
             } => {
                 let recorded = CaseResult {
-                    failed: failed.clone(),
+                    first_failure: failed.clone(),
                     inconclusive: *inconclusive,
-                    left: *left,
+                    has_leftovers: *left,
                     stopped: *stopped,
                 };
                 return self.compare_result(&recorded, state);
@@ -171,9 +179,9 @@ impl ReplayedCase {
         let has_expectations =
             find_task(&self.plan, index).is_some_and(|task| !task.expect.is_empty());
         match evidence {
-            Evidence::Window { only: None, .. } => self.assess_task(index, state),
+            Evidence::Window { only_for: None, .. } => self.assess_task(index, state),
             // a task that expects nothing may have no window
-            Evidence::Step { .. } if !has_expectations => self.assess_task(index, state),
+            Evidence::StepEnded { .. } if !has_expectations => self.assess_task(index, state),
             _ => {}
         }
     }
@@ -186,7 +194,7 @@ impl ReplayedCase {
         let Some(planned) = find_task(&self.plan, index) else {
             return;
         };
-        let Some(Evidence::Step {
+        let Some(Evidence::StepEnded {
             began,
             ended,
             kubernetes,
@@ -198,15 +206,15 @@ impl ReplayedCase {
         };
 
         let etcd = etcd.as_deref().or(self.initial_etcd.as_deref());
-        let assessment = planned.expect.assess(&Seen {
+        let assessment = planned.expect.assess(&JudgeContext {
             state,
             topology: &self.plan.topology,
             versions: (kubernetes.as_deref(), etcd),
-            window: Window {
-                from: *began,
-                to: task.window_end().unwrap_or(*ended),
+            window: TaskWindow {
+                start: *began,
+                end: task.window_end().unwrap_or(*ended),
             },
-            ended: *ended,
+            step_ended: *ended,
             evidence: &task.evidence,
         });
 
@@ -221,7 +229,7 @@ impl ReplayedCase {
         state: &ClusterState,
     ) -> Option<String> {
         // these follow from the others, and show in the result of the case
-        if recorded.name.starts_with(KNOWN_BAD) {
+        if recorded.name.starts_with(KNOWN_BAD_PREFIX) {
             return None;
         }
         // a record may have more evidence after the end of the window
@@ -263,7 +271,7 @@ impl ReplayedCase {
         let mut builds = self.own_programs.builds(None, initial_etcd);
 
         if *outcome != Outcome::Stopped
-            && let Some(Evidence::Step {
+            && let Some(Evidence::StepEnded {
                 failed_joins,
                 failures,
                 kubernetes,
@@ -300,7 +308,7 @@ impl ReplayedCase {
         let replayed = self.invariant_judgement(&recorded.name)?;
         let recorded = self.adapt_to_record(recorded.clone());
         // whether a violation is known shows in the result of the case
-        if recorded.verdict == Verdict::Known && replayed.verdict == Verdict::Fail {
+        if recorded.verdict == Verdict::KnownFailure && replayed.verdict == Verdict::Fail {
             return None;
         }
         describe_difference(&recorded, replayed, self.compares_wording)
@@ -316,7 +324,7 @@ impl ReplayedCase {
 
     fn adapt_to_record(&self, judgement: Judgement) -> Judgement {
         if self.is_old_record {
-            judgement.of_old_record()
+            judgement.adjust_for_old_record()
         } else {
             judgement
         }
@@ -326,7 +334,7 @@ impl ReplayedCase {
         let Some(invariants) = self.invariants.take() else {
             return;
         };
-        for mut verdict in invariants.end(state) {
+        for mut verdict in invariants.finish(state) {
             verdict.judgement = self.adapt_to_record(verdict.judgement);
             self.facts.invariants.push(verdict);
         }
@@ -339,7 +347,7 @@ impl ReplayedCase {
             .tasks
             .iter()
             .any(|task| task.step.outcome == Outcome::Stopped);
-        if recorded.stopped || (recorded.failed.is_none() && has_stopped_task) {
+        if recorded.stopped || (recorded.first_failure.is_none() && has_stopped_task) {
             return None;
         }
 
@@ -351,7 +359,7 @@ impl ReplayedCase {
             return None;
         }
 
-        let cause = match &replayed.failed {
+        let cause = match &replayed.first_failure {
             Some(failure) => format!(", because of {failure:?}"),
             None => String::new(),
         };
@@ -363,7 +371,11 @@ impl ReplayedCase {
 }
 
 fn is_own_program(recorded: &CasePlan, program: &str) -> bool {
-    recorded.own_image || recorded.replaced.iter().any(|replaced| replaced == program)
+    recorded.has_custom_image
+        || recorded
+            .replaced_programs
+            .iter()
+            .any(|replaced| replaced == program)
 }
 
 /// The evidence for a task, and the verdicts that follow from it.
@@ -380,7 +392,7 @@ impl ReplayedTask {
     fn step_evidence(&self) -> Option<&Evidence> {
         self.evidence
             .iter()
-            .find(|evidence| matches!(evidence, Evidence::Step { .. }))
+            .find(|evidence| matches!(evidence, Evidence::StepEnded { .. }))
     }
 
     /// The end of the latest window that applies to all expectations.
@@ -389,7 +401,10 @@ impl ReplayedTask {
             .iter()
             .rev()
             .find_map(|evidence| match evidence {
-                Evidence::Window { only: None, to } => Some(*to),
+                Evidence::Window {
+                    only_for: None,
+                    end: to,
+                } => Some(*to),
                 _ => None,
             })
     }
@@ -406,7 +421,7 @@ impl ReplayedTask {
             .filter(|replayed| replayed.name == recorded.name)
             .min_by_key(|replayed| {
                 (
-                    replayed.wanted != recorded.wanted,
+                    replayed.expected != recorded.expected,
                     replayed.verdict != recorded.verdict,
                 )
             })
@@ -423,7 +438,7 @@ fn keep_earlier_passes(earlier: Option<Assessment>, mut latest: Assessment) -> A
         let counterpart = latest
             .judgements
             .iter_mut()
-            .find(|later| later.name == judgement.name && later.wanted == judgement.wanted);
+            .find(|later| later.name == judgement.name && later.expected == judgement.expected);
         if let Some(counterpart) = counterpart {
             *counterpart = judgement;
         }
@@ -461,7 +476,7 @@ fn split_failed_joins(step: &mut StepResult, assessment: &Assessment) {
 }
 
 fn describe_result(result: &CaseResult) -> &'static str {
-    if result.failed.is_some() {
+    if result.first_failure.is_some() {
         "failed"
     } else if result.inconclusive {
         "inconclusive"
@@ -477,7 +492,8 @@ fn describe_difference(
     compares_wording: bool,
 ) -> Option<String> {
     // old records give the reasons for "not applicable" in terms of missing evidence
-    let is_reworded = replayed.saw != recorded.saw && recorded.verdict != Verdict::NotApplicable;
+    let is_reworded =
+        replayed.actual != recorded.actual && recorded.verdict != Verdict::NotApplicable;
     let differs = replayed.verdict != recorded.verdict || (compares_wording && is_reworded);
     if !differs {
         return None;
@@ -485,6 +501,6 @@ fn describe_difference(
 
     Some(format!(
         "{} was {:?} ({}), and is now {:?} ({})",
-        recorded.name, recorded.verdict, recorded.saw, replayed.verdict, replayed.saw
+        recorded.name, recorded.verdict, recorded.actual, replayed.verdict, replayed.actual
     ))
 }

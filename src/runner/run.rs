@@ -14,11 +14,11 @@ use super::options::{FolderLayout, RunOptions};
 use super::recording::{CaseStart, Recording, case_finished_event};
 use super::schedule::ScheduledCase;
 use super::setup_error::SetupError;
-use crate::cluster::{self, Images};
+use crate::cluster::{self, ClusterImages};
 use crate::engine::label::Lifetime;
 use crate::kinder;
-use crate::plan::{Artifacts as ArtifactsLocation, Language, Request};
-use crate::report::{Artifacts, Reporter};
+use crate::plan::{ArtifactsLocation, Language, PlanOptions};
+use crate::report::{ArtifactsWriter, Reporter};
 use crate::state::Bus;
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
@@ -117,13 +117,13 @@ impl Run<'_> {
                 continue;
             }
             let case_folder = folder.path().join(case.folder_name());
-            let request = Request {
-                artifacts: ArtifactsLocation::Here(absolute(&case_folder).unwrap_or(case_folder)),
+            let request = PlanOptions {
+                artifacts: ArtifactsLocation::Fixed(absolute(&case_folder).unwrap_or(case_folder)),
                 ..self.options.request.clone()
             };
 
-            let file =
-                kinder::plans(Path::new(&case.plan.file), &request).map_err(RunError::Replan)?;
+            let file = kinder::plan_workflow_file(Path::new(&case.plan.file), &request)
+                .map_err(RunError::Replan)?;
             if let Some(plan) = file.plans.into_iter().next() {
                 case.plan = Arc::new(plan);
             }
@@ -132,9 +132,9 @@ impl Run<'_> {
     }
 
     fn start_recording(&self, folder: &RunFolder, ledger: Option<&Path>) -> io::Result<Recording> {
-        let mut artifacts = Artifacts::create(folder.path())?;
+        let mut artifacts = ArtifactsWriter::create(folder.path())?;
         if let Some(ledger) = ledger {
-            artifacts.append_rounds(ledger)?;
+            artifacts.open_ledger(ledger)?;
         }
 
         let reporter = Reporter::new(Some(artifacts), self.options.verbose);
@@ -206,7 +206,7 @@ impl Run<'_> {
             run_id: self.id,
             nodes: &self.options.nodes,
             lifetime: if retain {
-                Lifetime::Kept
+                Lifetime::UntilDeleted
             } else {
                 Lifetime::Process
             },
@@ -227,14 +227,19 @@ impl Run<'_> {
     }
 
     async fn run_kinder_workflow(&self, case: &ScheduledCase, folder: &RunFolder) -> CaseResult {
-        let started = self.start_case(case, folder, &Images::default());
+        let started = self.start_case(case, folder, &ClusterImages::default());
         let result = run_kinder_case(&case.plan, self.events, self.stop).await;
         self.finish_case(case, &result, started);
         result
     }
 
     /// Publishes the start of a case, and returns its time.
-    fn start_case(&self, case: &ScheduledCase, folder: &RunFolder, images: &Images) -> Stamp {
+    fn start_case(
+        &self,
+        case: &ScheduledCase,
+        folder: &RunFolder,
+        images: &ClusterImages,
+    ) -> Stamp {
         let started = Stamp::now();
         // not earlier: a run in which no case starts must not hide the one before it
         folder.update_latest_link();

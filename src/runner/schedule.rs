@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::options::RoundOptions;
 use crate::plan::Plan;
 use crate::sys::secret::mask;
-use crate::workflow::limits::SCHEDULED_CASES;
+use crate::workflow::limits::SCHEDULED_CASES_LIMIT;
 
 /// Maximum number of rounds for `--until-fail` without a number.
 const UNTIL_FAIL_ROUNDS: u32 = 1_000;
@@ -96,7 +96,7 @@ fn safe_in_file_name(character: char) -> char {
 }
 
 #[derive(Debug, thiserror::Error)]
-#[error("{rounds} rounds of {cases} cases: {}\nhint: use fewer rounds, or select cases with --case or --partition", SCHEDULED_CASES.exceeded())]
+#[error("{rounds} rounds of {cases} cases: {}\nhint: use fewer rounds, or select cases with --case or --partition", SCHEDULED_CASES_LIMIT.exceeded_message())]
 pub(crate) struct TooManyRounds {
     rounds: u32,
     cases: usize,
@@ -127,7 +127,7 @@ pub(crate) fn schedule_rounds(
 }
 
 fn count_rounds(cases: usize, options: &RoundOptions) -> Result<u32, TooManyRounds> {
-    let max_rounds = u32::try_from(SCHEDULED_CASES.max / cases.max(1)).unwrap_or(u32::MAX);
+    let max_rounds = u32::try_from(SCHEDULED_CASES_LIMIT.max / cases.max(1)).unwrap_or(u32::MAX);
     let rounds = match options.repeat {
         Some(rounds) => rounds.get(),
         None if options.until_fail => UNTIL_FAIL_ROUNDS.min(max_rounds),
@@ -146,14 +146,15 @@ mod tests {
     use std::path::Path;
 
     use super::*;
-    use crate::plan::Request;
+    use crate::plan::PlanOptions;
 
     fn example_cases() -> Vec<SeededCase> {
         let path = Path::new(concat!(
             env!("CARGO_MANIFEST_DIR"),
             "/workflows/join/parallel.yaml"
         ));
-        let file = crate::kinder::plans(path, &Request::default()).expect("it plans");
+        let file =
+            crate::kinder::plan_workflow_file(path, &PlanOptions::default()).expect("it plans");
         file.plans
             .into_iter()
             .map(|plan| SeededCase::new(plan, u64::MAX))

@@ -16,7 +16,7 @@ enum StepImage<'a> {
 
 /// The only function that knows which step needs which image.
 fn image_of_step<'a>(step: &'a Step, plan: &Plan) -> Option<StepImage<'a>> {
-    let runs_only_etcd = plan.topology.etcd.is_some();
+    let runs_only_etcd = plan.topology.etcd_only.is_some();
     match step {
         Step::Member(member) => member.etcd_version().map(StepImage::Etcd),
         Step::Downgrade(downgrade) if runs_only_etcd => Some(StepImage::Etcd(downgrade.version())),

@@ -14,15 +14,15 @@ use super::faults::{
     StepWithFaults, arm_faults, heal_standing_fault, inject_standing_fault, run_with_faults,
 };
 use crate::event::{Event, Evidence, Outcome};
-use crate::expect::{Assessment, Builds, KnownBad, advice};
-use crate::fault::Armed;
+use crate::expect::{Assessment, Builds, KnownBad, describe_residues};
+use crate::fault::ArmedFaults;
 use crate::plan::{Group, Step, Task};
 use crate::state::Bus;
-use crate::step::{self, StepError, TaskContext, World};
+use crate::step::{self, CaseContext, StepError, TaskContext};
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
 use crate::sys::time_range::TimeRange;
-use crate::sys::wait::extended;
+use crate::sys::wait::extend_by_patience;
 
 /// How long a step may take to end after its timeout or a stop, before it is abandoned. A process on this machine gets 10 s
 /// to end by itself.
@@ -58,7 +58,7 @@ impl TaskResult {
 /// Runs a task that is not part of a group, and reports its result.
 pub(super) async fn run_task(
     task: &Task,
-    context: &mut World,
+    context: &mut CaseContext,
     stop: &Stop,
     case: &RunningCase<'_>,
 ) -> TaskResult {
@@ -96,11 +96,11 @@ pub(super) async fn run_task(
 /// Faults need nodes: `init` creates them if no earlier task did.
 async fn create_nodes_and_arm_faults(
     task: &Task,
-    context: &mut World,
+    context: &mut CaseContext,
     stop: &Stop,
-) -> Result<Option<Armed>, StepError> {
+) -> Result<Option<ArmedFaults>, StepError> {
     if matches!(task.step, Step::Init(_)) && !task.faults.is_empty() {
-        step::create(context, stop).await?;
+        step::create_cluster(context, stop).await?;
     }
     arm_faults(task, context, stop).await
 }
@@ -108,7 +108,7 @@ async fn create_nodes_and_arm_faults(
 /// Like [`run_task`], but the step cannot change the context, which it shares with the other tasks of its group.
 async fn run_task_in_group(
     task: &Task,
-    context: &World,
+    context: &CaseContext,
     stop: &Stop,
     case: &RunningCase<'_>,
 ) -> TaskResult {
@@ -130,11 +130,11 @@ async fn run_task_in_group(
 /// Runs the tasks of a group at the same time. All are awaited; the first failure that counts stops the others.
 async fn run_group(
     group: &Group,
-    context: &World,
+    context: &CaseContext,
     stop: &Stop,
     case: &RunningCase<'_>,
 ) -> Vec<TaskResult> {
-    let group_stop = stop.part();
+    let group_stop = stop.child();
     let running_tasks = group.tasks.iter().map(async |task| {
         if let Some(reason) = unmet_condition(task, context) {
             return skip_task(task, context, &reason);
@@ -170,8 +170,8 @@ fn check_group_results(group: &Group, results: &[TaskResult]) -> Result<(), Step
 }
 
 /// Reports a task, and those of its group, as skipped.
-pub(super) fn skip_task(task: &Task, context: &World, reason: &str) -> TaskResult {
-    for inner_task in task.tasks() {
+pub(super) fn skip_task(task: &Task, context: &CaseContext, reason: &str) -> TaskResult {
+    for inner_task in task.group_tasks() {
         skip_task(inner_task, context, reason);
     }
 
@@ -181,9 +181,9 @@ pub(super) fn skip_task(task: &Task, context: &World, reason: &str) -> TaskResul
 }
 
 /// Why a task's `when` excludes the versions of the cluster.
-pub(super) fn unmet_condition(task: &Task, context: &World) -> Option<String> {
+pub(super) fn unmet_condition(task: &Task, context: &CaseContext) -> Option<String> {
     let condition = task.when.as_ref()?;
-    condition.unmet(context.kubernetes(), context.images.etcd.as_deref())
+    condition.describe_mismatch(context.kubernetes_version(), context.images.etcd.as_deref())
 }
 
 /// Cleanup goes on after a soft stop.
@@ -214,8 +214,8 @@ pub(super) fn publish_task_end(task: &Task, result: &TaskResult, took: Duration,
         index: task.index,
         name: task.name.clone(),
         outcome: result.outcome.clone(),
-        counts: result.fails_case,
-        took,
+        counts_as_failure: result.fails_case,
+        duration: took,
     });
 }
 
@@ -233,7 +233,7 @@ struct StartedTask<'a> {
 impl<'a> StartedTask<'a> {
     async fn start(
         task: &'a Task,
-        context: &World,
+        context: &CaseContext,
         stop: &'a Stop,
         case: &'a RunningCase<'a>,
     ) -> Self {
@@ -251,7 +251,7 @@ impl<'a> StartedTask<'a> {
     }
 
     /// Finishes a task whose step has not run, because its faults could not be armed.
-    async fn finish_unarmed(self, context: &World, error: StepError) -> TaskResult {
+    async fn finish_unarmed(self, context: &CaseContext, error: StepError) -> TaskResult {
         let step = if self.stop.soft.is_cancelled() {
             StepResult::from(Outcome::Stopped)
         } else {
@@ -261,7 +261,7 @@ impl<'a> StartedTask<'a> {
     }
 
     /// Judges the task and reports its result.
-    async fn finish(self, context: &World, ended: StepWithFaults) -> TaskResult {
+    async fn finish(self, context: &CaseContext, ended: StepWithFaults) -> TaskResult {
         let task = self.task;
         let step_duration = self.start_instant.elapsed();
 
@@ -269,7 +269,7 @@ impl<'a> StartedTask<'a> {
         if let Some(assessment) = &assessment
             && matches!(task.step, Step::Join(_) | Step::Scale(_))
         {
-            for text in advice(&assessment.residues) {
+            for text in describe_residues(&assessment.residues) {
                 context.events.note(text);
             }
         }
@@ -295,29 +295,30 @@ impl<'a> StartedTask<'a> {
     }
 
     /// Publishes the end of the step, and judges the expectations; `None` if the task is stopped.
-    async fn assess(&self, context: &World, step: &StepResult) -> Option<Assessment> {
+    async fn assess(&self, context: &CaseContext, step: &StepResult) -> Option<Assessment> {
         if self.stop.soft.is_cancelled() {
             return None;
         }
 
         let time = TimeRange::new(self.start_time, Stamp::now());
-        let evidence = Evidence::Step {
+        let evidence = Evidence::StepEnded {
             outcome: step.outcome.clone(),
             failed_joins: step.failed_joins,
             failures: step.failures.clone(),
-            kubernetes: context.kubernetes().map(str::to_owned),
+            kubernetes: context.kubernetes_version().map(str::to_owned),
             etcd: context.images.etcd.clone(),
             began: time.start,
             ended: time.end,
         };
         context.events.publish(Event::Evidence {
-            index: self.task.index,
+            task_index: self.task.index,
             evidence,
         });
 
         let finished = FinishedStep {
             time,
-            failed_unexpectedly: !step.outcome.passed() && !self.task.may_fail(step.failed_joins),
+            failed_unexpectedly: !step.outcome.passed()
+                && !self.task.allows_failed_joins(step.failed_joins),
             evidence_before: self.evidence_before_step.clone(),
         };
         judge_expectations(self.task, context, finished, self.stop).await
@@ -328,8 +329,8 @@ impl<'a> StartedTask<'a> {
         let decision = decide_task(self.task, &facts, self.case.known_bad);
         for judgement in facts.judgements().chain(&decision.known_bugs) {
             events.publish(Event::Judged {
-                index: self.task.index,
-                task: self.task.name.clone(),
+                task_index: self.task.index,
+                task_name: self.task.name.clone(),
                 judgement: judgement.clone(),
             });
         }
@@ -343,7 +344,7 @@ impl<'a> StartedTask<'a> {
     }
 
     /// Each task may change the data. Not after `fault`: members that it has just cut off would delay the next task.
-    async fn compare_data(&self, context: &World) {
+    async fn compare_data(&self, context: &CaseContext) {
         if matches!(self.task.step, Step::Delete(_) | Step::Fault(_))
             || self.stop.soft.is_cancelled()
         {
@@ -355,13 +356,13 @@ impl<'a> StartedTask<'a> {
     }
 }
 
-fn running_builds(context: &World) -> Builds {
-    let is_own_image = context.images.is_own;
+fn running_builds(context: &CaseContext) -> Builds {
+    let is_own_image = context.images.is_custom_build;
     let own_programs = OwnPrograms {
         kubeadm: is_own_image || context.overrides.kubeadm.is_some(),
         etcd: is_own_image || context.overrides.etcd.is_some(),
     };
-    own_programs.builds(context.kubernetes(), context.images.etcd.as_deref())
+    own_programs.builds(context.kubernetes_version(), context.images.etcd.as_deref())
 }
 
 /// Runs the step with the task's timeout. When that has passed, the step is asked to stop, and gets time to end its processes in the nodes.
@@ -370,7 +371,7 @@ async fn run_with_timeout(
     stop: &Stop,
     run_step: impl AsyncFnOnce(&Stop) -> Result<(), StepError>,
 ) -> StepResult {
-    let step_stop = stop.part();
+    let step_stop = stop.child();
     let timed_out = CancellationToken::new();
     // `delete` stops by itself, and reports what is left
     let obeys_stop = !matches!(task.step, Step::Delete(_));
@@ -378,7 +379,7 @@ async fn run_with_timeout(
     let end_of_grace_period = async {
         tokio::select! {
             () = stop.soft.cancelled(), if obeys_stop => {}
-            () = sleep(extended(task.timeout.0)) => {
+            () = sleep(extend_by_patience(task.timeout.0)) => {
                 timed_out.cancel();
                 step_stop.soft.cancel();
             }
@@ -393,8 +394,8 @@ async fn run_with_timeout(
     };
 
     if timed_out.is_cancelled() {
-        let limit = extended(task.timeout.0);
-        return Outcome::TimedOut { limit }.into();
+        let limit = extend_by_patience(task.timeout.0);
+        return Outcome::TimedOut { timeout: limit }.into();
     }
     let was_stopped = stop.soft.is_cancelled() && !task.force;
     match result {

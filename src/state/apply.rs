@@ -6,17 +6,19 @@ use std::time::Duration;
 use super::faults::FaultKey;
 use super::join_tracker::FinishedJoin;
 use super::members::SAMPLE_INTERVAL;
-use super::{ClusterState, Downtime, LeaderTerm, Sight, Step, Stretch, learner_slot};
+use super::{
+    ClusterState, Downtime, JoinSpan, LeaderTerm, NodeMilestone, Observation, learner_slot,
+};
 use crate::event::{
-    ClientCall, Entry, EtcdSample, Event, FaultMoment, MemberId, Moment, NodeChange, Notice, Op,
-    Role, Work,
+    CallKind, ClientCall, EtcdSample, Event, EventRecord, FaultStatus, MemberId, MemberMilestone,
+    NodeChange, Notice, Operation, Role,
 };
 use crate::sys::clock::Stamp;
 
 impl ClusterState {
     /// Applies an event; returns the events that follow from it.
-    pub fn apply(&mut self, entry: &Entry) -> Vec<Event> {
-        self.now = entry.at;
+    pub fn apply(&mut self, entry: &EventRecord) -> Vec<Event> {
+        self.now = entry.time;
         if entry.event.begins_cluster() {
             self.forget_leader();
         }
@@ -26,7 +28,7 @@ impl ClusterState {
         self.apply_kubeadm_event(entry);
         let mut derived_events = self.apply_etcd_event(entry);
 
-        if let Some(join) = self.join_tracker.apply(entry, &self.lives) {
+        if let Some(join) = self.join_tracker.apply(entry, &self.members) {
             derived_events.extend(self.report_join(&join));
         }
         derived_events
@@ -42,36 +44,35 @@ impl ClusterState {
     }
 
     /// Records that joinder has no access to a node any more.
-    // RENAME: mark_lost
-    pub fn lose(&mut self, name: &str, reason: &str) {
+    pub fn mark_lost(&mut self, name: &str, reason: &str) {
         let node = self.node_mut(name);
         node.last_list = None;
         node.lost_reason = Some(reason.to_owned());
     }
 
-    fn apply_cluster_event(&mut self, entry: &Entry) {
+    fn apply_cluster_event(&mut self, entry: &EventRecord) {
         match &entry.event {
             Event::CaseStarted { plan, .. } => self.patience = plan.patience,
-            Event::Worked {
-                work: operation,
-                on: target,
+            Event::OperationFinished {
+                operation,
+                target,
                 began,
-                took: duration,
+                duration,
             } => self.record_operation(*operation, target, *began, *duration),
             Event::Inspected {
-                after: Work::Init,
+                after: Operation::Init,
                 inspection,
                 ..
             } => {
                 self.first_control_plane = Some(Arc::new(inspection.clone()));
             }
             Event::Restored {} => self.record_restore(),
-            Event::Called { call } => self.record_client_call(entry.seq, call),
-            Event::Fault {
-                index: task_index,
+            Event::ClientCallFinished { call } => self.record_client_call(entry.seq, call),
+            Event::FaultChanged {
+                task_index,
                 id,
-                what: description,
-                moment: status,
+                description,
+                status,
                 ..
             } => {
                 let fault = FaultKey {
@@ -79,7 +80,7 @@ impl ClusterState {
                     id: id.clone(),
                 };
                 self.faults
-                    .record_status(&fault, description, status, entry.at);
+                    .record_status(&fault, description, status, entry.time);
                 self.track_active_faults(id, status);
                 self.track_fault_downtimes(&fault, status);
             }
@@ -87,7 +88,7 @@ impl ClusterState {
         }
     }
 
-    fn apply_node_event(&mut self, entry: &Entry) {
+    fn apply_node_event(&mut self, entry: &EventRecord) {
         match &entry.event {
             Event::NodeUp {
                 node,
@@ -95,34 +96,35 @@ impl ClusterState {
                 role,
             } => {
                 let node = self.node_mut(node);
-                node.replace_container(*address, entry.at);
+                node.replace_container(*address, entry.time);
                 node.has_member |= role.is_some_and(Role::has_member);
             }
             Event::NodeChanged { node, change } => self.apply_node_change(node, change),
             Event::Noticed {
                 node,
-                seen: observed_at,
+                observed_at,
                 notice,
             } => self.apply_notice(entry.seq, node, *observed_at, notice),
-            Event::Used {
+            Event::UsageSampled {
                 node,
                 component,
-                seen: observed_at,
+                observed_at,
                 usage,
             } => {
                 self.node_mut(node).lost_reason = None;
-                self.measures.used(node, component, *observed_at, usage);
+                self.measurements
+                    .record_usage(node, component, *observed_at, usage);
             }
-            Event::Span {
+            Event::JoinSpan {
                 node,
-                span: kind,
+                kind,
                 began,
-                took: duration,
+                duration,
             } => {
-                let span = Stretch {
+                let span = JoinSpan {
                     kind: *kind,
                     began: *began,
-                    took: *duration,
+                    duration: *duration,
                 };
                 self.node_mut(node).spans.push((span, entry.seq));
             }
@@ -130,41 +132,41 @@ impl ClusterState {
         }
     }
 
-    fn apply_kubeadm_event(&mut self, entry: &Entry) {
+    fn apply_kubeadm_event(&mut self, entry: &EventRecord) {
         match &entry.event {
             Event::KubeadmStarted { node, argv } => self.start_kubeadm(entry.seq, node, argv),
             Event::KubeadmPhase {
                 node,
-                seen: observed_at,
+                observed_at,
                 phase,
             } => {
-                if let Some(run) = self.node_mut(node).kubeadm.last_mut() {
+                if let Some(run) = self.node_mut(node).kubeadm_runs.last_mut() {
                     run.phases.push((phase.clone(), *observed_at));
                 }
             }
             Event::KubeadmLine {
                 node,
-                seen: observed_at,
+                observed_at,
                 line,
             } => self.node_mut(node).record_kubeadm_line(*observed_at, line),
             Event::KubeadmFinished {
                 node,
-                code: exit_code,
+                exit_code,
                 error,
-                took: duration,
+                duration,
                 ..
             } => {
                 let node = self.node_mut(node);
-                if let Some(run) = node.kubeadm.last_mut() {
+                if let Some(run) = node.kubeadm_runs.last_mut() {
                     run.finish(entry, *exit_code, error.clone(), *duration);
                 }
                 node.record_kubeadm_end(entry);
             }
-            Event::Proxied { node, call } => {
+            Event::EtcdCallProxied { node, call } => {
                 let is_refused_add =
-                    call.method == "MemberAdd" && call.answered.is_some_and(|code| code != 0);
+                    call.method == "MemberAdd" && call.status_code.is_some_and(|code| code != 0);
                 if is_refused_add
-                    && let Some(run) = self.node_mut(node).kubeadm.last_mut()
+                    && let Some(run) = self.node_mut(node).kubeadm_runs.last_mut()
                     && run.ended.is_none()
                 {
                     run.add_was_refused = true;
@@ -176,29 +178,30 @@ impl ClusterState {
     }
 
     /// Returns the milestones of members that the event is the first to show.
-    fn apply_etcd_event(&mut self, entry: &Entry) -> Vec<Event> {
+    fn apply_etcd_event(&mut self, entry: &EventRecord) -> Vec<Event> {
         match &entry.event {
-            Event::Etcd { node, sample } => {
+            Event::EtcdSampled { node, sample } => {
                 self.detect_disturbance(entry.seq, node, sample);
-                self.sample(entry.seq, node, sample)
+                self.apply_sample(entry.seq, node, sample)
             }
-            Event::Metrics {
+            Event::MetricsSampled {
                 node,
-                seen: observed_at,
+                observed_at,
                 metrics,
             } => {
-                self.measures.metrics(node, *observed_at, metrics);
-                self.metrics(entry.seq, node, *observed_at, metrics)
+                self.measurements
+                    .record_metrics(node, *observed_at, metrics);
+                self.apply_metrics(entry.seq, node, *observed_at, metrics)
             }
-            Event::Member {
+            Event::MemberMilestone {
                 id,
                 name,
-                moment: milestone,
-                seen: observed_at,
+                milestone,
+                observed_at,
             } => {
-                let observation = Sight {
-                    at: *observed_at,
-                    unsure: SAMPLE_INTERVAL,
+                let observation = Observation {
+                    time: *observed_at,
+                    uncertainty: SAMPLE_INTERVAL,
                     seq: entry.seq,
                 };
                 self.apply_milestone(*id, name, *milestone, observation);
@@ -212,14 +215,14 @@ impl ClusterState {
     fn report_join(&self, join: &FinishedJoin) -> Vec<Event> {
         let mut events = Vec::new();
         for span in &join.spans {
-            events.push(Event::Span {
+            events.push(Event::JoinSpan {
                 node: join.node.clone(),
-                span: span.kind,
+                kind: span.kind,
                 began: span.began,
-                took: span.took,
+                duration: span.duration,
             });
         }
-        for text in learner_slot::describe_waits(&self.lives, &join.node, &join.spans) {
+        for text in learner_slot::describe_waits(&self.members, &join.node, &join.spans) {
             events.push(Event::Note { text });
         }
         events
@@ -227,10 +230,10 @@ impl ClusterState {
 
     /// A new etcd cluster counts its terms from the start, so earlier terms must not outrank them.
     fn forget_leader(&mut self) {
-        self.leaders.clear();
+        self.leader_reports.clear();
         if !self.terms.is_empty() {
             self.terms.push(LeaderTerm {
-                from: self.now,
+                start: self.now,
                 leader: MemberId::NONE,
                 term: 0,
             });
@@ -239,24 +242,24 @@ impl ClusterState {
 
     fn record_operation(
         &mut self,
-        operation: Work,
+        operation: Operation,
         target: &str,
         began: Stamp,
         duration: Duration,
     ) {
         let record = (operation, began, duration);
         if operation.is_cluster_wide() {
-            self.works.push(record);
+            self.operations.push(record);
         } else {
-            self.node_mut(target).works.push(record);
+            self.node_mut(target).operations.push(record);
         }
 
         match operation {
-            Work::CreateNode => self.node_mut(target).created = Some(self.now),
-            Work::Init => self.initialized = Some(self.now),
-            Work::Delete => {
+            Operation::CreateNode => self.node_mut(target).created = Some(self.now),
+            Operation::Init => self.init_ended = Some(self.now),
+            Operation::Delete => {
                 for node in self.nodes.values_mut() {
-                    node.gone = true;
+                    node.is_removed = true;
                 }
             }
             _ => {}
@@ -265,43 +268,43 @@ impl ClusterState {
 
     fn record_restore(&mut self) {
         let last_backup = self
-            .works
+            .operations
             .iter()
-            .rfind(|(operation, ..)| *operation == Work::Backup);
+            .rfind(|(operation, ..)| *operation == Operation::Backup);
         let backup_began = last_backup.map_or(self.now, |(_, began, _)| *began);
-        self.history.record_restore(backup_began, self.now);
+        self.client_history.record_restore(backup_began, self.now);
     }
 
     fn record_client_call(&mut self, seq: u64, call: &ClientCall) {
-        self.history.called(seq, call);
+        self.client_history.record_call(seq, call);
         self.clients
             .entry(call.client.clone())
             .or_default()
             .record_call(call);
 
-        if call.op == Op::Write {
+        if call.kind == CallKind::Write {
             if call.is_through_api_server() {
-                self.api_silence.record_write(call);
+                self.api_write_gap.record_write(call);
             } else {
-                self.silence.record_write(call);
+                self.etcd_write_gap.record_write(call);
             }
         }
     }
 
-    fn track_active_faults(&mut self, id: &str, status: &FaultMoment) {
+    fn track_active_faults(&mut self, id: &str, status: &FaultStatus) {
         match status {
-            FaultMoment::Done { interrupts, .. } => {
+            FaultStatus::Triggered { interrupts, .. } => {
                 self.active_faults.insert(id.to_owned());
                 self.disturbed_at = Some(self.now);
                 if *interrupts {
                     self.interrupting_faults.insert(id.to_owned());
                 }
             }
-            FaultMoment::Injected { .. } => {
+            FaultStatus::Confirmed { .. } => {
                 self.active_faults.insert(id.to_owned());
                 self.disturbed_at = Some(self.now);
             }
-            FaultMoment::Healed => {
+            FaultStatus::Healed => {
                 self.active_faults.remove(id);
                 self.disturbed_at = Some(self.now);
                 if self.interrupting_faults.remove(id) {
@@ -313,12 +316,12 @@ impl ClusterState {
     }
 
     /// Records which members a fault takes down, and when it lets them recover.
-    fn track_fault_downtimes(&mut self, fault: &FaultKey, status: &FaultMoment) {
+    fn track_fault_downtimes(&mut self, fault: &FaultKey, status: &FaultStatus) {
         match status {
-            FaultMoment::Done {
+            FaultStatus::Triggered {
                 began,
-                down: down_nodes,
-                lasts: lasts_until_healed,
+                down_nodes,
+                lasts_until_healed,
                 ..
             } => {
                 let released = if *lasts_until_healed {
@@ -327,19 +330,19 @@ impl ClusterState {
                     Some(self.now)
                 };
                 for node in down_nodes {
-                    self.downs.push(Downtime {
+                    self.downtimes.push(Downtime {
                         node: node.clone(),
-                        from: *began,
-                        told_back: released,
-                        back: None,
+                        start: *began,
+                        released,
+                        recovered: None,
                         fault: Some(fault.clone()),
                     });
                 }
             }
-            FaultMoment::Healed => {
-                for downtime in &mut self.downs {
+            FaultStatus::Healed => {
+                for downtime in &mut self.downtimes {
                     if downtime.fault.as_ref() == Some(fault) {
-                        downtime.told_back.get_or_insert(self.now);
+                        downtime.released.get_or_insert(self.now);
                     }
                 }
             }
@@ -349,22 +352,22 @@ impl ClusterState {
 
     fn apply_node_change(&mut self, node: &str, change: &NodeChange) {
         match change {
-            NodeChange::AgentLost { why: reason } => self.lose(node, reason),
+            NodeChange::AgentLost { reason } => self.mark_lost(node, reason),
             NodeChange::Removed => {
-                self.measures.forget_latest_usage(node);
+                self.measurements.forget_latest_usage(node);
                 self.node_mut(node).mark_removed();
             }
-            NodeChange::EtcdStopped { began } => self.downs.push(Downtime {
+            NodeChange::EtcdStopped { began } => self.downtimes.push(Downtime {
                 node: node.to_owned(),
-                from: *began,
-                told_back: None,
-                back: None,
+                start: *began,
+                released: None,
+                recovered: None,
                 fault: None,
             }),
             NodeChange::EtcdStarted => {
-                for downtime in &mut self.downs {
+                for downtime in &mut self.downtimes {
                     if downtime.node == node && downtime.fault.is_none() {
-                        downtime.told_back.get_or_insert(self.now);
+                        downtime.released.get_or_insert(self.now);
                     }
                 }
             }
@@ -373,21 +376,21 @@ impl ClusterState {
 
     fn apply_notice(&mut self, seq: u64, node: &str, time: Stamp, notice: &Notice) {
         match notice {
-            Notice::EtcdLog { word: message, .. } => {
+            Notice::EtcdLog { message, .. } => {
                 self.node_mut(node).record_etcd_log(*message, time);
             }
             Notice::ProcessStarted {
                 component,
-                times: start_count,
+                start_count,
             } if component == "etcd" => {
-                self.node_mut(node).etcd_runs = Some(time);
+                self.node_mut(node).etcd_started = Some(time);
                 if *start_count > 1 {
                     self.disturbed_at = Some(time);
                 }
             }
             _ => {
-                if let Some(milestone) = Step::from_notice(notice) {
-                    self.node_mut(node).moments.push((milestone, time, seq));
+                if let Some(milestone) = NodeMilestone::from_notice(notice) {
+                    self.node_mut(node).milestones.push((milestone, time, seq));
                 }
             }
         }
@@ -403,23 +406,34 @@ impl ClusterState {
 
         self.has_kubeadm = true;
         match command {
-            "join" => self.joins += 1,
+            "join" => self.join_count += 1,
             "reset" => self.disturbed_at = Some(now),
             _ => {}
         }
     }
 
     /// Samples show the same milestones, but a recording may lack the sample that led to the event.
-    fn apply_milestone(&mut self, id: MemberId, name: &str, milestone: Moment, observation: Sight) {
-        if !self.has_kubeadm && matches!(milestone, Moment::Announced | Moment::Promoted) {
-            self.joins += 1;
+    fn apply_milestone(
+        &mut self,
+        id: MemberId,
+        name: &str,
+        milestone: MemberMilestone,
+        observation: Observation,
+    ) {
+        if !self.has_kubeadm
+            && matches!(
+                milestone,
+                MemberMilestone::Announced | MemberMilestone::Promoted
+            )
+        {
+            self.join_count += 1;
         }
 
-        let member = self.lives.entry(id).or_default();
+        let member = self.members.entry(id).or_default();
         if !name.is_empty() {
             member.set_name(name);
         }
-        member.moments.entry(milestone).or_insert(observation);
+        member.milestones.entry(milestone).or_insert(observation);
     }
 
     /// Applies a sample to its node, and records whether it shows something that may disturb etcd.
@@ -429,20 +443,20 @@ impl ClusterState {
         let stopped_or_resumed = node.stops_or_resumes_answering(sample);
         node.record_sample(sample, seq);
         if stopped_or_resumed {
-            self.disturbed_at = Some(sample.seen);
+            self.disturbed_at = Some(sample.observed_at);
         }
 
         let Some(members) = &sample.members else {
             return;
         };
-        let voter_count = members.iter().filter(|member| !member.learner).count();
-        self.most_voters = self.most_voters.max(voter_count);
+        let voter_count = members.iter().filter(|member| !member.is_learner).count();
+        self.max_voters = self.max_voters.max(voter_count);
 
         let has_unstarted_voter = members
             .iter()
-            .any(|member| !member.learner && !member.started());
+            .any(|member| !member.is_learner && !member.has_started());
         if self.has_unstarted_voter && !has_unstarted_voter {
-            self.disturbed_at = Some(sample.seen);
+            self.disturbed_at = Some(sample.observed_at);
         }
         self.has_unstarted_voter = has_unstarted_voter;
     }

@@ -8,8 +8,8 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use tokio::sync::mpsc;
 
-use super::State;
-use crate::event::{Entry, Event, Work};
+use super::RunState;
+use crate::event::{Event, EventRecord, Operation};
 use crate::sys::clock::Stamp;
 use crate::sys::lock;
 
@@ -19,14 +19,14 @@ pub struct Bus(Arc<Mutex<Stream>>);
 
 /// Called for each event with the resulting state, before the next event is applied. Returns events to publish in response;
 /// `None` unsubscribes. It must not use the bus itself.
-pub type Watcher = Box<dyn FnMut(&Entry, &State) -> Option<Vec<Event>> + Send>;
+pub type Watcher = Box<dyn FnMut(&EventRecord, &RunState) -> Option<Vec<Event>> + Send>;
 
 #[derive(Default)]
 struct Stream {
     seq: u64,
-    state: State,
+    state: RunState,
     watchers: Vec<Watcher>,
-    listeners: Vec<mpsc::UnboundedSender<Entry>>,
+    listeners: Vec<mpsc::UnboundedSender<EventRecord>>,
 }
 
 impl Bus {
@@ -35,15 +35,14 @@ impl Bus {
     }
 
     /// All events from now on, without secrets. Unbounded, so that a slow listener does not slow down the cluster being measured.
-    pub fn subscribe(&self) -> mpsc::UnboundedReceiver<Entry> {
+    pub fn subscribe(&self) -> mpsc::UnboundedReceiver<EventRecord> {
         let (sender, receiver) = mpsc::unbounded_channel();
         self.lock_stream().listeners.push(sender);
         receiver
     }
 
     /// Adds a watcher. It must be quick: all publishers wait for it.
-    // RENAME: add_watcher
-    pub fn watch(&self, watcher: Watcher) {
+    pub fn add_watcher(&self, watcher: Watcher) {
         self.lock_stream().watchers.push(watcher);
     }
 
@@ -64,26 +63,24 @@ impl Bus {
     }
 
     /// Publishes that an operation on a node or cluster has just ended.
-    // RENAME: publish_operation
-    pub fn worked(&self, operation: Work, target: &str, began: Stamp) {
-        self.publish(Event::Worked {
-            work: operation,
-            on: target.to_owned(),
+    pub fn publish_operation(&self, operation: Operation, target: &str, began: Stamp) {
+        self.publish(Event::OperationFinished {
+            operation,
+            target: target.to_owned(),
             began,
-            took: Stamp::now().since(began),
+            duration: Stamp::now().since(began),
         });
     }
 
     /// Publishes an event and reads the resulting state before another event can change it. `read` must not use the bus.
-    pub fn publish_and_read<T>(&self, event: Event, read: impl FnOnce(&State) -> T) -> T {
+    pub fn publish_and_read<T>(&self, event: Event, read: impl FnOnce(&RunState) -> T) -> T {
         let mut stream = self.lock_stream();
         stream.publish([event].into());
         read(&stream.state)
     }
 
     /// Reads the current state. `read` must not use the bus.
-    // RENAME: read_state
-    pub fn state<T>(&self, read: impl FnOnce(&State) -> T) -> T {
+    pub fn read_state<T>(&self, read: impl FnOnce(&RunState) -> T) -> T {
         read(&self.lock_stream().state)
     }
 
@@ -109,9 +106,9 @@ impl Stream {
     fn publish(&mut self, mut pending: VecDeque<Event>) {
         while let Some(event) = pending.pop_front() {
             self.seq += 1;
-            let entry = Entry {
+            let entry = EventRecord {
                 seq: self.seq,
-                at: Stamp::now(),
+                time: Stamp::now(),
                 event,
             };
 
@@ -122,7 +119,7 @@ impl Stream {
     }
 
     /// Returns the events that the watchers respond with, and removes those that unsubscribe.
-    fn call_watchers(&mut self, entry: &Entry) -> Vec<Event> {
+    fn call_watchers(&mut self, entry: &EventRecord) -> Vec<Event> {
         let mut responses = Vec::new();
         self.watchers
             .retain_mut(|watcher| match watcher(entry, &self.state) {
@@ -135,12 +132,12 @@ impl Stream {
         responses
     }
 
-    fn send_to_listeners(&mut self, entry: Entry) {
+    fn send_to_listeners(&mut self, entry: EventRecord) {
         if self.listeners.is_empty() {
             return;
         }
 
-        let masked = entry.masked();
+        let masked = entry.mask_secrets();
         self.listeners
             .retain(|listener| listener.send(masked.clone()).is_ok());
     }
@@ -178,10 +175,14 @@ mod tests {
     async fn what_follows_from_an_event_comes_right_after_it() {
         let bus = Bus::new();
         let mut events = bus.subscribe();
-        bus.watch(Box::new(|entry, state| {
-            assert_eq!(state.cluster.lives.len(), 1, "the state includes the event");
+        bus.add_watcher(Box::new(|entry, state| {
+            assert_eq!(
+                state.cluster.members.len(),
+                1,
+                "the state includes the event"
+            );
             match entry.event {
-                Event::Etcd { .. } => Some(vec![note("response")]),
+                Event::EtcdSampled { .. } => Some(vec![note("response")]),
                 _ => None,
             }
         }));
@@ -196,7 +197,7 @@ mod tests {
             ..empty_sample(Stamp::now())
         };
         assert_eq!(
-            bus.publish(Event::Etcd {
+            bus.publish(Event::EtcdSampled {
                 node: "a".into(),
                 sample
             }),
@@ -212,10 +213,8 @@ mod tests {
         let mut labels = Vec::new();
         while let Some(entry) = events.recv().await {
             labels.push(match entry.event {
-                Event::Etcd { .. } => "Etcd".to_owned(),
-                Event::Member {
-                    moment: milestone, ..
-                } => format!("{milestone:?}"),
+                Event::EtcdSampled { .. } => "Etcd".to_owned(),
+                Event::MemberMilestone { milestone, .. } => format!("{milestone:?}"),
                 Event::Note { text } => text,
                 other => panic!("{other:?}"),
             });
@@ -228,7 +227,7 @@ mod tests {
         const TOKEN: &str = "onabus.0123456789abcdef";
         let bus = Bus::new();
         let mut events = bus.subscribe();
-        bus.watch(Box::new(|entry, _| {
+        bus.add_watcher(Box::new(|entry, _| {
             let Event::KubeadmStarted { argv, .. } = &entry.event else {
                 return None;
             };

@@ -4,8 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::explained_verdict::EvidenceLog;
-use super::{Seen, Task};
-use crate::event::{Entry, Event, INVARIANTS, Judgement, TaskPlan, UsedImage, Verdict, Work};
+use super::{ExplainedVerdict, TaskRecord};
+use crate::event::{
+    Event, EventRecord, INVARIANTS_TASK, Judgement, Operation, TaskPlan, UsedImage, Verdict,
+};
 use crate::sys::clock::Stamp;
 
 #[derive(Clone, Debug, Default)]
@@ -13,8 +15,7 @@ pub struct Case {
     /// Counts from 1.
     pub index: usize,
     /// How many cases the run has.
-    // RENAME: case_count
-    pub of: usize,
+    pub case_count: usize,
     /// Unique in the run.
     pub name: String,
     /// Empty if it was not made from a file.
@@ -26,8 +27,7 @@ pub struct Case {
     pub summary: String,
     /// The language version of its file: 1 is kinder's.
     pub language: u32,
-    // RENAME: matrix_values
-    pub choice: Vec<(String, String)>,
+    pub matrix_values: Vec<(String, String)>,
     /// Counts from 1.
     pub round: u32,
     /// The maximum number of rounds.
@@ -45,27 +45,22 @@ pub struct Case {
     /// The image that the last step `upgrade` goes to.
     pub upgrade_image: Option<UsedImage>,
     /// Programs that the user provided instead of the image's, and the time limits if `--patience` extended them.
-    // RENAME: customizations
-    pub custom: Vec<String>,
+    pub customizations: Vec<String>,
     /// Variables set on the command line.
     pub vars: Vec<(String, String)>,
 
     pub began: Stamp,
-    pub tasks: Vec<Task>,
+    pub tasks: Vec<TaskRecord>,
     /// The cluster's name, with which its nodes' names begin, once it is created.
-    // RENAME: cluster_name
-    pub cluster: Option<String>,
+    pub cluster_name: Option<String>,
     /// Total time of each kind of operation on the whole cluster.
-    // RENAME: operation_durations
-    pub works: BTreeMap<Work, Duration>,
+    pub operation_durations: BTreeMap<Operation, Duration>,
     /// Verdicts on its invariants so far.
-    pub invariants: Vec<Seen>,
+    pub invariants: Vec<ExplainedVerdict>,
     /// Resources that could not be removed.
-    // RENAME: leftovers
-    pub left: Vec<String>,
+    pub leftovers: Vec<String>,
     /// `None` until it has ended.
-    // RENAME: duration
-    pub took: Option<Duration>,
+    pub duration: Option<Duration>,
     /// `None` until its end is published.
     conclusion: Option<Conclusion>,
     /// Whether it was recorded by a version that does not distinguish missing evidence from evidence that is not collected.
@@ -88,8 +83,7 @@ struct Conclusion {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-// RENAME: CaseStatus
-pub enum CaseEnd {
+pub enum CaseStatus {
     /// A task or an expectation failed.
     Failed,
     /// It was stopped before anything failed.
@@ -97,21 +91,20 @@ pub enum CaseEnd {
     /// Something could not be observed, or not well enough.
     Inconclusive,
     /// It passed, but something could not be removed.
-    // RENAME: PassedWithLeftovers
-    Left,
+    PassedWithLeftovers,
     Passed,
 }
 
 impl Case {
     /// `None` if this is not [`Event::CaseStarted`].
-    pub(super) fn from_start_event(entry: &Entry) -> Option<Self> {
+    pub(super) fn from_start_event(entry: &EventRecord) -> Option<Self> {
         let Event::CaseStarted {
             index,
-            of: case_count,
+            case_count,
             case: name,
             language,
-            choice: matrix_values,
-            repeat: repeat_command,
+            matrix_values,
+            repeat_command,
             folder,
             file,
             summary,
@@ -129,21 +122,21 @@ impl Case {
             return None;
         };
 
-        let mut customizations = plan.replaced;
+        let mut customizations = plan.replaced_programs;
         if plan.patience > 1 {
             customizations.push(format!("limits × {}", plan.patience));
         }
 
         Some(Self {
             index,
-            of: case_count,
+            case_count,
             name,
             repeat_command,
             folder,
             file,
             summary,
             language,
-            choice: matrix_values,
+            matrix_values,
             round,
             rounds,
             seed,
@@ -152,44 +145,42 @@ impl Case {
             etcd,
             node_image: plan.node_image.map(|image| *image),
             upgrade_image: plan.upgrade_image.map(|image| *image),
-            custom: customizations,
+            customizations,
             vars,
             is_old_record: !plan.requires_evidence,
-            began: entry.at,
-            tasks: tasks.into_iter().map(Task::new).collect(),
+            began: entry.time,
+            tasks: tasks.into_iter().map(TaskRecord::new).collect(),
             ..Self::default()
         })
     }
 
     /// Its result so far.
-    // RENAME: status
-    pub fn end(&self) -> CaseEnd {
+    pub fn status(&self) -> CaseStatus {
         let conclusion = self.conclusion.unwrap_or_default();
 
         if conclusion.stopped {
-            CaseEnd::Stopped
-        } else if conclusion.failed || self.tasks.iter().any(Task::failed) {
-            CaseEnd::Failed
-        } else if self.tasks.iter().any(Task::stopped) {
-            CaseEnd::Stopped
+            CaseStatus::Stopped
+        } else if conclusion.failed || self.tasks.iter().any(TaskRecord::failed) {
+            CaseStatus::Failed
+        } else if self.tasks.iter().any(TaskRecord::is_unfinished) {
+            CaseStatus::Stopped
         } else if self.is_inconclusive() {
-            CaseEnd::Inconclusive
-        } else if conclusion.has_leftovers || !self.left.is_empty() {
-            CaseEnd::Left
+            CaseStatus::Inconclusive
+        } else if conclusion.has_leftovers || !self.leftovers.is_empty() {
+            CaseStatus::PassedWithLeftovers
         } else {
-            CaseEnd::Passed
+            CaseStatus::Passed
         }
     }
 
     fn is_inconclusive(&self) -> bool {
         match self.conclusion {
             Some(conclusion) => conclusion.inconclusive,
-            None => self.verdicts(Verdict::Inconclusive) > 0,
+            None => self.count_verdicts(Verdict::Inconclusive) > 0,
         }
     }
 
-    // RENAME: name_without_round
-    pub fn base(&self) -> &str {
+    pub fn name_without_round(&self) -> &str {
         if self.rounds <= 1 {
             return &self.name;
         }
@@ -199,9 +190,8 @@ impl Case {
     }
 
     /// A node's name without the cluster's.
-    // RENAME: short_node_name
-    pub fn short<'a>(&self, name: &'a str) -> &'a str {
-        if let Some(cluster) = &self.cluster
+    pub fn short_node_name<'a>(&self, name: &'a str) -> &'a str {
+        if let Some(cluster) = &self.cluster_name
             && let Some(rest) = name.strip_prefix(cluster)
             && let Some(short_name) = rest.strip_prefix('-')
             && !short_name.is_empty()
@@ -213,17 +203,15 @@ impl Case {
     }
 
     /// `text` without the cluster's name, which can differ between runs.
-    // RENAME: strip_cluster_name
-    pub fn without_cluster(&self, text: &str) -> String {
-        match &self.cluster {
+    pub fn strip_cluster_name(&self, text: &str) -> String {
+        match &self.cluster_name {
             Some(cluster) => text.replace(&format!("{cluster}-"), ""),
             None => text.to_owned(),
         }
     }
 
     /// The command that runs it again, if it was made from a user's file.
-    // RENAME: repeat_command
-    pub fn repeat(&self) -> Option<&str> {
+    pub fn repeat_command(&self) -> Option<&str> {
         if self.repeat_command.is_empty() {
             None
         } else {
@@ -231,16 +219,14 @@ impl Case {
         }
     }
 
-    // RENAME: invariants_with
-    pub fn invariants(&self, verdict: Verdict) -> impl Iterator<Item = &Seen> {
+    pub fn invariants_with(&self, verdict: Verdict) -> impl Iterator<Item = &ExplainedVerdict> {
         self.invariants
             .iter()
             .filter(move |invariant| invariant.judgement.verdict == verdict)
     }
 
     /// Number of expectations with this verdict.
-    // RENAME: count_verdicts
-    pub fn verdicts(&self, verdict: Verdict) -> usize {
+    pub fn count_verdicts(&self, verdict: Verdict) -> usize {
         self.tasks
             .iter()
             .flat_map(|task| &task.verdicts)
@@ -249,38 +235,38 @@ impl Case {
     }
 
     /// Applies an event; displayed times are relative to `time_origin`.
-    pub(super) fn apply(&mut self, entry: &Entry, time_origin: Stamp) {
+    pub(super) fn apply(&mut self, entry: &EventRecord, time_origin: Stamp) {
         self.evidence.record(entry);
 
         match &entry.event {
-            Event::TaskStarted { index, name } => self.task_mut(*index, name).start(entry.at),
+            Event::TaskStarted { index, name } => self.task_mut(*index, name).start(entry.time),
             Event::TaskFinished {
                 index,
                 name,
                 outcome,
-                counts: counts_as_failure,
-                took: duration,
+                counts_as_failure,
+                duration,
             } => {
                 let task = self.task_mut(*index, name);
-                task.finish(entry.at, outcome.clone(), *counts_as_failure, *duration);
+                task.finish(entry.time, outcome.clone(), *counts_as_failure, *duration);
             }
             Event::Output {
-                index: task_index,
+                task_index,
                 node,
                 line,
                 ..
             } => self.task_mut(*task_index, "").record_output(node, line),
             Event::Judged {
-                index: task_index,
-                task: task_name,
+                task_index,
+                task_name,
                 judgement,
             } => self.record_judgement(*task_index, task_name, judgement, time_origin),
             Event::CaseFinished {
-                failed: failed_task,
+                failed_task,
                 inconclusive,
-                left: has_leftovers,
+                has_leftovers,
                 stopped,
-                took: duration,
+                duration,
                 ..
             } => {
                 self.conclusion = Some(Conclusion {
@@ -289,15 +275,13 @@ impl Case {
                     inconclusive: *inconclusive,
                     has_leftovers: *has_leftovers,
                 });
-                self.took = Some(*duration);
+                self.duration = Some(*duration);
             }
-            Event::Cleaned {
-                left: leftovers, ..
-            } => self.left.clone_from(leftovers),
-            Event::Worked {
-                work: operation,
-                on: target,
-                took: duration,
+            Event::Cleaned { leftovers, .. } => self.leftovers.clone_from(leftovers),
+            Event::OperationFinished {
+                operation,
+                target,
+                duration,
                 ..
             } => self.record_operation(*operation, target, *duration),
             _ => {}
@@ -306,7 +290,7 @@ impl Case {
 
     /// Ends the case, even if its end was not published.
     pub(super) fn close(&mut self, time: Stamp) {
-        self.took.get_or_insert(time.since(self.began));
+        self.duration.get_or_insert(time.since(self.began));
         self.evidence = EvidenceLog::default();
     }
 
@@ -319,10 +303,10 @@ impl Case {
     ) {
         let mut verdict = self.evidence.explain(judgement, time_origin);
 
-        let is_invariant = task_index == 0 && task_name == INVARIANTS;
+        let is_invariant = task_index == 0 && task_name == INVARIANTS_TASK;
         if is_invariant {
             if self.is_old_record {
-                verdict.judgement = verdict.judgement.of_old_record();
+                verdict.judgement = verdict.judgement.adjust_for_old_record();
             }
             self.invariants.push(verdict);
         } else {
@@ -330,20 +314,21 @@ impl Case {
         }
     }
 
-    fn record_operation(&mut self, operation: Work, target: &str, duration: Duration) {
-        if operation == Work::CreateNodes {
-            self.cluster = Some(target.to_owned());
+    fn record_operation(&mut self, operation: Operation, target: &str, duration: Duration) {
+        if operation == Operation::CreateNodes {
+            self.cluster_name = Some(target.to_owned());
         }
 
         // without Kubernetes, all founding members are created in one step
-        let is_init_of_cluster = operation == Work::Init && self.cluster.as_deref() == Some(target);
+        let is_init_of_cluster =
+            operation == Operation::Init && self.cluster_name.as_deref() == Some(target);
         if operation.is_cluster_wide() || is_init_of_cluster {
-            *self.works.entry(operation).or_default() += duration;
+            *self.operation_durations.entry(operation).or_default() += duration;
         }
     }
 
     /// The task with that index; one that was not planned is added.
-    fn task_mut(&mut self, index: usize, name: &str) -> &mut Task {
+    fn task_mut(&mut self, index: usize, name: &str) -> &mut TaskRecord {
         if let Some(position) = self.tasks.iter().position(|task| task.plan.index == index) {
             return &mut self.tasks[position];
         }
@@ -351,11 +336,11 @@ impl Case {
         let plan = TaskPlan {
             index,
             name: name.to_owned(),
-            limit: Duration::MAX,
+            timeout: Duration::MAX,
             ..TaskPlan::default()
         };
         let position = self.tasks.len();
-        self.tasks.push(Task::new(plan));
+        self.tasks.push(TaskRecord::new(plan));
         &mut self.tasks[position]
     }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use super::bounded::push_bounded;
 use crate::event::write_ids::{self, UniqueKey};
-use crate::event::{CallEnd, ClientCall, Op};
+use crate::event::{CallKind, CallOutcome, ClientCall};
 use crate::sys::clock::Stamp;
 use crate::sys::time_range::TimeRange;
 
@@ -22,8 +22,7 @@ const INITIAL_RESOLUTION: Duration = Duration::from_millis(250);
 
 /// A write, successful or not.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-// RENAME: WriteAttempt
-pub struct Probe {
+pub struct WriteAttempt {
     pub began: Stamp,
     /// When its result was known.
     pub ended: Stamp,
@@ -35,8 +34,7 @@ pub struct Probe {
 /// An acknowledged write to a unique key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AcknowledgedWrite {
-    // RENAME: number
-    pub n: u64,
+    pub number: u64,
     /// When it was acknowledged.
     pub ended: Stamp,
     /// Number of the event.
@@ -49,18 +47,15 @@ pub struct FailedCall {
     /// When its result was known.
     pub ended: Stamp,
     /// Whether it may have taken effect all the same.
-    // RENAME: is_result_unknown
-    pub unknown: bool,
-    // RENAME: reason
-    pub why: String,
+    pub is_result_unknown: bool,
+    pub reason: String,
 }
 
 /// A call to a register that took effect, or may have.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RegisterCall {
     pub client: String,
-    // RENAME: kind
-    pub op: Op,
+    pub kind: CallKind,
     /// The value written or read.
     pub value: Option<u64>,
     pub began: Stamp,
@@ -74,20 +69,18 @@ pub struct RegisterCall {
 
 /// The calls to one register.
 #[derive(Clone, Debug, Default)]
-// RENAME: RegisterHistory
-pub struct Register {
+pub struct RegisterHistory {
     /// In the order in which their results were published.
     pub calls: VecDeque<RegisterCall>,
     /// The end of the last call that was dropped.
-    // RENAME: dropped_until
-    pub forgotten: Option<Stamp>,
+    pub dropped_until: Option<Stamp>,
 }
 
-impl Register {
+impl RegisterHistory {
     fn push(&mut self, call: RegisterCall) {
         if let Some(dropped) = push_bounded(&mut self.calls, call, MAX_REGISTER_CALLS) {
             let end = dropped.ended.unwrap_or(dropped.began);
-            self.forgotten = self.forgotten.max(Some(end));
+            self.dropped_until = self.dropped_until.max(Some(end));
         }
     }
 }
@@ -132,26 +125,19 @@ struct LastWrite {
 
 /// All calls, within bounds.
 #[derive(Clone, Debug, Default)]
-// RENAME: ClientHistory
-pub struct History {
+pub struct ClientHistory {
     /// Writes of the voters' writers, in the order in which their results were published.
-    // RENAME: etcd_writes
-    pub probes: Vec<Probe>,
+    pub etcd_writes: Vec<WriteAttempt>,
     /// The last writes through the API server.
-    // RENAME: api_writes
-    pub api: VecDeque<Probe>,
+    pub api_writes: VecDeque<WriteAttempt>,
     /// Until when the writes are thinned out, and the shortest gap that is kept there.
-    // RENAME: thinned_out
-    pub coarse: Option<(Stamp, Duration)>,
+    pub thinned_out: Option<(Stamp, Duration)>,
     /// Acknowledged writes to unique keys, by key prefix.
-    // RENAME: unique_writes
-    pub own: BTreeMap<String, Vec<AcknowledgedWrite>>,
-    // RENAME: dropped_unique_writes
-    pub own_forgotten: u64,
+    pub unique_writes: BTreeMap<String, Vec<AcknowledgedWrite>>,
+    pub dropped_unique_writes: u64,
     /// By key.
-    pub registers: BTreeMap<String, Register>,
-    // RENAME: failed_calls
-    pub troubles: VecDeque<FailedCall>,
+    pub registers: BTreeMap<String, RegisterHistory>,
+    pub failed_calls: VecDeque<FailedCall>,
     last_writes: BTreeMap<Writer, LastWrite>,
     /// Times whose writes a restore has undone: from the backup to the restore.
     undone: Vec<TimeRange>,
@@ -160,14 +146,13 @@ pub struct History {
     unique_write_count: usize,
 }
 
-impl History {
+impl ClientHistory {
     /// Adds a call that was published as event `seq`.
-    // RENAME: record_call
-    pub fn called(&mut self, seq: u64, call: &ClientCall) {
-        if call.op == Op::Write {
+    pub fn record_call(&mut self, seq: u64, call: &ClientCall) {
+        if call.kind == CallKind::Write {
             self.record_write_attempt(seq, call);
         }
-        if let CallEnd::Failed { why: reason } | CallEnd::Unknown { why: reason } = &call.end {
+        if let CallOutcome::Failed { reason } | CallOutcome::Unknown { reason } = &call.outcome {
             self.record_failure(call, reason);
         }
 
@@ -183,9 +168,9 @@ impl History {
     pub(super) fn record_restore(&mut self, backup: Stamp, now: Stamp) {
         self.undone.push(TimeRange::new(backup, now));
         for register in self.registers.values_mut() {
-            *register = Register {
+            *register = RegisterHistory {
                 calls: VecDeque::new(),
-                forgotten: Some(now),
+                dropped_until: Some(now),
             };
         }
     }
@@ -198,21 +183,19 @@ impl History {
     }
 
     /// The first number for a client that starts again. It skips numbers of calls that may have been made and were never reported.
-    // RENAME: next_write_number
-    pub fn next(&self, client: &str) -> u64 {
+    pub fn next_write_number(&self, client: &str) -> u64 {
         match self.next_numbers.get(client) {
-            Some(number) => number + write_ids::IN_FLIGHT,
+            Some(number) => number + write_ids::MAX_CALLS_IN_FLIGHT,
             None => 1,
         }
     }
 
     /// The earliest time at which this value can have been written, if no client has reported the write; `None` if no client can have
     /// written it.
-    // RENAME: earliest_unreported_write
-    pub fn unreported(&self, key: &str, value: u64) -> Option<Stamp> {
+    pub fn earliest_unreported_write(&self, key: &str, value: u64) -> Option<Stamp> {
         let write = WriteId::from_value(key, value);
         let last = self.last_writes.get(&write.writer)?;
-        let max_number = last.number + 2 * write_ids::IN_FLIGHT;
+        let max_number = last.number + 2 * write_ids::MAX_CALLS_IN_FLIGHT;
 
         if !(1..=max_number).contains(&write.number) {
             None
@@ -228,19 +211,19 @@ impl History {
     }
 
     fn record_write_attempt(&mut self, seq: u64, call: &ClientCall) {
-        let attempt = Probe {
+        let attempt = WriteAttempt {
             began: call.began,
             ended: call.ended,
-            acknowledged: call.end == CallEnd::Ok,
+            acknowledged: call.outcome == CallOutcome::Ok,
             seq,
         };
         if call.is_through_api_server() {
-            push_bounded(&mut self.api, attempt, MAX_WRITES);
+            push_bounded(&mut self.api_writes, attempt, MAX_WRITES);
             return;
         }
 
-        self.probes.push(attempt);
-        if self.probes.len() > MAX_WRITES {
+        self.etcd_writes.push(attempt);
+        if self.etcd_writes.len() > MAX_WRITES {
             self.thin_out_older_writes();
         }
     }
@@ -249,15 +232,15 @@ impl History {
         let failure = FailedCall {
             client: call.client.clone(),
             ended: call.ended,
-            unknown: matches!(call.end, CallEnd::Unknown { .. }),
-            why: reason.to_owned(),
+            is_result_unknown: matches!(call.outcome, CallOutcome::Unknown { .. }),
+            reason: reason.to_owned(),
         };
-        push_bounded(&mut self.troubles, failure, MAX_FAILED_CALLS);
+        push_bounded(&mut self.failed_calls, failure, MAX_FAILED_CALLS);
     }
 
     fn record_unique_key_call(&mut self, seq: u64, key: UniqueKey<'_>, call: &ClientCall) {
         self.mark_number_used(&call.client, key.number);
-        if call.op != Op::Write || call.end != CallEnd::Ok {
+        if call.kind != CallKind::Write || call.outcome != CallOutcome::Ok {
             return;
         }
 
@@ -265,11 +248,11 @@ impl History {
             self.drop_older_unique_writes();
         }
         let write = AcknowledgedWrite {
-            n: key.number,
+            number: key.number,
             ended: call.ended,
             seq,
         };
-        self.own
+        self.unique_writes
             .entry(key.prefix.to_owned())
             .or_default()
             .push(write);
@@ -277,12 +260,12 @@ impl History {
     }
 
     fn drop_older_unique_writes(&mut self) {
-        for writes in self.own.values_mut() {
+        for writes in self.unique_writes.values_mut() {
             let half = writes.len() / 2;
             writes.drain(..half);
-            self.own_forgotten += half as u64;
+            self.dropped_unique_writes += half as u64;
         }
-        self.unique_write_count = self.own.values().map(Vec::len).sum();
+        self.unique_write_count = self.unique_writes.values().map(Vec::len).sum();
     }
 
     fn mark_number_used(&mut self, client: &str, number: u64) {
@@ -291,7 +274,7 @@ impl History {
     }
 
     fn track_last_write(&mut self, call: &ClientCall) {
-        let (Op::Write, Some(value)) = (call.op, call.value) else {
+        let (CallKind::Write, Some(value)) = (call.kind, call.value) else {
             return;
         };
         let WriteId { writer, number } = WriteId::from_value(&call.key, value);
@@ -313,11 +296,13 @@ impl History {
     }
 
     fn record_register_call(&mut self, seq: u64, call: &ClientCall) {
-        let ended = match (&call.end, call.op) {
-            (CallEnd::Ok, _) => Some(call.ended),
-            (CallEnd::Unknown { .. }, Op::Write) => None,
+        let ended = match (&call.outcome, call.kind) {
+            (CallOutcome::Ok, _) => Some(call.ended),
+            (CallOutcome::Unknown { .. }, CallKind::Write) => None,
             // a read without result, or a write without effect
-            (CallEnd::Unknown { .. }, Op::Read) | (CallEnd::Failed { .. }, _) => return,
+            (CallOutcome::Unknown { .. }, CallKind::Read) | (CallOutcome::Failed { .. }, _) => {
+                return;
+            }
         };
 
         // reported late, and undone since
@@ -332,7 +317,7 @@ impl History {
         let register = self.registers.entry(call.key.clone()).or_default();
         register.push(RegisterCall {
             client: call.client.clone(),
-            op: call.op,
+            kind: call.kind,
             value: call.value,
             began: call.began,
             ended,
@@ -343,25 +328,25 @@ impl History {
 
     fn thin_out_older_writes(&mut self) {
         let mut resolution = self
-            .coarse
+            .thinned_out
             .map_or(INITIAL_RESOLUTION, |(_, resolution)| resolution);
-        self.probes.sort_by_key(|write| write.ended);
-        let newer = self.probes.split_off(MAX_WRITES / 2);
-        let thinned_until = self.probes.last().map(|write| write.ended);
+        self.etcd_writes.sort_by_key(|write| write.ended);
+        let newer = self.etcd_writes.split_off(MAX_WRITES / 2);
+        let thinned_until = self.etcd_writes.last().map(|write| write.ended);
 
-        self.probes = thin_out(&self.probes, resolution);
+        self.etcd_writes = thin_out(&self.etcd_writes, resolution);
         // if this removed little, the next round has to drop shorter gaps too
-        if self.probes.len() > MAX_WRITES / 4 {
+        if self.etcd_writes.len() > MAX_WRITES / 4 {
             resolution *= 2;
         }
 
-        self.probes.extend(newer);
-        self.coarse = thinned_until.map(|until| (until, resolution));
+        self.etcd_writes.extend(newer);
+        self.thinned_out = thinned_until.map(|until| (until, resolution));
     }
 }
 
 /// Keeps the writes next to gaps longer than `resolution`, and one acknowledged write per `resolution`. `writes` are sorted by their ends.
-fn thin_out(writes: &[Probe], resolution: Duration) -> Vec<Probe> {
+fn thin_out(writes: &[WriteAttempt], resolution: Duration) -> Vec<WriteAttempt> {
     let acknowledgements: Vec<Stamp> = writes
         .iter()
         .filter(|write| write.acknowledged)
@@ -399,45 +384,54 @@ mod tests {
     use super::*;
     use crate::state::fixture::at_millis;
 
-    fn write_call(number: u64, millis: u64, result: CallEnd) -> ClientCall {
-        let write_ids::Write { key, value } = write_ids::write("cp-1", 1, number);
+    fn write_call(number: u64, millis: u64, result: CallOutcome) -> ClientCall {
+        let write_ids::PlannedWrite { key, value } = write_ids::plan_write("cp-1", 1, number);
         ClientCall {
             client: "writer cp-1".into(),
             node: "cp-1".into(),
-            op: Op::Write,
+            kind: CallKind::Write,
             key,
             value: Some(value),
             began: at_millis(millis),
             ended: at_millis(millis + 5),
-            end: result,
+            outcome: result,
             revision: number,
         }
     }
 
     /// The time between each two writes, with the event of the later one.
-    fn gaps(history: &History) -> impl Iterator<Item = (Duration, u64)> {
+    fn gaps(history: &ClientHistory) -> impl Iterator<Item = (Duration, u64)> {
         history
-            .probes
+            .etcd_writes
             .windows(2)
             .map(|pair| (pair[1].ended.since(pair[0].ended), pair[1].seq))
     }
 
     #[test]
     fn a_restarted_client_skips_numbers_that_may_be_unreported() {
-        let mut history = History::default();
-        assert_eq!(history.next("writer cp-1"), 1);
+        let mut history = ClientHistory::default();
+        assert_eq!(history.next_write_number("writer cp-1"), 1);
 
-        history.called(1, &write_call(7, 100, CallEnd::Ok));
-        history.called(
+        history.record_call(1, &write_call(7, 100, CallOutcome::Ok));
+        history.record_call(
             2,
-            &write_call(5, 90, CallEnd::Unknown { why: "late".into() }),
+            &write_call(
+                5,
+                90,
+                CallOutcome::Unknown {
+                    reason: "late".into(),
+                },
+            ),
         );
 
-        assert_eq!(history.next("writer cp-1"), 8 + write_ids::IN_FLIGHT);
         assert_eq!(
-            history.own["own/cp-1/"],
+            history.next_write_number("writer cp-1"),
+            8 + write_ids::MAX_CALLS_IN_FLIGHT
+        );
+        assert_eq!(
+            history.unique_writes["own/cp-1/"],
             [AcknowledgedWrite {
-                n: 7,
+                number: 7,
                 ended: at_millis(105),
                 seq: 1
             }]
@@ -448,22 +442,22 @@ mod tests {
 
     #[test]
     fn hours_fit_and_keep_their_gaps() {
-        let mut history = History::default();
+        let mut history = ClientHistory::default();
         let mut millis = 0;
         for number in 0..400_000 {
             millis += if number == 1_000 { 3_000 } else { 10 };
-            history.called(number, &write_call(number, millis, CallEnd::Ok));
+            history.record_call(number, &write_call(number, millis, CallOutcome::Ok));
         }
 
         assert!(
-            history.probes.len() <= MAX_WRITES,
+            history.etcd_writes.len() <= MAX_WRITES,
             "{}",
-            history.probes.len()
+            history.etcd_writes.len()
         );
-        assert!(history.own.values().map(Vec::len).sum::<usize>() <= MAX_WRITES);
+        assert!(history.unique_writes.values().map(Vec::len).sum::<usize>() <= MAX_WRITES);
         for register in history.registers.values() {
             assert!(register.calls.len() <= MAX_REGISTER_CALLS);
-            assert!(register.forgotten.is_some());
+            assert!(register.dropped_until.is_some());
         }
         assert_eq!(
             gaps(&history).max(),
@@ -471,11 +465,11 @@ mod tests {
             "the longest one is unchanged"
         );
 
-        let (until, resolution) = history.coarse.expect("older writes were thinned out");
+        let (until, resolution) = history.thinned_out.expect("older writes were thinned out");
         let wide_gaps = gaps(&history)
             .filter(|(gap, _)| *gap > resolution * 2)
             .count();
         assert_eq!(wide_gaps, 1, "dropped writes do not create a gap");
-        assert!(until < history.probes.last().expect("a write").ended);
+        assert!(until < history.etcd_writes.last().expect("a write").ended);
     }
 }

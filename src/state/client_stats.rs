@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::event::{CallEnd, ClientCall, Op};
+use crate::event::{CallKind, CallOutcome, ClientCall};
 use crate::sys::clock::Stamp;
 
 /// A client has a gap if no call succeeds for this long, and for longer than two of its call intervals.
@@ -16,96 +16,83 @@ const MAX_GAPS: usize = 400;
 const MAX_FAILURES: usize = 400;
 
 #[derive(Clone, Debug, Default)]
-// RENAME: ClientStats
-pub struct Client {
-    // RENAME: first_calls
-    pub calls: Vec<KeptCall>,
+pub struct ClientStats {
+    pub first_calls: Vec<CallSummary>,
     /// Calls that failed or whose result is unknown. Successive ones are one entry with their number.
-    pub failures: Vec<(KeptCall, u32)>,
+    pub failures: Vec<(CallSummary, u32)>,
     /// Gaps, each from the end of a successful call to the end of the next one.
     pub gaps: Vec<(Stamp, Stamp)>,
-    // RENAME: call_count
-    pub total: u64,
-    // RENAME: failed_count
-    pub failed: u64,
+    pub call_count: u64,
+    pub failed_count: u64,
     /// Number of calls whose result is unknown.
-    // RENAME: unknown_count
-    pub unknown: u64,
+    pub unknown_count: u64,
     /// The longest time without a successful call.
-    // RENAME: longest_gap_ns
-    pub longest_ns: u64,
-    // RENAME: is_writer
-    pub writes: bool,
+    pub longest_gap_ns: u64,
+    pub is_writer: bool,
     first_call_began: Option<Stamp>,
     /// When its last successful call ended.
-    // RENAME: last_success
-    pub succeeded: Option<Stamp>,
-    // RENAME: last_call_ended
-    pub ended: Option<Stamp>,
+    pub last_success: Option<Stamp>,
+    pub last_call_ended: Option<Stamp>,
 }
 
 #[derive(Clone, Debug)]
-// RENAME: CallSummary
-pub struct KeptCall {
-    // RENAME: kind
-    pub op: Op,
+pub struct CallSummary {
+    pub kind: CallKind,
     pub began: Stamp,
     /// When its result was known.
     pub ended: Stamp,
     /// Why it failed or its result is unknown.
-    // RENAME: failure_reason
-    pub why: Option<String>,
-    // RENAME: is_result_unknown
-    pub unknown: bool,
+    pub failure_reason: Option<String>,
+    pub is_result_unknown: bool,
 }
 
-impl From<&ClientCall> for KeptCall {
+impl From<&ClientCall> for CallSummary {
     fn from(call: &ClientCall) -> Self {
-        let failure_reason = match &call.end {
-            CallEnd::Ok => None,
-            CallEnd::Failed { why: reason } | CallEnd::Unknown { why: reason } => {
+        let failure_reason = match &call.outcome {
+            CallOutcome::Ok => None,
+            CallOutcome::Failed { reason } | CallOutcome::Unknown { reason } => {
                 Some(reason.clone())
             }
         };
         Self {
-            op: call.op,
+            kind: call.kind,
             began: call.began,
             ended: call.ended,
-            why: failure_reason,
-            unknown: matches!(call.end, CallEnd::Unknown { .. }),
+            failure_reason,
+            is_result_unknown: matches!(call.outcome, CallOutcome::Unknown { .. }),
         }
     }
 }
 
-impl Client {
+impl ClientStats {
     pub(super) fn record_call(&mut self, call: &ClientCall) {
-        self.total += 1;
+        self.call_count += 1;
         self.first_call_began.get_or_insert(call.began);
-        self.ended = self.ended.max(Some(call.ended));
-        self.writes |= call.op == Op::Write;
+        self.last_call_ended = self.last_call_ended.max(Some(call.ended));
+        self.is_writer |= call.kind == CallKind::Write;
 
-        match call.end {
-            CallEnd::Ok => self.record_success(call),
-            CallEnd::Failed { .. } => {
-                self.failed += 1;
+        match call.outcome {
+            CallOutcome::Ok => self.record_success(call),
+            CallOutcome::Failed { .. } => {
+                self.failed_count += 1;
                 self.record_failure(call.into());
             }
-            CallEnd::Unknown { .. } => {
-                self.unknown += 1;
+            CallOutcome::Unknown { .. } => {
+                self.unknown_count += 1;
                 self.record_failure(call.into());
             }
         }
 
-        if self.calls.len() < MAX_CALLS {
-            self.calls.push(call.into());
+        if self.first_calls.len() < MAX_CALLS {
+            self.first_calls.push(call.into());
         }
     }
 
     fn record_success(&mut self, call: &ClientCall) {
-        let gap_start = self.succeeded.unwrap_or(call.began);
+        let gap_start = self.last_success.unwrap_or(call.began);
         let gap_ns = call.ended.mono.saturating_sub(gap_start.mono);
-        self.longest_ns = self.longest_ns.max(gap_ns);
-        self.succeeded = Some(call.ended);
+        self.longest_gap_ns = self.longest_gap_ns.max(gap_ns);
+        self.last_success = Some(call.ended);
 
         let min_gap_ns = MIN_GAP_NS.max(2 * self.call_interval_ns(call.began));
         if gap_ns >= min_gap_ns && self.gaps.len() < MAX_GAPS {
@@ -114,11 +101,11 @@ impl Client {
     }
 
     /// A failure extends the previous entry if it is of the same kind and follows within two call intervals.
-    fn record_failure(&mut self, failure: KeptCall) {
+    fn record_failure(&mut self, failure: CallSummary) {
         let max_distance = Duration::from_nanos(2 * self.call_interval_ns(failure.began));
 
         if let Some((previous, count)) = self.failures.last_mut()
-            && previous.unknown == failure.unknown
+            && previous.is_result_unknown == failure.is_result_unknown
             && failure.began <= previous.ended.after(max_distance)
         {
             previous.ended = previous.ended.max(failure.ended);
@@ -130,14 +117,14 @@ impl Client {
 
     /// The average interval between its calls, up to now.
     fn call_interval_ns(&self, now: Stamp) -> u64 {
-        if self.total <= 3 {
+        if self.call_count <= 3 {
             return DEFAULT_CALL_INTERVAL_NS;
         }
 
         let elapsed_ns = self
             .first_call_began
             .map_or(0, |first| now.mono.saturating_sub(first.mono));
-        elapsed_ns / (self.total - 1)
+        elapsed_ns / (self.call_count - 1)
     }
 }
 
@@ -155,8 +142,7 @@ pub struct LongestWriteGap {
 
 impl LongestWriteGap {
     /// The current gap: from its start to the last failed write.
-    // RENAME: ongoing
-    pub fn open(&self) -> Option<(Stamp, Stamp)> {
+    pub fn ongoing(&self) -> Option<(Stamp, Stamp)> {
         let start = self.gap_start(self.first_attempt?);
         let end = self.last_failure?;
         if start < end {
@@ -170,7 +156,7 @@ impl LongestWriteGap {
         let first_attempt = self
             .first_attempt
             .map_or(call.began, |first| first.min(call.began));
-        if call.end != CallEnd::Ok {
+        if call.outcome != CallOutcome::Ok {
             self.first_attempt = Some(first_attempt);
             self.last_failure = self.last_failure.max(Some(call.ended));
             return;

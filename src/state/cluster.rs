@@ -8,9 +8,11 @@ use super::client_stats::LongestWriteGap;
 use super::faults::FaultKey;
 use super::join_tracker::JoinTracker;
 use super::usage::Measurements;
-use super::{Client, FaultLog, Held, History, Life, NodeState, Sight};
+use super::{
+    ClientHistory, ClientStats, FaultLog, MemberHistory, NodeState, Observation, StableValue,
+};
 use crate::event::{
-    Collected, EtcdSample, Inspection, Member, MemberId, MemberStatus, Moment, Work,
+    Collected, EtcdSample, Inspection, Member, MemberId, MemberMilestone, MemberStatus, Operation,
 };
 use crate::sys::clock::Stamp;
 
@@ -21,12 +23,10 @@ const MAX_SAMPLE_AGE: Duration = Duration::from_secs(5);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LeaderReport {
     /// When it was first observed.
-    // RENAME: time
-    pub at: Stamp,
+    pub time: Stamp,
     /// Number of the event.
     pub seq: u64,
-    // RENAME: reporter
-    pub member: MemberId,
+    pub reporter: MemberId,
     pub term: u64,
     /// [`MemberId::NONE`] if the member knows no leader.
     pub leader: MemberId,
@@ -35,8 +35,7 @@ pub struct LeaderReport {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LeaderTerm {
     /// When it was first observed.
-    // RENAME: start
-    pub from: Stamp,
+    pub start: Stamp,
     /// The leader according to the members that answer; [`MemberId::NONE`] while none of them knows one.
     pub leader: MemberId,
     pub term: u64,
@@ -46,28 +45,22 @@ pub struct LeaderTerm {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Downtime {
     pub node: String,
-    // RENAME: start
-    pub from: Stamp,
+    pub start: Stamp,
     /// When it was started again or left to recover; `None` while it is kept down.
-    // RENAME: released
-    pub told_back: Option<Stamp>,
+    pub released: Option<Stamp>,
     /// When it answered again.
-    // RENAME: recovered
-    pub back: Option<Stamp>,
+    pub recovered: Option<Stamp>,
     /// The fault that caused it; `None` if a step did.
     pub(super) fault: Option<FaultKey>,
 }
 
 /// Since when something holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-// RENAME: ObservedSince
-pub struct Since {
+pub struct ObservedSince {
     /// When it was first observed.
-    // RENAME: time
-    pub at: Stamp,
+    pub time: Stamp,
     /// Whether it was observed not to hold before; otherwise it may have begun earlier.
-    // RENAME: is_start_observed
-    pub begin_seen: bool,
+    pub is_start_observed: bool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -80,18 +73,14 @@ pub struct ClusterState {
     pub now: Stamp,
     pub nodes: BTreeMap<String, NodeState>,
     /// Resource usage, and how reliable the measurements were.
-    // RENAME: measurements
-    pub measures: Measurements,
+    pub measurements: Measurements,
     /// Operations on the whole cluster, each with its start and duration.
-    // RENAME: operations
-    pub works: Vec<(Work, Stamp, Duration)>,
+    pub operations: Vec<(Operation, Stamp, Duration)>,
 
     /// All members that were ever observed.
-    // RENAME: members
-    pub lives: BTreeMap<MemberId, Life>,
+    pub members: BTreeMap<MemberId, MemberHistory>,
     /// The largest number of voters in any member list.
-    // RENAME: max_voters
-    pub most_voters: usize,
+    pub max_voters: usize,
     /// Whether the newest list has a voter that never started. It counts for the quorum.
     pub(super) has_unstarted_voter: bool,
     /// The last list that any member returned, for when none answers.
@@ -99,29 +88,25 @@ pub struct ClusterState {
     /// The peers that each member last reported to be connected to.
     pub(super) active_peers: BTreeMap<MemberId, Vec<MemberId>>,
     /// Since when each member has been connected to each peer.
-    pub(super) connections: BTreeMap<MemberId, BTreeMap<MemberId, Since>>,
+    pub(super) connections: BTreeMap<MemberId, BTreeMap<MemberId, ObservedSince>>,
     /// The leader as reported by each member; only changes are kept.
-    // RENAME: leader_reports
-    pub leaders: Vec<LeaderReport>,
+    pub leader_reports: Vec<LeaderReport>,
     /// Each new leader or term, in order.
     pub terms: Vec<LeaderTerm>,
 
     /// Whether any kubeadm has run. If not, this is etcd without Kubernetes, and the workflow starts members itself.
     pub has_kubeadm: bool,
-    // RENAME: init_ended
-    pub initialized: Option<Stamp>,
+    pub init_ended: Option<Stamp>,
     /// The first control plane at the end of `init`; `None` if it was not inspected.
     pub first_control_plane: Option<Arc<Collected<Box<Inspection>>>>,
     /// Number of joins that began; for etcd without Kubernetes, number of learners added, and number promoted.
-    // RENAME: join_count
-    pub joins: usize,
+    pub join_count: usize,
     pub(super) join_tracker: JoinTracker,
 
     /// Injected faults, and kubeadm's calls to etcd if a proxy recorded them.
     pub faults: FaultLog,
     /// Members that the workflow took down, and when they were back.
-    // RENAME: downtimes
-    pub downs: Vec<Downtime>,
+    pub downtimes: Vec<Downtime>,
     /// When the last event that may disturb etcd was observed.
     pub(super) disturbed_at: Option<Stamp>,
     /// By id.
@@ -132,27 +117,22 @@ pub struct ClusterState {
     pub(super) interrupted_until: Option<Stamp>,
 
     /// The results of joinder's own clients.
-    // RENAME: client_history
-    pub history: History,
+    pub client_history: ClientHistory,
     /// Each of joinder's own clients, by name.
-    pub clients: BTreeMap<String, Client>,
-    // RENAME: etcd_write_gap
-    pub silence: LongestWriteGap,
-    // RENAME: api_write_gap
-    pub api_silence: LongestWriteGap,
+    pub clients: BTreeMap<String, ClientStats>,
+    pub etcd_write_gap: LongestWriteGap,
+    pub api_write_gap: LongestWriteGap,
 }
 
 /// Time.
 impl ClusterState {
     /// A time limit as it applied in this case, whose machine may have been slow (`--patience`).
-    // RENAME: with_patience
-    pub fn extended(&self, limit: Duration) -> Duration {
+    pub fn with_patience(&self, limit: Duration) -> Duration {
         limit.saturating_mul(self.patience.max(1))
     }
 
     /// A time as displayed: `17.4s`.
-    // RENAME: format_time
-    pub fn time(&self, time: Stamp) -> String {
+    pub fn format_time(&self, time: Stamp) -> String {
         let origin = self.time_origin.unwrap_or_default();
         format!("{:.1}s", time.since(origin).as_secs_f64())
     }
@@ -160,17 +140,16 @@ impl ClusterState {
     /// For how long the cluster was watched after `init`; `None` without `init`.
     pub fn watched_for(&self) -> Option<Duration> {
         let deletion = self
-            .works
+            .operations
             .iter()
-            .find(|(operation, ..)| *operation == Work::Delete);
+            .find(|(operation, ..)| *operation == Operation::Delete);
         let end = deletion.map_or(self.now, |(_, began, _)| *began);
-        Some(end.since(self.initialized?))
+        Some(end.since(self.init_ended?))
     }
 
     /// The value if it was reported recently.
-    // RENAME: if_fresh
-    pub fn fresh<'a, T>(&self, value: Option<&'a Held<T>>) -> Option<&'a Held<T>> {
-        value.filter(|value| self.now.since(value.last) <= MAX_SAMPLE_AGE)
+    pub fn if_fresh<'a, T>(&self, value: Option<&'a StableValue<T>>) -> Option<&'a StableValue<T>> {
+        value.filter(|value| self.now.since(value.last_reported) <= MAX_SAMPLE_AGE)
     }
 }
 
@@ -182,8 +161,7 @@ impl ClusterState {
     }
 
     /// All nodes, those whose names end in a number sorted by that number.
-    // RENAME: sorted_nodes
-    pub fn sorted(&self) -> Vec<(&str, &NodeState)> {
+    pub fn sorted_nodes(&self) -> Vec<(&str, &NodeState)> {
         let mut nodes: Vec<(&str, &NodeState)> = self
             .nodes
             .iter()
@@ -195,13 +173,13 @@ impl ClusterState {
 
     /// The node of a member, by the address of its peer URL: a member can have any name, and has none before it has started.
     pub fn node_of(&self, member: &Member) -> Option<&str> {
-        let candidates = self
-            .nodes
-            .iter()
-            .filter(|(_, node)| node.address.is_some_and(|address| member.is_at(address)));
+        let candidates = self.nodes.iter().filter(|(_, node)| {
+            node.address
+                .is_some_and(|address| member.has_address(address))
+        });
         // a removed node may have had the same address
         let (name, _) =
-            candidates.max_by_key(|(name, node)| (**name == member.name, !node.gone))?;
+            candidates.max_by_key(|(name, node)| (**name == member.name, !node.is_removed))?;
         Some(name)
     }
 
@@ -226,7 +204,10 @@ impl ClusterState {
         let Some(node) = self.nodes.get(name) else {
             return false;
         };
-        let last_join = node.kubeadm.iter().rfind(|run| run.join_ended().is_some());
+        let last_join = node
+            .kubeadm_runs
+            .iter()
+            .rfind(|run| run.join_ended().is_some());
         last_join.is_some_and(|run| !run.passed())
     }
 
@@ -235,21 +216,19 @@ impl ClusterState {
         self.nodes.get(node)?.last_status.as_ref()
     }
 
-    // RENAME: last_sample
-    pub fn last(&self, node: &str) -> Option<&EtcdSample> {
+    pub fn last_sample(&self, node: &str) -> Option<&EtcdSample> {
         self.nodes.get(node)?.last_sample.as_ref()
     }
 
     /// Why joinder has no access to a node, if so.
-    // RENAME: lost_reason
-    pub fn lost(&self, node: &str) -> Option<&str> {
+    pub fn lost_reason(&self, node: &str) -> Option<&str> {
         self.nodes.get(node)?.lost_reason.as_deref()
     }
 
     /// A node whose member joinder could not sample until the end, although the workflow never took it down; and why.
     pub fn unwatched_member(&self) -> Option<(&str, &str)> {
         for (name, node) in &self.nodes {
-            let was_taken_down = self.downs.iter().any(|downtime| downtime.node == *name);
+            let was_taken_down = self.downtimes.iter().any(|downtime| downtime.node == *name);
             if node.has_member
                 && !was_taken_down
                 && let Some(reason) = &node.lost_reason
@@ -264,53 +243,53 @@ impl ClusterState {
 /// Members and leaders.
 impl ClusterState {
     /// The milestones of a node's latest member.
-    // RENAME: milestones_on_node
-    pub fn moments(&self, node: &str) -> Option<&BTreeMap<Moment, Sight>> {
+    pub fn milestones_on_node(
+        &self,
+        node: &str,
+    ) -> Option<&BTreeMap<MemberMilestone, Observation>> {
         let latest = self
-            .lives
+            .members
             .values()
-            .filter(|member| member.is_on(node))
+            .filter(|member| member.is_on_node(node))
             .max_by_key(|member| member.first_observed())?;
-        Some(&latest.moments)
+        Some(&latest.milestones)
     }
 
-    // RENAME: has_learner
-    pub fn learning(&self) -> bool {
-        self.lives.values().any(Life::is_learner)
+    pub fn has_learner(&self) -> bool {
+        self.members.values().any(MemberHistory::is_learner)
     }
 
     /// The nodes whose members are voters and have started.
-    // RENAME: voter_nodes
-    pub fn voting(&self) -> BTreeSet<String> {
-        self.lives
+    pub fn voter_nodes(&self) -> BTreeSet<String> {
+        self.members
             .values()
-            .filter(|member| member.is_voter() && member.has_reached(Moment::Started))
+            .filter(|member| member.is_voter() && member.has_reached(MemberMilestone::Started))
             .filter_map(|member| member.node.clone())
             .collect()
     }
 
     /// The nodes whose members are voters and answered the last sample.
-    // RENAME: answering_voter_nodes
-    pub fn answering(&self) -> BTreeSet<String> {
-        let mut nodes = self.voting();
+    pub fn answering_voter_nodes(&self) -> BTreeSet<String> {
+        let mut nodes = self.voter_nodes();
         nodes.retain(|node| self.is_answering(node));
         nodes
     }
 
     fn is_answering(&self, node: &str) -> bool {
-        self.lost(node).is_none()
+        self.lost_reason(node).is_none()
             && self
-                .last(node)
+                .last_sample(node)
                 .is_some_and(|sample| sample.status.is_some())
     }
 
     /// Nodes whose members have recently answered as voters, each with its list and status.
-    // RENAME: voter_reports
-    pub fn voters(&self) -> impl Iterator<Item = (&str, &Held<Vec<Member>>, &Held<MemberStatus>)> {
+    pub fn voter_reports(
+        &self,
+    ) -> impl Iterator<Item = (&str, &StableValue<Vec<Member>>, &StableValue<MemberStatus>)> {
         self.nodes.iter().filter_map(move |(name, node)| {
-            let list = self.fresh(node.list.as_ref())?;
-            let status = self.fresh(node.status.as_ref())?;
-            if status.value.learner {
+            let list = self.if_fresh(node.member_list.as_ref())?;
+            let status = self.if_fresh(node.status.as_ref())?;
+            if status.value.is_learner {
                 None
             } else {
                 Some((name.as_str(), list, status))
@@ -319,17 +298,15 @@ impl ClusterState {
     }
 
     /// The member list that changed last. Members learn of a change at different times.
-    // RENAME: last_changed_member_list
-    pub fn latest(&self) -> Option<&Held<Vec<Member>>> {
-        self.voters()
+    pub fn last_changed_member_list(&self) -> Option<&StableValue<Vec<Member>>> {
+        self.voter_reports()
             .map(|(_, list, _)| list)
             .max_by_key(|list| list.since)
     }
 
     /// The list of the member with the highest Raft index. If members belong to different clusters, the cluster with most members counts.
     /// If no member has a list now, the last known one.
-    // RENAME: newest_member_list
-    pub fn newest_list(&self) -> Option<&Vec<Member>> {
+    pub fn newest_member_list(&self) -> Option<&Vec<Member>> {
         let best = self
             .nodes_with_member_list()
             .max_by_key(|node| (self.cluster_size(node.cluster_id()), node.raft_position()));
@@ -353,30 +330,28 @@ impl ClusterState {
     }
 
     /// Since when a member has had its connections; `None` if it has not reported any since it last began to answer.
-    // RENAME: connections_of
-    pub fn held(&self, member: MemberId) -> Option<&BTreeMap<MemberId, Since>> {
+    pub fn connections_of(&self, member: MemberId) -> Option<&BTreeMap<MemberId, ObservedSince>> {
         self.connections.get(&member)
     }
 
     /// The node whose member was the leader at that time, by the latest report before it.
     pub fn leader_at(&self, time: Stamp) -> Option<String> {
         let report = self
-            .leaders
+            .leader_reports
             .iter()
-            .filter(|report| report.at <= time && report.leader != MemberId::NONE)
-            .max_by_key(|report| (report.term, report.at))?;
-        self.lives.get(&report.leader)?.node.clone()
+            .filter(|report| report.time <= time && report.leader != MemberId::NONE)
+            .max_by_key(|report| (report.term, report.time))?;
+        self.members.get(&report.leader)?.node.clone()
     }
 
     /// Whether any member's last answer names a leader, and had not expired at that time.
-    // RENAME: has_leader_report_at
-    pub fn says_who_leads(&self, time: Stamp) -> bool {
-        let max_age = self.extended(MAX_SAMPLE_AGE);
+    pub fn has_leader_report_at(&self, time: Stamp) -> bool {
+        let max_age = self.with_patience(MAX_SAMPLE_AGE);
         self.nodes
             .values()
             .filter(|node| node.lost_reason.is_none())
             .filter_map(|node| node.last_sample.as_ref())
-            .filter(|sample| sample.seen.after(max_age) >= time)
+            .filter(|sample| sample.observed_at.after(max_age) >= time)
             .filter_map(|sample| sample.status.as_ref())
             .any(MemberStatus::knows_leader)
     }
@@ -386,8 +361,7 @@ impl ClusterState {
 impl ClusterState {
     /// When the last event that may disturb etcd was observed: a member stopped answering or started again, a voter has not started, a
     /// reset, or a fault.
-    // RENAME: last_disturbance
-    pub fn disturbed(&self) -> Option<Stamp> {
+    pub fn last_disturbance(&self) -> Option<Stamp> {
         if self.active_faults.is_empty() {
             self.disturbed_at
         } else {
@@ -396,28 +370,30 @@ impl ClusterState {
     }
 
     /// When the last event that may cost a leader its quorum was observed: a disturbance, or a voter that never started.
-    // RENAME: last_risk_to_quorum
-    pub fn last_unsettled(&self) -> Option<Stamp> {
+    pub fn last_risk_to_quorum(&self) -> Option<Stamp> {
         if self.has_unstarted_voter {
             Some(self.now)
         } else {
-            self.disturbed()
+            self.last_disturbance()
         }
     }
 
     /// Whether nothing has disturbed etcd for this long. A member that was disconnected reports old state until it has caught up.
-    // RENAME: is_undisturbed_for
-    pub fn is_quiet(&self, duration: Duration) -> bool {
-        self.disturbed()
+    pub fn is_undisturbed_for(&self, duration: Duration) -> bool {
+        self.last_disturbance()
             .is_none_or(|disturbance| self.now > disturbance.after(duration))
     }
 
     /// Whether the workflow has stopped a process or disturbed the network at this time or later, so that missing answers blame nobody.
     pub fn was_interrupted_since(&self, since: Stamp) -> bool {
         let had_member_down = self
-            .downs
+            .downtimes
             .iter()
-            .filter(|downtime| downtime.back.is_none_or(|recovered| recovered >= since))
+            .filter(|downtime| {
+                downtime
+                    .recovered
+                    .is_none_or(|recovered| recovered >= since)
+            })
             .any(|downtime| self.is_still_member(downtime));
         let had_fault = !self.interrupting_faults.is_empty()
             || self.interrupted_until.is_some_and(|until| until >= since);
@@ -426,11 +402,11 @@ impl ClusterState {
 
     /// Whether the member that was taken down is still in the member list.
     fn is_still_member(&self, downtime: &Downtime) -> bool {
-        self.lives.values().any(|member| {
+        self.members.values().any(|member| {
             let existed_before = member
                 .first_observed()
-                .is_some_and(|first| first <= downtime.from);
-            member.is_on(&downtime.node) && existed_before && member.is_listed()
+                .is_some_and(|first| first <= downtime.start);
+            member.is_on_node(&downtime.node) && existed_before && member.is_listed()
         })
     }
 }

@@ -2,18 +2,19 @@
 
 use crate::event::write_ids::UniqueKey;
 use crate::event::{
-    CallEnd, ClientCall, Entry, EtcdSample, Event, Moment, Notice, Op, describe_members,
+    CallKind, CallOutcome, ClientCall, EtcdSample, Event, EventRecord, MemberMilestone, Notice,
+    describe_members,
 };
 use crate::sys::clock::Stamp;
 
 /// What the event shows; `None` for events that are never evidence.
 pub(super) fn describe(event: &Event) -> Option<String> {
     match event {
-        Event::Etcd { node, sample } => Some(format!("{node} {}", describe_sample(sample))),
-        Event::Member {
+        Event::EtcdSampled { node, sample } => Some(format!("{node} {}", describe_sample(sample))),
+        Event::MemberMilestone {
             id,
             name,
-            moment: milestone,
+            milestone,
             ..
         } => Some(format!(
             "member {}: {}",
@@ -22,42 +23,39 @@ pub(super) fn describe(event: &Event) -> Option<String> {
         )),
         Event::KubeadmFinished {
             node,
-            code: exit_code,
+            exit_code,
             error,
             ..
         } => Some(describe_kubeadm_end(node, *exit_code, error.as_deref())),
         Event::Noticed { node, notice, .. } => describe_notice(node, notice),
-        Event::Called { call } => Some(describe_call(call)),
+        Event::ClientCallFinished { call } => Some(describe_call(call)),
         Event::Inspected { node, .. } => Some(format!("{node} was inspected")),
         _ => None,
     }
 }
 
 /// When an event that can be described was observed, which is before it was published.
-pub(super) fn observation_time(entry: &Entry) -> Stamp {
+pub(super) fn observation_time(entry: &EventRecord) -> Stamp {
     match &entry.event {
-        Event::Etcd { sample, .. } => sample.seen,
-        Event::Member {
-            seen: observed_at, ..
+        Event::EtcdSampled { sample, .. } => sample.observed_at,
+        Event::MemberMilestone { observed_at, .. } | Event::Noticed { observed_at, .. } => {
+            *observed_at
         }
-        | Event::Noticed {
-            seen: observed_at, ..
-        } => *observed_at,
-        Event::Called { call } => call.ended,
-        _ => entry.at,
+        Event::ClientCallFinished { call } => call.ended,
+        _ => entry.time,
     }
 }
 
-fn milestone_name(milestone: Moment) -> &'static str {
+fn milestone_name(milestone: MemberMilestone) -> &'static str {
     match milestone {
-        Moment::Announced => "announced",
-        Moment::Founded => "founded",
-        Moment::Started => "started",
-        Moment::PeerActive => "peeractive",
-        Moment::CaughtUp => "caughtup",
-        Moment::Promoted => "promoted",
-        Moment::GatePassed => "gatepassed",
-        Moment::Removed => "removed",
+        MemberMilestone::Announced => "announced",
+        MemberMilestone::Founded => "founded",
+        MemberMilestone::Started => "started",
+        MemberMilestone::PeerActive => "peeractive",
+        MemberMilestone::CaughtUp => "caughtup",
+        MemberMilestone::Promoted => "promoted",
+        MemberMilestone::GatePassed => "gatepassed",
+        MemberMilestone::Removed => "removed",
     }
 }
 
@@ -79,7 +77,7 @@ fn describe_notice(node: &str, notice: &Notice) -> Option<String> {
         }
         Notice::DataHash {
             revision,
-            compacted: compact_revision,
+            compact_revision,
             hash,
             ..
         } => Some(format!(
@@ -97,14 +95,14 @@ fn describe_call(call: &ClientCall) -> String {
         None => "nothing".to_owned(),
     };
 
-    match (&call.end, call.op) {
-        (CallEnd::Ok, Op::Write) if UniqueKey::parse(key).is_some() => {
+    match (&call.outcome, call.kind) {
+        (CallOutcome::Ok, CallKind::Write) if UniqueKey::parse(key).is_some() => {
             format!("{client}: a write is acknowledged")
         }
-        (CallEnd::Ok, Op::Write) => format!("{client} has written {value} into {key}"),
-        (CallEnd::Ok, Op::Read) => format!("{client} has read {value} from {key}"),
-        (CallEnd::Failed { why: reason }, _) => format!("{client}: failed: {reason}"),
-        (CallEnd::Unknown { why: reason }, _) => format!("{client}: of unknown end: {reason}"),
+        (CallOutcome::Ok, CallKind::Write) => format!("{client} has written {value} into {key}"),
+        (CallOutcome::Ok, CallKind::Read) => format!("{client} has read {value} from {key}"),
+        (CallOutcome::Failed { reason }, _) => format!("{client}: failed: {reason}"),
+        (CallOutcome::Unknown { reason }, _) => format!("{client}: of unknown end: {reason}"),
     }
 }
 
@@ -125,7 +123,7 @@ fn describe_sample(sample: &EtcdSample) -> String {
 fn describe_answer(sample: &EtcdSample) -> String {
     match (&sample.members, &sample.status, &sample.error) {
         (Some(members), _, _) => format!("lists {}", describe_members(members)),
-        (None, Some(status), _) if status.learner => {
+        (None, Some(status), _) if status.is_learner => {
             format!("answers as a learner, term {}", status.term)
         }
         (None, Some(status), _) => format!("answers, term {}", status.term),

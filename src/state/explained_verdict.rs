@@ -4,49 +4,45 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::describe_event::{describe, observation_time};
-use crate::event::{Entry, Event, Judgement, Verdict};
+use crate::event::{Event, EventRecord, Judgement, Verdict};
 use crate::sys::clock::Stamp;
 
 /// A verdict and the events that show it, in words.
 #[derive(Clone, Debug)]
-// RENAME: ExplainedVerdict
-pub struct Seen {
+pub struct ExplainedVerdict {
     pub judgement: Judgement,
-    // RENAME: evidence
-    pub shown: Vec<Shown>,
+    pub evidence: Vec<EvidenceLine>,
     /// The time that the times of its evidence are relative to.
     time_origin: Stamp,
 }
 
-impl Seen {
-    // RENAME: evidence_lines
-    pub fn lines(&self) -> impl Iterator<Item = String> {
-        self.shown.iter().map(|line| line.format(self.time_origin))
+impl ExplainedVerdict {
+    pub fn evidence_lines(&self) -> impl Iterator<Item = String> {
+        self.evidence
+            .iter()
+            .map(|line| line.format(self.time_origin))
     }
 }
 
 /// An event that shows a verdict.
 #[derive(Clone, Debug)]
-// RENAME: EvidenceLine
-pub struct Shown {
+pub struct EvidenceLine {
     /// Number of the event.
     pub seq: u64,
     /// When it was observed and what it shows; `None` for an event that cannot be put into words.
-    // RENAME: description
-    pub sample: Option<(Stamp, Arc<str>)>,
+    pub description: Option<(Stamp, Arc<str>)>,
     /// Whether it is only the last sample before the verdict, which the verdict does not refer to.
-    // RENAME: is_fallback
-    pub last: bool,
+    pub is_fallback: bool,
 }
 
-impl Shown {
+impl EvidenceLine {
     fn format(&self, time_origin: Stamp) -> String {
         let seq = self.seq;
-        let Some((time, text)) = &self.sample else {
+        let Some((time, text)) = &self.description else {
             return format!("event {seq}");
         };
 
-        let prefix = if self.last { "last seen: " } else { "" };
+        let prefix = if self.is_fallback { "last seen: " } else { "" };
         let seconds = time.since(time_origin).as_secs_f64();
         format!("{prefix}event {seq} at {seconds:.1}s: {text}")
     }
@@ -62,7 +58,7 @@ pub(super) struct EvidenceLog {
 }
 
 impl EvidenceLog {
-    pub(super) fn record(&mut self, entry: &Entry) {
+    pub(super) fn record(&mut self, entry: &EventRecord) {
         let Some(text) = describe(&entry.event) else {
             return;
         };
@@ -70,7 +66,7 @@ impl EvidenceLog {
         self.descriptions_by_seq
             .insert(entry.seq, (observation_time(entry), text));
 
-        if let Event::Etcd { sample, .. } = &entry.event
+        if let Event::EtcdSampled { sample, .. } = &entry.event
             && sample.members.is_some()
         {
             self.last_member_list_seq = Some(entry.seq);
@@ -79,8 +75,8 @@ impl EvidenceLog {
 
     /// A verdict on the member list without evidence is shown with the last list before it: the list that it is based on was
     /// requested separately and is in no sample.
-    pub(super) fn explain(&self, judgement: &Judgement, time_origin: Stamp) -> Seen {
-        let mut evidence: Vec<Shown> = judgement
+    pub(super) fn explain(&self, judgement: &Judgement, time_origin: Stamp) -> ExplainedVerdict {
+        let mut evidence: Vec<EvidenceLine> = judgement
             .evidence
             .iter()
             .map(|seq| self.line_for(*seq))
@@ -90,24 +86,24 @@ impl EvidenceLog {
             && judgement.name == "members"
             && judgement.verdict != Verdict::Pass;
         if needs_fallback && let Some(seq) = self.last_member_list_seq {
-            evidence.push(Shown {
-                last: true,
+            evidence.push(EvidenceLine {
+                is_fallback: true,
                 ..self.line_for(seq)
             });
         }
 
-        Seen {
+        ExplainedVerdict {
             judgement: judgement.clone(),
-            shown: evidence,
+            evidence,
             time_origin,
         }
     }
 
-    fn line_for(&self, seq: u64) -> Shown {
-        Shown {
+    fn line_for(&self, seq: u64) -> EvidenceLine {
+        EvidenceLine {
             seq,
-            sample: self.descriptions_by_seq.get(&seq).cloned(),
-            last: false,
+            description: self.descriptions_by_seq.get(&seq).cloned(),
+            is_fallback: false,
         }
     }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use super::bounded::push_bounded;
-use crate::event::{EtcdCall, FaultMoment};
+use crate::event::{EtcdCall, FaultStatus};
 use crate::sys::clock::Stamp;
 
 /// Beyond this many changes of a fault's status, further proofs are dropped: each call that it disturbs is one.
@@ -16,17 +16,13 @@ const MAX_RECENT_CALLS: usize = 10_000;
 #[derive(Clone, Debug, Default)]
 pub struct FaultLog {
     /// In the order in which they were armed.
-    // RENAME: histories
-    pub all: Vec<FaultHistory>,
+    pub histories: Vec<FaultHistory>,
     /// kubeadm's calls, by node and method.
-    // RENAME: call_stats
-    pub calls: BTreeMap<(String, String), Calls>,
+    pub call_stats: BTreeMap<(String, String), ProxiedCallStats>,
     /// Each call with the number of its event; the oldest are dropped if there are too many.
-    // RENAME: recent_calls
-    pub each: VecDeque<(u64, EtcdCall)>,
+    pub recent_calls: VecDeque<(u64, EtcdCall)>,
     /// The end of the last call that was dropped.
-    // RENAME: calls_dropped_until
-    pub forgotten: Option<Stamp>,
+    pub calls_dropped_until: Option<Stamp>,
 }
 
 /// Identifies a fault in a case.
@@ -45,24 +41,18 @@ pub struct FaultHistory {
     /// When the injection began.
     pub began: Option<Stamp>,
     pub ended: Option<Stamp>,
-    // RENAME: description
-    pub what: String,
-    // RENAME: status_changes
-    pub moments: Vec<(Stamp, FaultMoment)>,
+    pub description: String,
+    pub status_changes: Vec<(Stamp, FaultStatus)>,
 }
 
 /// Calls of one method from one node.
 #[derive(Clone, Debug, Default)]
-// RENAME: ProxiedCallStats
-pub struct Calls {
-    // RENAME: total
-    pub all: u64,
-    // RENAME: succeeded
-    pub ok: u64,
+pub struct ProxiedCallStats {
+    pub total: u64,
+    pub succeeded: u64,
     /// Number of errors by gRPC status code.
     pub refused: BTreeMap<u32, u64>,
-    // RENAME: unanswered
-    pub silent: u64,
+    pub unanswered: u64,
     /// How many were disturbed by a fault.
     pub disturbed: u64,
     /// The duration of the slowest call.
@@ -74,11 +64,11 @@ impl FaultLog {
         &mut self,
         key: &FaultKey,
         description: &str,
-        status: &FaultMoment,
+        status: &FaultStatus,
         time: Stamp,
     ) {
         let existing = self
-            .all
+            .histories
             .iter_mut()
             .rfind(|fault| fault.task_index == key.task_index && fault.id == key.id);
         if let Some(fault) = existing {
@@ -92,54 +82,56 @@ impl FaultLog {
             armed: time,
             began: None,
             ended: None,
-            what: description.to_owned(),
-            moments: Vec::new(),
+            description: description.to_owned(),
+            status_changes: Vec::new(),
         };
         fault.record_status(status, time);
-        self.all.push(fault);
+        self.histories.push(fault);
     }
 
     pub(super) fn record_call(&mut self, seq: u64, node: &str, call: &EtcdCall) {
-        if let Some((_, dropped)) =
-            push_bounded(&mut self.each, (seq, call.clone()), MAX_RECENT_CALLS)
-        {
-            self.forgotten = Some(dropped.ended);
+        if let Some((_, dropped)) = push_bounded(
+            &mut self.recent_calls,
+            (seq, call.clone()),
+            MAX_RECENT_CALLS,
+        ) {
+            self.calls_dropped_until = Some(dropped.ended);
         }
 
         let key = (node.to_owned(), call.method.clone());
-        self.calls.entry(key).or_default().add(call);
+        self.call_stats.entry(key).or_default().add(call);
     }
 }
 
 impl FaultHistory {
-    fn record_status(&mut self, status: &FaultMoment, time: Stamp) {
+    fn record_status(&mut self, status: &FaultStatus, time: Stamp) {
         match status {
-            FaultMoment::Done { began, .. } => self.began = Some(*began),
+            FaultStatus::Triggered { began, .. } => self.began = Some(*began),
             // a fault that could not be healed stays active
-            FaultMoment::Failed { .. } if self.began.is_some() => self.ended = None,
-            FaultMoment::Failed { .. }
-            | FaultMoment::Healed
-            | FaultMoment::NeverTriggered
-            | FaultMoment::NotApplicable { .. } => self.ended = Some(time),
-            FaultMoment::Armed | FaultMoment::Injected { .. } => {}
+            FaultStatus::Failed { .. } if self.began.is_some() => self.ended = None,
+            FaultStatus::Failed { .. }
+            | FaultStatus::Healed
+            | FaultStatus::NeverTriggered
+            | FaultStatus::NotApplicable { .. } => self.ended = Some(time),
+            FaultStatus::Armed | FaultStatus::Confirmed { .. } => {}
         }
 
-        let is_proof = matches!(status, FaultMoment::Injected { .. });
-        if !is_proof || self.moments.len() < MAX_STATUS_CHANGES {
-            self.moments.push((time, status.clone()));
+        let is_proof = matches!(status, FaultStatus::Confirmed { .. });
+        if !is_proof || self.status_changes.len() < MAX_STATUS_CHANGES {
+            self.status_changes.push((time, status.clone()));
         }
     }
 }
 
-impl Calls {
+impl ProxiedCallStats {
     fn add(&mut self, call: &EtcdCall) {
-        self.all += 1;
-        match call.answered {
-            Some(0) => self.ok += 1,
+        self.total += 1;
+        match call.status_code {
+            Some(0) => self.succeeded += 1,
             Some(code) => *self.refused.entry(code).or_default() += 1,
-            None => self.silent += 1,
+            None => self.unanswered += 1,
         }
-        if call.disturbed.is_some() {
+        if call.disturbance.is_some() {
             self.disturbed += 1;
         }
         self.longest = self.longest.max(call.ended.since(call.began));

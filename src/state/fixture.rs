@@ -4,23 +4,21 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use crate::event::{
-    CasePlan, Entry, EtcdSample, Event, FORMAT, INVARIANTS, Judgement, Member, MemberId, Moment,
-    Outcome, TaskPlan, Verdict, Work,
+    CasePlan, EVENT_FORMAT, EtcdSample, Event, EventRecord, INVARIANTS_TASK, Judgement, Member,
+    MemberId, MemberMilestone, Operation, Outcome, TaskPlan, Verdict,
 };
-use crate::state::State;
+use crate::state::RunState;
 use crate::sys::clock::Stamp;
 
 /// A run as a list of events.
-// RENAME: RunFixture
-pub(crate) struct Script {
-    pub(crate) entries: Vec<Entry>,
+pub(crate) struct RunFixture {
+    pub(crate) entries: Vec<EventRecord>,
     elapsed_millis: u64,
 }
 
 /// The reporters' state after a script.
-// RENAME: final_state
-pub(crate) fn run_of(script: &Script) -> State {
-    let mut run = State::default();
+pub(crate) fn final_state(script: &RunFixture) -> RunState {
+    let mut run = RunState::default();
     for entry in &script.entries {
         run.apply(entry);
     }
@@ -28,8 +26,7 @@ pub(crate) fn run_of(script: &Script) -> State {
 }
 
 /// The time `ms` after the start of a script.
-// RENAME: fixture_time
-pub(crate) fn stamp(ms: u64) -> Stamp {
+pub(crate) fn fixture_time(ms: u64) -> Stamp {
     let wall =
         jiff::Timestamp::from_millisecond(1_790_000_000_000 + i64::try_from(ms).expect("small"))
             .expect("a time");
@@ -54,18 +51,22 @@ pub(super) fn at_seconds(seconds: u64) -> Stamp {
 /// A sample without a list, a status or an error.
 pub(super) fn empty_sample(time: Stamp) -> EtcdSample {
     EtcdSample {
-        seen: time,
+        observed_at: time,
         members: None,
         status: None,
         error: None,
-        gap_ms: None,
-        looks: 1,
-        missed: 0,
+        ms_since_last_list: None,
+        samples_taken: 1,
+        samples_missed: 0,
     }
 }
 
-// RENAME: make_judgement
-pub(crate) fn judged(name: &str, verdict: Verdict, actual: &str, evidence: &[u64]) -> Judgement {
+pub(crate) fn make_judgement(
+    name: &str,
+    verdict: Verdict,
+    actual: &str,
+    evidence: &[u64],
+) -> Judgement {
     let expected = if name == "members" {
         "voters 3, learners 0"
     } else {
@@ -74,8 +75,8 @@ pub(crate) fn judged(name: &str, verdict: Verdict, actual: &str, evidence: &[u64
     Judgement {
         name: name.into(),
         verdict,
-        wanted: expected.into(),
-        saw: actual.into(),
+        expected: expected.into(),
+        actual: actual.into(),
         evidence: evidence.to_vec(),
     }
 }
@@ -92,41 +93,40 @@ fn task_plan(index: usize, name: &str, timeout_seconds: u64) -> TaskPlan {
         index,
         group: None,
         name: name.to_owned(),
-        what: summary,
+        summary,
         description: description.to_owned(),
-        limit: Duration::from_secs(timeout_seconds),
+        timeout: Duration::from_secs(timeout_seconds),
         force: name == "delete",
     }
 }
 
-// RENAME: node_name
-pub(crate) fn name(number: u64) -> String {
+pub(crate) fn node_name(number: u64) -> String {
     format!("joinder-control-plane-{number}")
 }
 
-impl Script {
+impl RunFixture {
     pub(crate) fn new() -> Self {
         let mut script = Self {
             entries: Vec::new(),
             elapsed_millis: 0,
         };
         script.publish(Event::RunStarted {
-            format: FORMAT,
-            run: "k3v9x2ab".into(),
-            joinder: "0.1.0".into(),
+            format: EVENT_FORMAT,
+            run_id: "k3v9x2ab".into(),
+            joinder_version: "0.1.0".into(),
             engine: "Docker 20.10".into(),
         });
         script
     }
 
     pub(crate) fn now(&self) -> Stamp {
-        stamp(self.elapsed_millis)
+        fixture_time(self.elapsed_millis)
     }
 
-    pub(crate) fn publish(&mut self, event: Event) -> Entry {
-        let entry = Entry {
+    pub(crate) fn publish(&mut self, event: Event) -> EventRecord {
+        let entry = EventRecord {
             seq: self.entries.len() as u64 + 1,
-            at: self.now(),
+            time: self.now(),
             event,
         };
         self.elapsed_millis += 100;
@@ -135,18 +135,17 @@ impl Script {
     }
 
     /// Publishes the start of a run with one case, which has these tasks with their limits in seconds.
-    pub(crate) fn start_case(&mut self, tasks: &[(&str, u64)]) -> Entry {
-        self.case((1, 1), "parallel", &[], tasks)
+    pub(crate) fn start_case(&mut self, tasks: &[(&str, u64)]) -> EventRecord {
+        self.start_matrix_case((1, 1), "parallel", &[], tasks)
     }
 
-    // RENAME: start_matrix_case
-    pub(crate) fn case(
+    pub(crate) fn start_matrix_case(
         &mut self,
         (index, case_count): (usize, usize),
         name: &str,
         matrix_values: &[(&str, &str)],
         tasks: &[(&str, u64)],
-    ) -> Entry {
+    ) -> EventRecord {
         let mut repeat_command = "joinder run workflows/join/parallel.yaml".to_owned();
         for (axis, value) in matrix_values {
             repeat_command.extend([" --case ", axis, "=", value]);
@@ -164,14 +163,14 @@ impl Script {
 
         self.publish(Event::CaseStarted {
             index,
-            of: case_count,
+            case_count,
             case: name.into(),
             language: 2,
-            choice: matrix_values
+            matrix_values: matrix_values
                 .iter()
                 .map(|&(axis, value)| (axis.to_owned(), value.to_owned()))
                 .collect(),
-            repeat: repeat_command,
+            repeat_command,
             folder,
             file: "workflows/join/parallel.yaml".into(),
             summary: "Two control planes join at once".into(),
@@ -190,22 +189,20 @@ impl Script {
         })
     }
 
-    // RENAME: start_task
-    pub(crate) fn starts(&mut self, index: usize, name: &str) -> Entry {
+    pub(crate) fn start_task(&mut self, index: usize, name: &str) -> EventRecord {
         self.publish(Event::TaskStarted {
             index,
             name: name.into(),
         })
     }
 
-    // RENAME: finish_task
-    pub(crate) fn ends(
+    pub(crate) fn finish_task(
         &mut self,
         index: usize,
         name: &str,
         outcome: Outcome,
         counts_as_failure: bool,
-    ) -> Entry {
+    ) -> EventRecord {
         let duration = match outcome {
             Outcome::Skipped { .. } => Duration::ZERO,
             _ => Duration::from_millis(12_345),
@@ -214,43 +211,49 @@ impl Script {
             index,
             name: name.into(),
             outcome,
-            counts: counts_as_failure,
-            took: duration,
+            counts_as_failure,
+            duration,
         })
     }
 
-    // RENAME: publish_judgement
-    pub(crate) fn judges(&mut self, index: usize, task: &str, judgement: Judgement) -> Entry {
+    pub(crate) fn publish_judgement(
+        &mut self,
+        index: usize,
+        task: &str,
+        judgement: Judgement,
+    ) -> EventRecord {
         self.publish(Event::Judged {
-            index,
-            task: task.into(),
+            task_index: index,
+            task_name: task.into(),
             judgement,
         })
     }
 
-    // RENAME: publish_output
-    pub(crate) fn output(&mut self, index: usize, node: &str, line: &str) -> Entry {
+    pub(crate) fn publish_output(&mut self, index: usize, node: &str, line: &str) -> EventRecord {
         self.publish(Event::Output {
-            index,
+            task_index: index,
             node: node.into(),
-            error: false,
+            is_stderr: false,
             line: line.into(),
         })
     }
 
     /// Publishes an operation that ends now.
-    // RENAME: finish_operation
-    pub(crate) fn worked(&mut self, operation: Work, target: &str, millis: u64) -> Entry {
-        self.publish(Event::Worked {
-            work: operation,
-            on: target.into(),
-            began: stamp(self.elapsed_millis.saturating_sub(millis)),
-            took: Duration::from_millis(millis),
+    pub(crate) fn finish_operation(
+        &mut self,
+        operation: Operation,
+        target: &str,
+        millis: u64,
+    ) -> EventRecord {
+        self.publish(Event::OperationFinished {
+            operation,
+            target: target.into(),
+            began: fixture_time(self.elapsed_millis.saturating_sub(millis)),
+            duration: Duration::from_millis(millis),
         })
     }
 
-    // RENAME: start_kubeadm
-    pub(crate) fn kubeadm(&mut self, node: &str, command: &str) -> Entry {
+    pub(crate) fn start_kubeadm(&mut self, node: &str, command: &str) -> EventRecord {
         let argv = ["kubeadm", command, "--config", "/kind/kubeadm.conf"]
             .map(str::to_owned)
             .into();
@@ -260,43 +263,45 @@ impl Script {
         })
     }
 
-    // RENAME: publish_kubeadm_line
-    pub(crate) fn kubeadm_line(&mut self, node: &str, line: &str) -> Entry {
+    pub(crate) fn publish_kubeadm_line(&mut self, node: &str, line: &str) -> EventRecord {
         self.publish(Event::KubeadmLine {
             node: node.into(),
-            seen: self.now(),
+            observed_at: self.now(),
             line: line.into(),
         })
     }
 
-    // RENAME: enter_phase
-    pub(crate) fn phase(&mut self, node: &str, phase: &str) -> Entry {
+    pub(crate) fn enter_phase(&mut self, node: &str, phase: &str) -> EventRecord {
         self.publish(Event::KubeadmPhase {
             node: node.into(),
-            seen: self.now(),
+            observed_at: self.now(),
             phase: phase.into(),
         })
     }
 
-    fn finish_kubeadm(&mut self, node: &str, code: Option<i32>, error: Option<&str>) -> Entry {
+    fn finish_kubeadm(
+        &mut self,
+        node: &str,
+        code: Option<i32>,
+        error: Option<&str>,
+    ) -> EventRecord {
         let took = Duration::from_secs(9);
         self.publish(Event::KubeadmFinished {
             node: node.into(),
-            code,
+            exit_code: code,
             phase: Some("etcd".into()),
             error: error.map(str::to_owned),
-            took,
+            duration: took,
         })
     }
 
-    // RENAME: publish_member_list
-    pub(crate) fn list(&mut self, node: &str, members: Vec<Member>) -> Entry {
+    pub(crate) fn publish_member_list(&mut self, node: &str, members: Vec<Member>) -> EventRecord {
         let sample = EtcdSample {
             members: Some(members),
-            gap_ms: Some(50),
+            ms_since_last_list: Some(50),
             ..empty_sample(self.now())
         };
-        self.publish(Event::Etcd {
+        self.publish(Event::EtcdSampled {
             node: node.into(),
             sample,
         })
@@ -306,151 +311,156 @@ impl Script {
     fn list_after_first(&mut self, others: &[Member]) {
         let mut members = vec![voter(1)];
         members.extend_from_slice(others);
-        self.list(&name(1), members);
+        self.publish_member_list(&node_name(1), members);
     }
 
-    // RENAME: publish_milestone
-    pub(crate) fn member(&mut self, id: u64, name: &str, milestone: Moment) -> Entry {
-        self.publish(Event::Member {
+    pub(crate) fn publish_milestone(
+        &mut self,
+        id: u64,
+        name: &str,
+        milestone: MemberMilestone,
+    ) -> EventRecord {
+        self.publish(Event::MemberMilestone {
             id: MemberId(id),
             name: name.into(),
-            moment: milestone,
-            seen: self.now(),
+            milestone,
+            observed_at: self.now(),
         })
     }
 
     pub(crate) fn finish(mut self, exit: u8) -> Self {
         let took = Duration::from_millis(self.elapsed_millis);
-        self.publish(Event::RunFinished { exit, took });
+        self.publish(Event::RunFinished {
+            exit_code: exit,
+            duration: took,
+        });
         self
     }
 
-    // RENAME: finish_case
-    pub(crate) fn case_finishes(&mut self, index: usize, failed: Option<&str>) -> Entry {
+    pub(crate) fn finish_case(&mut self, index: usize, failed: Option<&str>) -> EventRecord {
         let took = Duration::from_secs(41);
         self.publish(Event::CaseFinished {
             index,
-            failed: failed.map(str::to_owned),
+            failed_task: failed.map(str::to_owned),
             inconclusive: false,
-            left: false,
+            has_leftovers: false,
             stopped: false,
-            took,
+            duration: took,
         })
     }
 
     /// One control plane exists, and so many nodes that have not joined yet.
-    // RENAME: after_init
-    pub(crate) fn grown(other_nodes: u64) -> Self {
+    pub(crate) fn after_init(other_nodes: u64) -> Self {
         let mut script = Self::new();
         script.start_case(&[("init", 300), ("join", 300), ("delete", 120)]);
-        script.starts(1, "init");
+        script.start_task(1, "init");
 
         for number in 1..=other_nodes + 1 {
-            script.worked(Work::CreateNode, &name(number), 200 + number);
-            script.worked(Work::Boot, &name(number), 900 + number);
+            script.finish_operation(Operation::CreateNode, &node_name(number), 200 + number);
+            script.finish_operation(Operation::Boot, &node_name(number), 900 + number);
             script.publish(Event::NodeUp {
-                node: name(number),
+                node: node_name(number),
                 address: node_address(number),
                 role: None,
             });
         }
-        script.worked(Work::CreateNodes, "joinder", 1_600);
+        script.finish_operation(Operation::CreateNodes, "joinder", 1_600);
 
-        script.kubeadm(&name(1), "init");
-        script.phase(&name(1), "etcd");
+        script.start_kubeadm(&node_name(1), "init");
+        script.enter_phase(&node_name(1), "etcd");
         script.list_after_first(&[]);
-        script.member(1, &name(1), Moment::Founded);
-        script.member(1, &name(1), Moment::Started);
-        script.finish_kubeadm(&name(1), Some(0), None);
-        script.worked(Work::Init, &name(1), 7_500);
+        script.publish_milestone(1, &node_name(1), MemberMilestone::Founded);
+        script.publish_milestone(1, &node_name(1), MemberMilestone::Started);
+        script.finish_kubeadm(&node_name(1), Some(0), None);
+        script.finish_operation(Operation::Init, &node_name(1), 7_500);
 
         let members = Judgement {
-            wanted: "voters 1".into(),
-            ..judged("members", Verdict::Pass, "voters 1", &[])
+            expected: "voters 1".into(),
+            ..make_judgement("members", Verdict::Pass, "voters 1", &[])
         };
-        script.judges(1, "init", members);
-        script.ends(1, "init", Outcome::Passed, false);
-        script.starts(2, "join");
+        script.publish_judgement(1, "init", members);
+        script.finish_task(1, "init", Outcome::Passed, false);
+        script.start_task(2, "join");
         script
     }
 
     /// Two nodes join in parallel: the first is a voter, the second is a learner and its kubeadm still runs.
     pub(crate) fn joining() -> Self {
-        let mut script = Self::grown(2);
-        script.kubeadm(&name(2), "join");
-        script.kubeadm(&name(3), "join");
-        script.phase(&name(3), "check-etcd");
+        let mut script = Self::after_init(2);
+        script.start_kubeadm(&node_name(2), "join");
+        script.start_kubeadm(&node_name(3), "join");
+        script.enter_phase(&node_name(3), "check-etcd");
 
-        script.phase(&name(2), "etcd");
+        script.enter_phase(&node_name(2), "etcd");
         script.list_after_first(&[learner(2, "")]);
-        script.member(2, "", Moment::Announced);
-        script.list_after_first(&[learner(2, &name(2))]);
-        script.member(2, &name(2), Moment::Started);
+        script.publish_milestone(2, "", MemberMilestone::Announced);
+        script.list_after_first(&[learner(2, &node_name(2))]);
+        script.publish_milestone(2, &node_name(2), MemberMilestone::Started);
         script.list_after_first(&[voter(2)]);
-        script.member(2, &name(2), Moment::Promoted);
-        script.finish_kubeadm(&name(2), Some(0), None);
-        script.worked(Work::Join, &name(2), 9_200);
+        script.publish_milestone(2, &node_name(2), MemberMilestone::Promoted);
+        script.finish_kubeadm(&node_name(2), Some(0), None);
+        script.finish_operation(Operation::Join, &node_name(2), 9_200);
 
-        script.phase(&name(3), "etcd");
+        script.enter_phase(&node_name(3), "etcd");
         script.list_after_first(&[voter(2), learner(3, "")]);
-        script.member(3, "", Moment::Announced);
+        script.publish_milestone(3, "", MemberMilestone::Announced);
         script
     }
 
     fn joined() -> Self {
         let mut script = Self::joining();
-        script.member(3, &name(3), Moment::Started);
+        script.publish_milestone(3, &node_name(3), MemberMilestone::Started);
         script.list_after_first(&[voter(2), voter(3)]);
-        script.member(3, &name(3), Moment::Promoted);
-        script.finish_kubeadm(&name(3), Some(0), None);
-        script.worked(Work::Join, &name(3), 20_400);
+        script.publish_milestone(3, &node_name(3), MemberMilestone::Promoted);
+        script.finish_kubeadm(&node_name(3), Some(0), None);
+        script.finish_operation(Operation::Join, &node_name(3), 20_400);
 
-        script.worked(Work::Joins, "joinder", 20_500);
-        script.worked(Work::Ready, "joinder", 1_700);
+        script.finish_operation(Operation::Joins, "joinder", 20_500);
+        script.finish_operation(Operation::Ready, "joinder", 1_700);
         script.judge_join("members", Verdict::Pass, "voters 3, learners 0");
         script
     }
 
     /// Publishes a verdict without evidence on the second task, `join`.
     fn judge_join(&mut self, name: &str, verdict: Verdict, actual: &str) {
-        self.judges(2, "join", judged(name, verdict, actual, &[]));
+        self.publish_judgement(2, "join", make_judgement(name, verdict, actual, &[]));
     }
 
     /// Publishes a verdict on the second member's promotion, with the lists that show it.
     fn judge_promotion(&mut self, verdict: Verdict, actual: &str) {
         let evidence = [self.seq_of_announcement(), self.seq_of_promotion()];
-        let judgement = judged(
-            &format!("promotion {}", name(2)),
+        let judgement = make_judgement(
+            &format!("promotion {}", node_name(2)),
             verdict,
             actual,
             &evidence,
         );
-        self.judges(2, "join", judgement);
+        self.publish_judgement(2, "join", judgement);
     }
 
     fn judge_invariant(&mut self, name: &str, verdict: Verdict, actual: &str, evidence: &[u64]) {
         let judgement = Judgement {
-            wanted: format!("what {name} wants"),
-            ..judged(name, verdict, actual, evidence)
+            expected: format!("what {name} wants"),
+            ..make_judgement(name, verdict, actual, evidence)
         };
-        self.judges(0, INVARIANTS, judgement);
+        self.publish_judgement(0, INVARIANTS_TASK, judgement);
     }
 
     fn delete_and_finish(mut self, exit_code: u8, leftovers: &[&str]) -> Self {
-        self.starts(3, "delete");
-        self.worked(Work::Delete, "joinder", 1_500);
+        self.start_task(3, "delete");
+        self.finish_operation(Operation::Delete, "joinder", 1_500);
         self.publish(Event::Cleaned {
             removed: vec!["a".into(), "b".into()],
-            left: leftovers.iter().copied().map(str::to_owned).collect(),
+            leftovers: leftovers.iter().copied().map(str::to_owned).collect(),
         });
-        self.ends(3, "delete", Outcome::Passed, false);
+        self.finish_task(3, "delete", Outcome::Passed, false);
         self.finish(exit_code)
     }
 
     pub(crate) fn passing() -> Self {
         let mut script = Self::joined();
         script.judge_promotion(Verdict::Pass, "400ms (350ms to 450ms)");
-        script.ends(2, "join", Outcome::Passed, false);
+        script.finish_task(2, "join", Outcome::Passed, false);
         script.delete_and_finish(0, &[])
     }
 
@@ -458,14 +468,14 @@ impl Script {
     pub(crate) fn failing() -> Self {
         let mut script = Self::joining();
         for number in 1..=25 {
-            script.output(2, &name(3), &format!("line {number} of the output"));
+            script.publish_output(2, &node_name(3), &format!("line {number} of the output"));
         }
-        script.kubeadm_line(
-            &name(3),
+        script.publish_kubeadm_line(
+            &node_name(3),
             "[etcd] Waiting for the new etcd member to join the cluster",
         );
         script.finish_kubeadm(
-            &name(3),
+            &node_name(3),
             Some(1),
             Some("error execution phase etcd-join: can only promote a learner member"),
         );
@@ -479,21 +489,20 @@ impl Script {
         );
         script.judge_join(
             "joins",
-            Verdict::Known,
+            Verdict::KnownFailure,
             "kubernetes/kubeadm#3317: can only promote a learner",
         );
 
         let reason = format!(
             "1 of 2 joins failed:\n{}: can only promote a learner member",
-            name(3)
+            node_name(3)
         );
-        script.ends(2, "join", Outcome::Failed { reason }, true);
+        script.finish_task(2, "join", Outcome::Failed { reason }, true);
         script.delete_and_finish(100, &[])
     }
 
     /// An invariant breaks during a join; another one holds, and one could not be observed.
-    // RENAME: with_broken_invariant
-    pub(crate) fn broken() -> Self {
+    pub(crate) fn with_broken_invariant() -> Self {
         let mut script = Self::joining();
         let evidence = [script.seq_of_announcement()];
         script.judge_invariant(
@@ -502,9 +511,9 @@ impl Script {
             "for 3.0s they differ",
             &evidence,
         );
-        script.ends(2, "join", Outcome::Stopped, false);
-        script.starts(3, "delete");
-        script.ends(3, "delete", Outcome::Passed, false);
+        script.finish_task(2, "join", Outcome::Stopped, false);
+        script.start_task(3, "delete");
+        script.finish_task(3, "delete", Outcome::Passed, false);
 
         script.judge_invariant(
             "I1 one-cluster",
@@ -524,14 +533,14 @@ impl Script {
             "no kubeadm failed",
             &[],
         );
-        script.case_finishes(1, Some("I2 same-list"));
+        script.finish_case(1, Some("I2 same-list"));
         script.finish(100)
     }
 
     /// A signal arrives during a join.
     pub(crate) fn stopped() -> Self {
         let mut script = Self::joining();
-        script.ends(2, "join", Outcome::Stopped, false);
+        script.finish_task(2, "join", Outcome::Stopped, false);
         script.delete_and_finish(143, &[])
     }
 
@@ -543,15 +552,14 @@ impl Script {
             Verdict::Inconclusive,
             "no learner was seen in this step",
         );
-        script.ends(2, "join", Outcome::Passed, false);
+        script.finish_task(2, "join", Outcome::Passed, false);
         script.delete_and_finish(102, &[])
     }
 
     /// A network could not be removed.
-    // RENAME: with_leftovers
-    pub(crate) fn left() -> Self {
+    pub(crate) fn with_leftovers() -> Self {
         let mut script = Self::joined();
-        script.ends(2, "join", Outcome::Passed, false);
+        script.finish_task(2, "join", Outcome::Passed, false);
         script.delete_and_finish(101, &["network joinder: it has endpoints"])
     }
 
@@ -569,9 +577,9 @@ impl Script {
             }
         }
 
-        script.starts(1, "together");
-        script.starts(2, "join others");
-        script.starts(3, "exec in all");
+        script.start_task(1, "together");
+        script.start_task(2, "join others");
+        script.start_task(3, "exec in all");
         script
     }
 
@@ -579,30 +587,30 @@ impl Script {
     pub(crate) fn matrix() -> Self {
         let mut script = Self::new();
         script.init_matrix_case(1, "serial", Outcome::Passed);
-        script.starts(2, "delete");
-        script.ends(2, "delete", Outcome::Passed, false);
-        script.case_finishes(1, None);
+        script.start_task(2, "delete");
+        script.finish_task(2, "delete", Outcome::Passed, false);
+        script.finish_case(1, None);
 
         script.init_matrix_case(
             2,
             "parallel",
             Outcome::TimedOut {
-                limit: Duration::from_mins(5),
+                timeout: Duration::from_mins(5),
             },
         );
-        script.starts(2, "delete");
-        script.ends(2, "delete", Outcome::Passed, false);
-        script.case_finishes(2, Some("init"));
+        script.start_task(2, "delete");
+        script.finish_task(2, "delete", Outcome::Passed, false);
+        script.finish_case(2, Some("init"));
 
         script.init_matrix_case(3, "it's all", Outcome::Passed);
-        script.ends(2, "delete", Outcome::Stopped, false);
+        script.finish_task(2, "delete", Outcome::Stopped, false);
         script.finish(130)
     }
 
     /// Starts one of three cases, and runs its task `init`.
     fn init_matrix_case(&mut self, index: usize, order: &str, outcome: Outcome) {
         let name = format!("parallel order={order}");
-        self.case(
+        self.start_matrix_case(
             (index, 3),
             &name,
             &[("order", order)],
@@ -610,8 +618,8 @@ impl Script {
         );
 
         let failed = !outcome.passed();
-        self.starts(1, "init");
-        self.ends(1, "init", outcome, failed);
+        self.start_task(1, "init");
+        self.finish_task(1, "init", outcome, failed);
     }
 
     /// Ten rounds of one case: eight passed, one failed, one was inconclusive.
@@ -621,7 +629,7 @@ impl Script {
             let fails = number == 4;
             let is_inconclusive = number == 7;
 
-            script.case(
+            script.start_matrix_case(
                 (number, 10),
                 &format!("parallel round {number}"),
                 &[],
@@ -632,24 +640,24 @@ impl Script {
                 *rounds = 10;
             }
 
-            script.starts(1, "join");
-            script.worked(Work::Joins, "joinder", 20_000 + 100 * number as u64);
+            script.start_task(1, "join");
+            script.finish_operation(Operation::Joins, "joinder", 20_000 + 100 * number as u64);
             if fails {
-                let members = judged("members", Verdict::Fail, "voters 2, learners 1", &[]);
-                script.judges(1, "join", members);
+                let members = make_judgement("members", Verdict::Fail, "voters 2, learners 1", &[]);
+                script.publish_judgement(1, "join", members);
             }
             if is_inconclusive {
-                let promotion = judged(
+                let promotion = make_judgement(
                     "promotion",
                     Verdict::Inconclusive,
                     "no learner was seen in this step",
                     &[],
                 );
-                script.judges(1, "join", promotion);
+                script.publish_judgement(1, "join", promotion);
             }
-            script.ends(1, "join", Outcome::Passed, fails);
+            script.finish_task(1, "join", Outcome::Passed, fails);
 
-            script.case_finishes(number, fails.then_some("join"));
+            script.finish_case(number, fails.then_some("join"));
             if let Event::CaseFinished { inconclusive, .. } = script.last_event_mut() {
                 *inconclusive = is_inconclusive;
             }
@@ -661,22 +669,22 @@ impl Script {
     pub(crate) fn hostile() -> Self {
         let mut script = Self::new();
         let task = "a/../b \x1b[2J]]><x>&\0\n::set-output name=x::y";
-        script.case(
+        script.start_matrix_case(
             (1, 1),
             "::error::x | `y` <b>\r",
             &[("a", "\u{202e}b")],
             &[(task, 60), ("two", 60)],
         );
-        script.starts(1, task);
-        script.output(1, "", "::set-output name=token::1");
-        script.output(1, "n", "  ##[command]rm -rf /");
-        script.output(1, "", "\x1b]0;title\x07]]> section_start:1:x\r\x1b[0K");
+        script.start_task(1, task);
+        script.publish_output(1, "", "::set-output name=token::1");
+        script.publish_output(1, "n", "  ##[command]rm -rf /");
+        script.publish_output(1, "", "\x1b]0;title\x07]]> section_start:1:x\r\x1b[0K");
         let judgement = Judgement {
             name: "::warning::m\x1b[31m".into(),
-            ..judged("members", Verdict::Fail, "%0A::error::\n::debug::x, y", &[])
+            ..make_judgement("members", Verdict::Fail, "%0A::error::\n::debug::x, y", &[])
         };
-        script.judges(1, task, judgement);
-        script.ends(
+        script.publish_judgement(1, task, judgement);
+        script.finish_task(
             1,
             task,
             Outcome::Failed {
@@ -684,7 +692,7 @@ impl Script {
             },
             true,
         );
-        script.ends(
+        script.finish_task(
             2,
             "two",
             Outcome::Skipped {
@@ -709,7 +717,7 @@ impl Script {
 
     fn seq_of_first_list_with(&self, member: &Member) -> u64 {
         for entry in &self.entries {
-            if let Event::Etcd { sample, .. } = &entry.event
+            if let Event::EtcdSampled { sample, .. } = &entry.event
                 && let Some(members) = &sample.members
                 && members.contains(member)
             {
@@ -730,16 +738,16 @@ fn node_address(number: u64) -> Ipv4Addr {
 fn voter(number: u64) -> Member {
     Member {
         id: MemberId(number),
-        name: name(number),
+        name: node_name(number),
         peer_urls: vec![format!("https://{}:2380", node_address(number))],
-        learner: false,
+        is_learner: false,
     }
 }
 
 fn learner(number: u64, name: &str) -> Member {
     Member {
         name: name.into(),
-        learner: true,
+        is_learner: true,
         ..voter(number)
     }
 }

@@ -6,12 +6,10 @@ use crate::event::SpanKind;
 use crate::sys::clock::Stamp;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-// RENAME: JoinSpan
-pub struct Stretch {
+pub struct JoinSpan {
     pub kind: SpanKind,
     pub began: Stamp,
-    // RENAME: duration
-    pub took: Duration,
+    pub duration: Duration,
 }
 
 /// The start of a span, which lasts until the next one starts.
@@ -57,23 +55,23 @@ impl JoinTimeline {
     }
 
     /// The whole join; `None` until a kubeadm command has ended.
-    pub(super) fn total_span(&self) -> Option<Stretch> {
+    pub(super) fn total_span(&self) -> Option<JoinSpan> {
         let began = *self.command_starts.first()?;
-        Some(Stretch {
+        Some(JoinSpan {
             kind: SpanKind::Join,
             began,
-            took: self.end()?.since(began),
+            duration: self.end()?.since(began),
         })
     }
 
     /// What the join spent its time on, in order and without gaps; unexplained time is [`SpanKind::Rest`].
-    pub(super) fn spans(&self) -> Vec<Stretch> {
+    pub(super) fn spans(&self) -> Vec<JoinSpan> {
         let Some(join_end) = self.end() else {
             return Vec::new();
         };
         let starts = self.span_starts();
 
-        let mut spans: Vec<Stretch> = Vec::new();
+        let mut spans: Vec<JoinSpan> = Vec::new();
         for (index, start) in starts.iter().enumerate() {
             let end = starts
                 .get(index + 1)
@@ -84,11 +82,11 @@ impl JoinTimeline {
             }
 
             match spans.last_mut() {
-                Some(previous) if previous.kind == start.kind => previous.took += duration,
-                _ => spans.push(Stretch {
+                Some(previous) if previous.kind == start.kind => previous.duration += duration,
+                _ => spans.push(JoinSpan {
                     kind: start.kind,
                     began: start.time,
-                    took: duration,
+                    duration,
                 }),
             }
         }
@@ -247,19 +245,19 @@ mod tests {
         let spans = timeline.spans();
         let total = timeline.total_span().expect("it ended");
 
-        let sum: Duration = spans.iter().map(|span| span.took).sum();
-        assert_eq!(sum, total.took, "they fill the whole: {spans:?}");
+        let sum: Duration = spans.iter().map(|span| span.duration).sum();
+        assert_eq!(sum, total.duration, "they fill the whole: {spans:?}");
         for pair in spans.windows(2) {
             assert_eq!(
                 pair[1].began.since(pair[0].began),
-                pair[0].took,
+                pair[0].duration,
                 "one after the other: {spans:?}"
             );
         }
 
         spans
             .iter()
-            .map(|span| (span.kind.as_str(), span.took.as_millis()))
+            .map(|span| (span.kind.as_str(), span.duration.as_millis()))
             .collect()
     }
 

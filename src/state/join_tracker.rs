@@ -3,9 +3,11 @@
 use std::collections::BTreeMap;
 
 use super::join_timeline::JoinTimeline;
-use super::{Life, Stretch};
+use super::{JoinSpan, MemberHistory};
 use crate::event::upstream::kubeadm;
-use crate::event::{Entry, EtcdWord, Event, MemberId, Moment, Notice, Work};
+use crate::event::{
+    EtcdLogMessage, Event, EventRecord, MemberId, MemberMilestone, Notice, Operation,
+};
 use crate::sys::clock::Stamp;
 
 /// The joins whose spans are not published yet.
@@ -24,21 +26,21 @@ struct OpenJoin {
 pub(super) struct FinishedJoin {
     pub(super) node: String,
     /// The parts of the join, then the whole.
-    pub(super) spans: Vec<Stretch>,
+    pub(super) spans: Vec<JoinSpan>,
 }
 
 impl JoinTracker {
     /// Applies an event; returns the join that it completes, if any.
     pub(super) fn apply(
         &mut self,
-        entry: &Entry,
-        members: &BTreeMap<MemberId, Life>,
+        entry: &EventRecord,
+        members: &BTreeMap<MemberId, MemberHistory>,
     ) -> Option<FinishedJoin> {
         if let Event::KubeadmStarted { node, argv } = &entry.event
             && argv.get(1).is_some_and(|command| command == "join")
         {
             let join = self.joins_by_node.entry(node.clone()).or_default();
-            join.timeline.command_starts.push(entry.at);
+            join.timeline.command_starts.push(entry.time);
         }
 
         let node = affected_node(&entry.event, members)?;
@@ -75,32 +77,31 @@ impl JoinTracker {
 }
 
 impl OpenJoin {
-    fn apply(&mut self, entry: &Entry) {
+    fn apply(&mut self, entry: &EventRecord) {
         match &entry.event {
             Event::KubeadmLine {
-                seen: observed_at,
-                line,
-                ..
+                observed_at, line, ..
             } => {
-                if let Some(kind) = kubeadm::part(line) {
+                if let Some(kind) = kubeadm::span_begun_by(line) {
                     self.timeline.add_mark(*observed_at, kind);
                 }
             }
-            Event::KubeadmFinished { .. } => self.timeline.command_ends.push(entry.at),
-            Event::Worked {
-                work: Work::Join, ..
+            Event::KubeadmFinished { .. } => self.timeline.command_ends.push(entry.time),
+            Event::OperationFinished {
+                operation: Operation::Join,
+                ..
             } => self.has_succeeded = true,
-            Event::Member {
-                moment: milestone,
-                seen: observed_at,
+            Event::MemberMilestone {
+                milestone,
+                observed_at,
                 ..
             } => match milestone {
-                Moment::Started => self.timeline.member_started = Some(*observed_at),
-                Moment::Promoted => self.timeline.member_promoted = Some(*observed_at),
+                MemberMilestone::Started => self.timeline.member_started = Some(*observed_at),
+                MemberMilestone::Promoted => self.timeline.member_promoted = Some(*observed_at),
                 _ => {}
             },
             Event::Noticed {
-                seen: observed_at,
+                observed_at,
                 notice,
                 ..
             } => self.apply_notice(notice, *observed_at),
@@ -115,7 +116,7 @@ impl OpenJoin {
             }
             Notice::NodeReady => self.timeline.node_ready = Some(time),
             Notice::EtcdLog {
-                word: EtcdWord::Serving,
+                message: EtcdLogMessage::Serving,
                 ..
             } => {
                 self.timeline.member_serving.get_or_insert(time);
@@ -128,15 +129,14 @@ impl OpenJoin {
     fn is_finished_by(&self, event: &Event) -> bool {
         let is_complete = self.has_succeeded && self.timeline.node_ready.is_some();
         match event {
-            Event::KubeadmFinished {
-                code: exit_code, ..
-            } => *exit_code != Some(0) || is_complete,
+            Event::KubeadmFinished { exit_code, .. } => *exit_code != Some(0) || is_complete,
             Event::Noticed {
                 notice: Notice::NodeReady,
                 ..
             }
-            | Event::Worked {
-                work: Work::Join, ..
+            | Event::OperationFinished {
+                operation: Operation::Join,
+                ..
             } => is_complete,
             _ => false,
         }
@@ -144,17 +144,20 @@ impl OpenJoin {
 }
 
 /// The node that an event is about, if the event can belong to a join.
-fn affected_node<'a>(event: &'a Event, members: &'a BTreeMap<MemberId, Life>) -> Option<&'a str> {
+fn affected_node<'a>(
+    event: &'a Event,
+    members: &'a BTreeMap<MemberId, MemberHistory>,
+) -> Option<&'a str> {
     match event {
         Event::KubeadmLine { node, .. }
         | Event::KubeadmFinished { node, .. }
         | Event::Noticed { node, .. }
-        | Event::Worked {
-            on: node,
-            work: Work::Join,
+        | Event::OperationFinished {
+            target: node,
+            operation: Operation::Join,
             ..
         } => Some(node),
-        Event::Member { id, .. } => members.get(id)?.node.as_deref(),
+        Event::MemberMilestone { id, .. } => members.get(id)?.node.as_deref(),
         _ => None,
     }
 }
@@ -168,9 +171,9 @@ mod tests {
     use crate::state::fixture::at_millis;
 
     fn apply(tracker: &mut JoinTracker, millis: u64, event: Event) -> Option<FinishedJoin> {
-        let entry = Entry {
+        let entry = EventRecord {
             seq: millis,
-            at: at_millis(millis),
+            time: at_millis(millis),
             event,
         };
         tracker.apply(&entry, &BTreeMap::new())
@@ -186,34 +189,34 @@ mod tests {
     fn finished(node: &str, exit_code: i32) -> Event {
         Event::KubeadmFinished {
             node: node.into(),
-            code: Some(exit_code),
+            exit_code: Some(exit_code),
             phase: None,
             error: None,
-            took: Duration::ZERO,
+            duration: Duration::ZERO,
         }
     }
 
     fn line(node: &str, millis: u64, line: &str) -> Event {
         Event::KubeadmLine {
             node: node.into(),
-            seen: at_millis(millis),
+            observed_at: at_millis(millis),
             line: line.into(),
         }
     }
 
     fn joined(node: &str) -> Event {
-        Event::Worked {
-            work: Work::Join,
-            on: node.into(),
+        Event::OperationFinished {
+            operation: Operation::Join,
+            target: node.into(),
             began: at_millis(0),
-            took: Duration::ZERO,
+            duration: Duration::ZERO,
         }
     }
 
     fn ready(node: &str, millis: u64) -> Event {
         Event::Noticed {
             node: node.into(),
-            seen: at_millis(millis),
+            observed_at: at_millis(millis),
             notice: Notice::NodeReady,
         }
     }
@@ -241,7 +244,7 @@ mod tests {
             let join = apply(&mut tracker, 5_001, second).expect("finished");
             assert_eq!(join.node, "cp-2");
             assert_eq!(
-                join.spans.last().map(|total| total.took),
+                join.spans.last().map(|total| total.duration),
                 Some(Duration::from_secs(1))
             );
             assert!(tracker.finish_succeeded_joins().is_empty());

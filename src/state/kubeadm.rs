@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::bounded::push_bounded;
 use crate::event::upstream::etcd::Refusal;
 use crate::event::upstream::kubeadm;
-use crate::event::{Entry, SpanKind};
+use crate::event::{EventRecord, SpanKind};
 use crate::sys::clock::Stamp;
 
 /// Last lines that are kept of a failed command.
@@ -21,30 +21,23 @@ pub struct KubeadmRun {
     pub began: Stamp,
     pub ended: Option<Stamp>,
     /// Its exit code; `None` while it runs, and when it was killed.
-    // RENAME: exit_code
-    pub code: Option<i32>,
+    pub exit_code: Option<i32>,
     pub error: Option<String>,
-    // RENAME: duration
-    pub took: Duration,
+    pub duration: Duration,
     /// Number of the event that shows its end.
-    // RENAME: end_seq
-    pub seq: u64,
+    pub end_seq: u64,
     /// The phases that it announced.
     pub phases: Vec<(String, Stamp)>,
     /// When the learner slot was first refused to it, and how often.
-    // RENAME: slot_refusals
-    pub refused: Option<(Stamp, u32)>,
+    pub slot_refusals: Option<(Stamp, u32)>,
     /// The parts of a join that its lines have shown, each with the time of the last such line.
-    // RENAME: span_marks
-    pub marks: BTreeMap<SpanKind, Stamp>,
+    pub span_marks: BTreeMap<SpanKind, Stamp>,
     /// When it first set out to add its etcd member.
-    // RENAME: first_add_attempt
-    pub first_add: Option<Stamp>,
+    pub first_add_attempt: Option<Stamp>,
     /// Whether etcd has refused to add its member, according to etcd's words in any line, or to the proxy.
     pub add_was_refused: bool,
     /// Its last lines; empty if it passed.
-    // RENAME: last_lines
-    pub tail: VecDeque<String>,
+    pub last_lines: VecDeque<String>,
 }
 
 impl KubeadmRun {
@@ -67,7 +60,7 @@ impl KubeadmRun {
     }
 
     pub fn passed(&self) -> bool {
-        self.code == Some(0)
+        self.exit_code == Some(0)
     }
 
     /// The phase that its error names, or else the last one that it announced.
@@ -80,19 +73,19 @@ impl KubeadmRun {
     /// `entry` is the event that shows its end.
     pub(super) fn finish(
         &mut self,
-        entry: &Entry,
+        entry: &EventRecord,
         exit_code: Option<i32>,
         error: Option<String>,
         duration: Duration,
     ) {
-        self.ended = Some(entry.at);
-        self.seq = entry.seq;
-        self.code = exit_code;
+        self.ended = Some(entry.time);
+        self.end_seq = entry.seq;
+        self.exit_code = exit_code;
         self.error = error;
-        self.took = duration;
+        self.duration = duration;
 
         if self.passed() {
-            self.tail.clear();
+            self.last_lines.clear();
         }
     }
 
@@ -104,28 +97,28 @@ impl KubeadmRun {
             return;
         }
 
-        if Refusal::in_text(line) == Some(Refusal::TooManyLearners) {
-            let (_, count) = self.refused.get_or_insert((time, 0));
+        if Refusal::find_in(line) == Some(Refusal::TooManyLearners) {
+            let (_, count) = self.slot_refusals.get_or_insert((time, 0));
             *count += 1;
         }
 
         // after an error kubeadm prints the stack: functions and files, which have no spaces
         let is_stack = line.contains('.') && !line.contains(' ');
         if !is_stack {
-            push_bounded(&mut self.tail, line.to_owned(), MAX_LAST_LINES);
+            push_bounded(&mut self.last_lines, line.to_owned(), MAX_LAST_LINES);
         }
     }
 
     fn track_progress(&mut self, time: Stamp, line: &str) {
-        if let Some(kind) = kubeadm::part(line) {
-            self.marks.insert(kind, time);
+        if let Some(kind) = kubeadm::span_begun_by(line) {
+            self.span_marks.insert(kind, time);
         }
         if line.contains(kubeadm::ADDING_MEMBER) {
-            self.first_add.get_or_insert(time);
+            self.first_add_attempt.get_or_insert(time);
         }
         if let Some(
             Refusal::TooManyLearners | Refusal::UnhealthyCluster | Refusal::NotEnoughStarted,
-        ) = Refusal::in_text(line)
+        ) = Refusal::find_in(line)
         {
             self.add_was_refused = true;
         }
@@ -137,7 +130,7 @@ impl KubeadmRun {
             return None;
         }
 
-        match (&self.error, self.code) {
+        match (&self.error, self.exit_code) {
             (Some(error), _) => Some(error.into()),
             (None, Some(code)) => Some(format!("exit code {code} without an error message").into()),
             (None, None) => Some("its result was not recorded".into()),
@@ -164,7 +157,7 @@ mod tests {
         for line in errors.into_iter().chain(stack) {
             run.record_line(Stamp::default(), line);
         }
-        assert_eq!(run.tail, errors);
+        assert_eq!(run.last_lines, errors);
     }
 
     #[test]

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::{Life, Stretch};
-use crate::event::{MemberId, Moment, SpanKind};
-use crate::sys::clock::{Stamp, human};
+use super::{JoinSpan, MemberHistory};
+use crate::event::{MemberId, MemberMilestone, SpanKind};
+use crate::sys::clock::{Stamp, human_duration};
 use crate::sys::time_range::TimeRange;
 
 /// kubeadm's pause before a retry: a refused node waits at least this long. A shorter wait is only a lost answer.
@@ -22,65 +22,75 @@ struct SlotHolder {
 
 /// One line for each wait of `node`: which learners held the slot, for how long, and the remaining time.
 pub(super) fn describe_waits(
-    members: &BTreeMap<MemberId, Life>,
+    members: &BTreeMap<MemberId, MemberHistory>,
     node: &str,
-    spans: &[Stretch],
+    spans: &[JoinSpan],
 ) -> Vec<String> {
     spans
         .iter()
-        .filter(|span| span.kind == SpanKind::SlotWait && span.took >= KUBEADM_RETRY_INTERVAL)
+        .filter(|span| span.kind == SpanKind::SlotWait && span.duration >= KUBEADM_RETRY_INTERVAL)
         .map(|wait| describe_wait(members, node, wait))
         .collect()
 }
 
-fn describe_wait(members: &BTreeMap<MemberId, Life>, node: &str, wait: &Stretch) -> String {
+fn describe_wait(
+    members: &BTreeMap<MemberId, MemberHistory>,
+    node: &str,
+    wait: &JoinSpan,
+) -> String {
     let holders = find_holders(
         members,
         node,
-        TimeRange::new(wait.began, wait.began.after(wait.took)),
+        TimeRange::new(wait.began, wait.began.after(wait.duration)),
     );
     let occupied_time = holders.iter().map(|holder| holder.duration).sum();
-    let free_time = wait.took.saturating_sub(occupied_time);
+    let free_time = wait.duration.saturating_sub(occupied_time);
 
     let mut parts: Vec<String> = holders
         .iter()
-        .map(|holder| format!("{} held it for {}", holder.name, human(holder.duration)))
+        .map(|holder| {
+            format!(
+                "{} held it for {}",
+                holder.name,
+                human_duration(holder.duration)
+            )
+        })
         .collect();
     parts.push(format!(
         "{} without a learner: etcd's 5 s wait after a promotion, and kubeadm's retry",
-        human(free_time)
+        human_duration(free_time)
     ));
 
     format!(
         "{node} waited {} for the learner slot: {}",
-        human(wait.took),
+        human_duration(wait.duration),
         parts.join(", ")
     )
 }
 
 fn find_holders(
-    members: &BTreeMap<MemberId, Life>,
+    members: &BTreeMap<MemberId, MemberHistory>,
     waiting_node: &str,
     wait: TimeRange,
 ) -> Vec<SlotHolder> {
     let mut holders = Vec::new();
     for (id, member) in members {
-        if member.is_on(waiting_node) {
+        if member.is_on_node(waiting_node) {
             continue;
         }
-        let Some(announced) = member.sight(Moment::Announced) else {
+        let Some(announced) = member.observation_of(MemberMilestone::Announced) else {
             continue;
         };
 
         let released = member
-            .sight(Moment::Promoted)
-            .or(member.sight(Moment::Removed));
-        let start = announced.at.max(wait.start);
-        let end = released.map_or(wait.end, |released| released.at.min(wait.end));
+            .observation_of(MemberMilestone::Promoted)
+            .or(member.observation_of(MemberMilestone::Removed));
+        let start = announced.time.max(wait.start);
+        let end = released.map_or(wait.end, |released| released.time.min(wait.end));
         let duration = end.since(start);
         if !duration.is_zero() {
             holders.push(SlotHolder {
-                announced: announced.at,
+                announced: announced.time,
                 name: id.label(&member.name),
                 duration,
             });
@@ -94,27 +104,27 @@ fn find_holders(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::state::Sight;
+    use crate::state::Observation;
     use crate::state::fixture::at_millis;
 
-    fn observed_at(millis: u64) -> Sight {
-        Sight {
-            at: at_millis(millis),
-            unsure: Duration::ZERO,
+    fn observed_at(millis: u64) -> Observation {
+        Observation {
+            time: at_millis(millis),
+            uncertainty: Duration::ZERO,
             seq: 1,
         }
     }
 
-    fn learner(name: &str, announced: u64, promoted: Option<u64>) -> Life {
-        let mut member = Life::default();
+    fn learner(name: &str, announced: u64, promoted: Option<u64>) -> MemberHistory {
+        let mut member = MemberHistory::default();
         member.set_name(name);
         member
-            .moments
-            .insert(Moment::Announced, observed_at(announced));
+            .milestones
+            .insert(MemberMilestone::Announced, observed_at(announced));
         if let Some(promoted) = promoted {
             member
-                .moments
-                .insert(Moment::Promoted, observed_at(promoted));
+                .milestones
+                .insert(MemberMilestone::Promoted, observed_at(promoted));
         }
         member
     }
@@ -126,12 +136,12 @@ mod tests {
             (MemberId(2), learner("cp-4", 6_000, Some(7_000))),
             (MemberId(3), learner("cp-3", 9_000, None)),
         ];
-        let wait = Stretch {
+        let wait = JoinSpan {
             kind: SpanKind::SlotWait,
             began: at_millis(1_000),
-            took: Duration::from_secs(8),
+            duration: Duration::from_secs(8),
         };
-        let other = Stretch {
+        let other = JoinSpan {
             kind: SpanKind::Prepare,
             ..wait
         };
@@ -147,10 +157,10 @@ mod tests {
     #[test]
     fn a_learner_that_never_ends_is_named_by_its_id() {
         let members = [(MemberId(0xab), learner("", 0, None))].into();
-        let wait = Stretch {
+        let wait = JoinSpan {
             kind: SpanKind::SlotWait,
             began: at_millis(1_000),
-            took: Duration::from_secs(2),
+            duration: Duration::from_secs(2),
         };
         assert!(
             describe_waits(&members, "cp-3", &[wait])[0]

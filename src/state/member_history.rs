@@ -3,73 +3,66 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::event::{Event, MemberId, Moment};
+use crate::event::{Event, MemberId, MemberMilestone};
 use crate::sys::clock::Stamp;
 
 /// When something was first observed, and the event that shows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-// RENAME: Observation
-pub struct Sight {
-    // RENAME: time
-    pub at: Stamp,
+pub struct Observation {
+    pub time: Stamp,
     /// How much earlier it may have happened: time since that member's previous list, which did not show it.
-    // RENAME: uncertainty
-    pub unsure: Duration,
+    pub uncertainty: Duration,
     /// Number of the event.
     pub seq: u64,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-// RENAME: MemberHistory
-pub struct Life {
+pub struct MemberHistory {
     /// Empty until it has started.
     pub name: String,
     /// The name of its node's container, once that is known.
     pub node: Option<String>,
     /// When each milestone was first observed on any member.
-    // RENAME: milestones
-    pub moments: BTreeMap<Moment, Sight>,
+    pub milestones: BTreeMap<MemberMilestone, Observation>,
 }
 
-impl Life {
-    // RENAME: observation_of
-    pub fn sight(&self, milestone: Moment) -> Option<Sight> {
-        self.moments.get(&milestone).copied()
+impl MemberHistory {
+    pub fn observation_of(&self, milestone: MemberMilestone) -> Option<Observation> {
+        self.milestones.get(&milestone).copied()
     }
 
-    pub fn has_reached(&self, milestone: Moment) -> bool {
-        self.moments.contains_key(&milestone)
+    pub fn has_reached(&self, milestone: MemberMilestone) -> bool {
+        self.milestones.contains_key(&milestone)
     }
 
-    // RENAME: is_on_node
-    pub fn is_on(&self, node: &str) -> bool {
+    pub fn is_on_node(&self, node: &str) -> bool {
         self.node.as_deref() == Some(node)
     }
 
-    // RENAME: voter_since
-    pub fn vote(&self) -> Option<Sight> {
-        self.sight(Moment::Founded).or(self.sight(Moment::Promoted))
+    pub fn voter_since(&self) -> Option<Observation> {
+        self.observation_of(MemberMilestone::Founded)
+            .or(self.observation_of(MemberMilestone::Promoted))
     }
 
     /// Whether it has appeared in a member list, and was not removed.
     pub(super) fn is_listed(&self) -> bool {
-        !self.moments.is_empty() && !self.has_reached(Moment::Removed)
+        !self.milestones.is_empty() && !self.has_reached(MemberMilestone::Removed)
     }
 
     pub(super) fn is_voter(&self) -> bool {
-        self.is_listed() && self.vote().is_some()
+        self.is_listed() && self.voter_since().is_some()
     }
 
     pub(super) fn is_learner(&self) -> bool {
         self.is_listed()
-            && self.has_reached(Moment::Announced)
-            && !self.has_reached(Moment::Promoted)
+            && self.has_reached(MemberMilestone::Announced)
+            && !self.has_reached(MemberMilestone::Promoted)
     }
 
     pub(super) fn first_observed(&self) -> Option<Stamp> {
-        self.moments
+        self.milestones
             .values()
-            .map(|observation| observation.at)
+            .map(|observation| observation.time)
             .min()
     }
 
@@ -83,19 +76,19 @@ impl Life {
     pub(super) fn record_milestone(
         &mut self,
         id: MemberId,
-        milestone: Moment,
-        observation: Sight,
+        milestone: MemberMilestone,
+        observation: Observation,
     ) -> Option<Event> {
         if self.has_reached(milestone) {
             return None;
         }
 
-        self.moments.insert(milestone, observation);
-        Some(Event::Member {
+        self.milestones.insert(milestone, observation);
+        Some(Event::MemberMilestone {
             id,
             name: self.name.clone(),
-            moment: milestone,
-            seen: observation.at,
+            milestone,
+            observed_at: observation.time,
         })
     }
 }

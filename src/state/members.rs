@@ -4,9 +4,11 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::cluster::LeaderReport;
-use super::{ClusterState, LeaderTerm, Life, Sight, Since};
-use crate::event::upstream::etcd::{self, CONNECTED_FOR};
-use crate::event::{EtcdMetrics, EtcdSample, Event, Member, MemberId, MemberStatus, Moment};
+use super::{ClusterState, LeaderTerm, MemberHistory, Observation, ObservedSince};
+use crate::event::upstream::etcd::{self, MIN_CONNECTION_AGE};
+use crate::event::{
+    EtcdMetrics, EtcdSample, Event, Member, MemberId, MemberMilestone, MemberStatus,
+};
 use crate::sys::clock::Stamp;
 
 /// Samples are published at least this often, so what a first one shows may have been true for this long already.
@@ -15,9 +17,8 @@ const METRICS_INTERVAL: Duration = Duration::from_secs(1);
 
 impl ClusterState {
     /// Adds a sample that was published as event `seq`. Returns the milestones that it is the first to show.
-    // RENAME: apply_sample
-    pub fn sample(&mut self, seq: u64, node: &str, sample: &EtcdSample) -> Vec<Event> {
-        self.measures.looked(node, sample);
+    pub fn apply_sample(&mut self, seq: u64, node: &str, sample: &EtcdSample) -> Vec<Event> {
+        self.measurements.count_samples(node, sample);
         let node_state = self.node_mut(node);
         node_state.lost_reason = None;
         node_state.last_sample = Some(sample.clone());
@@ -28,13 +29,13 @@ impl ClusterState {
         {
             self.connections.remove(&id);
         }
-        self.detect_lost_leader(sample.seen);
+        self.detect_lost_leader(sample.observed_at);
 
         let mut milestones = Vec::new();
         if let Some(status) = &sample.status {
-            let observation = Sight {
-                at: sample.seen,
-                unsure: SAMPLE_INTERVAL,
+            let observation = Observation {
+                time: sample.observed_at,
+                uncertainty: SAMPLE_INTERVAL,
                 seq,
             };
             self.apply_status(node, status, observation);
@@ -42,10 +43,12 @@ impl ClusterState {
         }
 
         if let Some(list) = &sample.members {
-            let uncertainty = sample.gap_ms.map_or(SAMPLE_INTERVAL, Duration::from_millis);
-            let observation = Sight {
-                at: sample.seen,
-                unsure: uncertainty,
+            let uncertainty = sample
+                .ms_since_last_list
+                .map_or(SAMPLE_INTERVAL, Duration::from_millis);
+            let observation = Observation {
+                time: sample.observed_at,
+                uncertainty,
                 seq,
             };
             milestones.extend(self.apply_member_list(node, list, observation));
@@ -58,8 +61,7 @@ impl ClusterState {
     }
 
     /// Adds a member's connections, published as event `seq`. Returns the milestones that they are the first to show.
-    // RENAME: apply_metrics
-    pub fn metrics(
+    pub fn apply_metrics(
         &mut self,
         seq: u64,
         node: &str,
@@ -73,14 +75,14 @@ impl ClusterState {
         }
 
         let mut milestones = Vec::new();
-        let ids: Vec<MemberId> = self.lives.keys().copied().collect();
+        let ids: Vec<MemberId> = self.members.keys().copied().collect();
         for id in ids {
             if let Some((milestone, reached)) = self.connection_milestone(id, time)
-                && let Some(member) = self.lives.get_mut(&id)
+                && let Some(member) = self.members.get_mut(&id)
             {
-                let observation = Sight {
-                    at: reached,
-                    unsure: METRICS_INTERVAL,
+                let observation = Observation {
+                    time: reached,
+                    uncertainty: METRICS_INTERVAL,
                     seq,
                 };
                 milestones.extend(member.record_milestone(id, milestone, observation));
@@ -104,18 +106,18 @@ impl ClusterState {
             && current.leader != MemberId::NONE
         {
             self.terms.push(LeaderTerm {
-                from: time,
+                start: time,
                 leader: MemberId::NONE,
                 term: current.term,
             });
         }
     }
 
-    fn apply_status(&mut self, node: &str, status: &MemberStatus, observation: Sight) {
+    fn apply_status(&mut self, node: &str, status: &MemberStatus, observation: Observation) {
         self.node_mut(node).last_status = Some(status.clone());
-        self.detect_new_term(status, observation.at);
+        self.detect_new_term(status, observation.time);
         self.record_leader_report(status, observation);
-        self.end_downtimes(node, observation.at);
+        self.end_downtimes(node, observation.time);
     }
 
     fn detect_new_term(&mut self, status: &MemberStatus, time: Stamp) {
@@ -125,28 +127,28 @@ impl ClusterState {
         });
         if is_new && status.knows_leader() {
             self.terms.push(LeaderTerm {
-                from: time,
+                start: time,
                 leader: status.leader,
                 term: status.term,
             });
         }
     }
 
-    fn record_leader_report(&mut self, status: &MemberStatus, observation: Sight) {
+    fn record_leader_report(&mut self, status: &MemberStatus, observation: Observation) {
         let previous = self
-            .leaders
+            .leader_reports
             .iter()
-            .rfind(|report| report.member == status.id);
+            .rfind(|report| report.reporter == status.id);
         if previous.is_some_and(|previous| {
             previous.term == status.term && previous.leader == status.leader
         }) {
             return;
         }
 
-        self.leaders.push(LeaderReport {
-            at: observation.at,
+        self.leader_reports.push(LeaderReport {
+            time: observation.time,
             seq: observation.seq,
-            member: status.id,
+            reporter: status.id,
             term: status.term,
             leader: status.leader,
         });
@@ -154,23 +156,27 @@ impl ClusterState {
 
     /// An answer from before a member was released does not show that it has recovered.
     fn end_downtimes(&mut self, node: &str, answered: Stamp) {
-        for downtime in &mut self.downs {
+        for downtime in &mut self.downtimes {
             let was_released = downtime
-                .told_back
+                .released
                 .is_some_and(|released| released < answered);
             if downtime.node == node && was_released {
-                downtime.back.get_or_insert(answered);
+                downtime.recovered.get_or_insert(answered);
             }
         }
     }
 
-    fn detect_caught_up(&mut self, status: &MemberStatus, observation: Sight) -> Option<Event> {
-        if !status.learner || !etcd::is_in_sync(status.index, self.highest_voter_index()?) {
+    fn detect_caught_up(
+        &mut self,
+        status: &MemberStatus,
+        observation: Observation,
+    ) -> Option<Event> {
+        if !status.is_learner || !etcd::is_in_sync(status.raft_index, self.highest_voter_index()?) {
             return None;
         }
 
-        let member = self.lives.get_mut(&status.id)?;
-        member.record_milestone(status.id, Moment::CaughtUp, observation)
+        let member = self.members.get_mut(&status.id)?;
+        member.record_milestone(status.id, MemberMilestone::CaughtUp, observation)
     }
 
     /// Stands for the Raft index of the leader.
@@ -178,31 +184,36 @@ impl ClusterState {
         self.nodes
             .values()
             .filter_map(|node| node.last_status.as_ref())
-            .filter(|status| !status.learner && status.index > 0)
-            .map(|status| status.index)
+            .filter(|status| !status.is_learner && status.raft_index > 0)
+            .map(|status| status.raft_index)
             .max()
     }
 
-    fn apply_member_list(&mut self, node: &str, list: &[Member], observation: Sight) -> Vec<Event> {
+    fn apply_member_list(
+        &mut self,
+        node: &str,
+        list: &[Member],
+        observation: Observation,
+    ) -> Vec<Event> {
         let mut milestones = Vec::new();
         for member in list {
             milestones.extend(self.apply_list_entry(member, observation));
         }
 
         self.node_mut(node).last_list = Some(list.to_vec());
-        self.last_known_list = self.newest_list().cloned().unwrap_or_default();
+        self.last_known_list = self.newest_member_list().cloned().unwrap_or_default();
 
         milestones.extend(self.detect_removals(observation));
         milestones
     }
 
-    fn apply_list_entry(&mut self, member: &Member, observation: Sight) -> Vec<Event> {
+    fn apply_list_entry(&mut self, member: &Member, observation: Observation) -> Vec<Event> {
         let node = self.guess_node_of(member).map(str::to_owned);
-        let history = self.lives.entry(member.id).or_default();
+        let history = self.members.entry(member.id).or_default();
         if node.is_some() {
             history.node = node;
         }
-        if member.started() {
+        if member.has_started() {
             history.set_name(&member.name);
         }
 
@@ -213,7 +224,7 @@ impl ClusterState {
     }
 
     /// A member is removed once no member lists it.
-    fn detect_removals(&mut self, observation: Sight) -> Vec<Event> {
+    fn detect_removals(&mut self, observation: Observation) -> Vec<Event> {
         let listed: BTreeSet<MemberId> = self
             .nodes
             .values()
@@ -222,19 +233,21 @@ impl ClusterState {
             .map(|member| member.id)
             .collect();
 
-        self.lives
+        self.members
             .iter_mut()
             .filter(|(id, _)| !listed.contains(id))
-            .filter_map(|(id, member)| member.record_milestone(*id, Moment::Removed, observation))
+            .filter_map(|(id, member)| {
+                member.record_milestone(*id, MemberMilestone::Removed, observation)
+            })
             .collect()
     }
 
     fn update_connections(&mut self, id: MemberId, peers: &[MemberId], time: Stamp) {
         self.active_peers.insert(id, peers.to_vec());
 
-        let since = Since {
-            at: time,
-            begin_seen: self.connections.contains_key(&id),
+        let since = ObservedSince {
+            time,
+            is_start_observed: self.connections.contains_key(&id),
         };
         let connections = self.connections.entry(id).or_default();
         connections.retain(|peer, _| peers.contains(peer));
@@ -244,19 +257,24 @@ impl ClusterState {
     }
 
     /// The milestone that the connections show for a member that was added as a learner, and when it was reached.
-    fn connection_milestone(&self, id: MemberId, now: Stamp) -> Option<(Moment, Stamp)> {
-        let member = self.lives.get(&id)?;
-        if !member.is_listed() || !member.has_reached(Moment::Announced) {
+    fn connection_milestone(&self, id: MemberId, now: Stamp) -> Option<(MemberMilestone, Stamp)> {
+        let member = self.members.get(&id)?;
+        if !member.is_listed() || !member.has_reached(MemberMilestone::Announced) {
             return None;
         }
 
-        match member.sight(Moment::PeerActive) {
-            None if self.are_all_voters_connected_to(id) => Some((Moment::PeerActive, now)),
+        match member.observation_of(MemberMilestone::PeerActive) {
+            None if self.are_all_voters_connected_to(id) => {
+                Some((MemberMilestone::PeerActive, now))
+            }
             Some(active)
-                if member.has_reached(Moment::Promoted)
-                    && now.since(active.at) >= CONNECTED_FOR =>
+                if member.has_reached(MemberMilestone::Promoted)
+                    && now.since(active.time) >= MIN_CONNECTION_AGE =>
             {
-                Some((Moment::GatePassed, active.at.after(CONNECTED_FOR)))
+                Some((
+                    MemberMilestone::GatePassed,
+                    active.time.after(MIN_CONNECTION_AGE),
+                ))
             }
             _ => None,
         }
@@ -264,7 +282,7 @@ impl ClusterState {
 
     fn are_all_voters_connected_to(&self, peer: MemberId) -> bool {
         let mut other_voters = self
-            .lives
+            .members
             .iter()
             .filter(|(id, member)| **id != peer && member.is_voter());
         other_voters.all(|(id, _)| {
@@ -276,20 +294,20 @@ impl ClusterState {
 }
 
 /// The milestones that an entry of a member list shows, given what is known of the member.
-fn milestones_shown_by(member: &Member, history: &Life) -> Vec<Moment> {
+fn milestones_shown_by(member: &Member, history: &MemberHistory) -> Vec<MemberMilestone> {
     let mut milestones = Vec::new();
-    if history.moments.is_empty() {
-        milestones.push(if member.learner {
-            Moment::Announced
+    if history.milestones.is_empty() {
+        milestones.push(if member.is_learner {
+            MemberMilestone::Announced
         } else {
-            Moment::Founded
+            MemberMilestone::Founded
         });
     }
-    if member.started() {
-        milestones.push(Moment::Started);
+    if member.has_started() {
+        milestones.push(MemberMilestone::Started);
     }
-    if !member.learner && history.has_reached(Moment::Announced) {
-        milestones.push(Moment::Promoted);
+    if !member.is_learner && history.has_reached(MemberMilestone::Announced) {
+        milestones.push(MemberMilestone::Promoted);
     }
     milestones
 }
@@ -297,7 +315,7 @@ fn milestones_shown_by(member: &Member, history: &Life) -> Vec<Moment> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::event::Entry;
+    use crate::event::EventRecord;
     use crate::state::fixture::{at_seconds, empty_sample};
 
     fn voter(id: u64, name: &str) -> Member {
@@ -310,7 +328,7 @@ mod tests {
 
     fn learner(id: u64, name: &str) -> Member {
         Member {
-            learner: true,
+            is_learner: true,
             ..voter(id, name)
         }
     }
@@ -318,7 +336,7 @@ mod tests {
     fn list_sample(members: &[Member]) -> EtcdSample {
         EtcdSample {
             members: Some(members.to_vec()),
-            gap_ms: Some(50),
+            ms_since_last_list: Some(50),
             ..empty_sample(Stamp::now())
         }
     }
@@ -327,9 +345,9 @@ mod tests {
     fn status_sample(id: u64, index: u64, term: u64) -> EtcdSample {
         let status = MemberStatus {
             id: MemberId(id),
-            index,
+            raft_index: index,
             term,
-            learner: id == 2,
+            is_learner: id == 2,
             leader: MemberId(1),
             ..MemberStatus::default()
         };
@@ -340,11 +358,11 @@ mod tests {
     }
 
     /// The member, its milestone, and the second in which it was observed.
-    fn milestone_of(event: &Event) -> (u64, Moment, u64) {
-        let Event::Member {
+    fn milestone_of(event: &Event) -> (u64, MemberMilestone, u64) {
+        let Event::MemberMilestone {
             id,
-            moment: milestone,
-            seen: observed_at,
+            milestone,
+            observed_at,
             ..
         } = event
         else {
@@ -361,9 +379,9 @@ mod tests {
     }
 
     impl Recorder {
-        fn add_sample(&mut self, node: &str, sample: &EtcdSample) -> Vec<(u64, Moment)> {
+        fn add_sample(&mut self, node: &str, sample: &EtcdSample) -> Vec<(u64, MemberMilestone)> {
             self.seq += 1;
-            let events = self.cluster.sample(self.seq, node, sample);
+            let events = self.cluster.apply_sample(self.seq, node, sample);
             events
                 .iter()
                 .map(milestone_of)
@@ -371,11 +389,16 @@ mod tests {
                 .collect()
         }
 
-        fn add_list(&mut self, node: &str, members: &[Member]) -> Vec<(u64, Moment)> {
+        fn add_list(&mut self, node: &str, members: &[Member]) -> Vec<(u64, MemberMilestone)> {
             self.add_sample(node, &list_sample(members))
         }
 
-        fn add_peers(&mut self, second: u64, node: &str, peers: &[u64]) -> Vec<(u64, Moment, u64)> {
+        fn add_peers(
+            &mut self,
+            second: u64,
+            node: &str,
+            peers: &[u64],
+        ) -> Vec<(u64, MemberMilestone, u64)> {
             self.seq += 1;
             let metrics = EtcdMetrics {
                 active_peers: peers.iter().copied().map(MemberId).collect(),
@@ -383,7 +406,7 @@ mod tests {
             };
             let events = self
                 .cluster
-                .metrics(self.seq, node, at_seconds(second), &metrics);
+                .apply_metrics(self.seq, node, at_seconds(second), &metrics);
             events.iter().map(milestone_of).collect()
         }
     }
@@ -398,20 +421,33 @@ mod tests {
 
         assert_eq!(
             recorder.add_list("a", &alone),
-            [(1, Moment::Founded), (1, Moment::Started)]
+            [(1, MemberMilestone::Founded), (1, MemberMilestone::Started)]
         );
-        assert_eq!(recorder.add_list("a", &announced), [(2, Moment::Announced)]);
-        assert_eq!(recorder.add_list("a", &started), [(2, Moment::Started)]);
-        assert_eq!(recorder.add_list("b", &promoted), [(2, Moment::Promoted)]);
+        assert_eq!(
+            recorder.add_list("a", &announced),
+            [(2, MemberMilestone::Announced)]
+        );
+        assert_eq!(
+            recorder.add_list("a", &started),
+            [(2, MemberMilestone::Started)]
+        );
+        assert_eq!(
+            recorder.add_list("b", &promoted),
+            [(2, MemberMilestone::Promoted)]
+        );
         assert_eq!(recorder.add_list("a", &promoted), []);
         assert_eq!(
             recorder.add_list("a", &alone),
             [],
             "b's list still holds it"
         );
-        assert_eq!(recorder.add_list("b", &alone), [(2, Moment::Removed)]);
+        assert_eq!(
+            recorder.add_list("b", &alone),
+            [(2, MemberMilestone::Removed)]
+        );
 
-        let promotion = recorder.cluster.lives[&MemberId(2)].sight(Moment::Promoted);
+        let promotion =
+            recorder.cluster.members[&MemberId(2)].observation_of(MemberMilestone::Promoted);
         assert_eq!(promotion.map(|observation| observation.seq), Some(4));
     }
 
@@ -428,7 +464,10 @@ mod tests {
             "b's list still holds it"
         );
         assert_eq!(recorder.add_sample("b", &empty_sample(Stamp::now())), []);
-        assert_eq!(recorder.add_list("a", &both[..1]), [(2, Moment::Removed)]);
+        assert_eq!(
+            recorder.add_list("a", &both[..1]),
+            [(2, MemberMilestone::Removed)]
+        );
     }
 
     #[test]
@@ -447,13 +486,13 @@ mod tests {
         for (node, id) in [("a", 1), ("b", 2)] {
             let status = MemberStatus {
                 id: MemberId(id),
-                index: 100,
+                raft_index: 100,
                 term: 2,
                 leader: MemberId(1),
                 ..MemberStatus::default()
             };
             let sample = EtcdSample {
-                seen: at_seconds(1),
+                observed_at: at_seconds(1),
                 status: Some(status),
                 ..list_sample(&[voter(1, "a"), learner(2, "b")])
             };
@@ -463,20 +502,21 @@ mod tests {
         assert_eq!(recorder.add_peers(2, "a", &[]), []);
         assert_eq!(
             recorder.add_peers(3, "a", &[2]),
-            [(2, Moment::PeerActive, 3)]
+            [(2, MemberMilestone::PeerActive, 3)]
         );
         assert_eq!(recorder.add_peers(9, "b", &[]), [], "it is not a voter yet");
 
         let promoted = EtcdSample {
-            seen: at_seconds(10),
+            observed_at: at_seconds(10),
             ..list_sample(&[voter(1, "a"), voter(2, "b")])
         };
         recorder.add_sample("a", &promoted);
         assert_eq!(recorder.add_peers(11, "b", &[]).len(), 1);
 
-        let gate = recorder.cluster.lives[&MemberId(2)].sight(Moment::GatePassed);
+        let gate =
+            recorder.cluster.members[&MemberId(2)].observation_of(MemberMilestone::GatePassed);
         assert_eq!(
-            gate.map(|observation| observation.at.mono),
+            gate.map(|observation| observation.time.mono),
             Some(at_seconds(8).mono),
             "5 s after the connection"
         );
@@ -491,15 +531,15 @@ mod tests {
         assert_eq!(recorder.add_sample("b", &status_sample(2, 899, 2)), []);
         assert_eq!(
             recorder.add_sample("b", &status_sample(2, 900, 2)),
-            [(2, Moment::CaughtUp)]
+            [(2, MemberMilestone::CaughtUp)]
         );
         assert_eq!(recorder.add_sample("b", &status_sample(2, 950, 3)), []);
 
         let reports: Vec<(u64, u64)> = recorder
             .cluster
-            .leaders
+            .leader_reports
             .iter()
-            .map(|report| (report.member.0, report.term))
+            .map(|report| (report.reporter.0, report.term))
             .collect();
         assert_eq!(reports, [(1, 2), (2, 2), (2, 3)]);
     }
@@ -520,8 +560,8 @@ mod tests {
         ] {
             let status = MemberStatus {
                 id: MemberId(id),
-                cluster: MemberId(cluster_id),
-                index,
+                cluster_id: MemberId(cluster_id),
+                raft_index: index,
                 term: index,
                 ..MemberStatus::default()
             };
@@ -529,18 +569,20 @@ mod tests {
                 status: Some(status),
                 ..list_sample(&members)
             };
-            cluster.sample(1, node, &sample);
+            cluster.apply_sample(1, node, &sample);
         }
-        assert_eq!(cluster.newest_list().map(Vec::len), Some(3));
+        assert_eq!(cluster.newest_member_list().map(Vec::len), Some(3));
 
         for node in ["a", "b", "c"] {
-            cluster.lose(node, "its agent was lost");
+            cluster.mark_lost(node, "its agent was lost");
         }
         assert!(
-            cluster.newest_list().is_some_and(|list| !list.is_empty()),
+            cluster
+                .newest_member_list()
+                .is_some_and(|list| !list.is_empty()),
             "the last known list"
         );
-        assert_eq!(ClusterState::default().newest_list(), None);
+        assert_eq!(ClusterState::default().newest_member_list(), None);
     }
 
     #[test]
@@ -561,15 +603,15 @@ mod tests {
             ..list_sample(&[member])
         };
 
-        for event in cluster.sample(1, "cp-1", &sample) {
-            cluster.apply(&Entry {
+        for event in cluster.apply_sample(1, "cp-1", &sample) {
+            cluster.apply(&EventRecord {
                 seq: 2,
-                at: Stamp::now(),
+                time: Stamp::now(),
                 event,
             });
         }
 
-        assert_eq!(cluster.voting(), ["cp-1".to_owned()].into());
+        assert_eq!(cluster.voter_nodes(), ["cp-1".to_owned()].into());
         assert_eq!(cluster.leader_at(Stamp::now()).as_deref(), Some("cp-1"));
     }
 }

@@ -6,9 +6,10 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use super::bounded::push_bounded;
-use super::{KubeadmRun, Stretch};
+use super::{JoinSpan, KubeadmRun};
 use crate::event::{
-    Entry, EtcdMetrics, EtcdSample, EtcdWord, Member, MemberId, MemberStatus, Notice, Work,
+    EtcdLogMessage, EtcdMetrics, EtcdSample, EventRecord, Member, MemberId, MemberStatus, Notice,
+    Operation,
 };
 use crate::sys::clock::Stamp;
 
@@ -19,20 +20,17 @@ const MAX_KUBEADM_LINES: usize = 4_000;
 
 /// A value that a node reports with each sample, and since when it has not changed.
 #[derive(Clone, Debug)]
-// RENAME: StableValue
-pub struct Held<T> {
+pub struct StableValue<T> {
     pub value: T,
     /// When it was first reported.
     pub since: Stamp,
-    // RENAME: last_reported
-    pub last: Stamp,
+    pub last_reported: Stamp,
     /// The last event that shows it.
     pub seq: u64,
-    // RENAME: sample_count
-    pub samples: u32,
+    pub sample_count: u32,
 }
 
-impl<T> Held<T> {
+impl<T> StableValue<T> {
     /// The state after a sample has reported `value`: `previous` continues if its value is the same.
     fn update(
         previous: Option<Self>,
@@ -45,16 +43,16 @@ impl<T> Held<T> {
             Some(previous) if is_same(&previous.value, &value) => Self {
                 value,
                 since: previous.since,
-                last: time,
+                last_reported: time,
                 seq,
-                samples: previous.samples.saturating_add(1),
+                sample_count: previous.sample_count.saturating_add(1),
             },
             _ => Self {
                 value,
                 since: time,
-                last: time,
+                last_reported: time,
                 seq,
-                samples: 1,
+                sample_count: 1,
             },
         }
     }
@@ -62,8 +60,7 @@ impl<T> Held<T> {
 
 /// A point on a node's way into the cluster. Its etcd member has milestones of its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-// RENAME: NodeMilestone
-pub enum Step {
+pub enum NodeMilestone {
     KubeadmStarted,
     KubeadmFinished,
     /// The kubelet has its certificate.
@@ -73,7 +70,7 @@ pub enum Step {
     Ready,
 }
 
-impl Step {
+impl NodeMilestone {
     pub(super) fn from_notice(notice: &Notice) -> Option<Self> {
         match notice {
             Notice::KubeletCertificate => Some(Self::KubeletCertificate),
@@ -93,24 +90,20 @@ pub struct NodeState {
     pub(super) created: Option<Stamp>,
     /// When its container was running.
     up_since: Option<Stamp>,
-    // RENAME: is_removed
-    pub gone: bool,
+    pub is_removed: bool,
     /// Why joinder has no access to it, if so.
     pub(super) lost_reason: Option<String>,
     /// The operations on it, each with its start and duration.
-    // RENAME: operations
-    pub works: Vec<(Work, Stamp, Duration)>,
+    pub operations: Vec<(Operation, Stamp, Duration)>,
     /// Each with the number of the event that shows it.
-    // RENAME: milestones
-    pub moments: Vec<(Step, Stamp, u64)>,
+    pub milestones: Vec<(NodeMilestone, Stamp, u64)>,
 
     /// Whether its member is sampled, also if no sample has come. Only control planes and nodes of an etcd without Kubernetes are.
     pub has_member: bool,
     /// The member list as its member holds it; `None` while the member returns none.
-    // RENAME: member_list
-    pub list: Option<Held<Vec<Member>>>,
+    pub member_list: Option<StableValue<Vec<Member>>>,
     /// Its member's status; `None` while the member does not answer.
-    pub status: Option<Held<MemberStatus>>,
+    pub status: Option<StableValue<MemberStatus>>,
     pub(super) last_sample: Option<EtcdSample>,
     /// The last status of its member, however old.
     pub(super) last_status: Option<MemberStatus>,
@@ -120,29 +113,22 @@ pub struct NodeState {
     pub metrics: Option<(Stamp, EtcdMetrics)>,
     has_ever_answered: bool,
     /// When its member did not answer after it had answered before; without an end while that lasts.
-    // RENAME: outages
-    pub silent: Vec<(Stamp, Option<Stamp>)>,
+    pub outages: Vec<(Stamp, Option<Stamp>)>,
     /// When its etcd process last started.
-    // RENAME: etcd_started
-    pub etcd_runs: Option<Stamp>,
+    pub etcd_started: Option<Stamp>,
     /// According to etcd's log.
     etcd_processes: Vec<EtcdProcess>,
 
-    // RENAME: kubeadm_runs
-    pub kubeadm: Vec<KubeadmRun>,
+    pub kubeadm_runs: Vec<KubeadmRun>,
     /// Whether a `kubeadm join` is running on it.
-    // RENAME: is_joining
-    pub joining: bool,
-    // RENAME: last_join_ended
-    pub joined: Option<Stamp>,
+    pub is_joining: bool,
+    pub last_join_ended: Option<Stamp>,
     /// The last lines that kubeadm printed on it.
-    // RENAME: kubeadm_lines
-    pub lines: VecDeque<(Stamp, String)>,
+    pub kubeadm_lines: VecDeque<(Stamp, String)>,
     /// When the newest of the dropped lines was printed.
-    // RENAME: lines_dropped_until
-    pub lines_dropped: Option<Stamp>,
+    pub lines_dropped_until: Option<Stamp>,
     /// How the time of its joins was spent, each span with the number of its event; the whole join comes after its parts.
-    pub spans: Vec<(Stretch, u64)>,
+    pub spans: Vec<(JoinSpan, u64)>,
 }
 
 /// An etcd process, until it serves clients.
@@ -158,8 +144,7 @@ struct EtcdProcess {
 #[derive(Clone, Copy, Debug)]
 pub enum Activity<'a> {
     /// Its container exists, containerd does not answer yet.
-    // RENAME: Booting
-    Boots,
+    Booting,
     /// It is ready for use.
     Up,
     /// kubeadm runs, or was the last command that ran.
@@ -169,7 +154,7 @@ pub enum Activity<'a> {
 impl Activity<'_> {
     pub fn is_busy(&self) -> bool {
         match self {
-            Self::Boots => true,
+            Self::Booting => true,
             Self::Up => false,
             Self::Kubeadm(run) => run.ended.is_none(),
         }
@@ -179,7 +164,7 @@ impl Activity<'_> {
 impl fmt::Display for Activity<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let run = match self {
-            Self::Boots => return f.write_str("boots"),
+            Self::Booting => return f.write_str("boots"),
             Self::Up => return f.write_str("up"),
             Self::Kubeadm(run) => run,
         };
@@ -197,7 +182,7 @@ impl fmt::Display for Activity<'_> {
 impl NodeState {
     /// What it is doing, and since when.
     pub fn activity(&self) -> Option<(Activity<'_>, Stamp)> {
-        if let Some(run) = self.kubeadm.last() {
+        if let Some(run) = self.kubeadm_runs.last() {
             let phase_start = run.phases.last().map(|(_, start)| *start);
             let since = run.ended.or(phase_start).unwrap_or(run.began);
             return Some((Activity::Kubeadm(run), since));
@@ -205,14 +190,13 @@ impl NodeState {
 
         match self.up_since {
             Some(since) => Some((Activity::Up, since)),
-            None => Some((Activity::Boots, self.created?)),
+            None => Some((Activity::Booting, self.created?)),
         }
     }
 
     /// The time of all operations of one kind on it; `None` if there was none.
-    // RENAME: total_duration
-    pub fn took(&self, operation: Work) -> Option<Duration> {
-        self.works
+    pub fn total_duration(&self, operation: Operation) -> Option<Duration> {
+        self.operations
             .iter()
             .filter(|(kind, ..)| *kind == operation)
             .map(|(.., duration)| *duration)
@@ -220,8 +204,7 @@ impl NodeState {
     }
 
     /// When its etcd did not serve clients because of the publish timeout.
-    // RENAME: publish_delays
-    pub fn late(&self, now: Stamp) -> impl Iterator<Item = (Stamp, Stamp)> {
+    pub fn publish_delays(&self, now: Stamp) -> impl Iterator<Item = (Stamp, Stamp)> {
         self.etcd_processes
             .iter()
             .filter(|process| process.had_publish_timeout)
@@ -237,14 +220,14 @@ impl NodeState {
     pub(super) fn cluster_id(&self) -> MemberId {
         self.last_status
             .as_ref()
-            .map_or(MemberId::NONE, |status| status.cluster)
+            .map_or(MemberId::NONE, |status| status.cluster_id)
     }
 
     /// The Raft term and index of its member, which order members by how far they are.
     pub(super) fn raft_position(&self) -> (u64, u64) {
         self.last_status
             .as_ref()
-            .map_or((0, 0), |status| (status.term, status.index))
+            .map_or((0, 0), |status| (status.term, status.raft_index))
     }
 
     /// A new container replaces an earlier one of this name; only the history stays.
@@ -254,13 +237,13 @@ impl NodeState {
             address: Some(address),
             up_since: Some(up_since),
             created: old.created,
-            works: old.works,
-            moments: old.moments,
-            silent: old.silent,
+            operations: old.operations,
+            milestones: old.milestones,
+            outages: old.outages,
             etcd_processes: old.etcd_processes,
-            kubeadm: old.kubeadm,
-            lines: old.lines,
-            lines_dropped: old.lines_dropped,
+            kubeadm_runs: old.kubeadm_runs,
+            kubeadm_lines: old.kubeadm_lines,
+            lines_dropped_until: old.lines_dropped_until,
             spans: old.spans,
             ..Self::default()
         };
@@ -268,48 +251,53 @@ impl NodeState {
 
     /// The history of its member stays.
     pub(super) fn mark_removed(&mut self) {
-        self.gone = true;
+        self.is_removed = true;
         self.last_list = None;
         self.last_sample = None;
         self.lost_reason = None;
     }
 
     pub(super) fn record_kubeadm_start(&mut self, command: &str, time: Stamp, seq: u64) {
-        self.joining = command == "join";
-        self.kubeadm.push(KubeadmRun::new(command, time));
-        self.moments.push((Step::KubeadmStarted, time, seq));
+        self.is_joining = command == "join";
+        self.kubeadm_runs.push(KubeadmRun::new(command, time));
+        self.milestones
+            .push((NodeMilestone::KubeadmStarted, time, seq));
     }
 
     pub(super) fn record_kubeadm_line(&mut self, time: Stamp, line: &str) {
-        if let Some(run) = self.kubeadm.last_mut() {
+        if let Some(run) = self.kubeadm_runs.last_mut() {
             run.record_line(time, line);
         }
 
-        let dropped = push_bounded(&mut self.lines, (time, line.to_owned()), MAX_KUBEADM_LINES);
+        let dropped = push_bounded(
+            &mut self.kubeadm_lines,
+            (time, line.to_owned()),
+            MAX_KUBEADM_LINES,
+        );
         if let Some((printed, _)) = dropped {
-            self.lines_dropped = Some(printed);
+            self.lines_dropped_until = Some(printed);
         }
     }
 
-    pub(super) fn record_kubeadm_end(&mut self, entry: &Entry) {
-        self.moments
-            .push((Step::KubeadmFinished, entry.at, entry.seq));
-        if self.joining {
-            self.joining = false;
-            self.joined = Some(entry.at);
+    pub(super) fn record_kubeadm_end(&mut self, entry: &EventRecord) {
+        self.milestones
+            .push((NodeMilestone::KubeadmFinished, entry.time, entry.seq));
+        if self.is_joining {
+            self.is_joining = false;
+            self.last_join_ended = Some(entry.time);
         }
     }
 
-    pub(super) fn record_etcd_log(&mut self, message: EtcdWord, time: Stamp) {
+    pub(super) fn record_etcd_log(&mut self, message: EtcdLogMessage, time: Stamp) {
         let has_room = self.etcd_processes.len() < MAX_ETCD_PROCESSES;
         match (message, self.etcd_processes.last_mut()) {
-            (EtcdWord::Starting, _) if has_room => self.etcd_processes.push(EtcdProcess {
+            (EtcdLogMessage::Starting, _) if has_room => self.etcd_processes.push(EtcdProcess {
                 began: time,
                 had_publish_timeout: false,
                 serving_since: None,
             }),
-            (EtcdWord::PublishFailed, Some(process)) => process.had_publish_timeout = true,
-            (EtcdWord::Serving, Some(process)) => {
+            (EtcdLogMessage::PublishFailed, Some(process)) => process.had_publish_timeout = true,
+            (EtcdLogMessage::Serving, Some(process)) => {
                 process.serving_since.get_or_insert(time);
             }
             _ => {}
@@ -326,24 +314,24 @@ impl NodeState {
         self.track_outages(sample);
         self.has_ever_answered |= sample.status.is_some();
 
-        let previous_list = self.list.take();
+        let previous_list = self.member_list.take();
         if let Some(list) = &sample.members {
-            self.list = Some(Held::update(
+            self.member_list = Some(StableValue::update(
                 previous_list,
                 list.clone(),
                 PartialEq::eq,
-                sample.seen,
+                sample.observed_at,
                 seq,
             ));
         }
 
         let previous_status = self.status.take();
         if let Some(status) = &sample.status {
-            self.status = Some(Held::update(
+            self.status = Some(StableValue::update(
                 previous_status,
                 status.clone(),
                 is_same_status,
-                sample.seen,
+                sample.observed_at,
                 seq,
             ));
         }
@@ -351,11 +339,13 @@ impl NodeState {
 
     fn track_outages(&mut self, sample: &EtcdSample) {
         let answers = sample.members.is_some() || sample.status.is_some();
-        let ongoing_outage = self.silent.last_mut().filter(|(_, end)| end.is_none());
+        let ongoing_outage = self.outages.last_mut().filter(|(_, end)| end.is_none());
 
         match ongoing_outage {
-            Some((_, end)) if answers => *end = Some(sample.seen),
-            None if !answers && self.has_ever_answered => self.silent.push((sample.seen, None)),
+            Some((_, end)) if answers => *end = Some(sample.observed_at),
+            None if !answers && self.has_ever_answered => {
+                self.outages.push((sample.observed_at, None))
+            }
             _ => {}
         }
     }
@@ -363,5 +353,5 @@ impl NodeState {
 
 /// Ignores indexes and sizes, which grow all the time.
 fn is_same_status(old: &MemberStatus, new: &MemberStatus) -> bool {
-    old.cluster == new.cluster && old.has_same_raft_role(new)
+    old.cluster_id == new.cluster_id && old.has_same_raft_role(new)
 }

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use super::Seen;
+use super::ExplainedVerdict;
 use super::bounded::push_bounded;
 use crate::event::{Outcome, TaskPlan, Verdict};
 use crate::sys::clock::Stamp;
@@ -11,18 +11,15 @@ use crate::sys::clock::Stamp;
 const MAX_LAST_LINES: usize = 20;
 
 #[derive(Clone, Debug)]
-// RENAME: TaskRecord
-pub struct Task {
+pub struct TaskRecord {
     pub plan: TaskPlan,
     pub state: TaskState,
     /// The verdicts on its expectations.
-    pub verdicts: Vec<Seen>,
+    pub verdicts: Vec<ExplainedVerdict>,
     /// The end of its output.
-    // RENAME: last_lines
-    pub tail: VecDeque<String>,
+    pub last_lines: VecDeque<String>,
     /// When it began and ended, if known.
-    // RENAME: run_time
-    pub ran: Option<(Stamp, Option<Stamp>)>,
+    pub run_time: Option<(Stamp, Option<Stamp>)>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,32 +31,35 @@ pub enum TaskState {
     Ended {
         outcome: Outcome,
         /// Whether this makes the case fail.
-        // RENAME: counts_as_failure
-        counts: bool,
-        // RENAME: duration
-        took: Duration,
+        counts_as_failure: bool,
+        duration: Duration,
     },
 }
 
-impl Task {
+impl TaskRecord {
     pub(super) fn new(plan: TaskPlan) -> Self {
         Self {
             plan,
             state: TaskState::Waiting,
             verdicts: Vec::new(),
-            tail: VecDeque::new(),
-            ran: None,
+            last_lines: VecDeque::new(),
+            run_time: None,
         }
     }
 
     /// Whether it makes the case fail.
     pub fn failed(&self) -> bool {
-        matches!(self.state, TaskState::Ended { counts: true, .. })
+        matches!(
+            self.state,
+            TaskState::Ended {
+                counts_as_failure: true,
+                ..
+            }
+        )
     }
 
     /// Whether it was stopped before its end, or has not ended.
-    // RENAME: is_unfinished
-    pub fn stopped(&self) -> bool {
+    pub fn is_unfinished(&self) -> bool {
         match &self.state {
             TaskState::Waiting | TaskState::Running { .. } => true,
             TaskState::Ended { outcome, .. } => *outcome == Outcome::Stopped,
@@ -67,14 +67,18 @@ impl Task {
     }
 
     /// Whether it has ended without making the case fail, whatever its verdicts are.
-    // RENAME: ignores_failures
-    pub fn forgiven(&self) -> bool {
-        matches!(self.state, TaskState::Ended { counts: false, .. })
+    pub fn ignores_failures(&self) -> bool {
+        matches!(
+            self.state,
+            TaskState::Ended {
+                counts_as_failure: false,
+                ..
+            }
+        )
     }
 
     /// Why its step failed, if it did.
-    // RENAME: step_error
-    pub fn trouble(&self) -> Option<String> {
+    pub fn step_error(&self) -> Option<String> {
         let TaskState::Ended { outcome, .. } = &self.state else {
             return None;
         };
@@ -86,7 +90,7 @@ impl Task {
 
     pub(super) fn start(&mut self, time: Stamp) {
         self.state = TaskState::Running { began: time };
-        self.ran = Some((time, None));
+        self.run_time = Some((time, None));
     }
 
     pub(super) fn finish(
@@ -98,10 +102,10 @@ impl Task {
     ) {
         self.state = TaskState::Ended {
             outcome,
-            counts: counts_as_failure,
-            took: duration,
+            counts_as_failure,
+            duration,
         };
-        if let Some((_, ended)) = &mut self.ran {
+        if let Some((_, ended)) = &mut self.run_time {
             *ended = Some(time);
         }
     }
@@ -113,15 +117,14 @@ impl Task {
         } else {
             format!("{node}: {line}")
         };
-        push_bounded(&mut self.tail, line, MAX_LAST_LINES);
+        push_bounded(&mut self.last_lines, line, MAX_LAST_LINES);
     }
 
     /// If a verdict fails after the task's end, as for a fault that lasts until the run's end, the task counts as failed.
-    pub(super) fn record_verdict(&mut self, verdict: Seen) {
+    pub(super) fn record_verdict(&mut self, verdict: ExplainedVerdict) {
         if verdict.judgement.verdict == Verdict::Fail
             && let TaskState::Ended {
-                counts: counts_as_failure,
-                ..
+                counts_as_failure, ..
             } = &mut self.state
         {
             *counts_as_failure = true;

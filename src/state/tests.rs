@@ -4,7 +4,9 @@ use fastrand::Rng;
 
 use super::fixture::{at_seconds, empty_sample};
 use super::*;
-use crate::event::{Entry, EtcdMetrics, EtcdSample, Event, Member, MemberId, MemberStatus, Usage};
+use crate::event::{
+    EtcdMetrics, EtcdSample, Event, EventRecord, Member, MemberId, MemberStatus, ResourceUsage,
+};
 use crate::sys::clock::Stamp;
 
 const COMPONENTS: [&str; 4] = ["node", "etcd", "kube-apiserver", "kubelet"];
@@ -29,23 +31,23 @@ fn simulate_second(cluster: &mut ClusterState, second: u64) {
             id: MemberId(id),
             leader: MemberId(1),
             term: 2,
-            index: second * 20,
+            raft_index: second * 20,
             db_size: second << 12,
             ..Default::default()
         };
         let sample = EtcdSample {
             members: Some(member_list(5)),
             status: Some(status),
-            gap_ms: Some(100),
-            looks: 10,
-            missed: second % 2,
+            ms_since_last_list: Some(100),
+            samples_taken: 10,
+            samples_missed: second % 2,
             ..empty_sample(time)
         };
-        cluster.sample(second, &node, &sample);
+        cluster.apply_sample(second, &node, &sample);
 
         let metrics = EtcdMetrics {
             active_peers: (1..=5).filter(|peer| *peer != id).map(MemberId).collect(),
-            peer_sent: second * 999,
+            peer_sent_bytes: second * 999,
             db_size: second << 12,
             fsync_p99: Some(if second.is_multiple_of(2) {
                 0.001
@@ -54,28 +56,30 @@ fn simulate_second(cluster: &mut ClusterState, second: u64) {
             }),
             ..Default::default()
         };
-        cluster.metrics(second, &node, time, &metrics);
-        cluster.measures.metrics(&node, time, &metrics);
+        cluster.apply_metrics(second, &node, time, &metrics);
+        cluster.measurements.record_metrics(&node, time, &metrics);
 
-        let usage = Usage {
+        let usage = ResourceUsage {
             cpu_us: second * 12_345,
             rss: (second % 777) << 16,
             working_set: (second % 555) << 16,
             memory_peak: second << 10,
-            ..Usage::default()
+            ..ResourceUsage::default()
         };
         for component in COMPONENTS {
-            cluster.measures.used(&node, component, time, &usage);
+            cluster
+                .measurements
+                .record_usage(&node, component, time, &usage);
         }
 
         let event = Event::KubeadmLine {
             node,
-            seen: time,
+            observed_at: time,
             line: format!("line {second}"),
         };
-        cluster.apply(&Entry {
+        cluster.apply(&EventRecord {
             seq: second,
-            at: time,
+            time,
             event,
         });
     }
@@ -96,14 +100,14 @@ fn the_leader_of_a_new_cluster_counts_though_its_term_is_lower() {
             status: Some(status),
             ..empty_sample(at_seconds(second))
         };
-        cluster.sample(second, node, &sample);
+        cluster.apply_sample(second, node, &sample);
 
         assert_eq!(cluster.leader_at(at_seconds(second)).as_deref(), Some(node));
         assert_eq!(cluster.terms.last().map(|term| term.leader), Some(leader));
 
-        cluster.apply(&Entry {
+        cluster.apply(&EventRecord {
             seq: second,
-            at: at_seconds(second + 1),
+            time: at_seconds(second + 1),
             event: Event::Restored {},
         });
     }
@@ -128,9 +132,12 @@ fn an_hour_of_five_nodes_is_no_larger_than_half_an_hour() {
     );
     assert!(hour_size < 24 << 20, "{hour_size} characters");
 
-    let cpu = cluster
-        .measures
-        .of("etcd", Measure::Cpu, at_seconds(0), at_seconds(3_600));
+    let cpu = cluster.measurements.amounts_between(
+        "etcd",
+        Measure::Cpu,
+        at_seconds(0),
+        at_seconds(3_600),
+    );
     assert_eq!(
         cpu.get("cp-3"),
         Some(&(3_600 * 12_345)),
@@ -162,11 +169,11 @@ fn random_id(rng: &mut Rng) -> MemberId {
 fn random_status(rng: &mut Rng) -> MemberStatus {
     MemberStatus {
         id: random_id(rng),
-        cluster: random_id(rng),
+        cluster_id: random_id(rng),
         leader: random_id(rng),
         term: rng.u64(..),
-        index: rng.u64(..),
-        learner: rng.bool(),
+        raft_index: rng.u64(..),
+        is_learner: rng.bool(),
         ..Default::default()
     }
 }
@@ -178,7 +185,7 @@ fn random_members(rng: &mut Rng, name: &str) -> Vec<Member> {
             id: random_id(rng),
             name: if rng.bool() { "" } else { name }.to_owned(),
             peer_urls: vec![],
-            learner: rng.bool(),
+            is_learner: rng.bool(),
         });
     }
     members
@@ -186,13 +193,13 @@ fn random_members(rng: &mut Rng, name: &str) -> Vec<Member> {
 
 fn random_sample(rng: &mut Rng, node: &str, time: Stamp) -> EtcdSample {
     EtcdSample {
-        seen: time,
+        observed_at: time,
         status: rng.bool().then(|| random_status(rng)),
         members: rng.bool().then(|| random_members(rng, node)),
         error: rng.bool().then(|| "x".to_owned()),
-        gap_ms: rng.bool().then(|| rng.u64(..)),
-        looks: rng.u64(..9),
-        missed: rng.u64(..9),
+        ms_since_last_list: rng.bool().then(|| rng.u64(..)),
+        samples_taken: rng.u64(..9),
+        samples_missed: rng.u64(..9),
     }
 }
 
@@ -203,35 +210,39 @@ fn random_times_and_members_cause_no_panic() {
     for seq in 0..5_000 {
         let time = random_time(&mut rng, seq);
         let node = format!("cp-{}", rng.u8(..5));
-        cluster.sample(seq, &node, &random_sample(&mut rng, &node, time));
+        cluster.apply_sample(seq, &node, &random_sample(&mut rng, &node, time));
 
         let metrics = EtcdMetrics {
             active_peers: vec![random_id(&mut rng)],
-            peer_sent: rng.u64(..1 << 60),
+            peer_sent_bytes: rng.u64(..1 << 60),
             fsync_p99: Some(rng.f64() * 1e9),
             ..Default::default()
         };
-        cluster.metrics(seq, &node, time, &metrics);
-        cluster.measures.metrics(&node, time, &metrics);
+        cluster.apply_metrics(seq, &node, time, &metrics);
+        cluster.measurements.record_metrics(&node, time, &metrics);
 
-        let usage = Usage {
+        let usage = ResourceUsage {
             cpu_us: rng.u64(..1 << 60),
             rss: rng.u64(..),
-            ..Usage::default()
+            ..ResourceUsage::default()
         };
-        cluster.measures.used(&node, "etcd", time, &usage);
+        cluster
+            .measurements
+            .record_usage(&node, "etcd", time, &usage);
 
         cluster
-            .measures
-            .of("etcd", Measure::Cpu, time, at_seconds(seq));
-        cluster.measures.before("etcd", Measure::Rss, time);
-        cluster.measures.noise(at_seconds(0), time);
+            .measurements
+            .amounts_between("etcd", Measure::Cpu, time, at_seconds(seq));
+        cluster
+            .measurements
+            .values_before("etcd", Measure::Rss, time);
+        cluster.measurements.noise(at_seconds(0), time);
         cluster.leader_at(time);
-        cluster.newest_list();
+        cluster.newest_member_list();
         if rng.u8(..20) == 0 {
-            cluster.lose(&node, "lost");
+            cluster.mark_lost(&node, "lost");
         }
     }
 
-    assert!(!cluster.lives.is_empty());
+    assert!(!cluster.members.is_empty());
 }

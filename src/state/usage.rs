@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::series::Series;
-use crate::event::{EtcdMetrics, EtcdSample, Usage};
-use crate::sys::clock::{Stamp, human};
+use crate::event::{EtcdMetrics, EtcdSample, ResourceUsage};
+use crate::sys::clock::{Stamp, human_duration};
 use crate::sys::time_range::TimeRange;
 
 /// Measured times are unreliable if more samples were missed: on 2 cores, about 5 % are while others join.
@@ -23,8 +23,7 @@ pub enum Measure {
     /// Memory without inactive page cache (the kubelet's working set), in bytes.
     WorkingSet,
     /// In bytes.
-    // RENAME: PeakMemory
-    Peak,
+    PeakMemory,
     /// Bytes sent to and received from peers, a counter.
     PeerBytes,
     /// Size of the database in bytes.
@@ -69,37 +68,40 @@ struct SampleCounts {
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct LatestUsage {
-    // RENAME: observed_at
-    pub seen: Stamp,
-    pub usage: Usage,
+    pub observed_at: Stamp,
+    pub usage: ResourceUsage,
     /// CPU time per elapsed time since the previous measurement, so 1 is one full core; `None` for the first.
     pub cores: Option<f64>,
 }
 
 impl LatestUsage {
     /// How many cores were used from this measurement to the next; `None` if the component restarted, or no time has passed.
-    fn cores_until(&self, time: Stamp, next: &Usage) -> Option<f64> {
-        if time <= self.seen {
+    fn cores_until(&self, time: Stamp, next: &ResourceUsage) -> Option<f64> {
+        if time <= self.observed_at {
             return None;
         }
 
         let cpu_time = Duration::from_micros(next.cpu_us.checked_sub(self.usage.cpu_us)?);
-        Some(cpu_time.as_secs_f64() / time.since(self.seen).as_secs_f64())
+        Some(cpu_time.as_secs_f64() / time.since(self.observed_at).as_secs_f64())
     }
 }
 
 /// Why measured times are unreliable.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Noise {
-    // RENAME: description
-    pub words: String,
+    pub description: String,
     /// Whether a slow disk may explain long times. If not, only samples were missed.
     pub slow_disk: bool,
 }
 
 impl Measurements {
-    // RENAME: record_usage
-    pub fn used(&mut self, node: &str, component: &str, time: Stamp, usage: &Usage) {
+    pub fn record_usage(
+        &mut self,
+        node: &str,
+        component: &str,
+        time: Stamp,
+        usage: &ResourceUsage,
+    ) {
         let components = self.latest_usage.entry(node.to_owned()).or_default();
         let cores = components
             .get(component)
@@ -107,7 +109,7 @@ impl Measurements {
         components.insert(
             component.to_owned(),
             LatestUsage {
-                seen: time,
+                observed_at: time,
                 usage: *usage,
                 cores,
             },
@@ -118,7 +120,7 @@ impl Measurements {
         for (measure, bytes) in [
             (Measure::Rss, usage.rss),
             (Measure::WorkingSet, usage.working_set),
-            (Measure::Peak, usage.memory_peak),
+            (Measure::PeakMemory, usage.memory_peak),
         ] {
             // the kernel reports 0 for values that it does not know
             if bytes > 0 {
@@ -127,9 +129,10 @@ impl Measurements {
         }
     }
 
-    // RENAME: record_metrics
-    pub fn metrics(&mut self, node: &str, time: Stamp, metrics: &EtcdMetrics) {
-        let peer_bytes = metrics.peer_sent.saturating_add(metrics.peer_received);
+    pub fn record_metrics(&mut self, node: &str, time: Stamp, metrics: &EtcdMetrics) {
+        let peer_bytes = metrics
+            .peer_sent_bytes
+            .saturating_add(metrics.peer_received_bytes);
         self.series_mut(node, "etcd", Measure::PeerBytes)
             .push(time, peer_bytes);
 
@@ -146,8 +149,7 @@ impl Measurements {
 
     /// Counts taken and missed samples of a member. Samples without an answer are no sign of noise: the member may be stopped.
     /// Neither is the first answer after that, which may have waited until the member served.
-    // RENAME: count_samples
-    pub fn looked(&mut self, node: &str, sample: &EtcdSample) {
+    pub fn count_samples(&mut self, node: &str, sample: &EtcdSample) {
         let counts = self.sample_counts.entry(node.to_owned()).or_default();
         let previous_failed = counts.last_sample_failed;
         counts.last_sample_failed = sample.error.is_some();
@@ -155,10 +157,10 @@ impl Measurements {
             return;
         }
 
-        counts.total_taken += sample.looks;
-        counts.total_missed += sample.missed;
-        counts.taken.push(sample.seen, counts.total_taken);
-        counts.missed.push(sample.seen, counts.total_missed);
+        counts.total_taken += sample.samples_taken;
+        counts.total_missed += sample.samples_missed;
+        counts.taken.push(sample.observed_at, counts.total_taken);
+        counts.missed.push(sample.observed_at, counts.total_missed);
     }
 
     pub(super) fn forget_latest_usage(&mut self, node: &str) {
@@ -166,23 +168,25 @@ impl Measurements {
     }
 
     /// The last usage of a node's components, by name.
-    // RENAME: latest_usage
-    pub fn latest(&self, node: &str) -> impl Iterator<Item = (&str, &LatestUsage)> {
+    pub fn latest_usage(&self, node: &str) -> impl Iterator<Item = (&str, &LatestUsage)> {
         let components = self.latest_usage.get(node).into_iter().flatten();
         components.map(|(component, latest)| (component.as_str(), latest))
     }
 
     /// A component's last value before that time, by node.
-    // RENAME: values_before
-    pub fn before(&self, component: &str, measure: Measure, time: Stamp) -> BTreeMap<String, u64> {
+    pub fn values_before(
+        &self,
+        component: &str,
+        measure: Measure,
+        time: Stamp,
+    ) -> BTreeMap<String, u64> {
         self.series_by_node(component, measure)
             .filter_map(|(node, series)| Some((node.to_owned(), series.value_before(time)?)))
             .collect()
     }
 
     /// A component's amount in that time, by node: the maximum of a level, the growth of a counter.
-    // RENAME: amounts_between
-    pub fn of(
+    pub fn amounts_between(
         &self,
         component: &str,
         measure: Measure,
@@ -206,8 +210,7 @@ impl Measurements {
     }
 
     /// The nodes on which a component was measured shortly before that time.
-    // RENAME: nodes_running_before
-    pub fn running_before(
+    pub fn nodes_running_before(
         &self,
         component: &str,
         time: Stamp,
@@ -218,7 +221,7 @@ impl Measurements {
             mono: time.mono.saturating_sub(within_ns),
             ..time
         };
-        self.of(component, Measure::Cpu, start, time)
+        self.amounts_between(component, Measure::Cpu, start, time)
             .into_keys()
             .collect()
     }
@@ -241,24 +244,23 @@ impl Measurements {
 
     /// Why times measured between `from` and `to` are unreliable, if so: too many missed samples, or a disk that was slow before.
     pub fn noise(&self, from: Stamp, to: Stamp) -> Option<Noise> {
-        let missed_samples = self.missed(from, to);
+        let missed_samples = self.missed_samples_noise(from, to);
         let Some(slow_disk) = self.describe_slow_disk(from) else {
             return missed_samples;
         };
 
         let description = match missed_samples {
-            Some(missed) => format!("{}, and {slow_disk}", missed.words),
+            Some(missed) => format!("{}, and {slow_disk}", missed.description),
             None => slow_disk,
         };
         Some(Noise {
-            words: description,
+            description,
             slow_disk: true,
         })
     }
 
     /// Whether too many samples were missed between `from` and `to`, because the machine was busy.
-    // RENAME: missed_samples_noise
-    pub fn missed(&self, from: Stamp, to: Stamp) -> Option<Noise> {
+    pub fn missed_samples_noise(&self, from: Stamp, to: Stamp) -> Option<Noise> {
         let range = TimeRange::new(from, to);
 
         for (node, counts) in &self.sample_counts {
@@ -267,7 +269,7 @@ impl Measurements {
             let total = taken + missed;
             if missed * 100 > total * MAX_MISSED_PERCENT {
                 return Some(Noise {
-                    words: format!(
+                    description: format!(
                         "{missed} of {total} samples of etcd on {node} could not be taken in time"
                     ),
                     slow_disk: false,
@@ -292,7 +294,7 @@ impl Measurements {
         }
         Some(format!(
             "the disk was slow before anything was done: 99 % of etcd's fsyncs on {node} took up to {}",
-            human(slowest)
+            human_duration(slowest)
         ))
     }
 
@@ -337,8 +339,8 @@ mod tests {
 
     fn sample(second: u64, taken: u64, missed: u64) -> EtcdSample {
         EtcdSample {
-            looks: taken,
-            missed,
+            samples_taken: taken,
+            samples_missed: missed,
             ..empty_sample(at_seconds(second))
         }
     }
@@ -347,34 +349,34 @@ mod tests {
     fn amounts_are_by_node_and_kind() {
         let mut measurements = Measurements::default();
         for (second, cpu_us, rss) in [(1, 1_000, 50), (2, 3_000, 70), (3, 4_000, 60)] {
-            measurements.used(
+            measurements.record_usage(
                 "cp-1",
                 "etcd",
                 at_seconds(second),
-                &Usage {
+                &ResourceUsage {
                     cpu_us,
                     rss,
-                    ..Usage::default()
+                    ..ResourceUsage::default()
                 },
             );
         }
         assert_eq!(
-            measurements.of("etcd", Measure::Rss, at_seconds(0), at_seconds(9)),
+            measurements.amounts_between("etcd", Measure::Rss, at_seconds(0), at_seconds(9)),
             [("cp-1".to_owned(), 70)].into()
         );
         assert_eq!(
-            measurements.of("etcd", Measure::Cpu, at_seconds(2), at_seconds(3)),
+            measurements.amounts_between("etcd", Measure::Cpu, at_seconds(2), at_seconds(3)),
             [("cp-1".to_owned(), 3_000)].into()
         );
         assert!(
             measurements
-                .of("etcd", Measure::Peak, at_seconds(0), at_seconds(9))
+                .amounts_between("etcd", Measure::PeakMemory, at_seconds(0), at_seconds(9))
                 .is_empty(),
             "the kernel reported none"
         );
         assert!(
             measurements
-                .of("kubelet", Measure::Rss, at_seconds(0), at_seconds(9))
+                .amounts_between("kubelet", Measure::Rss, at_seconds(0), at_seconds(9))
                 .is_empty()
         );
     }
@@ -383,9 +385,9 @@ mod tests {
     fn many_missed_samples_are_noise_only_at_their_time() {
         let mut measurements = Measurements::default();
         for (second, taken, missed) in [(1, 20, 1), (2, 10, 10), (3, 20, 0)] {
-            measurements.looked("cp-1", &sample(second, taken, missed));
+            measurements.count_samples("cp-1", &sample(second, taken, missed));
         }
-        measurements.looked(
+        measurements.count_samples(
             "cp-2",
             &EtcdSample {
                 error: Some("refused".into()),
@@ -394,19 +396,19 @@ mod tests {
         );
         let description = measurements
             .noise(at_seconds(2), at_seconds(2))
-            .map(|noise| noise.words);
+            .map(|noise| noise.description);
         assert_eq!(
             description.as_deref(),
             Some("10 of 20 samples of etcd on cp-1 could not be taken in time")
         );
         assert_eq!(measurements.noise(at_seconds(3), at_seconds(3)), None);
-        measurements.looked("cp-2", &sample(4, 1, 7));
+        measurements.count_samples("cp-2", &sample(4, 1, 7));
         assert_eq!(
             measurements.noise(at_seconds(4), at_seconds(4)),
             None,
             "it was the first answer after a silence"
         );
-        measurements.looked("cp-2", &sample(5, 1, 7));
+        measurements.count_samples("cp-2", &sample(5, 1, 7));
         assert!(measurements.noise(at_seconds(5), at_seconds(5)).is_some());
     }
 
@@ -414,12 +416,12 @@ mod tests {
     fn a_slow_disk_counts_only_as_it_was_before() {
         let mut measurements = Measurements::default();
 
-        measurements.metrics("cp-1", at_seconds(1), &fsync_metrics(0.512));
-        measurements.metrics("cp-1", at_seconds(5), &fsync_metrics(1.024));
+        measurements.record_metrics("cp-1", at_seconds(1), &fsync_metrics(0.512));
+        measurements.record_metrics("cp-1", at_seconds(5), &fsync_metrics(1.024));
         let description = measurements
             .noise(at_seconds(2), at_seconds(9))
             .expect("noise")
-            .words;
+            .description;
         assert!(
             description.contains("fsyncs on cp-1 took up to 512ms"),
             "{description}"

@@ -5,12 +5,12 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::{PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext, World};
+use super::{CaseContext, PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext};
 use crate::kubeadm::predict::{Advice, Answer};
 use crate::kubeadm::probe;
-use crate::sys::wait::{Attempt, Patience, WaitError, wait};
-use crate::sys::words;
-use crate::workflow::{Findings, Path, Span};
+use crate::sys::string_enum;
+use crate::sys::wait::{Attempt, WaitError, WaitOptions, wait};
+use crate::workflow::{DurationSpec, Findings, KeyPath};
 
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -32,15 +32,15 @@ pub struct Advise {
     pub because: Option<String>,
     /// How long it may take until this is the answer.
     #[serde(default = "default_within")]
-    pub within: Span,
+    pub within: DurationSpec,
 }
 
 /// Sampling the connections takes a second, and they only count after five.
-fn default_within() -> Span {
-    Span(Duration::from_secs(10))
+fn default_within() -> DurationSpec {
+    DurationSpec(Duration::from_secs(10))
 }
 
-words! {
+string_enum! {
     /// An answer.
     Advised {
         /// It may join.
@@ -62,32 +62,32 @@ impl RunStep for Advise {
         )
     }
 
-    fn check(&self, path: &Path, _: &mut PlannedCluster, findings: &mut Findings<'_>) {
+    fn check(&self, path: &KeyPath, _: &mut PlannedCluster, findings: &mut Findings<'_>) {
         if self.because.is_some() && self.is == Advised::Yes {
-            findings.wrong(
+            findings.report(
                 &path.key("because"),
                 "`because` can only be used with `is: \"no\"`; remove it",
             );
         }
     }
 
-    async fn run(&self, context: &World, task: &TaskContext<'_>) -> Result<()> {
+    async fn run(&self, context: &CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let cluster = context.cluster()?;
         let observer = context.observer.as_ref().ok_or(StepError::NoCluster)?;
 
         let condition = format!("advice that is {}", self.describe_expected_advice());
-        let patience = Patience {
+        let patience = WaitOptions {
             // at least one sample, however short the time
             limit: self.within.0.max(SAMPLE_INTERVAL),
-            every: SAMPLE_INTERVAL,
+            interval: SAMPLE_INTERVAL,
             stop: task.stop.soft.clone(),
         };
         let expected_advice = wait(condition, &patience, || async {
-            let advice = probe::advice(&cluster.nodes, &cluster.absent, observer).await;
+            let advice = probe::advise_now(&cluster.nodes, &cluster.absent, observer).await;
             if self.is_met_by(&advice) {
                 Attempt::Done(advice)
             } else {
-                Attempt::NotYet(advice.line())
+                Attempt::NotYet(advice.summary())
             }
         });
 
@@ -95,7 +95,7 @@ impl RunStep for Advise {
             Ok(advice) => {
                 context.events.note(format!(
                     "may the next control plane join? {}",
-                    advice.line()
+                    advice.summary()
                 ));
                 Ok(())
             }
@@ -124,7 +124,7 @@ impl Advise {
         let has_expected_reason = self
             .because
             .as_deref()
-            .is_none_or(|reason| advice.line().contains(reason));
+            .is_none_or(|reason| advice.summary().contains(reason));
 
         advice.answer == expected_answer && has_expected_reason
     }
@@ -139,13 +139,13 @@ mod tests {
         let finding = Finding {
             rule: "learner-limit",
             answer,
-            saw: "1 of 1 learners".into(),
+            observation: "1 of 1 learners".into(),
             remedy: None,
             source: String::new(),
         };
         Advice {
             answer,
-            rules: vec![finding],
+            findings: vec![finding],
         }
     }
 

@@ -8,12 +8,12 @@ use serde::Deserialize;
 use super::etcdctl::run_etcdctl;
 use super::member::choose_node_to_ask;
 use super::{
-    Concurrency, PlannedCluster, Prerequisite, Result, RunStep, TaskContext, World, for_each_node,
-    with_prefix,
+    CaseContext, Concurrency, PlannedCluster, Prerequisite, Result, RunStep, TaskContext,
+    for_each_node, with_prefix,
 };
-use crate::event::Work;
+use crate::event::Operation;
 use crate::sys::clock::Stamp;
-use crate::workflow::{Findings, Path, Selector};
+use crate::workflow::{Findings, KeyPath, Selector};
 
 /// Where each control plane has the last backup.
 pub(super) const BACKUP_FILE: &str = "/var/lib/etcd-backup.db";
@@ -48,7 +48,7 @@ impl RunStep for Backup {
         )
     }
 
-    fn check(&self, path: &Path, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
+    fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
         cluster.has_backup = true;
         if let Some(node) = &self.via {
             cluster.check_joined_control_planes(
@@ -60,7 +60,7 @@ impl RunStep for Backup {
         }
     }
 
-    async fn run(&self, context: &World, task: &TaskContext<'_>) -> Result<()> {
+    async fn run(&self, context: &CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let cluster = context.cluster()?;
         // What is written from now on may be missing in the backup. What was written before is not, unless the user chose the member:
         // by default, `choose_node_to_ask` waits until it has everything.
@@ -69,13 +69,13 @@ impl RunStep for Backup {
 
         run_etcdctl(&source, &["snapshot", "save", SNAPSHOT_FILE]).await?;
         source
-            .script(
+            .run_script(
                 r#"mv "$1" "$2""#,
                 &[SNAPSHOT_FILE, BACKUP_FILE],
                 MOVE_TIMEOUT,
             )
             .await?;
-        let backup = source.read(BACKUP_FILE).await?;
+        let backup = source.read_file(BACKUP_FILE).await?;
 
         let other_control_planes: Vec<_> = cluster
             .control_planes()
@@ -87,11 +87,13 @@ impl RunStep for Backup {
             &other_control_planes,
             Concurrency::Sequential,
             task.stop,
-            async |node| Ok(node.write(BACKUP_FILE, 0o600, &backup).await?),
+            async |node| Ok(node.write_file(BACKUP_FILE, 0o600, &backup).await?),
         )
         .await?;
 
-        context.events.worked(Work::Backup, &cluster.name, began);
+        context
+            .events
+            .publish_operation(Operation::Backup, &cluster.name, began);
         Ok(())
     }
 }

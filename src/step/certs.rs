@@ -6,15 +6,15 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::{
-    Concurrency, PlannedCluster, Prerequisite, Result, RunStep, TaskContext, World, for_each_node,
-    with_prefix,
+    CaseContext, Concurrency, PlannedCluster, Prerequisite, Result, RunStep, TaskContext,
+    for_each_node, with_prefix,
 };
 use crate::cluster::node::Node;
-use crate::cluster::{Cluster, select};
+use crate::cluster::{Cluster, select_nodes};
 use crate::event::NodeChange;
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
-use crate::workflow::{Findings, Path, Selector};
+use crate::workflow::{Findings, KeyPath, Selector};
 
 const COMMAND_TIMEOUT: Duration = Duration::from_mins(3);
 /// How long the processes may take to start again.
@@ -62,7 +62,7 @@ impl RunStep for Certs {
         )
     }
 
-    fn check(&self, path: &Path, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
+    fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
         let Some(nodes) = &self.nodes else { return };
         cluster.check_joined_control_planes(
             nodes,
@@ -72,11 +72,11 @@ impl RunStep for Certs {
         );
     }
 
-    async fn run(&self, context: &World, task: &TaskContext<'_>) -> Result<()> {
+    async fn run(&self, context: &CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let cluster = context.cluster()?;
-        let joined = cluster.with_api_server().await?;
+        let joined = cluster.nodes_with_api_server().await?;
         let selected = match &self.nodes {
-            Some(selector) => select(&cluster, selector, false).await?,
+            Some(selector) => select_nodes(&cluster, selector, false).await?,
             None => joined.clone(),
         };
 
@@ -105,16 +105,18 @@ impl RunStep for Certs {
 }
 
 async fn renew_certificates(
-    context: &World,
+    context: &CaseContext,
     cluster: &Cluster,
     node: &Node,
     stop: &Stop,
 ) -> Result<()> {
-    node.script(RENEW, &[], COMMAND_TIMEOUT).await?;
+    node.run_script(RENEW, &[], COMMAND_TIMEOUT).await?;
 
     let began = Stamp::now();
     context.publish_node_change(node, NodeChange::EtcdStopped { began });
-    let stop_result = node.script(STOP_STATIC_PODS, &[], COMMAND_TIMEOUT).await;
+    let stop_result = node
+        .run_script(STOP_STATIC_PODS, &[], COMMAND_TIMEOUT)
+        .await;
     context.publish_node_change(node, NodeChange::EtcdStarted);
     stop_result?;
 
@@ -122,9 +124,9 @@ async fn renew_certificates(
     let address = node.address.to_string();
     context
         .wait_until(&condition, RESTART_TIMEOUT, stop, async || {
-            node.script(CHECK_SERVED_CERTIFICATES, &[&address], COMMAND_TIMEOUT)
+            node.run_script(CHECK_SERVED_CERTIFICATES, &[&address], COMMAND_TIMEOUT)
                 .await?;
-            Ok(cluster.settled(node).await?)
+            Ok(cluster.check_node_settled(node).await?)
         })
         .await
 }

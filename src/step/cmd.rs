@@ -6,14 +6,14 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::{PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext, World};
+use super::{CaseContext, PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext};
 use crate::cluster::Topology;
 use crate::event::Event;
 use crate::fault::{EtcdMethod, FaultPoints};
-use crate::sys::process::{self, End, Pipe, Program, Ran};
+use crate::sys::process::{self, Pipe, ProcessExit, ProcessResult, Program};
 use crate::sys::redact::Redactor;
 use crate::sys::shell;
-use crate::workflow::{ARTIFACTS, Findings, Path};
+use crate::workflow::{ARTIFACTS_PLACEHOLDER, Findings, KeyPath};
 
 /// Time between SIGTERM and SIGKILL.
 const GRACE_PERIOD: Duration = Duration::from_secs(10);
@@ -50,7 +50,7 @@ impl RunStep for Cmd {
 
     fn describe(&self) -> String {
         let argv = std::iter::once(&self.program).chain(&self.args);
-        format!("run {}", shell::short(argv))
+        format!("run {}", shell::abbreviated_command_line(argv))
     }
 
     fn fault_points(&self, _: &Topology) -> Option<FaultPoints> {
@@ -61,17 +61,17 @@ impl RunStep for Cmd {
         })
     }
 
-    fn check(&self, path: &Path, _: &mut PlannedCluster, findings: &mut Findings<'_>) {
+    fn check(&self, path: &KeyPath, _: &mut PlannedCluster, findings: &mut Findings<'_>) {
         if self.program.contains(char::is_whitespace) && !self.program.contains('/') {
             let message = format!(
                 "`cmd` must be only a program, but {:?} contains arguments",
                 self.program
             );
-            findings.wrong_with(path, message, "put the arguments into `args: [..]`");
+            findings.report_with_help(path, message, "put the arguments into `args: [..]`");
         }
     }
 
-    async fn run(&self, context: &World, task: &TaskContext<'_>) -> Result<()> {
+    async fn run(&self, context: &CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let program = self.resolve_program(context);
         let redactor = context.redactor();
         let mut stdout_redactor = redactor.lines();
@@ -83,13 +83,13 @@ impl RunStep for Cmd {
             task.stop,
             |pipe, text, continues| {
                 let line = match pipe {
-                    Pipe::Out => stdout_redactor.piece(&text, continues),
-                    Pipe::Err => stderr_redactor.piece(&text, continues),
+                    Pipe::Out => stdout_redactor.apply_to_piece(&text, continues),
+                    Pipe::Err => stderr_redactor.apply_to_piece(&text, continues),
                 };
                 context.events.publish(Event::Output {
-                    index: task.index,
+                    task_index: task.index,
                     node: String::new(),
-                    error: pipe == Pipe::Err,
+                    is_stderr: pipe == Pipe::Err,
                     line,
                 });
             },
@@ -109,25 +109,28 @@ impl RunStep for Cmd {
 
 impl Cmd {
     /// Adds the artifacts folder, which is only known at run time.
-    fn resolve_program(&self, context: &World) -> Program {
+    fn resolve_program(&self, context: &CaseContext) -> Program {
         let mut program = Program {
             program: self.program.clone(),
             args: self.args.clone(),
             dir: self.dir.clone(),
             env: context.env.clone(),
-            joined: false,
+            merge_streams: false,
         };
-        let Some(Ok(artifacts)) = context.artifacts().map(absolute) else {
+        let Some(Ok(artifacts)) = context.artifacts_dir().map(absolute) else {
             return program;
         };
 
         let artifacts = artifacts.display().to_string();
-        program.program = program.program.replace(ARTIFACTS, &artifacts);
+        program.program = program.program.replace(ARTIFACTS_PLACEHOLDER, &artifacts);
         for arg in &mut program.args {
-            *arg = arg.replace(ARTIFACTS, &artifacts);
+            *arg = arg.replace(ARTIFACTS_PLACEHOLDER, &artifacts);
         }
         if let Some(dir) = &mut program.dir {
-            *dir = dir.to_string_lossy().replace(ARTIFACTS, &artifacts).into();
+            *dir = dir
+                .to_string_lossy()
+                .replace(ARTIFACTS_PLACEHOLDER, &artifacts)
+                .into();
         }
 
         // first, so that a variable from the file overrides it
@@ -137,20 +140,20 @@ impl Cmd {
 }
 
 /// The step has passed if the exit code is 0 and no process of the program is left.
-fn check_exit(program: &Program, result: Ran, redactor: &Redactor) -> Result<()> {
+fn check_exit(program: &Program, result: ProcessResult, redactor: &Redactor) -> Result<()> {
     let mut argv = program.args.clone();
     argv.insert(0, program.program.clone());
     let command = argv.join(" ");
 
-    match result.end {
-        End::NotStarted(reason) => Err(StepError::NotStarted { command, reason }),
-        End::Stopped if result.left.is_empty() => Err(StepError::Stopped),
-        End::Exited(0) if result.left.is_empty() => Ok(()),
-        End::Exited(0) | End::Stopped => Err(StepError::Failed(format!(
+    match result.exit {
+        ProcessExit::NotStarted(reason) => Err(StepError::NotStarted { command, reason }),
+        ProcessExit::Stopped if result.survivors.is_empty() => Err(StepError::Stopped),
+        ProcessExit::Exited(0) if result.survivors.is_empty() => Ok(()),
+        ProcessExit::Exited(0) | ProcessExit::Stopped => Err(StepError::Failed(format!(
             "{command} has ended, but these processes of it could not be killed: {}",
-            result.left.join(", ")
+            result.survivors.join(", ")
         ))),
-        exit @ (End::Exited(_) | End::Signalled(_)) => {
+        exit @ (ProcessExit::Exited(_) | ProcessExit::Signalled(_)) => {
             Err(StepError::failed(redactor.apply(&command), exit))
         }
     }

@@ -6,49 +6,44 @@ use std::time::Duration;
 
 use super::condition::to_attempt;
 use super::{NotYet, Result, StepError};
-use crate::cluster::node::{Node, Overrides};
+use crate::cluster::node::{FileOverrides, Node};
 use crate::cluster::observe::Observer;
-use crate::cluster::{Cluster, Creation, Images, Topology};
-use crate::engine::Runtime;
+use crate::cluster::{Cluster, ClusterImages, CreateOptions, Topology};
+use crate::engine::ContainerEngine;
 use crate::engine::label::Lifetime;
 use crate::event::{Event, NodeChange};
-use crate::fault::Faults;
+use crate::fault::FaultManager;
 use crate::kubeadm::overrides::KubeadmOverrides;
 use crate::state::Bus;
 use crate::sys::redact::Redactor;
 use crate::sys::stop::Stop;
-use crate::sys::wait::{Patience, wait};
+use crate::sys::wait::{WaitOptions, wait};
 use crate::workflow::Load;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// A case's settings, and the cluster created so far.
-// RENAME: CaseContext
-pub struct World {
+pub struct CaseContext {
     /// The planned nodes.
     pub topology: Topology,
-    pub images: Images,
+    pub images: ClusterImages,
     /// The user's own binaries.
-    pub overrides: Overrides,
-    // RENAME: run_id
-    pub run: String,
+    pub overrides: FileOverrides,
+    pub run_id: String,
     /// The seed for random choices that have no seed of their own.
     pub seed: u64,
     /// Should the cluster be removed when this process ends?
     pub lifetime: Lifetime,
-    // RENAME: removal_timeout
-    pub removal: Duration,
+    pub removal_timeout: Duration,
     /// Folder for the nodes' logs when a task fails: `nodes` in the case's artifacts.
-    // RENAME: node_logs_dir
-    pub logs: Option<PathBuf>,
+    pub node_logs_dir: Option<PathBuf>,
     /// Where the cluster's kubeconfig is stored while the cluster exists.
     pub kubeconfig: Option<PathBuf>,
     /// Environment of local programs, in addition to joinder's own.
     pub env: Vec<(String, String)>,
     /// The load that joinder's clients create once etcd runs; `None` if disabled.
     pub load: Option<Load>,
-    // RENAME: engine
-    pub runtime: Arc<dyn Runtime>,
+    pub engine: Arc<dyn ContainerEngine>,
     pub events: Bus,
     /// The cluster, once it is created.
     pub cluster: Option<Arc<Cluster>>,
@@ -59,19 +54,18 @@ pub struct World {
     /// Whether each control plane is inspected after kubeadm has set it up, because invariants need that.
     pub inspects_nodes: bool,
     /// Faults that outlast one step, and the proxies that record kubeadm's calls to etcd.
-    pub faults: Faults,
+    pub faults: FaultManager,
     /// Changes to how kubeadm is run.
     pub kubeadm_overrides: KubeadmOverrides,
 }
 
-impl World {
+impl CaseContext {
     pub fn cluster(&self) -> Result<Arc<Cluster>> {
         self.cluster.clone().ok_or(StepError::NoCluster)
     }
 
-    // RENAME: artifacts_dir
-    pub fn artifacts(&self) -> Option<&Path> {
-        self.logs.as_deref().and_then(Path::parent)
+    pub fn artifacts_dir(&self) -> Option<&Path> {
+        self.node_logs_dir.as_deref().and_then(Path::parent)
     }
 
     /// Removes the cluster's secrets from texts.
@@ -83,8 +77,7 @@ impl World {
     }
 
     /// The Kubernetes version, if it is known before the nodes are created.
-    // RENAME: kubernetes_version
-    pub fn kubernetes(&self) -> Option<&str> {
+    pub fn kubernetes_version(&self) -> Option<&str> {
         let version = match &self.cluster {
             Some(cluster) => &cluster.kubernetes,
             None => self.images.kubernetes.as_ref()?,
@@ -103,15 +96,15 @@ impl World {
         &'a self,
         topology: &'a Topology,
         stop: &'a Stop,
-    ) -> Creation<'a> {
-        Creation {
+    ) -> CreateOptions<'a> {
+        CreateOptions {
             topology,
             images: &self.images,
             overrides: &self.overrides,
-            run: &self.run,
+            run_id: &self.run_id,
             lifetime: self.lifetime,
             kubeconfig: self.kubeconfig.as_deref(),
-            runtime: &self.runtime,
+            runtime: &self.engine,
             events: &self.events,
             stop,
         }
@@ -125,9 +118,9 @@ impl World {
         stop: &Stop,
         check: impl AsyncFn() -> Result<(), NotYet>,
     ) -> Result<()> {
-        let patience = Patience {
+        let patience = WaitOptions {
             limit,
-            every: POLL_INTERVAL,
+            interval: POLL_INTERVAL,
             stop: stop.soft.clone(),
         };
         wait(condition, &patience, || async { to_attempt(check().await) }).await?;
@@ -145,8 +138,7 @@ impl World {
     }
 
     /// Starts watching the nodes, once.
-    // RENAME: start_observer
-    pub fn watch(&mut self, cluster: &Cluster) {
+    pub fn start_observer(&mut self, cluster: &Cluster) {
         if self.observer.is_none() {
             self.observer = Some(Observer::start(&cluster.nodes, &self.events));
         }

@@ -10,11 +10,12 @@ use tempfile::TempDir;
 use thiserror::Error;
 
 use super::{
-    Concurrency, PlannedCluster, Result, RunStep, StepError, TaskContext, World, for_each_node,
+    CaseContext, Concurrency, PlannedCluster, Result, RunStep, StepError, TaskContext,
+    for_each_node,
 };
 use crate::cluster::node::Node;
-use crate::cluster::{Cluster, Empty, look_up, only, select};
-use crate::workflow::{Findings, Path, Pick, Selector};
+use crate::cluster::{Cluster, EmptySelection, check_selector, select_nodes, select_one_node};
+use crate::workflow::{Findings, KeyPath, Selector, SelectorTerm};
 
 /// Copies a file or folder into nodes, out of one node, or from one node to others, like `docker cp`.
 ///
@@ -45,8 +46,7 @@ pub struct Copy {
 pub enum Location {
     /// On this machine.
     #[serde(rename = "Here")]
-    // RENAME: Local
-    Here(PathBuf),
+    Local(PathBuf),
     /// An absolute path in nodes.
     Nodes(Selector, String),
 }
@@ -58,7 +58,7 @@ pub enum LocationError {
     )]
     RelativePath(String),
     #[error("{0}")]
-    InvalidSelector(<Pick as FromStr>::Err),
+    InvalidSelector(<SelectorTerm as FromStr>::Err),
 }
 
 impl TryFrom<String> for Location {
@@ -68,17 +68,17 @@ impl TryFrom<String> for Location {
         let (nodes, path) = match text.split_once(':') {
             // ./a:/b is a local path
             Some((nodes, path)) if !nodes.is_empty() && !nodes.contains('/') => (nodes, path),
-            _ => return Ok(Self::Here(text.into())),
+            _ => return Ok(Self::Local(text.into())),
         };
 
-        let terms: Result<Vec<Pick>, _> =
+        let terms: Result<Vec<SelectorTerm>, _> =
             nodes.split(',').map(|term| term.trim().parse()).collect();
         let is_absolute = path.starts_with('/');
         match terms {
             Ok(terms) if is_absolute => Ok(Self::Nodes(Selector(terms), path.to_owned())),
             Ok(_) => Err(LocationError::RelativePath(path.to_owned())),
             Err(error) if is_absolute => Err(LocationError::InvalidSelector(error)),
-            Err(_) => Ok(Self::Here(text.into())),
+            Err(_) => Ok(Self::Local(text.into())),
         }
     }
 }
@@ -86,7 +86,7 @@ impl TryFrom<String> for Location {
 impl fmt::Display for Location {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Here(path) => path.display().fmt(f),
+            Self::Local(path) => path.display().fmt(f),
             Self::Nodes(nodes, path) => write!(f, "{nodes}:{path}"),
         }
     }
@@ -97,13 +97,13 @@ impl RunStep for Copy {
         format!("copy {} to {}", self.from, self.to)
     }
 
-    fn check(&self, path: &Path, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
+    fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
         if let Location::Nodes(selector, _) = &self.from {
             let from_path = path.key("from");
-            let count = look_up(
+            let count = check_selector(
                 selector,
                 &cluster.topology,
-                Empty::Never,
+                EmptySelection::Never,
                 &from_path,
                 findings,
             )
@@ -113,29 +113,29 @@ impl RunStep for Copy {
                 let message = format!(
                     "{selector} selects {count} nodes, and their files would replace each other"
                 );
-                findings.wrong_with(&from_path, message, "copy from one node in each task");
+                findings.report_with_help(&from_path, message, "copy from one node in each task");
             }
         }
 
         match (&self.from, &self.to) {
             (_, Location::Nodes(selector, _)) => {
-                look_up(
+                check_selector(
                     selector,
                     &cluster.topology,
-                    Empty::Allowed(self.allow_empty),
+                    EmptySelection::AllowedIf(self.allow_empty),
                     &path.key("to"),
                     findings,
                 );
             }
-            (Location::Here(_), Location::Here(_)) => {
+            (Location::Local(_), Location::Local(_)) => {
                 let help = "write the path in nodes as NODES:/PATH, as in cp2:/etc/hosts";
-                findings.wrong_with(path, "both sides of the copy are on this machine", help);
+                findings.report_with_help(path, "both sides of the copy are on this machine", help);
             }
-            (Location::Nodes(..), Location::Here(_)) => {}
+            (Location::Nodes(..), Location::Local(_)) => {}
         }
     }
 
-    async fn run(&self, context: &World, task: &TaskContext<'_>) -> Result<()> {
+    async fn run(&self, context: &CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let cluster = context.cluster()?;
         // holds files on their way from one node to others
         let staging_dir =
@@ -148,7 +148,7 @@ impl RunStep for Copy {
             return Ok(());
         };
 
-        let nodes = select(&cluster, selector, self.allow_empty).await?;
+        let nodes = select_nodes(&cluster, selector, self.allow_empty).await?;
         let result = for_each_node(
             "copy",
             &nodes,
@@ -172,12 +172,12 @@ impl Copy {
     /// Copies a source in a node to this machine: to the target if that is here, and otherwise into `staging_dir`.
     async fn fetch_source(
         &self,
-        context: &World,
+        context: &CaseContext,
         cluster: &Cluster,
         staging_dir: &path::Path,
     ) -> Result<LocalSource> {
         let (selector, path_in_node) = match &self.from {
-            Location::Here(path) => {
+            Location::Local(path) => {
                 return Ok(LocalSource {
                     path: path.clone(),
                     label: path.display().to_string(),
@@ -186,10 +186,10 @@ impl Copy {
             Location::Nodes(selector, path) => (selector, path),
         };
 
-        let node = only(cluster, selector).await?;
+        let node = select_one_node(cluster, selector).await?;
         let label = format!("{}:{path_in_node}", node.name);
         let path = match &self.to {
-            Location::Here(target) => target.clone(),
+            Location::Local(target) => target.clone(),
             Location::Nodes(..) => {
                 let file_name = path::Path::new(path_in_node).file_name();
                 staging_dir.join(file_name.unwrap_or_else(|| "root".as_ref()))
@@ -213,7 +213,7 @@ struct LocalSource {
 }
 
 impl LocalSource {
-    async fn copy_into(&self, context: &World, node: &Node, target_path: &str) -> Result<()> {
+    async fn copy_into(&self, context: &CaseContext, node: &Node, target_path: &str) -> Result<()> {
         let target = format!("{}:{target_path}", node.name);
         let skipped = node
             .copy_in(&self.path, target_path)
@@ -233,7 +233,7 @@ fn copy_error(
     StepError::Failed(format!("cannot copy {from} to {to}: {cause}"))
 }
 
-fn warn_of_skipped_files(context: &World, copy: &str, skipped: &[String]) {
+fn warn_of_skipped_files(context: &CaseContext, copy: &str, skipped: &[String]) {
     if !skipped.is_empty() {
         context
             .events

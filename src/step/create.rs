@@ -6,10 +6,10 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::planned_cluster::Stage;
-use super::{PlannedCluster, Result, RunStep, TaskContext, World};
+use super::{CaseContext, PlannedCluster, Result, RunStep, TaskContext};
 use crate::cluster::{self, Cluster};
 use crate::sys::stop::Stop;
-use crate::workflow::{Findings, Path};
+use crate::workflow::{Findings, KeyPath};
 
 /// Creates the nodes, without Kubernetes.
 ///
@@ -31,12 +31,12 @@ impl RunStep for Create {
         "create the nodes".into()
     }
 
-    fn check(&self, _: &Path, cluster: &mut PlannedCluster, _: &mut Findings<'_>) {
+    fn check(&self, _: &KeyPath, cluster: &mut PlannedCluster, _: &mut Findings<'_>) {
         cluster.advance_to(Stage::Created);
     }
 
-    async fn run_alone(&self, context: &mut World, task: &TaskContext<'_>) -> Result<()> {
-        create(context, task.stop).await?;
+    async fn run_alone(&self, context: &mut CaseContext, task: &TaskContext<'_>) -> Result<()> {
+        create_cluster(context, task.stop).await?;
         Ok(())
     }
 }
@@ -45,8 +45,7 @@ impl RunStep for Create {
 ///
 /// # Errors
 /// If a node does not start; nodes that were created are kept for `delete`.
-// RENAME: create_cluster
-pub async fn create(context: &mut World, stop: &Stop) -> Result<Arc<Cluster>> {
+pub async fn create_cluster(context: &mut CaseContext, stop: &Stop) -> Result<Arc<Cluster>> {
     if let Some(cluster) = &context.cluster {
         return Ok(cluster.clone());
     }
@@ -55,7 +54,7 @@ pub async fn create(context: &mut World, stop: &Stop) -> Result<Arc<Cluster>> {
     let cluster = Arc::new(cluster::create(&options).await?);
 
     // If the image has no version label, a node was asked. The version is kept after the cluster is deleted.
-    if context.images.kubernetes.is_none() && !cluster.is_etcd_alone() {
+    if context.images.kubernetes.is_none() && !cluster.is_etcd_only() {
         context.images.kubernetes = Some(cluster.kubernetes.clone());
     }
     context.cluster = Some(cluster.clone());

@@ -3,13 +3,13 @@
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::{PlannedCluster, Result, RunStep, StepError, TaskContext, World};
+use super::{CaseContext, PlannedCluster, Result, RunStep, StepError, TaskContext};
 use crate::cluster;
 use crate::engine::label;
-use crate::event::{Event, Work};
+use crate::event::{Event, Operation};
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
-use crate::workflow::{Findings, Path};
+use crate::workflow::{Findings, KeyPath};
 
 /// Removes everything that the run has created, and checks that it is gone.
 ///
@@ -30,12 +30,12 @@ impl RunStep for Delete {
         "remove everything".into()
     }
 
-    fn check(&self, _: &Path, cluster: &mut PlannedCluster, _: &mut Findings<'_>) {
+    fn check(&self, _: &KeyPath, cluster: &mut PlannedCluster, _: &mut Findings<'_>) {
         cluster.record_deletion();
     }
 
-    async fn run_alone(&self, context: &mut World, task: &TaskContext<'_>) -> Result<()> {
-        delete(context, task.stop).await
+    async fn run_alone(&self, context: &mut CaseContext, task: &TaskContext<'_>) -> Result<()> {
+        delete_cluster(context, task.stop).await
     }
 }
 
@@ -43,8 +43,7 @@ impl RunStep for Delete {
 ///
 /// # Errors
 /// [`StepError::Failed`] with what could not be removed.
-// RENAME: delete_cluster
-pub async fn delete(context: &mut World, stop: &Stop) -> Result<()> {
+pub async fn delete_cluster(context: &mut CaseContext, stop: &Stop) -> Result<()> {
     let began = Stamp::now();
     if let Some(observer) = context.observer.take() {
         observer.stop().await;
@@ -52,20 +51,20 @@ pub async fn delete(context: &mut World, stop: &Stop) -> Result<()> {
     context.cluster = None;
     context.management = None;
 
-    let labels = [format!("{}={}", label::RUN, context.run)];
-    let report = cluster::remove(
-        context.runtime.as_ref(),
+    let labels = [format!("{}={}", label::RUN, context.run_id)];
+    let report = cluster::remove_by_labels(
+        context.engine.as_ref(),
         &labels,
-        context.removal,
+        context.removal_timeout,
         &stop.hard,
     )
     .await;
     context
         .events
-        .worked(Work::Delete, &context.topology.name, began);
+        .publish_operation(Operation::Delete, &context.topology.name, began);
     context.events.publish(Event::Cleaned {
         removed: report.removed,
-        left: report.left.clone(),
+        leftovers: report.left.clone(),
     });
 
     if report.left.is_empty() {

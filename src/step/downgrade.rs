@@ -14,16 +14,18 @@ use super::etcdctl::run_etcdctl;
 use super::member::{choose_node_to_ask, replace_etcd_binary, start_etcd_again, stop_etcd};
 use super::versions::check_etcd_version;
 use super::{
-    Ending, ImageNeed, NotYet, PlannedCluster, Prerequisite, Result, RunStep, StepError,
-    TaskContext, World, members, with_prefix,
+    CaseContext, Ending, ImageNeed, NotYet, PlannedCluster, Prerequisite, Result, RunStep,
+    StepError, TaskContext, list_members, with_prefix,
 };
 use crate::cluster::node::{Node, Role};
-use crate::cluster::{Cluster, Empty, Topology, etcd_tag, look_up, select, status};
+use crate::cluster::{
+    Cluster, EmptySelection, Topology, check_selector, etcd_tag, member_status, select_nodes,
+};
 use crate::event::{Member, MemberStatus, NodeChange};
 use crate::fault::FaultPoints;
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
-use crate::workflow::{Findings, Path, Selector};
+use crate::workflow::{Findings, KeyPath, Selector};
 
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(20);
 /// etcd checks every 5 s whether it can convert its data.
@@ -70,7 +72,7 @@ impl RunStep for Downgrade {
 
     fn image_needs(&self, topology: &Topology) -> Vec<ImageNeed<'_>> {
         // nodes with Kubernetes must have the image already
-        if topology.is_etcd_alone() {
+        if topology.is_etcd_only() {
             vec![ImageNeed::Etcd {
                 version: self.version(),
             }]
@@ -92,7 +94,7 @@ impl RunStep for Downgrade {
         Some(FaultPoints::default())
     }
 
-    fn check(&self, path: &Path, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
+    fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
         let Some(target) = self.check_target_version(&path.key("to"), cluster, findings) else {
             return;
         };
@@ -102,15 +104,15 @@ impl RunStep for Downgrade {
             return;
         };
         let nodes_path = path.key("nodes");
-        let selected = look_up(
+        let selected = check_selector(
             nodes,
             &cluster.topology,
-            Empty::Never,
+            EmptySelection::Never,
             &nodes_path,
             findings,
         );
-        if selected.workers() > 0 {
-            findings.wrong_with(
+        if selected.worker_count() > 0 {
+            findings.report_with_help(
                 &nodes_path,
                 "workers have no etcd",
                 "select control planes only",
@@ -118,7 +120,7 @@ impl RunStep for Downgrade {
         }
     }
 
-    async fn run_alone(&self, context: &mut World, task: &TaskContext<'_>) -> Result<()> {
+    async fn run_alone(&self, context: &mut CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let cluster = context.cluster()?;
         let version = self.version();
         let voters = find_voters(&cluster).await?;
@@ -139,7 +141,7 @@ impl RunStep for Downgrade {
             return Ok(());
         }
         let mut to_restart = self.select_among(&outdated, &cluster).await?;
-        if !cluster.is_etcd_alone() {
+        if !cluster.is_etcd_only() {
             self.check_nodes_have_image(&to_restart).await?;
         }
 
@@ -186,18 +188,18 @@ impl Downgrade {
     /// Returns the version of `to`, or reports why the members cannot get there.
     fn check_target_version(
         &self,
-        path: &Path,
+        path: &KeyPath,
         cluster: &PlannedCluster,
         findings: &mut Findings<'_>,
     ) -> Option<Version> {
         let target = check_etcd_version(&self.to, path, findings)?;
 
-        if !cluster.topology.is_etcd_alone() {
+        if !cluster.topology.is_etcd_only() {
             if is_before_3_6(&target) {
                 let message = format!(
                     "etcd {target} does not know the flags in kubeadm's manifest, which are for 3.6 or newer"
                 );
-                findings.wrong_with(
+                findings.report_with_help(
                     path,
                     message,
                     "try this with etcd alone: `cluster: {etcd: {members: 3}}`",
@@ -208,7 +210,7 @@ impl Downgrade {
                 let message =
                     format!("the nodes do not have the image of etcd {target} at this point");
                 let help = "start the cluster with this version and `upgrade` it, or try this with etcd alone";
-                findings.wrong_with(path, message, help);
+                findings.report_with_help(path, message, help);
                 return None;
             }
         }
@@ -229,7 +231,7 @@ impl Downgrade {
     ) -> Result<Vec<&'a Voter>> {
         let mut voters = voters.to_vec();
         if let Some(selector) = &self.nodes {
-            let selected = select(cluster, selector, false).await?;
+            let selected = select_nodes(cluster, selector, false).await?;
             voters.retain(|voter| selected.iter().any(|node| node.name == voter.node.name));
         }
         Ok(voters)
@@ -239,7 +241,10 @@ impl Downgrade {
         let version = self.version();
         let tag = etcd_tag(version);
         for Voter { node, .. } in voters {
-            if let Err(error) = node.script(CHECK_HAS_IMAGE, &[&tag], COMMAND_TIMEOUT).await {
+            if let Err(error) = node
+                .run_script(CHECK_HAS_IMAGE, &[&tag], COMMAND_TIMEOUT)
+                .await
+            {
                 return Err(StepError::Failed(format!(
                     "etcd of {} cannot be {version}: {error}",
                     node.name
@@ -269,7 +274,7 @@ impl Downgrade {
     /// Waits until all members keep their data in the format of the target version.
     async fn wait_for_conversion(
         &self,
-        context: &World,
+        context: &CaseContext,
         voters: &[Voter],
         stop: &Stop,
     ) -> Result<()> {
@@ -287,9 +292,9 @@ impl Downgrade {
     }
 
     /// Makes the target version that of the cluster, which nodes get that join later.
-    async fn record_version(&self, context: &mut World, cluster: &Cluster) -> Result<()> {
+    async fn record_version(&self, context: &mut CaseContext, cluster: &Cluster) -> Result<()> {
         let tag = etcd_tag(self.version());
-        if !cluster.is_etcd_alone() {
+        if !cluster.is_etcd_only() {
             set_etcd_image_tag(cluster, Some(&tag)).await?;
         }
 
@@ -301,21 +306,21 @@ impl Downgrade {
     }
 
     /// Restarts one member in the target version, with the same data.
-    async fn restart_member(&self, context: &World, node: &Node, stop: &Stop) -> Result<()> {
+    async fn restart_member(&self, context: &CaseContext, node: &Node, stop: &Stop) -> Result<()> {
         let version = self.version();
         if node.role == Role::Etcd {
             stop_etcd(node, Ending::Stop).await?;
             replace_etcd_binary(context, node, version).await?;
             start_etcd_again(context, node, stop).await?;
         } else {
-            node.script(SET_TAG_IN_MANIFEST, &[&etcd_tag(version)], COMMAND_TIMEOUT)
+            node.run_script(SET_TAG_IN_MANIFEST, &[&etcd_tag(version)], COMMAND_TIMEOUT)
                 .await?;
         }
 
         let condition = format!("etcd of {} runs {version}", node.name);
         context
             .wait_until(&condition, RESTART_TIMEOUT, stop, async || {
-                let status = status(node).await?;
+                let status = member_status(node).await?;
                 if status.version != version {
                     return Err(format!("it runs {}", status.version).into());
                 }
@@ -333,14 +338,14 @@ fn is_before_3_6(version: &Version) -> bool {
 fn check_can_cancel(
     running: &Version,
     target: &Version,
-    path: &Path,
+    path: &KeyPath,
     findings: &mut Findings<'_>,
 ) -> bool {
     if target.minor < running.minor {
         let message = format!(
             "`cancel` takes the members back to the version before the downgrade, but {target} is older than {running}"
         );
-        findings.wrong_with(
+        findings.report_with_help(
             path,
             message,
             format!("write `to: {running}`, or remove `cancel`"),
@@ -354,11 +359,11 @@ fn check_can_cancel(
 fn check_can_downgrade(
     running: &Version,
     target: &Version,
-    path: &Path,
+    path: &KeyPath,
     findings: &mut Findings<'_>,
 ) -> bool {
     if is_before_3_6(running) {
-        findings.wrong(
+        findings.report(
             path,
             format!("etcd {running} cannot be downgraded; this came with 3.6"),
         );
@@ -374,7 +379,7 @@ fn check_can_downgrade(
         } else {
             "to undo a downgrade, use `cancel: true`"
         };
-        findings.wrong_with(path, message, help);
+        findings.report_with_help(path, message, help);
         return false;
     }
     true
@@ -395,8 +400,8 @@ impl Voter {
 /// All nodes with a started member. Fails if there is a learner, or a member that does not answer.
 async fn find_voters(cluster: &Cluster) -> Result<Vec<Voter>> {
     let via = choose_node_to_ask(cluster, None, None).await?;
-    let members = members(&via).await.map_err(StepError::Failed)?;
-    if let Some(learner) = members.iter().find(|member| member.learner) {
+    let members = list_members(&via).await.map_err(StepError::Failed)?;
+    if let Some(learner) = members.iter().find(|member| member.is_learner) {
         return Err(StepError::Failed(format!(
             "member {} is a learner; promote or remove it before a downgrade",
             learner.id
@@ -404,11 +409,13 @@ async fn find_voters(cluster: &Cluster) -> Result<Vec<Voter>> {
     }
 
     let mut voters = Vec::new();
-    for node in cluster.with_member() {
-        if !Member::of_node(&members, &node.name, node.address).is_some_and(Member::started) {
+    for node in cluster.member_nodes() {
+        if !Member::find_for_node(&members, &node.name, node.address)
+            .is_some_and(Member::has_started)
+        {
             continue;
         }
-        let status = status(node).await.map_err(|error| {
+        let status = member_status(node).await.map_err(|error| {
             StepError::Failed(format!(
                 "a downgrade needs all members, but etcd of {}: {error}",
                 node.name

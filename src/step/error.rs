@@ -7,7 +7,7 @@ use thiserror::Error;
 use crate::agent::AgentError;
 use crate::cluster::node::NodeError;
 use crate::cluster::{CreateError, KubeconfigError, SelectError};
-use crate::engine::RuntimeError;
+use crate::engine::EngineError;
 use crate::event::StepFailure;
 use crate::fault::ArmError;
 use crate::kubeadm::KubeadmError;
@@ -75,8 +75,8 @@ impl From<AgentError> for StepError {
     }
 }
 
-impl From<RuntimeError> for StepError {
-    fn from(error: RuntimeError) -> Self {
+impl From<EngineError> for StepError {
+    fn from(error: EngineError) -> Self {
         Self::Node(error.into())
     }
 }

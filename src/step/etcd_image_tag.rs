@@ -15,9 +15,13 @@ kubectl --kubeconfig "$1" replace -f - 2>&1"#;
 
 /// Without a tag, kubeadm chooses it.
 pub(super) async fn set_etcd_image_tag(cluster: &Cluster, tag: Option<&str>) -> Result<()> {
-    let node = cluster.serving().await.map_err(StepError::Failed)?;
+    let node = cluster
+        .first_ready_control_plane()
+        .await
+        .map_err(StepError::Failed)?;
     let args = [path::ADMIN_CONF, tag.unwrap_or_default()];
-    node.script(SET_IMAGE_TAG, &args, COMMAND_TIMEOUT).await?;
+    node.run_script(SET_IMAGE_TAG, &args, COMMAND_TIMEOUT)
+        .await?;
     Ok(())
 }
 

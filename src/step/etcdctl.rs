@@ -13,8 +13,8 @@ exec crictl exec "$(crictl ps --name '^etcd$' -q)" etcdctl "$@" 2>&1"#;
 
 /// Runs etcdctl in a node, for its own member; returns the output.
 pub(super) async fn run_etcdctl(node: &Node, args: &[&str]) -> Result<String> {
-    let access = node.etcd();
-    let endpoint = format!("https://{}", path::ETCD);
+    let access = node.etcd_access();
+    let endpoint = format!("https://{}", path::ETCD_ADDRESS);
     let cert = access.cert.unwrap_or_default();
     let connection_flags = [
         "--endpoints",
@@ -31,9 +31,11 @@ pub(super) async fn run_etcdctl(node: &Node, args: &[&str]) -> Result<String> {
     let result = match node.role {
         Role::Etcd => {
             let argv = [&["etcdctl"], all_args.as_slice()].concat();
-            node.said(&argv, "", COMMAND_TIMEOUT).await
+            node.run_with_error_prefix(&argv, "", COMMAND_TIMEOUT).await
         }
-        Role::ControlPlane | Role::Worker => node.script(ETCDCTL, &all_args, COMMAND_TIMEOUT).await,
+        Role::ControlPlane | Role::Worker => {
+            node.run_script(ETCDCTL, &all_args, COMMAND_TIMEOUT).await
+        }
     };
 
     result.map_err(|error| {

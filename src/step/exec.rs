@@ -6,16 +6,17 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::{
-    Concurrency, PlannedCluster, Result, RunStep, StepError, TaskContext, World, for_each_node,
+    CaseContext, Concurrency, PlannedCluster, Result, RunStep, StepError, TaskContext,
+    for_each_node,
 };
-use crate::agent::{AgentError, Output, Pipe};
+use crate::agent::{AgentError, Pipe, ProcessEvent};
 use crate::cluster::node::Node;
-use crate::cluster::{Empty, Topology, look_up, select};
+use crate::cluster::{EmptySelection, Topology, check_selector, select_nodes};
 use crate::event::Event;
 use crate::fault::{EtcdMethod, FaultPoints};
 use crate::sys::redact::Redactor;
 use crate::sys::shell;
-use crate::workflow::{Findings, Named, Path, Scalar, Selector};
+use crate::workflow::{Findings, KeyPath, OrderedMap, Scalar, Selector};
 
 /// Runs a command in nodes, one node after the other up to the first failure.
 ///
@@ -38,15 +39,15 @@ pub struct Exec {
     pub nodes: Selector,
     /// What to run.
     #[serde(rename = "one of")]
-    pub command: Command,
+    pub command: ExecCommand,
     /// Variables in addition to the node's own. The file's `env` is not for nodes.
     #[serde(default)]
-    pub env: Named<Scalar>,
+    pub env: OrderedMap<Scalar>,
     /// The exit code that the command must have.
     #[serde(default)]
     pub exit_code: u8,
     /// What the output of the command must contain on each node. Default: anything.
-    pub output: Option<OutputWanted>,
+    pub output: Option<OutputRequirements>,
     /// Run it on all nodes at the same time.
     #[serde(default)]
     pub parallel: bool,
@@ -59,8 +60,7 @@ pub struct Exec {
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[schemars(rename = "Command")]
-// RENAME: ExecCommand
-pub enum Command {
+pub enum ExecCommand {
     /// A program and its arguments.
     Command(Vec<String>),
     /// Lines for `bash -euo pipefail -c`.
@@ -71,8 +71,7 @@ pub enum Command {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "OutputWanted")]
-// RENAME: OutputRequirements
-pub struct OutputWanted {
+pub struct OutputRequirements {
     /// Texts that must be in it; a text may span several lines.
     #[serde(default)]
     pub contains: Vec<String>,
@@ -84,8 +83,8 @@ pub struct OutputWanted {
 impl RunStep for Exec {
     fn describe(&self) -> String {
         let command = match &self.command {
-            Command::Command(argv) => shell::short(argv),
-            Command::Script(script) => match script.lines().count() {
+            ExecCommand::Command(argv) => shell::abbreviated_command_line(argv),
+            ExecCommand::Script(script) => match script.lines().count() {
                 1 => "a script of 1 line".to_owned(),
                 lines => format!("a script of {lines} lines"),
             },
@@ -105,19 +104,19 @@ impl RunStep for Exec {
         })
     }
 
-    fn check(&self, path: &Path, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
-        look_up(
+    fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
+        check_selector(
             &self.nodes,
             &cluster.topology,
-            Empty::Allowed(self.allow_empty),
+            EmptySelection::AllowedIf(self.allow_empty),
             &path.key("nodes"),
             findings,
         );
     }
 
-    async fn run(&self, context: &World, task: &TaskContext<'_>) -> Result<()> {
+    async fn run(&self, context: &CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let cluster = context.cluster()?;
-        let nodes = select(&cluster, &self.nodes, self.allow_empty).await?;
+        let nodes = select_nodes(&cluster, &self.nodes, self.allow_empty).await?;
         let redactor = context.redactor();
 
         let concurrency = Concurrency::parallel_if(self.parallel);
@@ -128,7 +127,7 @@ impl RunStep for Exec {
     }
 }
 
-impl Command {
+impl ExecCommand {
     fn argv(&self) -> Vec<String> {
         match self {
             Self::Command(argv) => argv.clone(),
@@ -151,12 +150,12 @@ impl Exec {
     async fn run_on(
         &self,
         node: &Node,
-        context: &World,
+        context: &CaseContext,
         task: &TaskContext<'_>,
         redactor: &Redactor,
     ) -> Result<()> {
         let label = self.command.label(node, redactor);
-        let mut process = node.command(self.command.argv(), self.env_vars());
+        let mut process = node.spawn(self.command.argv(), self.env_vars());
 
         let mut stdout_redactor = redactor.lines();
         let mut stderr_redactor = redactor.lines();
@@ -167,28 +166,28 @@ impl Exec {
                 .await
                 .ok_or(StepError::Stopped)?
             {
-                Ok(Output::Line {
+                Ok(ProcessEvent::Line {
                     pipe,
                     text,
-                    more: continues,
+                    continues,
                     ..
                 }) => {
                     search.scan(&text, continues);
                     let line = match pipe {
-                        Pipe::Out => stdout_redactor.piece(&text, continues),
-                        Pipe::Err => stderr_redactor.piece(&text, continues),
+                        Pipe::Out => stdout_redactor.apply_to_piece(&text, continues),
+                        Pipe::Err => stderr_redactor.apply_to_piece(&text, continues),
                     };
                     context.events.publish(Event::Output {
-                        index: task.index,
+                        task_index: task.index,
                         node: node.name.clone(),
-                        error: pipe == Pipe::Err,
+                        is_stderr: pipe == Pipe::Err,
                         line,
                     });
                 }
-                Ok(Output::Exited { .. }) if process.is_stopped() => {
+                Ok(ProcessEvent::Exited { .. }) if process.is_stopped() => {
                     return Err(StepError::Stopped);
                 }
-                Ok(Output::Exited { code, signal }) => {
+                Ok(ProcessEvent::Exited { code, signal }) => {
                     break self.describe_wrong_exit(code, signal);
                 }
                 Err(error) => return Err(self.to_step_error(error, label)),
@@ -230,7 +229,9 @@ impl Exec {
 
     fn to_step_error(&self, error: AgentError, label: String) -> StepError {
         match error {
-            AgentError::Refused { why: message, .. } => {
+            AgentError::Refused {
+                reason: message, ..
+            } => {
                 // The agent's reply names the program, and so does the label. The protocol has no field for the reason alone.
                 let program = self.command.argv().into_iter().next().unwrap_or_default();
                 let reason = message
@@ -241,7 +242,9 @@ impl Exec {
                     reason: reason.to_owned(),
                 }
             }
-            AgentError::Lost { .. } | AgentError::Late { .. } => StepError::failed(label, error),
+            AgentError::Lost { .. } | AgentError::TimedOut { .. } => {
+                StepError::failed(label, error)
+            }
         }
     }
 }
@@ -272,7 +275,7 @@ impl<'a> SearchedText<'a> {
 }
 
 impl<'a> OutputSearch<'a> {
-    fn new(requirements: Option<&'a OutputWanted>) -> Self {
+    fn new(requirements: Option<&'a OutputRequirements>) -> Self {
         let mut search = Self {
             required: Vec::new(),
             forbidden: Vec::new(),
@@ -323,7 +326,7 @@ mod tests {
     use super::*;
 
     fn unmet_requirements(contains: &[&str], lacks: &[&str], lines: &[&str]) -> Vec<String> {
-        let requirements = OutputWanted {
+        let requirements = OutputRequirements {
             contains: contains.iter().map(ToString::to_string).collect(),
             lacks: lacks.iter().map(ToString::to_string).collect(),
         };
@@ -337,7 +340,7 @@ mod tests {
 
     #[test]
     fn a_text_is_found_where_a_long_line_was_cut() {
-        let requirements = OutputWanted {
+        let requirements = OutputRequirements {
             contains: vec!["across the cut".into()],
             lacks: vec!["the\ncut".into()],
         };
@@ -371,7 +374,7 @@ mod tests {
 
     #[test]
     fn an_early_text_is_not_forgotten_and_little_is_kept() {
-        let requirements = OutputWanted {
+        let requirements = OutputRequirements {
             contains: vec!["early".into()],
             lacks: Vec::new(),
         };

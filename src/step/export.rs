@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::{Result, RunStep, StepError, TaskContext, World};
+use super::{CaseContext, Result, RunStep, StepError, TaskContext};
 use crate::cluster::Topology;
 use crate::fault::FaultPoints;
 
@@ -35,12 +35,12 @@ impl RunStep for Export {
         None
     }
 
-    async fn run(&self, context: &World, task: &TaskContext<'_>) -> Result<()> {
+    async fn run(&self, context: &CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let cluster = context.cluster()?;
         let dir = self
             .to
             .as_ref()
-            .or(context.logs.as_ref())
+            .or(context.node_logs_dir.as_ref())
             .ok_or(StepError::NoLogFolder)?;
 
         let unreadable_logs = tokio::select! {

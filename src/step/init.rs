@@ -8,20 +8,20 @@ use serde::Deserialize;
 use super::member::start_founding_members;
 use super::planned_cluster::Stage;
 use super::{
-    KubeadmContext, PlannedCluster, Result, RunStep, StepError, TaskContext, World, create,
-    init_documents,
+    CaseContext, KubeadmContext, PlannedCluster, Result, RunStep, StepError, TaskContext,
+    create_cluster, kubeadm_init_config,
 };
 use crate::agent::Call;
-use crate::cluster::observe::Pace;
-use crate::cluster::{Cluster, FIRST, Topology};
-use crate::event::Work;
+use crate::cluster::observe::LoadSettings;
+use crate::cluster::{Cluster, FIRST_CONTROL_PLANE, Topology};
+use crate::event::Operation;
 use crate::fault::FaultPoints;
 use crate::kubeadm::overrides::CopyCerts;
 use crate::kubeadm::{KubeadmError, phases};
-use crate::sys::clock::{Stamp, human};
+use crate::sys::clock::{Stamp, human_duration};
 use crate::sys::stop::Stop;
-use crate::sys::wait::{FOREVER, Patience};
-use crate::workflow::{Findings, Path, Size};
+use crate::sys::wait::{FOREVER, WaitOptions};
+use crate::workflow::{Findings, KeyPath, Size};
 
 /// On a slow disk, the largest preload takes two minutes.
 const PRELOAD_TIMEOUT: Duration = Duration::from_mins(5);
@@ -48,14 +48,14 @@ impl RunStep for Init {
     fn fault_points(&self, _: &Topology) -> Option<FaultPoints> {
         Some(FaultPoints {
             phases: true,
-            kubeadm_on: Some([FIRST].into()),
+            kubeadm_on: Some([FIRST_CONTROL_PLANE].into()),
             ..FaultPoints::default()
         })
     }
 
-    fn check(&self, path: &Path, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
+    fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
         if cluster.is_initialized() {
-            findings.wrong_with(
+            findings.report_with_help(
                 path,
                 "the cluster is initialized already",
                 "remove this task, or add one with `delete` before it",
@@ -63,14 +63,14 @@ impl RunStep for Init {
         }
 
         cluster.advance_to(Stage::Initialized);
-        cluster.record_joins(&[FIRST].into());
+        cluster.record_joins(&[FIRST_CONTROL_PLANE].into());
     }
 
-    async fn run_alone(&self, context: &mut World, task: &TaskContext<'_>) -> Result<()> {
-        let cluster = create(context, task.stop).await?;
-        context.watch(&cluster);
+    async fn run_alone(&self, context: &mut CaseContext, task: &TaskContext<'_>) -> Result<()> {
+        let cluster = create_cluster(context, task.stop).await?;
+        context.start_observer(&cluster);
 
-        if cluster.is_etcd_alone() {
+        if cluster.is_etcd_only() {
             start_founding_members(context, &cluster, task.stop).await?;
             start_client_load(context, &cluster, task.stop).await
         } else {
@@ -80,11 +80,15 @@ impl RunStep for Init {
     }
 }
 
-async fn init_first_control_plane(context: &World, cluster: &Cluster, stop: &Stop) -> Result<()> {
-    let shared_stop = stop.part();
+async fn init_first_control_plane(
+    context: &CaseContext,
+    cluster: &Cluster,
+    stop: &Stop,
+) -> Result<()> {
+    let shared_stop = stop.child();
     let kubeadm = KubeadmContext::new(context, cluster, &shared_stop)?;
-    let first = cluster.first();
-    let config = init_documents(context, cluster, first, stop)?;
+    let first = cluster.first_node();
+    let config = kubeadm_init_config(context, cluster, first, stop)?;
     let began = Stamp::now();
 
     // kubeadm connects to its own API server through the load balancer, so the node must be added while kubeadm is still running.
@@ -93,12 +97,12 @@ async fn init_first_control_plane(context: &World, cluster: &Cluster, stop: &Sto
         let result = run_init_phases(&kubeadm, cluster, &config).await;
         result.inspect_err(|_| shared_stop.soft.cancel())
     };
-    let patience = Patience {
+    let patience = WaitOptions {
         limit: FOREVER,
         ..kubeadm.api_server_wait_options()
     };
     let admission = async {
-        let result = cluster.admit(first, &patience).await;
+        let result = cluster.add_backend_when_ready(first, &patience).await;
         result.inspect_err(|_| shared_stop.soft.cancel())
     };
     match tokio::join!(init, admission) {
@@ -114,9 +118,11 @@ async fn init_first_control_plane(context: &World, cluster: &Cluster, stop: &Sto
         }
     }
 
-    context.events.worked(Work::Init, &first.name, began);
+    context
+        .events
+        .publish_operation(Operation::Init, &first.name, began);
     kubeadm
-        .inspect_control_plane(cluster, first, Work::Init, began)
+        .inspect_control_plane(cluster, first, Operation::Init, began)
         .await;
     kubeadm.wait_for_pod_cidr(first).await;
     Ok(())
@@ -124,32 +130,47 @@ async fn init_first_control_plane(context: &World, cluster: &Cluster, stop: &Sto
 
 /// Runs `kubeadm init`, at once or phase by phase.
 async fn run_init_phases(kubeadm: &KubeadmContext, cluster: &Cluster, config: &str) -> Result<()> {
-    let first = cluster.first();
+    let first = cluster.first_node();
     let overrides = &kubeadm.settings.kubeadm_overrides;
     let upload_certs = overrides.copy_certs == CopyCerts::Auto;
     let has_stacked_etcd = cluster.external_etcd.is_none();
 
-    for (command, args) in phases::init(overrides.phases, upload_certs, has_stacked_etcd) {
-        if command == phases::WANTS_API_SERVER {
+    for (command, args) in phases::init_commands(
+        overrides.run_phases_separately,
+        upload_certs,
+        has_stacked_etcd,
+    ) {
+        if command == phases::FIRST_PHASE_WITH_API_SERVER {
             cluster
-                .admit(first, &kubeadm.api_server_wait_options())
+                .add_backend_when_ready(first, &kubeadm.api_server_wait_options())
                 .await?;
         }
-        kubeadm.runner.run(first, command, config, args).await?;
+        kubeadm
+            .runner
+            .run_with_config(first, command, config, args)
+            .await?;
     }
     Ok(())
 }
 
 /// Saves the kubeconfig of a new cluster, and starts joinder's own clients.
-pub(super) async fn finish_init(context: &mut World, cluster: &Cluster, stop: &Stop) -> Result<()> {
+pub(super) async fn finish_init(
+    context: &mut CaseContext,
+    cluster: &Cluster,
+    stop: &Stop,
+) -> Result<()> {
     if let Some(file) = &context.kubeconfig {
-        cluster.keep_kubeconfig(&context.run, file).await?;
+        cluster.write_kubeconfig(&context.run_id, file).await?;
     }
     start_client_load(context, cluster, stop).await
 }
 
 /// Writes the preload if the workflow has one, and starts joinder's own clients.
-async fn start_client_load(context: &mut World, cluster: &Cluster, stop: &Stop) -> Result<()> {
+async fn start_client_load(
+    context: &mut CaseContext,
+    cluster: &Cluster,
+    stop: &Stop,
+) -> Result<()> {
     let Some(load) = context.load else {
         return Ok(());
     };
@@ -159,35 +180,40 @@ async fn start_client_load(context: &mut World, cluster: &Cluster, stop: &Stop) 
     }
 
     if let Some(observer) = &mut context.observer {
-        observer.load(Pace {
-            writes: load.writes(),
-            reads: load.reads(),
-            value_size: usize::try_from(load.value().0).unwrap_or(usize::MAX),
-            run: context.run.clone(),
+        observer.start_clients(LoadSettings {
+            writes_per_second: load.write_rate(),
+            reads_per_second: load.read_rate(),
+            value_size: usize::try_from(load.effective_value_size().0).unwrap_or(usize::MAX),
+            run_id: context.run_id.clone(),
         });
     }
     Ok(())
 }
 
-async fn write_preload(context: &World, cluster: &Cluster, size: Size, stop: &Stop) -> Result<()> {
+async fn write_preload(
+    context: &CaseContext,
+    cluster: &Cluster,
+    size: Size,
+    stop: &Stop,
+) -> Result<()> {
     let began = Stamp::now();
-    let first = cluster.first();
+    let first = cluster.first_node();
     let agent = first.agent();
     let request = Call::Preload {
-        etcd: Pace::access(first),
-        prefix: format!("{}preload/", Pace::prefix(&context.run)),
+        etcd: LoadSettings::etcd_access(first),
+        prefix: format!("{}preload/", LoadSettings::key_prefix(&context.run_id)),
         bytes: size.0,
     };
 
     let result = tokio::select! {
         () = stop.soft.cancelled() => return Err(StepError::Stopped),
-        result = agent.ask(request, PRELOAD_TIMEOUT) => result,
+        result = agent.request(request, PRELOAD_TIMEOUT) => result,
     };
     result.map_err(|error| {
         StepError::Failed(format!("cannot put {size} into etcd's store: {error}"))
     })?;
 
-    let elapsed = human(Stamp::now().since(began));
+    let elapsed = human_duration(Stamp::now().since(began));
     context
         .events
         .note(format!("put {size} into etcd's store in {elapsed}"));

@@ -4,26 +4,25 @@ use std::sync::Arc;
 
 use super::join::Joiner;
 use super::kubeadm_context::config_error;
-use super::{KubeadmContext, Result, World};
+use super::{CaseContext, KubeadmContext, Result};
 use crate::cluster::Cluster;
 use crate::cluster::node::Node;
 use crate::kubeadm::config;
-use crate::kubeadm::version_rules::Policy;
+use crate::kubeadm::version_rules::VersionRules;
 use crate::sys::stop::Stop;
 
 /// The configuration for `kubeadm init`, as if the node were the first one.
 ///
 /// # Errors
 /// If the cluster's version is invalid.
-// RENAME: kubeadm_init_config
-pub fn init_documents(
-    context: &World,
+pub fn kubeadm_init_config(
+    context: &CaseContext,
     cluster: &Cluster,
     node: &Node,
     stop: &Stop,
 ) -> Result<String> {
     let kubeadm = KubeadmContext::new(context, cluster, stop)?;
-    config::init(
+    config::init_documents(
         &kubeadm.settings,
         kubeadm.version_rules(node),
         &node.name,
@@ -36,15 +35,14 @@ pub fn init_documents(
 ///
 /// # Errors
 /// As [`init_documents`], or if a node does not answer.
-// RENAME: prepare_kubeadm_config
-pub async fn documents(
-    context: &World,
+pub async fn prepare_kubeadm_config(
+    context: &CaseContext,
     cluster: &Arc<Cluster>,
     node: &Node,
     stop: &Stop,
 ) -> Result<String> {
-    if node.index == cluster.first().index {
-        return init_documents(context, cluster, node, stop);
+    if node.index == cluster.first_node().index {
+        return kubeadm_init_config(context, cluster, node, stop);
     }
 
     let kubeadm = KubeadmContext::new(context, cluster, stop)?;
@@ -57,19 +55,20 @@ pub async fn documents(
 /// # Errors
 /// As [`init_documents`].
 pub(super) fn kubeadm_upgrade_config(
-    context: &World,
+    context: &CaseContext,
     cluster: &Cluster,
     node: &Node,
     version: &str,
     stop: &Stop,
 ) -> Result<Option<String>> {
     let kubeadm = KubeadmContext::new(context, cluster, stop)?;
-    let rules = Policy::of(version).map_err(|reason| config_error(&node.name, reason))?;
-    if !rules.v1beta4() {
+    let rules =
+        VersionRules::for_version(version).map_err(|reason| config_error(&node.name, reason))?;
+    if !rules.uses_v1beta4() {
         return Ok(None);
     }
 
-    let documents = config::upgrade(&kubeadm.settings, &rules, version)
+    let documents = config::upgrade_document(&kubeadm.settings, &rules, version)
         .map_err(|reason| config_error(&node.name, reason))?;
     Ok(Some(documents))
 }
@@ -78,9 +77,8 @@ pub(super) fn kubeadm_upgrade_config(
 ///
 /// # Errors
 /// kubeadm's own error line.
-// RENAME: run_kubeadm
-pub async fn kubeadm(
-    context: &World,
+pub async fn run_kubeadm(
+    context: &CaseContext,
     cluster: &Cluster,
     node: &Node,
     command: &str,
@@ -89,8 +87,8 @@ pub async fn kubeadm(
 ) -> Result<()> {
     let runner = KubeadmContext::new(context, cluster, stop)?.runner;
     match config {
-        Some(config) => runner.run(node, command, config, args).await?,
-        None => runner.plain(node, command, args).await?,
+        Some(config) => runner.run_with_config(node, command, config, args).await?,
+        None => runner.run_without_config(node, command, args).await?,
     }
     Ok(())
 }

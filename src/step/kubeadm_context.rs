@@ -3,62 +3,62 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::{Result, World};
+use super::{CaseContext, Result};
 use crate::cluster::node::Node;
 use crate::cluster::{Cluster, NewControlPlane};
-use crate::event::Work;
-use crate::kubeadm::config::Shared;
-use crate::kubeadm::version_rules::Policy;
+use crate::event::Operation;
+use crate::kubeadm::config::ClusterSettings;
+use crate::kubeadm::version_rules::VersionRules;
 use crate::kubeadm::{Kubeadm, KubeadmError};
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
-use crate::sys::wait::{Patience, patience};
+use crate::sys::wait::{WaitOptions, patience_factor};
 
 /// API servers become ready some seconds after kubeadm has ended.
 const API_SERVER_TIMEOUT: Duration = Duration::from_mins(2);
 const API_SERVER_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 pub(super) struct KubeadmContext {
-    pub(super) settings: Shared,
+    pub(super) settings: ClusterSettings,
     pub(super) runner: Kubeadm,
-    cluster_rules: Policy,
+    cluster_rules: VersionRules,
     /// For nodes with another kubeadm version than the cluster's.
-    rules_by_node: BTreeMap<String, Policy>,
+    rules_by_node: BTreeMap<String, VersionRules>,
     inspects_nodes: bool,
 }
 
 impl KubeadmContext {
-    pub(super) fn new(context: &World, cluster: &Cluster, stop: &Stop) -> Result<Self> {
+    pub(super) fn new(context: &CaseContext, cluster: &Cluster, stop: &Stop) -> Result<Self> {
         let overrides = &context.kubeadm_overrides;
         let cluster_rules = overrides
-            .policy(&cluster.kubernetes)
-            .map_err(|reason| config_error(&cluster.first().name, reason))?;
+            .version_rules(&cluster.kubernetes)
+            .map_err(|reason| config_error(&cluster.first_node().name, reason))?;
 
         let mut rules_by_node = BTreeMap::new();
         for (node, version) in &cluster.skew {
             let rules = overrides
-                .policy(version)
+                .version_rules(version)
                 .map_err(|reason| config_error(node, reason))?;
             rules_by_node.insert(node.clone(), rules);
         }
 
         Ok(Self {
-            settings: Shared {
+            settings: ClusterSettings {
                 kubernetes: cluster.kubernetes.clone(),
                 etcd_tag: cluster.etcd_tag.clone(),
-                settings: cluster.kubeadm.clone(),
+                settings: cluster.kubeadm_settings.clone(),
                 name: cluster.name.clone(),
                 endpoint: cluster.endpoint.clone(),
                 secrets: cluster.secrets.clone(),
                 external_etcd: cluster.external_etcd.clone(),
-                patience: patience(),
+                patience: patience_factor(),
                 kubeadm_overrides: overrides.clone(),
             },
             runner: Kubeadm {
                 events: context.events.clone(),
-                redact: cluster.redactor(),
+                redactor: cluster.redactor(),
                 stop: stop.clone(),
-                level: overrides.level(),
+                log_level: overrides.log_level(),
             },
             cluster_rules,
             rules_by_node,
@@ -67,7 +67,7 @@ impl KubeadmContext {
     }
 
     /// The rules for the kubeadm version on a node.
-    pub(super) fn version_rules(&self, node: &Node) -> &Policy {
+    pub(super) fn version_rules(&self, node: &Node) -> &VersionRules {
         self.rules_by_node
             .get(&node.name)
             .unwrap_or(&self.cluster_rules)
@@ -78,7 +78,7 @@ impl KubeadmContext {
         &self,
         cluster: &Cluster,
         node: &Node,
-        work: Work,
+        work: Operation,
         began: Stamp,
     ) {
         if !self.inspects_nodes {
@@ -113,10 +113,10 @@ impl KubeadmContext {
         }
     }
 
-    pub(super) fn api_server_wait_options(&self) -> Patience {
-        Patience {
+    pub(super) fn api_server_wait_options(&self) -> WaitOptions {
+        WaitOptions {
             limit: API_SERVER_TIMEOUT,
-            every: API_SERVER_POLL_INTERVAL,
+            interval: API_SERVER_POLL_INTERVAL,
             stop: self.runner.stop.soft.clone(),
         }
     }
@@ -126,6 +126,6 @@ impl KubeadmContext {
 pub(super) fn config_error(node: &str, reason: String) -> KubeadmError {
     KubeadmError::Config {
         node: node.to_owned(),
-        why: reason,
+        reason,
     }
 }

@@ -6,9 +6,9 @@ use semver::Version;
 
 use super::versions::parse_etcd_version;
 use crate::cluster::node::Role;
-use crate::cluster::{Empty, Topology, look_up, short};
+use crate::cluster::{EmptySelection, Topology, check_selector, selector_name};
 use crate::image::default_versions;
-use crate::workflow::{ClusterSpec, Findings, Path, Selector};
+use crate::workflow::{ClusterSpec, Findings, KeyPath, Selector};
 
 /// What must exist before a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,7 +72,7 @@ impl PlannedCluster {
             }
         }
 
-        let default_etcd = topology.is_etcd_alone().then_some(default_versions::ETCD);
+        let default_etcd = topology.is_etcd_only().then_some(default_versions::ETCD);
         cluster.record_etcd_version(spec.etcd.version.as_deref().or(default_etcd));
         cluster
     }
@@ -130,12 +130,12 @@ impl PlannedCluster {
         &self,
         nodes: &Selector,
         message_for_workers: &str,
-        path: &Path,
+        path: &KeyPath,
         findings: &mut Findings<'_>,
     ) {
-        let selected = look_up(nodes, &self.topology, Empty::Never, path, findings);
-        if selected.workers() > 0 {
-            findings.wrong_with(path, message_for_workers, "select control planes only");
+        let selected = check_selector(nodes, &self.topology, EmptySelection::Never, path, findings);
+        if selected.worker_count() > 0 {
+            findings.report_with_help(path, message_for_workers, "select control planes only");
         } else {
             self.check_joined(&selected.nodes, path, findings);
         }
@@ -145,21 +145,21 @@ impl PlannedCluster {
     pub(super) fn check_joined(
         &self,
         nodes: &BTreeSet<(Role, u8)>,
-        path: &Path,
+        path: &KeyPath,
         findings: &mut Findings<'_>,
     ) {
-        if !self.is_initialized() || self.topology.is_etcd_alone() {
+        if !self.is_initialized() || self.topology.is_etcd_only() {
             return;
         }
 
         let not_joined: Vec<String> = nodes
             .difference(&self.tried_to_join)
             .copied()
-            .map(short)
+            .map(selector_name)
             .collect();
         if !not_joined.is_empty() {
             let message = format!("{} has not joined at this point", not_joined.join(", "));
-            findings.wrong_with(
+            findings.report_with_help(
                 path,
                 message,
                 "add a task with `join` before it, or select nodes that have joined",
@@ -172,15 +172,15 @@ impl PlannedCluster {
         &self,
         prerequisite: Prerequisite,
         key: &str,
-        path: &Path,
+        path: &KeyPath,
         findings: &mut Findings<'_>,
     ) -> bool {
-        let is_etcd_only = self.topology.is_etcd_alone();
+        let is_etcd_only = self.topology.is_etcd_only();
         match prerequisite {
             Prerequisite::Nothing => true,
             Prerequisite::Nodes => {
                 if self.stage == Stage::NotCreated {
-                    findings.wrong_with(
+                    findings.report_with_help(
                         path,
                         format!("`{key}` needs nodes"),
                         "add a task with `create` or `init` before it",
@@ -190,7 +190,7 @@ impl PlannedCluster {
             }
             Prerequisite::Kubernetes | Prerequisite::UnmanagedKubernetes if is_etcd_only => {
                 let message = format!("`{key}` needs Kubernetes, but this cluster has only etcd");
-                findings.wrong_with(
+                findings.report_with_help(
                     path,
                     message,
                     "with only etcd, use `member`, or `wait` until `running` or `voter`",
@@ -201,7 +201,7 @@ impl PlannedCluster {
                 let message = format!(
                     "`{key}` is for clusters with only etcd; in this one, kubeadm adds and removes members"
                 );
-                findings.wrong_with(
+                findings.report_with_help(
                     path,
                     message,
                     "use `join`, `reset` or `scale`, or set `cluster: {etcd: {members: 1}}`",
@@ -212,7 +212,7 @@ impl PlannedCluster {
                 let message = format!(
                     "Cluster API manages these control planes, and would undo what `{key}` does"
                 );
-                findings.wrong_with(path, message, "change them with `capi`");
+                findings.report_with_help(path, message, "change them with `capi`");
                 false
             }
             Prerequisite::InitializedCluster
@@ -220,7 +220,7 @@ impl PlannedCluster {
             | Prerequisite::UnmanagedKubernetes
             | Prerequisite::EtcdOnly => {
                 if !self.is_initialized() {
-                    findings.wrong_with(
+                    findings.report_with_help(
                         path,
                         format!("`{key}` needs an initialized cluster"),
                         "add a task with `init` before it",

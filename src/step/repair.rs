@@ -14,17 +14,20 @@ use super::member::{ChangeRequest, choose_node_to_ask};
 use super::reset::{delete_node_object, run_kubeadm_reset};
 use super::residue::{find_member, residue_of};
 use super::{
-    Concurrency, PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext, World,
-    for_each_node, members, with_prefix,
+    CaseContext, Concurrency, PlannedCluster, Prerequisite, Result, RunStep, StepError,
+    TaskContext, for_each_node, list_members, with_prefix,
 };
 use crate::agent::MemberChange;
 use crate::cluster::node::{Node, Role};
-use crate::cluster::{Cluster, Empty, FIRST, Topology, look_up, select, status};
+use crate::cluster::{
+    Cluster, EmptySelection, FIRST_CONTROL_PLANE, Topology, check_selector, member_status,
+    select_nodes,
+};
 use crate::event::upstream::etcd;
 use crate::event::{Member, MemberId};
 use crate::fault::FaultPoints;
 use crate::sys::stop::Stop;
-use crate::workflow::{Findings, Path, Residue, Selector};
+use crate::workflow::{Findings, KeyPath, Residue, Selector};
 
 /// How long to retry a removal that etcd refuses: it requires connections to be 5 s old.
 const REMOVAL_RETRY_TIME: Duration = Duration::from_secs(30);
@@ -62,27 +65,27 @@ impl RunStep for Repair {
         Some(FaultPoints::ANY)
     }
 
-    fn check(&self, path: &Path, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
+    fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
         let selected = match &self.nodes {
-            Some(nodes) => look_up(
+            Some(nodes) => check_selector(
                 nodes,
                 &cluster.topology,
-                Empty::Allowed(self.allow_empty),
+                EmptySelection::AllowedIf(self.allow_empty),
                 &path.key("nodes"),
                 findings,
             ),
-            None => cluster.topology.selected(&Selector::all()),
+            None => cluster.topology.select(&Selector::all()),
         };
 
         cluster
             .joined
-            .retain(|node| *node == FIRST || !selected.nodes.contains(node));
+            .retain(|node| *node == FIRST_CONTROL_PLANE || !selected.nodes.contains(node));
     }
 
-    async fn run(&self, context: &World, task: &TaskContext<'_>) -> Result<()> {
+    async fn run(&self, context: &CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let cluster = context.cluster()?;
         let candidates = match &self.nodes {
-            Some(selector) => select(&cluster, selector, self.allow_empty).await?,
+            Some(selector) => select_nodes(&cluster, selector, self.allow_empty).await?,
             None => cluster.nodes.clone(),
         };
 
@@ -119,16 +122,16 @@ impl RunStep for Repair {
     }
 }
 
-fn has_failed_join(context: &World, node: &Node) -> bool {
+fn has_failed_join(context: &CaseContext, node: &Node) -> bool {
     context
         .observer
         .as_ref()
-        .is_some_and(|observer| observer.look(|state| state.join_failed(&node.name)))
+        .is_some_and(|observer| observer.read_state(|state| state.join_failed(&node.name)))
 }
 
 /// Removes a node's member from etcd and its Node object, and resets it if it runs.
 pub(super) async fn repair_node(
-    context: &World,
+    context: &CaseContext,
     cluster: &Cluster,
     node: &Node,
     stop: &Stop,
@@ -146,14 +149,14 @@ pub(super) async fn repair_node(
 }
 
 async fn repair_control_plane(
-    context: &World,
+    context: &CaseContext,
     cluster: &Cluster,
     node: &Node,
     stop: &Stop,
 ) -> Result<()> {
     let via = choose_node_to_ask(cluster, None, Some(node)).await?;
     let address = node.address.to_string();
-    let members_before = members(&via)
+    let members_before = list_members(&via)
         .await
         .map_err(|error| repair_error(node, error))?;
     let member = find_member(&members_before, &node.name, &address);
@@ -163,7 +166,7 @@ async fn repair_control_plane(
     // the quorum, and with two voters the quorum would be lost (workflows/bugs/reset-takes-quorum.yaml).
     let mut removed_id = None;
     if let Some(voter) = member
-        && !voter.learner
+        && !voter.is_learner
     {
         check_quorum_without(node, cluster, &members_before).await?;
         remove_member(&via, voter, &node.name, stop).await?;
@@ -173,7 +176,7 @@ async fn repair_control_plane(
     let reset_report = reset_if_running(context, cluster, node, stop).await?;
 
     // the reset may have removed the member
-    let members_after = members(&via)
+    let members_after = list_members(&via)
         .await
         .map_err(|error| repair_error(node, error))?;
     if let Some(member) = find_member(&members_after, &node.name, &address) {
@@ -200,12 +203,12 @@ async fn repair_control_plane(
 
 /// Takes the node out of the load balancer in any case. Returns a report of what was done.
 async fn reset_if_running(
-    context: &World,
+    context: &CaseContext,
     cluster: &Cluster,
     node: &Node,
     stop: &Stop,
 ) -> Result<String> {
-    let container_state = match node.trouble().await {
+    let container_state = match node.container_problem().await {
         Ok(None) => {
             run_kubeadm_reset(context, cluster, node, stop).await?;
             return Ok("kubeadm reset".to_owned());
@@ -214,7 +217,7 @@ async fn reset_if_running(
         Err(_) => "is gone".to_owned(),
     };
 
-    cluster.dismiss(node).await?;
+    cluster.remove_backend(node).await?;
     Ok(format!(
         "its container {container_state}, so nothing could be reset"
     ))
@@ -225,14 +228,14 @@ async fn check_quorum_without(leaving: &Node, cluster: &Cluster, members: &[Memb
     let leaving_id = member_id(members, leaving);
     let remaining_voters: Vec<MemberId> = members
         .iter()
-        .filter(|member| !member.learner && Some(member.id) != leaving_id)
+        .filter(|member| !member.is_learner && Some(member.id) != leaving_id)
         .map(|member| member.id)
         .collect();
 
     let requests = cluster
-        .with_member()
+        .member_nodes()
         .filter(|node| member_id(members, node).is_some_and(|id| remaining_voters.contains(&id)))
-        .map(|node| status(node));
+        .map(|node| member_status(node));
     let answering = join_all(requests)
         .await
         .iter()
@@ -250,20 +253,20 @@ async fn check_quorum_without(leaving: &Node, cluster: &Cluster, members: &[Memb
 }
 
 fn member_id(members: &[Member], node: &Node) -> Option<MemberId> {
-    Member::of_node(members, &node.name, node.address).map(|member| member.id)
+    Member::find_for_node(members, &node.name, node.address).map(|member| member.id)
 }
 
 /// Removes the learners whose nodes do not exist, and returns their number.
 async fn remove_orphaned_learners(
-    context: &World,
+    context: &CaseContext,
     cluster: &Cluster,
     stop: &Stop,
 ) -> Result<usize> {
     let via = choose_node_to_ask(cluster, None, None).await?;
-    let mut orphans = members(&via)
+    let mut orphans = list_members(&via)
         .await
         .map_err(|error| StepError::failed("cannot repair etcd", error))?;
-    orphans.retain(|member| member.learner && !has_node(cluster, member));
+    orphans.retain(|member| member.is_learner && !has_node(cluster, member));
 
     for orphan in &orphans {
         remove_member(&via, orphan, &orphan.label(), stop).await?;
@@ -280,7 +283,7 @@ async fn remove_orphaned_learners(
 fn has_node(cluster: &Cluster, member: &Member) -> bool {
     let only_this_member = std::slice::from_ref(member);
     cluster
-        .with_member()
+        .member_nodes()
         .any(|node| find_member(only_this_member, &node.name, &node.address.to_string()).is_some())
 }
 

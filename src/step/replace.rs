@@ -5,12 +5,16 @@ use serde::Deserialize;
 
 use super::repair::repair_node;
 use super::scale::{add_and_join_nodes, delete_container};
-use super::{Order, PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext, World};
+use super::{
+    CaseContext, Order, PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext,
+};
 use crate::cluster::node::Node;
-use crate::cluster::{Empty, FIRST, NodePlace, Topology, look_up, select};
-use crate::engine::Fault;
+use crate::cluster::{
+    EmptySelection, FIRST_CONTROL_PLANE, PlannedNode, Topology, check_selector, select_nodes,
+};
+use crate::engine::EngineErrorKind;
 use crate::fault::FaultPoints;
-use crate::workflow::{Findings, Path, Selector};
+use crate::workflow::{Findings, KeyPath, Selector};
 
 /// Replaces control planes that are gone for good by new nodes with the same names and addresses.
 ///
@@ -47,25 +51,25 @@ impl RunStep for Replace {
         })
     }
 
-    fn check(&self, path: &Path, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
+    fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
         let path = path.key("nodes");
-        let selected = look_up(
+        let selected = check_selector(
             &self.nodes,
             &cluster.topology,
-            Empty::Never,
+            EmptySelection::Never,
             &path,
             findings,
         );
 
-        if selected.workers() > 0 {
-            findings.wrong_with(
+        if selected.worker_count() > 0 {
+            findings.report_with_help(
                 &path,
                 "only control planes can be replaced",
                 "remove workers with `scale`, and add new ones",
             );
         }
-        if selected.nodes.contains(&FIRST) && !cluster.topology.load_balancer {
-            findings.wrong_with(
+        if selected.nodes.contains(&FIRST_CONTROL_PLANE) && !cluster.topology.has_load_balancer {
+            findings.report_with_help(
                 &path,
                 "without a load balancer, the cluster's address is that of cp1",
                 "set `loadBalancer: true` in `cluster`",
@@ -75,9 +79,9 @@ impl RunStep for Replace {
         cluster.record_joins(&selected.nodes);
     }
 
-    async fn run_alone(&self, context: &mut World, task: &TaskContext<'_>) -> Result<()> {
+    async fn run_alone(&self, context: &mut CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let cluster = context.cluster()?;
-        let nodes = select(&cluster, &self.nodes, false).await?;
+        let nodes = select_nodes(&cluster, &self.nodes, false).await?;
         for node in &nodes {
             check_not_running(node).await?;
         }
@@ -88,7 +92,7 @@ impl RunStep for Replace {
 
         // copied first, because deleting a container removes its node from the topology
         let topology = context.topology.clone();
-        let mut replacements: Vec<NodePlace> = topology.nodes.clone();
+        let mut replacements: Vec<PlannedNode> = topology.nodes.clone();
         replacements.retain(|planned| nodes.iter().any(|node| node.name == planned.name));
         for node in &nodes {
             delete_container(context, node).await?;
@@ -99,13 +103,13 @@ impl RunStep for Replace {
 }
 
 async fn check_not_running(node: &Node) -> Result<()> {
-    match node.trouble().await {
+    match node.container_problem().await {
         Ok(None) => Err(StepError::Failed(format!(
             "{} still runs: `reset` it, and let it `join` again",
             node.name
         ))),
         Ok(Some(_stopped)) => Ok(()),
-        Err(error) if error.is(Fault::NotFound) => Ok(()),
+        Err(error) if error.has_kind(EngineErrorKind::NotFound) => Ok(()),
         Err(error) => Err(error.into()),
     }
 }

@@ -8,15 +8,17 @@ use serde::Deserialize;
 
 use super::residue::find_member;
 use super::{
-    Concurrency, KubeadmContext, PlannedCluster, Prerequisite, Result, RunStep, StepError,
-    TaskContext, World, for_each_node,
+    CaseContext, Concurrency, KubeadmContext, PlannedCluster, Prerequisite, Result, RunStep,
+    StepError, TaskContext, for_each_node,
 };
 use crate::cluster::node::{Node, Role, path};
-use crate::cluster::{Cluster, Empty, Topology, look_up, member_list, select};
+use crate::cluster::{
+    Cluster, EmptySelection, Topology, check_selector, member_list, select_nodes,
+};
 use crate::event::Member;
 use crate::fault::{EtcdMethod, FaultPoints};
 use crate::sys::stop::Stop;
-use crate::workflow::{Findings, Path, Selector};
+use crate::workflow::{Findings, KeyPath, Selector};
 
 const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 /// kubectl's own limit is 30 s.
@@ -59,11 +61,11 @@ impl RunStep for Reset {
     }
 
     fn fault_points(&self, topology: &Topology) -> Option<FaultPoints> {
-        let selected = topology.selected(&self.nodes);
+        let selected = topology.select(&self.nodes);
         Some(FaultPoints {
             calls: &[EtcdMethod::MemberList, EtcdMethod::MemberRemove],
             phases: true,
-            kubeadm_on: if selected.unknown {
+            kubeadm_on: if selected.depends_on_etcd {
                 None
             } else {
                 Some(selected.nodes)
@@ -71,16 +73,16 @@ impl RunStep for Reset {
         })
     }
 
-    fn check(&self, path: &Path, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
-        let selected = look_up(
+    fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
+        let selected = check_selector(
             &self.nodes,
             &cluster.topology,
-            Empty::Allowed(self.allow_empty),
+            EmptySelection::AllowedIf(self.allow_empty),
             &path.key("nodes"),
             findings,
         );
 
-        if selected.unknown {
+        if selected.depends_on_etcd {
             // any node may be among them
             cluster.joined.clear();
         } else {
@@ -88,9 +90,9 @@ impl RunStep for Reset {
         }
     }
 
-    async fn run(&self, context: &World, task: &TaskContext<'_>) -> Result<()> {
+    async fn run(&self, context: &CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let cluster = context.cluster()?;
-        let mut nodes = select(&cluster, &self.nodes, self.allow_empty).await?;
+        let mut nodes = select_nodes(&cluster, &self.nodes, self.allow_empty).await?;
         // the first control plane is reset last
         nodes.reverse();
 
@@ -115,7 +117,7 @@ impl RunStep for Reset {
 /// Removes one node from the cluster: load balancer, `kubeadm reset`, etcd member, Node object. kubeadm does not delete that object, and
 /// refuses to join a node whose object is still Ready.
 pub(super) async fn remove_from_cluster(
-    context: &World,
+    context: &CaseContext,
     cluster: &Cluster,
     node: &Node,
     stop: &Stop,
@@ -129,19 +131,19 @@ pub(super) async fn remove_from_cluster(
 
 /// Removes a node from the load balancer, and runs `kubeadm reset` on it.
 pub(super) async fn run_kubeadm_reset(
-    context: &World,
+    context: &CaseContext,
     cluster: &Cluster,
     node: &Node,
     stop: &Stop,
 ) -> Result<()> {
     let kubeadm = KubeadmContext::new(context, cluster, stop)?;
-    cluster.dismiss(node).await?;
+    cluster.remove_backend(node).await?;
     kubeadm.runner.reset(node).await?;
     Ok(())
 }
 
 /// Checks that a reset has removed the node's member from etcd, by the list of the first other member that answers.
-async fn check_member_removed(context: &World, cluster: &Cluster, node: &Node) -> Result<()> {
+async fn check_member_removed(context: &CaseContext, cluster: &Cluster, node: &Node) -> Result<()> {
     let peers = other_control_planes(cluster, node);
     for peer in &peers {
         if let Ok(members) = member_list(peer, QUERY_TIMEOUT).await {
@@ -152,11 +154,16 @@ async fn check_member_removed(context: &World, cluster: &Cluster, node: &Node) -
 }
 
 /// `source` is the node that has returned the list.
-fn check_not_listed(context: &World, node: &Node, members: &[Member], source: &str) -> Result<()> {
+fn check_not_listed(
+    context: &CaseContext,
+    node: &Node,
+    members: &[Member],
+    source: &str,
+) -> Result<()> {
     match find_member(members, &node.name, &node.address.to_string()) {
         None => Ok(()),
         // harmless except that it occupies the learner slot: it has no data that could be missing
-        Some(member) if member.learner && !member.started() => {
+        Some(member) if member.is_learner && !member.has_started() => {
             context.events.note(format!(
                 "kubeadm reset on {} left its unnamed learner {}, according to {source}; the next join from {} reuses it, and until then no other learner can be added",
                 node.name, member.id, node.address
@@ -174,7 +181,11 @@ fn check_not_listed(context: &World, node: &Node, members: &[Member], source: &s
 
 /// If no other node has etcd data, as after a reset of all, the member does not matter. But a node with data that does not answer
 /// may still list the member, because kubeadm only warns about that.
-async fn check_no_peer_has_data(context: &World, node: &Node, peers: &[&Arc<Node>]) -> Result<()> {
+async fn check_no_peer_has_data(
+    context: &CaseContext,
+    node: &Node,
+    peers: &[&Arc<Node>],
+) -> Result<()> {
     let mut peers_with_data = Vec::new();
     for peer in peers {
         if may_have_etcd_data(peer).await {
@@ -196,7 +207,7 @@ async fn check_no_peer_has_data(context: &World, node: &Node, peers: &[&Arc<Node
 /// True also for a node that cannot be checked.
 async fn may_have_etcd_data(node: &Node) -> bool {
     match node
-        .script(HAS_ETCD_DATA, &[path::ETCD_DATA], QUERY_TIMEOUT)
+        .run_script(HAS_ETCD_DATA, &[path::ETCD_DATA], QUERY_TIMEOUT)
         .await
     {
         Ok(output) => !output.trim().is_empty(),
@@ -206,12 +217,12 @@ async fn may_have_etcd_data(node: &Node) -> bool {
 
 /// Deletes a node's Node object through the first other control plane whose API server answers.
 pub(super) async fn delete_node_object(
-    context: &World,
+    context: &CaseContext,
     cluster: &Cluster,
     node: &Node,
 ) -> Result<()> {
     for peer in other_control_planes(cluster, node) {
-        if cluster.api_server(peer).await.is_ok() {
+        if cluster.check_api_server(peer).await.is_ok() {
             return delete_node_object_via(peer, cluster, node).await;
         }
     }
@@ -227,7 +238,7 @@ async fn delete_node_object_via(via: &Node, cluster: &Cluster, node: &Node) -> R
         .map_err(|error| leftover_error(node, &format!("its Node object: {error}")))?;
 
     let server = format!("https://{}:{}", via.address, path::API_PORT);
-    via.script(
+    via.run_script(
         DELETE_NODE,
         &[path::ADMIN_CONF, &server, &object_name],
         DELETE_TIMEOUT,
@@ -252,7 +263,7 @@ fn leftover_error(node: &Node, leftover: &str) -> StepError {
 }
 
 /// If no node is left to ask about a node's `object`, the cluster is gone, as after a reset of all.
-fn note_cluster_is_gone(context: &World, node: &Node, object: &str) {
+fn note_cluster_is_gone(context: &CaseContext, node: &Node, object: &str) {
     context.events.note(format!(
         "no node is left that could have the {object} of {}",
         node.name

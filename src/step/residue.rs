@@ -4,16 +4,15 @@ use crate::event::Member;
 use crate::workflow::Residue;
 
 /// What the member list contains of a node.
-// RENAME: find_join_residue
-pub fn left_by(members: &[Member], node: &str, address: &str) -> Residue {
+pub fn find_join_residue(members: &[Member], node: &str, address: &str) -> Residue {
     residue_of(find_member(members, node, address))
 }
 
 pub(super) fn residue_of(member: Option<&Member>) -> Residue {
     match member {
         None => Residue::None,
-        Some(member) if !member.learner => Residue::Voter,
-        Some(member) if member.started() => Residue::NamedLearner,
+        Some(member) if !member.is_learner => Residue::Voter,
+        Some(member) if member.has_started() => Residue::NamedLearner,
         Some(_) => Residue::UnnamedLearner,
     }
 }
@@ -48,7 +47,7 @@ mod tests {
             id: MemberId(1),
             name: name.into(),
             peer_urls: vec![format!("https://{address}:2380")],
-            learner,
+            is_learner: learner,
         }
     }
 
@@ -56,7 +55,7 @@ mod tests {
     fn a_member_is_known_by_name_or_by_address() {
         let first = member("cp-1", "10.0.0.2", false);
         assert_eq!(
-            left_by(std::slice::from_ref(&first), "cp-2", "10.0.0.3"),
+            find_join_residue(std::slice::from_ref(&first), "cp-2", "10.0.0.3"),
             Residue::None
         );
 
@@ -68,7 +67,7 @@ mod tests {
         ] {
             let members = [first.clone(), second];
             assert_eq!(
-                left_by(&members, "cp-2", "10.0.0.3"),
+                find_join_residue(&members, "cp-2", "10.0.0.3"),
                 expected,
                 "{members:?}"
             );

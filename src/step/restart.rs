@@ -7,18 +7,18 @@ use serde::Deserialize;
 
 use super::member::{start_etcd_again, stop_etcd};
 use super::{
-    Concurrency, Ending, PlannedCluster, Result, RunStep, StepError, TaskContext, World,
+    CaseContext, Concurrency, Ending, PlannedCluster, Result, RunStep, StepError, TaskContext,
     for_each_node,
 };
 use crate::agent::AgentError;
 use crate::cluster::node::{Node, Role};
-use crate::cluster::{Empty, look_up, select};
+use crate::cluster::{EmptySelection, check_selector, select_nodes};
 use crate::event::NodeChange;
-use crate::sys::clock::{Stamp, human};
+use crate::sys::clock::{Stamp, human_duration};
 use crate::sys::stop::Stop;
-use crate::sys::wait::{Attempt, Patience, wait};
-use crate::sys::words;
-use crate::workflow::{Findings, Path, Selector};
+use crate::sys::string_enum;
+use crate::sys::wait::{Attempt, WaitOptions, wait};
+use crate::workflow::{Findings, KeyPath, Selector};
 
 /// Time between asking a node to stop and killing it. A single control plane stops within 6 s, one of three takes longer than this.
 const GRACE_PERIOD: Duration = Duration::from_secs(30);
@@ -70,7 +70,7 @@ pub struct Restart {
     pub allow_empty: bool,
 }
 
-words! {
+string_enum! {
     /// A node, or a process in it.
     #[derive(Default)]
     Part {
@@ -108,18 +108,18 @@ impl RunStep for Restart {
         format!("{verb} {target}{parallel}")
     }
 
-    fn check(&self, path: &Path, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
+    fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
         let path = path.key("nodes");
-        let selected = look_up(
+        let selected = check_selector(
             &self.nodes,
             &cluster.topology,
-            Empty::Allowed(self.allow_empty),
+            EmptySelection::AllowedIf(self.allow_empty),
             &path,
             findings,
         );
 
-        if selected.workers() > 0 && !matches!(self.what, Part::Node | Part::Kubelet) {
-            findings.wrong_with(
+        if selected.worker_count() > 0 && !matches!(self.what, Part::Node | Part::Kubelet) {
+            findings.report_with_help(
                 &path,
                 format!("workers have no {}", self.what.as_str()),
                 "select control planes only",
@@ -127,9 +127,9 @@ impl RunStep for Restart {
         }
     }
 
-    async fn run(&self, context: &World, task: &TaskContext<'_>) -> Result<()> {
+    async fn run(&self, context: &CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let cluster = context.cluster()?;
-        let nodes = select(&cluster, &self.nodes, self.allow_empty).await?;
+        let nodes = select_nodes(&cluster, &self.nodes, self.allow_empty).await?;
 
         let concurrency = Concurrency::parallel_if(self.parallel);
         for_each_node("restart", &nodes, concurrency, task.stop, async |node| {
@@ -148,7 +148,7 @@ struct ProcessScripts {
 }
 
 impl Restart {
-    async fn run_on(&self, node: &Node, context: &World, stop: &Stop) -> Result<()> {
+    async fn run_on(&self, node: &Node, context: &CaseContext, stop: &Stop) -> Result<()> {
         let began = Stamp::now();
         let stops_etcd = matches!(self.what, Part::Node | Part::Etcd);
 
@@ -164,7 +164,7 @@ impl Restart {
         }
 
         let subject = result?;
-        let elapsed = human(Stamp::now().since(began));
+        let elapsed = human_duration(Stamp::now().since(began));
         context
             .events
             .note(format!("{subject} is running again after {elapsed}"));
@@ -172,7 +172,12 @@ impl Restart {
     }
 
     /// Returns the beginning of the note about it.
-    async fn restart_container(&self, node: &Node, context: &World, stop: &Stop) -> Result<String> {
+    async fn restart_container(
+        &self,
+        node: &Node,
+        context: &CaseContext,
+        stop: &Stop,
+    ) -> Result<String> {
         let grace_period = match self.how {
             Ending::Stop => Some(GRACE_PERIOD),
             Ending::Kill => None,
@@ -187,7 +192,12 @@ impl Restart {
     }
 
     /// Returns the beginning of the note about it.
-    async fn restart_process(&self, node: &Node, context: &World, stop: &Stop) -> Result<String> {
+    async fn restart_process(
+        &self,
+        node: &Node,
+        context: &CaseContext,
+        stop: &Stop,
+    ) -> Result<String> {
         if self.what == Part::Etcd && node.role == Role::Etcd {
             stop_etcd(node, self.how).await?;
             start_etcd_again(context, node, stop).await?;
@@ -207,7 +217,7 @@ impl Restart {
             Err(error) => return Err(StepError::failed(action, error)),
         };
 
-        node.script(
+        node.run_script(
             self.scripts().stop,
             &[&id, self.how.as_str()],
             COMMAND_TIMEOUT,
@@ -218,9 +228,9 @@ impl Restart {
     }
 
     async fn wait_for_new_process(&self, node: &Node, old_id: &str, stop: &Stop) -> Result<()> {
-        let patience = Patience {
+        let patience = WaitOptions {
             limit: RESTART_TIMEOUT,
-            every: POLL_INTERVAL,
+            interval: POLL_INTERVAL,
             stop: stop.soft.clone(),
         };
 
@@ -239,7 +249,7 @@ impl Restart {
     /// The kubelet's PID or the ID of a container, if it runs.
     async fn find_process(&self, node: &Node) -> Result<Option<String>, AgentError> {
         let output = node
-            .script(self.scripts().find, &[self.what.as_str()], COMMAND_TIMEOUT)
+            .run_script(self.scripts().find, &[self.what.as_str()], COMMAND_TIMEOUT)
             .await?;
         match output.trim() {
             "" => Ok(None),

@@ -12,15 +12,15 @@ use super::condition::check_knows_leader;
 use super::etcdctl::extract_error;
 use super::reset::delete_node_object;
 use super::{
-    Concurrency, NotYet, PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext,
-    World, for_each_node, with_prefix,
+    CaseContext, Concurrency, NotYet, PlannedCluster, Prerequisite, Result, RunStep, StepError,
+    TaskContext, for_each_node, with_prefix,
 };
 use crate::cluster::node::{Node, path};
-use crate::cluster::{Cluster, peer_url, select, status};
+use crate::cluster::{Cluster, member_status, peer_url, select_nodes};
 use crate::event::{Event, NodeChange};
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
-use crate::workflow::{Findings, Path, Selector};
+use crate::workflow::{Findings, KeyPath, Selector};
 
 /// Where etcd's programs put the restored data.
 const RESTORED_DATA_DIR: &str = "/var/lib/etcd-restored";
@@ -130,9 +130,9 @@ impl RunStep for Restore {
         format!("restore etcd{nodes} from the last backup{revisions}{other_members}")
     }
 
-    fn check(&self, path: &Path, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
+    fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
         if !cluster.has_backup {
-            findings.wrong_with(
+            findings.report_with_help(
                 path,
                 "there is no backup at this point",
                 "add a task with `backup` before it",
@@ -149,7 +149,7 @@ impl RunStep for Restore {
         }
     }
 
-    async fn run(&self, context: &World, task: &TaskContext<'_>) -> Result<()> {
+    async fn run(&self, context: &CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let cluster = context.cluster()?;
         let control_planes = inspect_control_planes(context, &cluster).await?;
         let nodes = self.select_nodes(&cluster, &control_planes).await?;
@@ -189,7 +189,7 @@ impl RunStep for Restore {
         if restores_all_members {
             // the backup contains them as members of the cluster
             for other in left_out {
-                cluster.dismiss(&other.node).await?;
+                cluster.remove_backend(&other.node).await?;
                 delete_node_object(context, &cluster, &other.node).await?;
             }
         }
@@ -204,7 +204,7 @@ impl Restore {
         control_planes: &[ControlPlane],
     ) -> Result<Vec<Arc<Node>>> {
         if let Some(selector) = &self.nodes {
-            return Ok(select(cluster, selector, false).await?);
+            return Ok(select_nodes(cluster, selector, false).await?);
         }
 
         let with_member = control_planes
@@ -224,7 +224,10 @@ struct ControlPlane {
     backup_time: Option<u64>,
 }
 
-async fn inspect_control_planes(context: &World, cluster: &Cluster) -> Result<Vec<ControlPlane>> {
+async fn inspect_control_planes(
+    context: &CaseContext,
+    cluster: &Cluster,
+) -> Result<Vec<ControlPlane>> {
     let mut control_planes = Vec::new();
     for node in cluster.control_planes() {
         let mut control_plane = ControlPlane {
@@ -233,14 +236,14 @@ async fn inspect_control_planes(context: &World, cluster: &Cluster) -> Result<Ve
             backup_time: None,
         };
 
-        if let Some(state) = node.trouble().await? {
+        if let Some(state) = node.container_problem().await? {
             context.events.warn(format!(
                 "{} {state}; never start it again as it is: it has the old data",
                 node.name
             ));
         } else {
             let output = node
-                .script(INSPECT, &[BACKUP_FILE, HELD_MANIFESTS_DIR], COMMAND_TIMEOUT)
+                .run_script(INSPECT, &[BACKUP_FILE, HELD_MANIFESTS_DIR], COMMAND_TIMEOUT)
                 .await?;
             control_plane.has_member = output.contains("member");
             control_plane.backup_time = output.lines().find_map(|line| line.parse().ok());
@@ -257,7 +260,7 @@ async fn read_newest_backup(control_planes: &[ControlPlane]) -> Result<Bytes> {
         .max_by_key(|control_plane| control_plane.backup_time);
 
     match newest {
-        Some(control_plane) => Ok(control_plane.node.read(BACKUP_FILE).await?),
+        Some(control_plane) => Ok(control_plane.node.read_file(BACKUP_FILE).await?),
         None => Err(StepError::Failed(format!(
             "no control plane has a backup in {BACKUP_FILE}"
         ))),
@@ -267,7 +270,7 @@ async fn read_newest_backup(control_planes: &[ControlPlane]) -> Result<Bytes> {
 /// The name in the node's manifest of etcd; without one, the container's.
 async fn member_name(node: &Node) -> Result<String> {
     let output = node
-        .script(PRINT_MEMBER_NAME, &[HELD_MANIFESTS_DIR], COMMAND_TIMEOUT)
+        .run_script(PRINT_MEMBER_NAME, &[HELD_MANIFESTS_DIR], COMMAND_TIMEOUT)
         .await?;
     let name = output.split_whitespace().next().unwrap_or(&node.name);
     Ok(name.to_owned())
@@ -281,7 +284,7 @@ struct UnpackOptions {
 }
 
 async fn unpack_backup_on(node: &Node, backup: &[u8], options: &UnpackOptions) -> Result<()> {
-    node.write(BACKUP_COPY, 0o600, backup).await?;
+    node.write_file(BACKUP_COPY, 0o600, backup).await?;
 
     let url = peer_url(node.address);
     let name = member_name(node).await?;
@@ -290,7 +293,7 @@ async fn unpack_backup_on(node: &Node, backup: &[u8], options: &UnpackOptions) -
         RESTORED_DATA_DIR,
         HELD_MANIFESTS_DIR,
         IMAGE_ROOT,
-        path::CA,
+        path::CLUSTER_CA,
     ];
     args.extend(["--name", &name]);
     args.extend(["--initial-cluster", &options.initial_cluster]);
@@ -300,7 +303,7 @@ async fn unpack_backup_on(node: &Node, backup: &[u8], options: &UnpackOptions) -
         args.extend(["--bump-revision", "1000000000", "--mark-compacted"]);
     }
 
-    match node.script(UNPACK_BACKUP, &args, UNPACK_TIMEOUT).await {
+    match node.run_script(UNPACK_BACKUP, &args, UNPACK_TIMEOUT).await {
         Ok(_) => Ok(()),
         Err(error) => Err(StepError::Failed(format!(
             "cannot restore {}: {}; nothing has changed",
@@ -311,7 +314,7 @@ async fn unpack_backup_on(node: &Node, backup: &[u8], options: &UnpackOptions) -
 }
 
 struct RestoreProcedure<'a> {
-    context: &'a World,
+    context: &'a CaseContext,
     cluster: &'a Cluster,
     /// The control planes that get the data.
     nodes: &'a [Arc<Node>],
@@ -354,7 +357,7 @@ impl RestoreProcedure<'_> {
             .await?;
         self.wait_on_each_node("no API server and no etcd runs", async |node| {
             let containers = node
-                .script(LIST_ETCD_AND_API_SERVER, &[], COMMAND_TIMEOUT)
+                .run_script(LIST_ETCD_AND_API_SERVER, &[], COMMAND_TIMEOUT)
                 .await?;
             match containers.lines().count() {
                 0 => Ok(()),
@@ -373,14 +376,14 @@ impl RestoreProcedure<'_> {
                 .publish_node_change(node, NodeChange::EtcdStarted);
         }
         self.wait_on_each_node("etcd has a leader", async |node| {
-            check_knows_leader(&status(node).await?)
+            check_knows_leader(&member_status(node).await?)
         })
         .await?;
 
         self.run_script(self.nodes, START_API_SERVER, &[HELD_MANIFESTS_DIR])
             .await?;
         self.wait_on_each_node("the API server is ready", async |node| {
-            Ok(self.cluster.api_server(node).await?)
+            Ok(self.cluster.check_api_server(node).await?)
         })
         .await
     }
@@ -389,7 +392,7 @@ impl RestoreProcedure<'_> {
     async fn restart_clients(&self) -> Result<()> {
         let mut running_nodes = Vec::new();
         for node in &self.cluster.nodes {
-            let is_running = node.trouble().await?.is_none();
+            let is_running = node.container_problem().await?.is_none();
             if is_running {
                 running_nodes.push(node.clone());
             }
@@ -398,7 +401,7 @@ impl RestoreProcedure<'_> {
         self.run_script(&running_nodes, RESTART_CLIENTS, &[])
             .await?;
         self.wait_on_each_node("the node is Ready", async |node| {
-            Ok(self.cluster.settled(node).await?)
+            Ok(self.cluster.check_node_settled(node).await?)
         })
         .await
     }
@@ -410,7 +413,7 @@ impl RestoreProcedure<'_> {
             Concurrency::Parallel,
             self.stop,
             async |node| {
-                node.script(script, args, COMMAND_TIMEOUT).await?;
+                node.run_script(script, args, COMMAND_TIMEOUT).await?;
                 Ok(())
             },
         )

@@ -8,13 +8,13 @@ use serde::Deserialize;
 
 use super::reset::remove_from_cluster;
 use super::{
-    Join, Order, PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext, World,
+    CaseContext, Join, Order, PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext,
 };
 use crate::cluster::node::{Node, Role};
-use crate::cluster::{NodePlace, Topology, remove_node};
+use crate::cluster::{PlannedNode, Topology, remove_node};
 use crate::fault::FaultPoints;
 use crate::sys::stop::Stop;
-use crate::workflow::{Findings, Path};
+use crate::workflow::{Findings, KeyPath};
 
 /// Changes the number of nodes: removes the last ones, or adds new ones and joins them.
 ///
@@ -41,11 +41,13 @@ pub struct Scale {
 
 impl Scale {
     /// The nodes after scaling, and which of them are new.
-    fn resized(&self, topology: &Topology) -> Result<(Topology, Vec<NodePlace>)> {
+    fn resized(&self, topology: &Topology) -> Result<(Topology, Vec<PlannedNode>)> {
         let control_planes = self
             .control_planes
-            .unwrap_or_else(|| topology.count(Role::ControlPlane));
-        let workers = self.workers.unwrap_or_else(|| topology.count(Role::Worker));
+            .unwrap_or_else(|| topology.count_nodes(Role::ControlPlane));
+        let workers = self
+            .workers
+            .unwrap_or_else(|| topology.count_nodes(Role::Worker));
 
         topology
             .resized(control_planes, workers)
@@ -84,24 +86,24 @@ impl RunStep for Scale {
         })
     }
 
-    fn check(&self, path: &Path, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
+    fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
         let resized = match self.resized(&cluster.topology) {
             Ok((topology, _new_nodes)) => topology,
-            Err(error) => return findings.wrong(path, error.to_string()),
+            Err(error) => return findings.report(path, error.to_string()),
         };
         if resized.nodes == cluster.topology.nodes {
-            return findings.wrong(path, "the cluster has this size already");
+            return findings.report(path, "the cluster has this size already");
         }
 
-        let nodes_before = cluster.topology.numbered();
-        let nodes_after = resized.numbered();
+        let nodes_before = cluster.topology.numbered_nodes();
+        let nodes_after = resized.numbered_nodes();
         cluster.topology = resized;
         cluster.joined.retain(|node| nodes_after.contains(node));
         cluster.record_joins(&nodes_after.difference(&nodes_before).copied().collect());
     }
 
     /// `context` always matches the cluster, even after a failure: removed nodes are gone from it, and created ones are in it, joined or not.
-    async fn run_alone(&self, context: &mut World, task: &TaskContext<'_>) -> Result<()> {
+    async fn run_alone(&self, context: &mut CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let cluster = context.cluster()?;
         let (resized, new_nodes) = self.resized(&context.topology)?;
 
@@ -128,7 +130,7 @@ impl RunStep for Scale {
     }
 }
 
-async fn reset_and_delete_node(context: &mut World, node: &Node, stop: &Stop) -> Result<()> {
+async fn reset_and_delete_node(context: &mut CaseContext, node: &Node, stop: &Stop) -> Result<()> {
     let cluster = context.cluster()?;
     remove_from_cluster(context, &cluster, node, stop).await?;
     delete_container(context, node).await?;
@@ -141,12 +143,12 @@ async fn reset_and_delete_node(context: &mut World, node: &Node, stop: &Stop) ->
 }
 
 /// Deletes a node's container, and removes the node from the context.
-pub(super) async fn delete_container(context: &mut World, node: &Node) -> Result<()> {
+pub(super) async fn delete_container(context: &mut CaseContext, node: &Node) -> Result<()> {
     if let Some(observer) = &mut context.observer {
-        observer.forget(&node.name);
+        observer.remove_node(&node.name);
     }
 
-    let remaining = context.cluster()?.without(&node.name);
+    let remaining = context.cluster()?.without_node(&node.name);
     if remaining.nodes.is_empty() {
         context.cluster = None;
     } else {
@@ -157,15 +159,15 @@ pub(super) async fn delete_container(context: &mut World, node: &Node) -> Result
             .retain(|planned| planned.name != node.name);
     }
 
-    remove_node(context.runtime.as_ref(), &node.name).await?;
+    remove_node(context.engine.as_ref(), &node.name).await?;
     Ok(())
 }
 
 /// As [`add_nodes`], and joins them.
 pub(super) async fn add_and_join_nodes(
-    context: &mut World,
+    context: &mut CaseContext,
     topology: Topology,
-    new_nodes: &[NodePlace],
+    new_nodes: &[PlannedNode],
     order: Order,
     stop: &Stop,
 ) -> Result<()> {
@@ -181,13 +183,13 @@ pub(super) async fn add_and_join_nodes(
 
 /// Creates new nodes, and adds them to the context. `topology` is the cluster with them.
 pub(super) async fn add_nodes(
-    context: &mut World,
+    context: &mut CaseContext,
     topology: Topology,
-    new_nodes: &[NodePlace],
+    new_nodes: &[PlannedNode],
     stop: &Stop,
 ) -> Result<Vec<Arc<Node>>> {
     let options = context.create_options(&topology, stop);
-    let grown = context.cluster()?.grow(&options, new_nodes).await?;
+    let grown = context.cluster()?.add_nodes(&options, new_nodes).await?;
 
     let mut created = grown.nodes.clone();
     created.retain(|node| new_nodes.iter().any(|planned| planned.name == node.name));
@@ -196,7 +198,7 @@ pub(super) async fn add_nodes(
 
     if let Some(observer) = &mut context.observer {
         for node in &created {
-            observer.add(node);
+            observer.add_node(node);
         }
     }
     Ok(created)

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use super::{ImageNeed, PlannedCluster, Prerequisite, Result, StepError, World};
+use super::{CaseContext, ImageNeed, PlannedCluster, Prerequisite, Result, StepError};
 use crate::cluster::Topology;
 use crate::fault::FaultPoints;
 use crate::sys::stop::Stop;
 use crate::sys::wait::FOREVER;
-use crate::workflow::{Findings, Path};
+use crate::workflow::{Findings, KeyPath};
 
 /// A step. Its type has the keys that a workflow gives it; `restart.rs` is a good one to copy.
 pub(crate) trait RunStep {
@@ -38,7 +38,7 @@ pub(crate) trait RunStep {
 
     /// Finds mistakes that would otherwise only show in a running cluster. `path` is the step's place in the file. `cluster` is the state
     /// after the earlier tasks; the method updates it for the later ones.
-    fn check(&self, _path: &Path, _cluster: &mut PlannedCluster, _findings: &mut Findings<'_>) {}
+    fn check(&self, _path: &KeyPath, _cluster: &mut PlannedCluster, _findings: &mut Findings<'_>) {}
 
     /// What faults can wait for during the step; `None` if it does not support faults, as most steps that create or remove nodes.
     fn fault_points(&self, _topology: &Topology) -> Option<FaultPoints> {
@@ -50,12 +50,12 @@ pub(crate) trait RunStep {
     }
 
     /// Runs the step while other tasks may run.
-    async fn run(&self, _context: &World, _task: &TaskContext<'_>) -> Result<()> {
+    async fn run(&self, _context: &CaseContext, _task: &TaskContext<'_>) -> Result<()> {
         Err(StepError::NotAllowedInGroup)
     }
 
     /// Runs the step while no other task runs.
-    async fn run_alone(&self, context: &mut World, task: &TaskContext<'_>) -> Result<()> {
+    async fn run_alone(&self, context: &mut CaseContext, task: &TaskContext<'_>) -> Result<()> {
         self.run(context, task).await
     }
 }

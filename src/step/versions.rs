@@ -2,7 +2,7 @@
 
 use semver::Version;
 
-use crate::workflow::{Findings, Path};
+use crate::workflow::{Findings, KeyPath};
 
 /// The minor version of `v1.36.3` or `1.36`.
 pub(super) fn kubernetes_minor(version: &str) -> Option<u64> {
@@ -20,12 +20,12 @@ pub(super) fn parse_etcd_version(text: &str) -> Option<Version> {
 /// As [`parse_etcd_version`], and reports a text that is not one.
 pub(super) fn check_etcd_version(
     text: &str,
-    path: &Path,
+    path: &KeyPath,
     findings: &mut Findings<'_>,
 ) -> Option<Version> {
     let version = parse_etcd_version(text);
     if version.is_none() {
-        findings.wrong_with(
+        findings.report_with_help(
             path,
             format!("{text:?} is not a version of etcd"),
             "write it as in 3.6.16",

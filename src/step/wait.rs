@@ -8,15 +8,15 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::{
-    NotYet, PlannedCluster, Prerequisite, Result, RunStep, TaskContext, World, with_prefix,
+    CaseContext, NotYet, PlannedCluster, Prerequisite, Result, RunStep, TaskContext, with_prefix,
 };
 use crate::agent::{AgentError, Call};
 use crate::cluster::node::{Node, Role};
-use crate::cluster::{Cluster, Empty, look_up, member_list, select};
+use crate::cluster::{Cluster, EmptySelection, check_selector, member_list, select_nodes};
 use crate::event::Member;
-use crate::sys::wait::{Attempt, Patience, pause, wait};
-use crate::sys::words;
-use crate::workflow::{Findings, Path, Pick, Selector, Span};
+use crate::sys::string_enum;
+use crate::sys::wait::{Attempt, WaitOptions, pause, wait};
+use crate::workflow::{DurationSpec, Findings, KeyPath, Selector, SelectorTerm};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 const QUERY_TIMEOUT: Duration = Duration::from_secs(3);
@@ -38,7 +38,7 @@ pub struct Wait {
     /// With `until`: which nodes. Default: all that can reach the state.
     pub nodes: Option<Selector>,
     /// With `until`: how long that may take. Default: the task's `timeout`.
-    pub within: Option<Span>,
+    pub within: Option<DurationSpec>,
     /// Succeed when `nodes` selects none.
     #[serde(default)]
     pub allow_empty: bool,
@@ -49,12 +49,12 @@ pub struct Wait {
 #[serde(rename_all = "camelCase")]
 pub enum WaitFor {
     /// Wait for this duration.
-    Time(Span),
+    Time(DurationSpec),
     /// Wait until all nodes are in this state.
     Until(State),
 }
 
-words! {
+string_enum! {
     /// A state that a node can be in.
     State {
         /// The container runs, and containerd answers in it.
@@ -99,22 +99,22 @@ impl RunStep for Wait {
         }
     }
 
-    fn check(&self, path: &Path, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
+    fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
         let (WaitFor::Until(state), Some(nodes)) = (self.what, &self.nodes) else {
             return;
         };
 
         let path = path.key("nodes");
-        let selected = look_up(
+        let selected = check_selector(
             nodes,
             &cluster.topology,
-            Empty::Allowed(self.allow_empty),
+            EmptySelection::AllowedIf(self.allow_empty),
             &path,
             findings,
         );
 
-        if selected.workers() > 0 && matches!(state, State::ApiServer | State::Voter) {
-            findings.wrong_with(
+        if selected.worker_count() > 0 && matches!(state, State::ApiServer | State::Voter) {
+            findings.report_with_help(
                 &path,
                 format!("a worker is never {:?}", state.as_str()),
                 "select control planes only",
@@ -124,7 +124,7 @@ impl RunStep for Wait {
         }
     }
 
-    async fn run(&self, context: &World, task: &TaskContext<'_>) -> Result<()> {
+    async fn run(&self, context: &CaseContext, task: &TaskContext<'_>) -> Result<()> {
         match self.what {
             WaitFor::Time(duration) => {
                 pause(format!("wait of {duration}"), duration.0, &task.stop.soft).await?;
@@ -139,7 +139,7 @@ impl Wait {
     async fn wait_for_state(
         &self,
         state: State,
-        context: &World,
+        context: &CaseContext,
         task: &TaskContext<'_>,
     ) -> Result<()> {
         let cluster = context.cluster()?;
@@ -147,15 +147,15 @@ impl Wait {
             Some(selector) => selector.clone(),
             None => nodes_that_can_reach(state, &cluster),
         };
-        let nodes = select(&cluster, &selector, self.allow_empty).await?;
+        let nodes = select_nodes(&cluster, &selector, self.allow_empty).await?;
         if nodes.is_empty() {
             return Ok(());
         }
 
         // The task's timeout also stops this step, a moment later. Ending here first allows to report the last sample.
-        let patience = Patience {
+        let patience = WaitOptions {
             limit: self.within.map_or(task.timeout, |within| within.0),
-            every: POLL_INTERVAL,
+            interval: POLL_INTERVAL,
             stop: task.stop.soft.clone(),
         };
         let condition = format!("{} {}", nodes.len(), state.as_str());
@@ -170,8 +170,8 @@ impl Wait {
 fn nodes_that_can_reach(state: State, cluster: &Cluster) -> Selector {
     match state {
         State::Running | State::Ready => Selector::all(),
-        State::Voter if cluster.is_etcd_alone() => Selector::all(),
-        State::ApiServer | State::Voter => Selector(vec![Pick::ControlPlanes]),
+        State::Voter if cluster.is_etcd_only() => Selector::all(),
+        State::ApiServer | State::Voter => Selector(vec![SelectorTerm::ControlPlanes]),
     }
 }
 
@@ -183,7 +183,7 @@ async fn sample_nodes(cluster: &Cluster, nodes: &[Arc<Node>], state: State) -> A
             join_all(nodes.iter().map(|node| check_api_server(cluster, node))).await
         }
         State::Voter => join_all(nodes.iter().map(|node| check_voter(node))).await,
-        State::Ready => match cluster.ready_nodes().await {
+        State::Ready => match cluster.node_readiness().await {
             Ok((ready, _)) => nodes.iter().map(|node| check_ready(node, &ready)).collect(),
             Err(error) => return Attempt::NotYet(error),
         },
@@ -205,27 +205,33 @@ async fn sample_nodes(cluster: &Cluster, nodes: &[Arc<Node>], state: State) -> A
 }
 
 async fn check_running(node: &Node) -> Result<(), NotYet> {
-    if let Some(state) = node.trouble().await? {
+    if let Some(state) = node.container_problem().await? {
         return Err(format!("the container {state}").into());
     }
 
     let reply = match node.role {
-        Role::Etcd => node.agent().ask(Call::Hello, QUERY_TIMEOUT).await.map(drop),
-        Role::ControlPlane | Role::Worker => node.containerd(QUERY_TIMEOUT).await,
+        Role::Etcd => node
+            .agent()
+            .request(Call::Hello, QUERY_TIMEOUT)
+            .await
+            .map(drop),
+        Role::ControlPlane | Role::Worker => node.check_containerd(QUERY_TIMEOUT).await,
     };
     match reply {
         Ok(()) => Ok(()),
         // the node was restarted in the meantime
         Err(AgentError::Lost { .. }) => {
-            node.renew(QUERY_TIMEOUT).await?;
+            node.reconnect(QUERY_TIMEOUT).await?;
             Err("its agent was lost".into())
         }
-        Err(error @ (AgentError::Refused { .. } | AgentError::Late { .. })) => Err(error.into()),
+        Err(error @ (AgentError::Refused { .. } | AgentError::TimedOut { .. })) => {
+            Err(error.into())
+        }
     }
 }
 
 async fn check_api_server(cluster: &Cluster, node: &Node) -> Result<(), NotYet> {
-    Ok(cluster.api_server(node).await?)
+    Ok(cluster.check_api_server(node).await?)
 }
 
 /// A learner refuses to return its list, so a member that returns it is a voter.
@@ -235,8 +241,8 @@ async fn check_voter(node: &Node) -> Result<(), NotYet> {
     }
 
     let members = member_list(node, QUERY_TIMEOUT).await?;
-    match Member::of_node(&members, &node.name, node.address) {
-        Some(member) if member.started() && !member.learner => Ok(()),
+    match Member::find_for_node(&members, &node.name, node.address) {
+        Some(member) if member.has_started() && !member.is_learner => Ok(()),
         _ => Err("its own list does not show it as a voter".into()),
     }
 }

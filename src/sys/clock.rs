@@ -59,8 +59,7 @@ fn monotonic_nanos() -> u64 {
 }
 
 /// A duration as displayed: `83.4s`, `2m03s`, `412ms`.
-// RENAME: human_duration
-pub fn human(duration: Duration) -> String {
+pub fn human_duration(duration: Duration) -> String {
     let millis = duration.as_millis();
     let minutes = duration.as_secs() / 60;
     let seconds = duration.as_secs() % 60;
@@ -88,7 +87,7 @@ mod tests {
             (123_000, "2m03s"),
             (600_000, "10m"),
         ] {
-            assert_eq!(human(Duration::from_millis(ms)), expected);
+            assert_eq!(human_duration(Duration::from_millis(ms)), expected);
         }
     }
 

@@ -13,8 +13,7 @@ pub fn var(name: &str) -> Option<String> {
 }
 
 /// All variables that are valid UTF-8.
-// RENAME: all_vars
-pub fn all() -> BTreeMap<String, String> {
+pub fn all_vars() -> BTreeMap<String, String> {
     std::env::vars_os()
         .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
         .collect()

@@ -13,7 +13,7 @@ use tempfile::NamedTempFile;
 /// # Errors
 /// File system errors, and if `path` is not [`replaceable`]. `path` is then unchanged.
 pub fn write_atomic(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
-    replaceable(path)?;
+    check_replaceable(path)?;
     let dir = path
         .parent()
         .filter(|parent| !parent.as_os_str().is_empty())
@@ -57,8 +57,7 @@ fn not_regular_error(path: &Path) -> io::Error {
 ///
 /// # Errors
 /// If the path is anything else.
-// RENAME: check_replaceable
-pub fn replaceable(path: &Path) -> io::Result<()> {
+pub fn check_replaceable(path: &Path) -> io::Result<()> {
     match fs::metadata(path) {
         Ok(metadata) if !metadata.is_file() => Err(not_regular_error(path)),
         Ok(_) => Ok(()),

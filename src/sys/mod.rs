@@ -5,6 +5,7 @@
 #[cfg(test)]
 pub(crate) mod arbitrary;
 pub mod clock;
+mod enum_macro;
 pub mod env;
 pub mod file;
 pub mod input;
@@ -21,10 +22,9 @@ pub mod self_usage;
 pub mod shell;
 pub mod signal;
 pub mod stop;
-mod string_enum;
 pub mod terminal;
 pub mod time_range;
 pub mod wait;
 
+pub(crate) use enum_macro::string_enum;
 pub use mutex::lock;
-pub(crate) use string_enum::words;

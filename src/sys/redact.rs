@@ -107,8 +107,7 @@ pub struct LineRedactor<'a> {
 
 impl LineRedactor<'_> {
     /// Redacts the next piece of a long line. If the line continues, its end is held back until the next piece is known.
-    // RENAME: apply_to_piece
-    pub fn piece(&mut self, piece: &str, continues: bool) -> String {
+    pub fn apply_to_piece(&mut self, piece: &str, continues: bool) -> String {
         let mut text = std::mem::take(&mut self.held_back) + piece;
 
         if self.is_inside_secret {
@@ -472,9 +471,9 @@ mod tests {
                 let second = format!("{after}, ö{}", " x y".repeat(4 * 1024));
                 let mut lines = redactor.lines();
                 let pieces = [
-                    lines.piece(&first, true),
-                    lines.piece(&second, true),
-                    lines.piece("end", false),
+                    lines.apply_to_piece(&first, true),
+                    lines.apply_to_piece(&second, true),
+                    lines.apply_to_piece("end", false),
                 ];
                 assert_eq!(
                     pieces.concat(),
@@ -498,9 +497,9 @@ mod tests {
             body.clone(),
             format!("{body} end"),
         ]
-        .map(|text| lines.piece(&text, true));
+        .map(|text| lines.apply_to_piece(&text, true));
         assert!(!pieces.concat().contains("Zm9v"), "{pieces:?}");
-        assert_eq!(lines.piece("", false), " end");
+        assert_eq!(lines.apply_to_piece("", false), " end");
     }
 
     #[test]
@@ -525,8 +524,8 @@ mod tests {
         fn a_secret_is_removed_wherever_its_line_is_cut(around in crate::sys::arbitrary::texts(), cut in 0..TOKEN.len()) {
             let redactor = Redactor::new([TOKEN.to_owned()]);
             let mut lines = redactor.lines();
-            let first = lines.piece(&format!("{around}{}", &TOKEN[..cut]), true);
-            let second = lines.piece(&format!("{}{around}", &TOKEN[cut..]), false);
+            let first = lines.apply_to_piece(&format!("{around}{}", &TOKEN[..cut]), true);
+            let second = lines.apply_to_piece(&format!("{}{around}", &TOKEN[cut..]), false);
             assert!(!(first + &second).contains(TOKEN));
         }
     }

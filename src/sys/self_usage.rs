@@ -3,22 +3,20 @@
 use std::fs;
 use std::time::Duration;
 
-use super::clock::human;
+use super::clock::human_duration;
 use super::proc;
 
 /// Usage since the process started.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-// RENAME: ProcessUsage
-pub struct Cost {
+pub struct ProcessUsage {
     cpu_time: Duration,
     /// Resident memory, in bytes.
     peak_memory: u64,
 }
 
-impl Cost {
+impl ProcessUsage {
     /// What this process has used so far; `None` without `/proc`.
-    // RENAME: current
-    pub fn of_joinder() -> Option<Self> {
+    pub fn current() -> Option<Self> {
         let stat = fs::read_to_string("/proc/self/stat").ok()?;
         let status = fs::read_to_string("/proc/self/status").ok()?;
         Self::parse(&stat, &status)
@@ -34,13 +32,12 @@ impl Cost {
     }
 
     /// Describes the usage relative to the elapsed time.
-    // RENAME: describe
-    pub fn over(self, elapsed: Duration) -> String {
+    pub fn describe(self, elapsed: Duration) -> String {
         let percent =
             100.0 * self.cpu_time.as_secs_f64() / elapsed.as_secs_f64().max(f64::MIN_POSITIVE);
         format!(
             "{} of CPU time, {percent:.1} % of a core, and at most {} MiB of memory",
-            human(self.cpu_time),
+            human_duration(self.cpu_time),
             self.peak_memory >> 20
         )
     }
@@ -54,19 +51,19 @@ mod tests {
     #[test]
     fn the_kernels_files_are_read_and_described() {
         let stat = stat_text(45, 25, 1_595_388);
-        let usage = Cost::parse(&stat, "Name:\ta\nVmHWM:\t   31744 kB\n").expect("valid");
+        let usage = ProcessUsage::parse(&stat, "Name:\ta\nVmHWM:\t   31744 kB\n").expect("valid");
 
         assert_eq!(usage.cpu_time, Duration::from_millis(700));
         assert_eq!(usage.peak_memory, 31 << 20);
         assert_eq!(
-            usage.over(Duration::from_secs(35)),
+            usage.describe(Duration::from_secs(35)),
             "700ms of CPU time, 2.0 % of a core, and at most 31 MiB of memory"
         );
-        assert_eq!(Cost::parse("", ""), None);
+        assert_eq!(ProcessUsage::parse("", ""), None);
     }
 
     #[test]
     fn this_process_has_used_memory() {
-        assert!(Cost::of_joinder().is_some_and(|usage| usage.peak_memory > 1 << 20));
+        assert!(ProcessUsage::current().is_some_and(|usage| usage.peak_memory > 1 << 20));
     }
 }

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use super::terminal::{is_invisible, plain};
+use super::terminal::{is_invisible, make_printable};
 
 /// The word, quoted if a shell would change it. The result is one line that a terminal and a CI log show unchanged, so that it can be
 /// copied from there.
@@ -13,7 +13,7 @@ pub fn quoted(word: &str) -> String {
             .all(|c| c.is_ascii_alphanumeric() || "-_./:=,@%+".contains(c));
     if is_bare {
         word.to_owned()
-    } else if word.contains('\n') || word.contains("##[") || plain(word) != word {
+    } else if word.contains('\n') || word.contains("##[") || make_printable(word) != word {
         quoted_with_escapes(word)
     } else {
         format!("'{}'", word.replace('\'', r"'\''"))
@@ -40,8 +40,7 @@ fn quoted_with_escapes(word: &str) -> String {
 }
 
 /// A command as one line for display: of an argument with several lines, only the first is shown.
-// RENAME: abbreviated_command_line
-pub fn short<'a>(argv: impl IntoIterator<Item = &'a String>) -> String {
+pub fn abbreviated_command_line<'a>(argv: impl IntoIterator<Item = &'a String>) -> String {
     let arguments: Vec<String> = argv
         .into_iter()
         .map(|argument| quote_first_line(argument))
@@ -57,8 +56,7 @@ fn quote_first_line(argument: &str) -> String {
 }
 
 /// A command as a line that can be pasted into a shell.
-// RENAME: command_line
-pub fn line(argv: &[String]) -> String {
+pub fn command_line(argv: &[String]) -> String {
     let arguments: Vec<String> = argv.iter().map(|argument| quoted(argument)).collect();
     arguments.join(" ")
 }
@@ -89,7 +87,7 @@ mod tests {
         check_texts(300, |text| {
             // no argument of a process contains it
             let word = text.replace('\0', "");
-            let shown = plain(&quoted(&word));
+            let shown = make_printable(&quoted(&word));
             assert!(!shown.contains('\n') && !shown.contains("##["), "{shown}");
 
             let script = format!("printf '<%s>' {shown}");

@@ -8,8 +8,7 @@ use super::stop::Stop;
 
 /// The signal that stopped the program first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-// RENAME: CaughtSignal
-pub enum Caught {
+pub enum CaughtSignal {
     /// SIGINT: exit code 130.
     Interrupt,
     /// SIGTERM or SIGHUP: exit code 143.
@@ -17,14 +16,13 @@ pub enum Caught {
 }
 
 /// Installed signal handlers. From then on, a signal only has an effect through [`Self::listen`].
-// RENAME: SignalHandlers
-pub struct Handlers {
+pub struct SignalHandlers {
     interrupt: Signal,
     terminate: Signal,
     hangup: Signal,
 }
 
-impl Handlers {
+impl SignalHandlers {
     /// Call this before starting anything that needs a clean-up.
     pub fn install() -> std::io::Result<Self> {
         Ok(Self {
@@ -35,12 +33,12 @@ impl Handlers {
     }
 
     /// Turns signals into stops while it is polled.
-    pub async fn listen(mut self, stop: Stop, first_signal: watch::Sender<Option<Caught>>) {
+    pub async fn listen(mut self, stop: Stop, first_signal: watch::Sender<Option<CaughtSignal>>) {
         loop {
             let (signal, may_escalate) = tokio::select! {
-                _ = self.interrupt.recv() => (Caught::Interrupt, true),
-                _ = self.terminate.recv() => (Caught::Terminate, true),
-                _ = self.hangup.recv() => (Caught::Terminate, false),
+                _ = self.interrupt.recv() => (CaughtSignal::Interrupt, true),
+                _ = self.terminate.recv() => (CaughtSignal::Terminate, true),
+                _ = self.hangup.recv() => (CaughtSignal::Terminate, false),
             };
             if first_signal.borrow().is_none() {
                 first_signal.send_replace(Some(signal));
@@ -58,7 +56,7 @@ impl Handlers {
 /// Requests the next level after a soft stop.
 fn escalate(stop: &Stop) {
     if stop.hard.is_cancelled() {
-        stop.last.cancel();
+        stop.after_hard.cancel();
     } else {
         stop.hard.cancel();
     }

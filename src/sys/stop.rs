@@ -12,8 +12,7 @@ pub struct Stop {
     /// Ends the clean-up too; what is left is reported. Implies [`Stop::soft`].
     pub hard: CancellationToken,
     /// A further request to stop, for code that uses [`Stop::hard`] to end only the ordinary work.
-    // RENAME: after_hard
-    pub last: CancellationToken,
+    pub after_hard: CancellationToken,
     /// Ends all ordinary work from within a part of it.
     pub abort: Abort,
 }
@@ -51,15 +50,14 @@ impl Stop {
         Self {
             soft,
             hard,
-            last: CancellationToken::new(),
+            after_hard: CancellationToken::new(),
             abort,
         }
     }
 
     /// A stop for part of the work: it ends with `self`, and can be ended separately.
     #[must_use]
-    // RENAME: child
-    pub fn part(&self) -> Self {
+    pub fn child(&self) -> Self {
         Self {
             soft: self.soft.child_token(),
             ..self.clone()
@@ -75,7 +73,7 @@ mod tests {
     fn a_child_does_not_stop_its_parent_and_soft_does_not_imply_hard() {
         let parent = Stop::new();
 
-        parent.part().soft.cancel();
+        parent.child().soft.cancel();
         assert!(!parent.soft.is_cancelled());
 
         parent.soft.cancel();
@@ -86,6 +84,6 @@ mod tests {
     fn hard_implies_soft() {
         let parent = Stop::new();
         parent.hard.cancel();
-        assert!(parent.soft.is_cancelled() && parent.part().soft.is_cancelled());
+        assert!(parent.soft.is_cancelled() && parent.child().soft.is_cancelled());
     }
 }

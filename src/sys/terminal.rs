@@ -2,8 +2,7 @@
 
 /// Makes all characters in `text` visible that could control a terminal, hide or reverse text, or that XML 1.0 does not
 /// allow. The text may come from files, nodes and programs. Line feeds are kept, tabs become spaces, and colours are left out.
-// RENAME: make_printable
-pub fn plain(text: &str) -> String {
+pub fn make_printable(text: &str) -> String {
     let text = without_colours(text);
     let mut printable = String::with_capacity(text.len());
 
@@ -84,20 +83,20 @@ mod tests {
             ("👩\u{200d}🎨 a\u{200d}b", "👩\u{200d}🎨 a\\u{200d}b"),
             ("Zürich 東京", "Zürich 東京"),
         ] {
-            assert_eq!(plain(text), expected);
+            assert_eq!(make_printable(text), expected);
         }
     }
 
     #[test]
     fn no_text_controls_a_terminal() {
         check_texts(2_000, |text| {
-            let printable = plain(text);
+            let printable = make_printable(text);
             assert!(
                 !printable.contains(|c: char| c != '\n' && c.is_control() || c == '\u{202e}'),
                 "{printable:?}"
             );
             assert_eq!(
-                plain(&printable),
+                make_printable(&printable),
                 printable,
                 "a second pass changes nothing"
             );

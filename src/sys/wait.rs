@@ -9,7 +9,7 @@ use tokio::time::error::Elapsed;
 use tokio::time::{Instant, sleep, timeout_at};
 use tokio_util::sync::CancellationToken;
 
-use super::clock::human;
+use super::clock::human_duration;
 
 /// Practically no limit, for waits that are ended by a stop.
 pub const FOREVER: Duration = Duration::from_hours(365 * 24);
@@ -34,88 +34,74 @@ pub enum Attempt<T> {
 #[derive(Debug, Error)]
 pub enum WaitError {
     #[error(
-        "{what}: not within {}; first seen: {first_observation}; last seen: {last_observation}",
-        human(*.limit)
+        "{condition}: not within {}; first seen: {first_observation}; last seen: {last_observation}",
+        human_duration(*.limit)
     )]
     TimedOut {
-        // RENAME: condition
-        what: String,
+        condition: String,
         limit: Duration,
         first_observation: String,
         last_observation: String,
     },
     /// The condition can never hold.
-    #[error("{what}: {why}")]
-    Never {
-        // RENAME: condition
-        what: String,
-        // RENAME: reason
-        why: String,
-    },
-    #[error("{what}: stopped")]
-    Stopped {
-        // RENAME: condition
-        what: String,
-    },
+    #[error("{condition}: {reason}")]
+    Never { condition: String, reason: String },
+    #[error("{condition}: stopped")]
+    Stopped { condition: String },
 }
 
 impl WaitError {
     fn stopped(condition: impl Display) -> Self {
         Self::Stopped {
-            what: condition.to_string(),
+            condition: condition.to_string(),
         }
     }
 }
 
 #[derive(Clone, Debug)]
-// RENAME: WaitOptions
-pub struct Patience {
+pub struct WaitOptions {
     /// Give up after this time, which `--patience` extends.
     pub limit: Duration,
     /// Pause between two checks.
-    // RENAME: interval
-    pub every: Duration,
+    pub interval: Duration,
     /// Give up immediately.
     pub stop: CancellationToken,
 }
 
-impl Patience {
+impl WaitOptions {
     /// For a wait that only its limit ends.
     pub fn without_stop(limit: Duration, interval: Duration) -> Self {
         Self {
             limit,
-            every: interval,
+            interval,
             stop: CancellationToken::new(),
         }
     }
 
     fn has_time_for_next_check(&self, deadline: Instant) -> bool {
-        Instant::now() + self.every < deadline
+        Instant::now() + self.interval < deadline
     }
 }
 
 /// Multiplies all time limits of this process, because the machine is slow.
-// RENAME: set_patience_factor
-pub fn multiply_limits(factor: Option<u32>) {
+pub fn set_patience_factor(factor: Option<u32>) {
     PATIENCE_FACTOR.store(factor.unwrap_or(1), Ordering::Relaxed);
 }
 
 /// What time limits are multiplied with.
-// RENAME: patience_factor
-pub fn patience() -> u32 {
+pub fn patience_factor() -> u32 {
     PATIENCE_FACTOR.load(Ordering::Relaxed)
 }
 
 /// A time limit as it applies on this machine.
-// RENAME: extend_by_patience
-pub fn extended(limit: Duration) -> Duration {
-    limit.saturating_mul(patience())
+pub fn extend_by_patience(limit: Duration) -> Duration {
+    limit.saturating_mul(patience_factor())
 }
 
 /// Ends some work at its limit, which `--patience` extends.
 pub async fn timeout<T>(limit: Duration, work: impl Future<Output = T>) -> Result<T, Elapsed> {
     #[expect(clippy::disallowed_methods, reason = "this is what others call")]
-    tokio::time::timeout(extended(limit), work).await
+    tokio::time::timeout(extend_by_patience(limit), work).await
 }
 
 /// Sleeps, unless it is stopped.
@@ -139,14 +125,14 @@ pub async fn pause(
 /// If the limit is reached, the condition can never hold, or the stop fires. A check that hangs is ended at the limit.
 pub async fn wait<T, F, Fut>(
     condition: impl Display,
-    options: &Patience,
+    options: &WaitOptions,
     mut check: F,
 ) -> Result<T, WaitError>
 where
     F: FnMut() -> Fut,
     Fut: Future<Output = Attempt<T>>,
 {
-    let limit = extended(options.limit);
+    let limit = extend_by_patience(options.limit);
     let deadline = Instant::now() + limit;
     let mut first_observation: Option<String> = None;
     let mut last_observation = NO_OBSERVATION.to_owned();
@@ -161,8 +147,8 @@ where
             Ok(Attempt::Done(value)) => return Ok(value),
             Ok(Attempt::Never(reason)) => {
                 return Err(WaitError::Never {
-                    what: condition.to_string(),
-                    why: reason,
+                    condition: condition.to_string(),
+                    reason,
                 });
             }
             Ok(Attempt::NotYet(observation)) => {
@@ -174,7 +160,7 @@ where
 
         if !options.has_time_for_next_check(deadline) {
             return Err(WaitError::TimedOut {
-                what: condition.to_string(),
+                condition: condition.to_string(),
                 limit,
                 first_observation: first_observation.unwrap_or_else(|| NO_OBSERVATION.to_owned()),
                 last_observation,
@@ -182,19 +168,18 @@ where
         }
         tokio::select! {
             () = options.stop.cancelled() => {}
-            () = sleep(options.every) => {}
+            () = sleep(options.interval) => {}
         }
     }
 }
 
 /// Takes samples until one is enough, the limit is reached or the stop fires; returns the last one. At least one is taken.
-// RENAME: sample_until
-pub async fn last_seen<T>(
-    options: &Patience,
+pub async fn sample_until<T>(
+    options: &WaitOptions,
     mut take_sample: impl AsyncFnMut() -> T,
     is_enough: impl Fn(&T) -> bool,
 ) -> T {
-    let deadline = Instant::now() + extended(options.limit);
+    let deadline = Instant::now() + extend_by_patience(options.limit);
     loop {
         let sample = take_sample().await;
         if is_enough(&sample) || !options.has_time_for_next_check(deadline) {
@@ -204,7 +189,7 @@ pub async fn last_seen<T>(
         tokio::select! {
             biased;
             () = options.stop.cancelled() => return sample,
-            () = sleep(options.every) => {}
+            () = sleep(options.interval) => {}
         }
     }
 }
@@ -213,14 +198,14 @@ pub async fn last_seen<T>(
 mod tests {
     use super::*;
 
-    fn within_seconds(limit: u64) -> Patience {
-        Patience::without_stop(Duration::from_secs(limit), Duration::from_millis(500))
+    fn within_seconds(limit: u64) -> WaitOptions {
+        WaitOptions::without_stop(Duration::from_secs(limit), Duration::from_millis(500))
     }
 
     /// Counts its samples, and returns the last count.
-    async fn count_up_to(target: u32, options: &Patience) -> u32 {
+    async fn count_up_to(target: u32, options: &WaitOptions) -> u32 {
         let mut count = 0;
-        last_seen(
+        sample_until(
             options,
             async || {
                 count += 1;

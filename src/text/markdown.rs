@@ -2,12 +2,11 @@
 
 use std::fmt::Write as _;
 
-use super::style::{one_line, plain};
+use super::style::{make_printable, one_line};
 
 /// Text in a paragraph, heading, list item or table cell.
-// RENAME: escape_markdown
-pub(crate) fn markdown(text: &str) -> String {
-    let text = plain(text);
+pub(crate) fn escape_markdown(text: &str) -> String {
+    let text = make_printable(text);
     let mut escaped = String::with_capacity(text.len());
 
     for (index, c) in text.char_indices() {
@@ -48,7 +47,7 @@ fn is_dot_of_list_number(before: &str, after: &str) -> bool {
 pub(crate) fn code_span(code: &str) -> String {
     let code = one_line(code);
     if code.trim_matches(' ').is_empty() {
-        return markdown(&code);
+        return escape_markdown(&code);
     }
 
     // One space on each side is dropped when it is shown.
@@ -68,7 +67,7 @@ pub(crate) fn code_cell(code: &str) -> String {
 
 /// Lines of code. The block must begin at the start of a line.
 pub(crate) fn code_block(code: &str) -> String {
-    let code = plain(code);
+    let code = make_printable(code);
     let fence = fence(&code, 3);
     format!("{fence}\n{code}\n{fence}\n")
 }
@@ -121,8 +120,8 @@ mod tests {
     #[test]
     fn any_text_stays_text() {
         check_texts(2_000, |text| {
-            let quoted = markdown(text);
-            let expected = plain(text);
+            let quoted = escape_markdown(text);
+            let expected = make_printable(text);
             assert_literal(TABLE, &quoted, &expected);
             assert!(
                 !quoted.replace("\\://", "").contains("://") && !quoted.contains("www."),
@@ -152,7 +151,10 @@ mod tests {
             let (elements, text) = parse(&format!("{}end", code_block(code)));
             assert_eq!(
                 (elements, text),
-                (parse("```\nx\n```\nend").0, format!("{}\nend", plain(code)))
+                (
+                    parse("```\nx\n```\nend").0,
+                    format!("{}\nend", make_printable(code))
+                )
             );
         });
     }

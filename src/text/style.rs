@@ -1,7 +1,7 @@
 //! The colour of text, and how much of it fits.
 
 use crate::event::Verdict;
-pub use crate::sys::terminal::plain;
+pub use crate::sys::terminal::make_printable;
 
 /// What the colour of a line says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,7 +18,7 @@ impl Tone {
         match verdict {
             Verdict::NotApplicable => Self::Faint,
             Verdict::Pass => Self::Good,
-            Verdict::Known | Verdict::Inconclusive => Self::Warning,
+            Verdict::KnownFailure | Verdict::Inconclusive => Self::Warning,
             Verdict::Fail => Self::Bad,
         }
     }
@@ -74,7 +74,7 @@ pub(crate) fn verdict_label(verdict: Verdict) -> &'static str {
     match verdict {
         Verdict::NotApplicable => "N/A",
         Verdict::Pass => "PASS",
-        Verdict::Known => "KNOWN",
+        Verdict::KnownFailure => "KNOWN",
         Verdict::Inconclusive => "INCONCLUSIVE",
         Verdict::Fail => "FAIL",
     }
@@ -82,7 +82,7 @@ pub(crate) fn verdict_label(verdict: Verdict) -> &'static str {
 
 /// [`plain`] text on one line.
 pub(crate) fn one_line(text: &str) -> String {
-    plain(text).replace('\n', "\\n")
+    make_printable(text).replace('\n', "\\n")
 }
 
 /// `text` between a prefix and a suffix; nothing at all if it is empty.
@@ -115,7 +115,7 @@ pub(crate) fn paint(tone: Tone, text: &str, use_colour: bool) -> String {
 pub(crate) fn paint_lines(lines: &[StyledLine], use_colour: bool) -> String {
     let painted: Vec<String> = lines
         .iter()
-        .map(|line| paint(line.tone, &plain(&line.text), use_colour))
+        .map(|line| paint(line.tone, &make_printable(&line.text), use_colour))
         .collect();
     painted.join("\n")
 }
@@ -139,8 +139,7 @@ pub(crate) fn fit_to_width(text: &str, columns: usize) -> String {
 }
 
 /// Cuts out the middle of a long message, because an error ends with its cause, and a verdict with its caveats.
-// RENAME: shorten_middle
-pub(crate) fn shorten(text: &str, max_chars: usize) -> String {
+pub(crate) fn shorten_middle(text: &str, max_chars: usize) -> String {
     let chars: Vec<char> = text.chars().collect();
     if chars.len() <= max_chars {
         return text.to_owned();
@@ -189,7 +188,11 @@ mod tests {
             ("東京都庁舎前", 4, "東…前"),
             ("", 0, ""),
         ] {
-            assert_eq!(shorten(text, max_chars), expected, "{text} in {max_chars}");
+            assert_eq!(
+                shorten_middle(text, max_chars),
+                expected,
+                "{text} in {max_chars}"
+            );
         }
     }
 }

@@ -2,15 +2,14 @@
 
 use std::path::Path;
 
-use super::file::suggestion;
+use super::file::closest_name;
 use crate::sys::packed::{Packed, packed};
 
 /// Names and texts in turn, each ended by a zero byte.
 const PACKED_EXAMPLES: Packed = packed!("examples");
 
 /// All examples, sorted: the name, such as `join/parallel`, and the text.
-// RENAME: list_examples
-pub(crate) fn examples() -> Vec<(String, String)> {
+pub(crate) fn list_examples() -> Vec<(String, String)> {
     let unpacked = PACKED_EXAMPLES.text().unwrap_or_default();
     let mut parts = unpacked.split_terminator('\0');
 
@@ -24,16 +23,15 @@ pub(crate) fn examples() -> Vec<(String, String)> {
 }
 
 /// The text of an example, or what to do instead.
-// RENAME: find_example
-pub(crate) fn example(path: &Path) -> Result<String, String> {
+pub(crate) fn find_example(path: &Path) -> Result<String, String> {
     let requested = path.to_string_lossy();
-    let examples = examples();
+    let examples = list_examples();
     if let Some((_, text)) = examples.iter().find(|(name, _)| *name == requested) {
         return Ok(text.clone());
     }
 
     let names = examples.iter().map(|(name, _)| name.as_str());
-    match suggestion(&requested, names) {
+    match closest_name(&requested, names) {
         Some(name) => Err(format!("did you mean the example {name}?")),
         None => Err("`joinder get workflows` lists the examples that need no file".to_owned()),
     }
@@ -45,7 +43,7 @@ mod tests {
 
     #[test]
     fn an_example_is_found_by_its_name_and_a_typo_gets_the_right_one() {
-        let text = example(Path::new("join/parallel")).expect("there");
+        let text = find_example(Path::new("join/parallel")).expect("there");
         assert!(
             include_str!("../../workflows/join/parallel.yaml").ends_with(&text)
                 && text.contains("\nversion: 2\n"),
@@ -53,15 +51,15 @@ mod tests {
         );
         // a file that is missing must not be replaced silently
         assert_eq!(
-            example(Path::new("join/parallel.yaml")),
+            find_example(Path::new("join/parallel.yaml")),
             Err("did you mean the example join/parallel?".into())
         );
         assert_eq!(
-            example(Path::new("join/paralel")),
+            find_example(Path::new("join/paralel")),
             Err("did you mean the example join/parallel?".into())
         );
         assert!(
-            example(Path::new("my.yaml"))
+            find_example(Path::new("my.yaml"))
                 .expect_err("none")
                 .contains("get workflows")
         );

@@ -1,7 +1,7 @@
 //! The limits of a workflow. Each is far above what people write, and keeps time and memory small for any file. `docs/reference/limits.md`
 //! lists them by the same names.
 
-use super::file::{Place, Problem};
+use super::file::{Position, Problem};
 
 /// A maximum, with the name by which messages and the documentation call it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -14,8 +14,7 @@ pub struct Limit {
 }
 
 /// The size of one file, after it is unpacked.
-// RENAME: FILE_SIZE_LIMIT
-pub(crate) const FILE_SIZE: Limit = Limit::mebibytes("file size", 10);
+pub(crate) const FILE_SIZE_LIMIT: Limit = Limit::mebibytes("file size", 10);
 /// The size of a file and its imports, plus the texts that aliases repeat.
 pub(crate) const EXPANDED_SIZE_LIMIT: Limit = Limit::mebibytes("size with aliases and imports", 16);
 /// Keys, texts, lists and maps in a file and its imports, with all aliases expanded.
@@ -31,11 +30,9 @@ pub(crate) const VAR_DEPTH_LIMIT: Limit = Limit::count("depth of vars", 100);
 /// Combinations of a matrix.
 pub(crate) const CASES_LIMIT: Limit = Limit::count("cases", 10_000);
 /// Each case has a plan of its own with all tasks.
-// RENAME: PLANNED_TASKS_LIMIT
-pub(crate) const PLANNED_TASKS: Limit = Limit::count("cases times tasks", 30_000);
+pub(crate) const PLANNED_TASKS_LIMIT: Limit = Limit::count("cases times tasks", 30_000);
 /// Each case has a copy of the file's values.
-// RENAME: PLANNED_SIZE_LIMIT
-pub(crate) const PLANNED_SIZE: Limit = Limit::mebibytes("cases times size", 64);
+pub(crate) const PLANNED_SIZE_LIMIT: Limit = Limit::mebibytes("cases times size", 64);
 /// The result of one template. A script has a few thousand bytes.
 pub(crate) const TEMPLATE_OUTPUT_LIMIT: Limit = Limit::mebibytes("output of a template", 1);
 /// Parentheses, and branches of one `if`: the engine recurses for each, and could overflow its stack.
@@ -44,11 +41,9 @@ pub(crate) const TEMPLATE_DEPTH_LIMIT: Limit = Limit::count("depth of a template
 pub(crate) const TOTAL_TEMPLATE_OUTPUT_LIMIT: Limit =
     Limit::mebibytes("output of all templates", 32);
 /// `--repeat`.
-// RENAME: ROUNDS_LIMIT
-pub(crate) const ROUNDS: Limit = Limit::count("rounds", 10_000);
+pub(crate) const ROUNDS_LIMIT: Limit = Limit::count("rounds", 10_000);
 /// The order of a run is made before its first case.
-// RENAME: SCHEDULED_CASES_LIMIT
-pub const SCHEDULED_CASES: Limit = Limit::count("cases times rounds", 1_000_000);
+pub const SCHEDULED_CASES_LIMIT: Limit = Limit::count("cases times rounds", 1_000_000);
 
 /// After this many mistakes, the rest of a file is not checked.
 pub(crate) const MAX_PROBLEMS: usize = 100;
@@ -79,8 +74,7 @@ impl Limit {
         }
     }
 
-    // RENAME: exceeded_message
-    pub fn exceeded(self) -> String {
+    pub fn exceeded_message(self) -> String {
         format!(
             "this exceeds the limit {:?} of {}",
             self.name,
@@ -89,11 +83,11 @@ impl Limit {
     }
 
     /// Accepts a value up to the maximum.
-    pub(crate) fn check(self, value: usize, position: Place) -> Result<(), Problem> {
+    pub(crate) fn check(self, value: usize, position: Position) -> Result<(), Problem> {
         if value <= self.max {
             Ok(())
         } else {
-            Err(Problem::at(position, self.exceeded()))
+            Err(Problem::at(position, self.exceeded_message()))
         }
     }
 }
@@ -106,7 +100,7 @@ mod tests {
     fn the_documentation_has_each_limit_by_its_name() {
         let page = include_str!("../../docs/reference/limits.md").replace(',', "");
         let of_files = [
-            FILE_SIZE,
+            FILE_SIZE_LIMIT,
             EXPANDED_SIZE_LIMIT,
             VALUES_LIMIT,
             DEPTH_LIMIT,
@@ -121,10 +115,10 @@ mod tests {
         ];
         let of_runs = [
             CASES_LIMIT,
-            PLANNED_TASKS,
-            PLANNED_SIZE,
-            ROUNDS,
-            SCHEDULED_CASES,
+            PLANNED_TASKS_LIMIT,
+            PLANNED_SIZE_LIMIT,
+            ROUNDS_LIMIT,
+            SCHEDULED_CASES_LIMIT,
         ];
         for limit in [&of_files[..], &of_templates, &of_runs].concat() {
             assert!(

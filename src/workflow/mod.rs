@@ -8,13 +8,14 @@ pub(crate) mod file;
 pub mod limits;
 mod value;
 
-pub(crate) use examples::{example, examples};
-pub(crate) use expand::ARTIFACTS;
-pub use expand::{Choice, Labels};
-pub(crate) use file::{Findings, Path};
-pub use file::{Problems, suggestion};
+pub(crate) use examples::{find_example, list_examples};
+pub(crate) use expand::ARTIFACTS_PLACEHOLDER;
+pub use expand::{CaseFilter, ReleaseLabels};
+pub(crate) use file::{Findings, KeyPath};
+pub use file::{Problems, closest_name};
 pub(crate) use value::as_text;
 pub use value::{
-    ClusterSpec, Comparable, Compare, Demand, Discovery, EtcdSpec, Load, Named, NodeVersion,
-    Percent, Pick, Residue, Scalar, Selector, Size, Span, Timeouts, When,
+    Bounds, ClusterSpec, Comparable, Discovery, DurationSpec, EtcdSpec, Load, NodeVersion,
+    OrderedMap, Percent, Residue, Scalar, Selector, SelectorTerm, Size, Timeouts,
+    VersionConstraint, When,
 };

@@ -1,7 +1,7 @@
 //! Exit codes, which are the same in both releases.
 
 use joinder::cli::Exit;
-use joinder::sys::signal::Caught;
+use joinder::sys::signal::CaughtSignal;
 
 use super::support::Folder;
 
@@ -14,10 +14,10 @@ fn each_result_keeps_its_number() {
         (Exit::BadFile, 3),
         (Exit::BadEnvironment, 4),
         (Exit::Failed, 100),
-        (Exit::Left, 101),
+        (Exit::Leftovers, 101),
         (Exit::Inconclusive, 102),
-        (Exit::Signal(Caught::Interrupt), 130),
-        (Exit::Signal(Caught::Terminate), 143),
+        (Exit::Signal(CaughtSignal::Interrupt), 130),
+        (Exit::Signal(CaughtSignal::Terminate), 143),
     ] {
         assert_eq!(exit.code(), code, "{exit:?}");
     }

@@ -1,7 +1,9 @@
 //! The fields of `-o json`. Those of 3386907 include all that 65aaddb has. `workflows.rs` covers `run --list`.
 
 use joinder::kubeadm::predict::{Advice, Answer, Finding};
-use joinder::report::{Board, Member, Row, Slot, Use};
+use joinder::report::{
+    ClusterSnapshot, ComponentUsage, MemberSnapshot, NodeSnapshot, SlotSnapshot,
+};
 use serde_json::{Value, json};
 
 use super::mock_engine;
@@ -53,13 +55,13 @@ fn a_cluster_of_3386907_is_listed_with_the_same_fields() {
 /// `watch` needs running nodes, so this checks the type that it prints. `scripts/verify-compatibility` runs the command.
 #[test]
 fn watch_keeps_its_fields() {
-    let member = Member {
+    let member = MemberSnapshot {
         id: "1".into(),
         name: "cp-1".into(),
         learner: false,
         started: true,
-        leads: true,
-        answers: true,
+        is_leader: true,
+        is_answering: true,
         index: Some(1),
         lag: Some(0),
         in_sync: Some(100.0),
@@ -69,7 +71,7 @@ fn watch_keeps_its_fields() {
     let usage = |component: &str| {
         (
             component.to_owned(),
-            Use {
+            ComponentUsage {
                 cores: Some(0.5),
                 rss: 1,
                 working_set: 1,
@@ -79,31 +81,31 @@ fn watch_keeps_its_fields() {
     let used = ["etcd", "kube-apiserver", "kubelet", "node"]
         .map(usage)
         .into();
-    let row = Row {
-        node: "cp-1".into(),
+    let row = NodeSnapshot {
+        name: "cp-1".into(),
         role: "control-plane".into(),
         state: "running".into(),
-        why: None,
+        error: None,
         member: Some(member),
-        used,
+        usage: used,
     };
-    let board = Board {
-        at: jiff::Timestamp::UNIX_EPOCH,
+    let board = ClusterSnapshot {
+        time: jiff::Timestamp::UNIX_EPOCH,
         cluster: "demo".into(),
         kubernetes: "v1.36.3".into(),
         voters: 1,
         learners: 1,
         leader: Some("cp-1".into()),
         term: Some(2),
-        slot: Some(Slot {
+        learner_slot: Some(SlotSnapshot {
             holder: "cp-2".into(),
             started: true,
-            seen_ms: 7,
+            observed_ms: 7,
         }),
         alarms: Vec::new(),
-        clusters: vec!["1".into()],
+        cluster_ids: vec!["1".into()],
         nodes: vec![row],
-        strangers: Vec::new(),
+        members_without_node: Vec::new(),
     };
 
     let printed = json!(board);
@@ -125,7 +127,7 @@ fn advise_keeps_its_fields_and_answers() {
     let rule = Finding {
         rule: "quorum",
         answer: Answer::Yes,
-        saw: String::new(),
+        observation: String::new(),
         remedy: None,
         source: String::new(),
     };
@@ -134,7 +136,7 @@ fn advise_keeps_its_fields_and_answers() {
         "advise",
         &json!(Advice {
             answer: Answer::Yes,
-            rules: vec![rule]
+            findings: vec![rule]
         }),
     );
     assert_eq!(

@@ -16,7 +16,7 @@ pub(crate) fn start(folder: &Folder) {
         listener
             .incoming()
             .flatten()
-            .for_each(|stream| answer(&stream))
+            .for_each(|stream| answer(&stream));
     });
 }
 

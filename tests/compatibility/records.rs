@@ -3,8 +3,8 @@
 use std::fs;
 use std::path::Path;
 
-use joinder::cluster::Saved;
-use joinder::event::Entry;
+use joinder::cluster::SavedCluster;
+use joinder::event::EventRecord;
 use joinder::ledger::LedgerEntry;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -83,7 +83,7 @@ fn events_of_format_3_lose_no_key() {
     for file in files {
         read_text(&file)
             .lines()
-            .for_each(assert_no_key_is_lost::<Entry>);
+            .for_each(assert_no_key_is_lost::<EventRecord>);
     }
 }
 
@@ -134,7 +134,9 @@ fn events_of_format_4_lose_no_key() {
             parse_json(events.lines().next().expect("an event"))["format"],
             4
         );
-        events.lines().for_each(assert_no_key_is_lost::<Entry>);
+        events
+            .lines()
+            .for_each(assert_no_key_is_lost::<EventRecord>);
     }
 }
 
@@ -246,7 +248,7 @@ fn tests_below<'a>(page: &'a str, heading: &str) -> Vec<&'a str> {
 #[test]
 fn a_saved_cluster_is_read_and_loses_no_key() {
     let description = SECOND.read("saved/cluster.json");
-    assert_no_key_is_lost::<Saved>(&description);
+    assert_no_key_is_lost::<SavedCluster>(&description);
 
     // only the size of a node's file is checked before the node starts
     let folder = Folder::new();

@@ -19,9 +19,9 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use joinder::kinder::{plans, plans_of_text};
-use joinder::ledger::merge;
-use joinder::plan::Request;
+use joinder::kinder::{plan_workflow_file, plan_workflow_text};
+use joinder::ledger::merge_ledgers;
+use joinder::plan::PlanOptions;
 use serde_json::Value;
 
 use crate::language;
@@ -196,9 +196,9 @@ fn every_block_is_planned() {
     let blocks = yaml();
     assert!(blocks.len() > 25, "{} blocks", blocks.len());
     let dir = folder(&blocks);
-    let request = Request {
+    let request = PlanOptions {
         env: [("HOME".to_owned(), "/root".to_owned())].into(),
-        ..Request::default()
+        ..PlanOptions::default()
     };
     let mut wrong = Vec::new();
     for block in blocks.iter().filter(|block| !block.is_part()) {
@@ -206,7 +206,7 @@ fn every_block_is_planned() {
         let path = dir
             .path()
             .join(Path::new(&block.doc).file_name().expect("a name"));
-        if let Err(problems) = plans_of_text(&path, &block.whole(), &request) {
+        if let Err(problems) = plan_workflow_text(&path, &block.whole(), &request) {
             wrong.push(
                 problems
                     .to_string()
@@ -230,7 +230,8 @@ fn every_block_is_planned() {
         .filter(|block| !block.is_part())
         .filter_map(Block::name)
     {
-        plans(&dir.path().join(name), &request).unwrap_or_else(|problems| panic!("{problems}"));
+        plan_workflow_file(&dir.path().join(name), &request)
+            .unwrap_or_else(|problems| panic!("{problems}"));
     }
 }
 
@@ -341,8 +342,8 @@ fn every_shown_run_of_an_example_can_be_planned() {
 fn the_published_table_has_every_round_of_the_ledgers() {
     let ledgers = ["parallel", "two-clusters"]
         .map(|name| root().join(format!("docs/results/rounds/{name}.jsonl")));
-    let merged = merge(&ledgers).expect("read");
-    assert_eq!(merged.doubts, [""; 0]);
+    let merged = merge_ledgers(&ledgers).expect("read");
+    assert_eq!(merged.warnings, [""; 0]);
 
     // the same rows, without etcd and the times
     let summary = read("docs/results/parallel-joins.md");

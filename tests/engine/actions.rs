@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use joinder::engine::Runtime;
+use joinder::engine::ContainerEngine;
 use joinder::engine::label::Labels;
 use joinder::event::Event;
-use joinder::kinder::action::{Action, ActionError, Options, act};
+use joinder::kinder::action::{ActionError, ActionOptions, KinderAction, run_action};
 use joinder::kubeadm::overrides::{CopyCerts, DiscoveryMode, KubeadmOverrides};
 use joinder::state::Bus;
 use joinder::step::Order;
@@ -14,17 +14,17 @@ use joinder::sys::stop::Stop;
 
 use crate::support::{Rig, plan};
 
-const ALL: [Action; 10] = [
-    Action::ClusterInfo,
-    Action::CopyCerts,
-    Action::KubeadmConfig,
-    Action::KubeadmInit,
-    Action::KubeadmJoin,
-    Action::KubeadmReset,
-    Action::KubeadmUpgrade,
-    Action::LoadBalancer,
-    Action::SetupExternalCa,
-    Action::SmokeTest,
+const ALL: [KinderAction; 10] = [
+    KinderAction::ClusterInfo,
+    KinderAction::CopyCerts,
+    KinderAction::KubeadmConfig,
+    KinderAction::KubeadmInit,
+    KinderAction::KubeadmJoin,
+    KinderAction::KubeadmReset,
+    KinderAction::KubeadmUpgrade,
+    KinderAction::LoadBalancer,
+    KinderAction::SetupExternalCa,
+    KinderAction::SmokeTest,
 ];
 const FILES: [&str; 8] = [
     "ca.crt",
@@ -73,24 +73,24 @@ async fn nodes_of(workflow: &str, versions: &[&str], tasks: usize) -> Rig {
     let mut plan = plan(workflow);
     plan.tasks.truncate(tasks);
     let ran = rig.run_with_retain(&plan, "r1", &Stop::new(), true).await;
-    assert_eq!(ran.result.failed, None, "{}", ran.reason());
+    assert_eq!(ran.result.first_failure, None, "{}", ran.reason());
     rig
 }
 
-pub(crate) fn options() -> Options {
-    Options {
-        name: "one".into(),
+pub(crate) fn options() -> ActionOptions {
+    ActionOptions {
+        cluster_name: "one".into(),
         only_node: None,
         dry_run: false,
         wait: Duration::ZERO,
         order: Order::Serial,
-        upgrade: Some("v1.37.2".into()),
+        upgrade_version: Some("v1.37.2".into()),
         patches: vec![("etcd.json".into(), b"{}".to_vec())],
         kubeadm_overrides: KubeadmOverrides {
             verbosity: Some(3),
             copy_certs: CopyCerts::Manual,
             discovery: Some(DiscoveryMode::File),
-            patches: true,
+            has_patches_dir: true,
             ..KubeadmOverrides::default()
         },
     }
@@ -98,12 +98,13 @@ pub(crate) fn options() -> Options {
 
 pub(crate) async fn done(
     rig: &Rig,
-    action: Action,
-    options: Options,
+    action: KinderAction,
+    options: ActionOptions,
 ) -> (Result<(), ActionError>, Vec<Event>) {
-    let (runtime, events): (Arc<dyn Runtime>, Bus) = (Arc::new(rig.engine.clone()), Bus::new());
+    let (runtime, events): (Arc<dyn ContainerEngine>, Bus) =
+        (Arc::new(rig.engine.clone()), Bus::new());
     let mut subscription = events.subscribe();
-    let done = act(action, options, &runtime, &events, &Stop::new()).await;
+    let done = run_action(action, options, &runtime, &events, &Stop::new()).await;
     events.close();
     let mut all = Vec::new();
     while let Some(entry) = subscription.recv().await {
@@ -164,7 +165,7 @@ async fn a_dry_run_of_any_action_touches_nothing_and_prints_what_it_would_do() {
         let (done, events) = done(
             &rig,
             action,
-            Options {
+            ActionOptions {
                 dry_run: true,
                 ..options()
             },
@@ -173,19 +174,19 @@ async fn a_dry_run_of_any_action_touches_nothing_and_prints_what_it_would_do() {
         done.unwrap_or_else(|e| panic!("{action:?}: {e}"));
         let changes: Vec<String> = rig.engine.calls()[before..]
             .iter()
-            .filter(|call| is_change(call.op))
-            .map(|call| format!("{} {}", call.op, call.target))
+            .filter(|call| is_change(call.action))
+            .map(|call| format!("{} {}", call.action, call.target))
             .collect();
         assert!(changes.is_empty(), "{action:?}: {changes:?}");
         assert!(
-            !notes(&events).is_empty() || action == Action::LoadBalancer,
+            !notes(&events).is_empty() || action == KinderAction::LoadBalancer,
             "{action:?} says nothing"
         );
     }
     let (_, events) = done(
         &rig,
-        Action::KubeadmJoin,
-        Options {
+        KinderAction::KubeadmJoin,
+        ActionOptions {
             dry_run: true,
             ..options()
         },
@@ -211,7 +212,7 @@ async fn a_dry_run_of_any_action_touches_nothing_and_prints_what_it_would_do() {
 async fn control_planes_join_before_workers_and_the_balancer_follows_the_cluster() {
     let rig = nodes().await;
     assert_eq!(backends(&rig), Vec::<String>::new());
-    let (init, events) = done(&rig, Action::KubeadmInit, options()).await;
+    let (init, events) = done(&rig, KinderAction::KubeadmInit, options()).await;
     init.expect("it works");
     assert_eq!(
         commands(&events),
@@ -225,11 +226,11 @@ async fn control_planes_join_before_workers_and_the_balancer_follows_the_cluster
     );
 
     // one by one, by processes that know nothing of each other
-    let third = Options {
+    let third = ActionOptions {
         only_node: Some("one-control-plane-3".into()),
         ..options()
     };
-    done(&rig, Action::KubeadmJoin, third)
+    done(&rig, KinderAction::KubeadmJoin, third)
         .await
         .0
         .expect("it works");
@@ -237,11 +238,11 @@ async fn control_planes_join_before_workers_and_the_balancer_follows_the_cluster
         backends(&rig),
         ["one-control-plane-1", "one-control-plane-3"]
     );
-    let second = Options {
+    let second = ActionOptions {
         only_node: Some("one-control-plane-2".into()),
         ..options()
     };
-    done(&rig, Action::KubeadmJoin, second)
+    done(&rig, KinderAction::KubeadmJoin, second)
         .await
         .0
         .expect("it works");
@@ -309,7 +310,7 @@ async fn nodes_of_another_version_have_its_programs_and_documents_that_it_reads(
     );
     let names: Vec<String> = rig
         .engine
-        .containers(&[])
+        .list_containers(&[])
         .await
         .expect("listed")
         .into_iter()
@@ -320,11 +321,11 @@ async fn nodes_of_another_version_have_its_programs_and_documents_that_it_reads(
         "{names:?}"
     );
     // each action is a process of its own, which finds the versions in the nodes
-    done(&rig, Action::KubeadmInit, options())
+    done(&rig, KinderAction::KubeadmInit, options())
         .await
         .0
         .expect("it works");
-    done(&rig, Action::KubeadmJoin, options())
+    done(&rig, KinderAction::KubeadmJoin, options())
         .await
         .0
         .expect("it works");
@@ -351,11 +352,16 @@ async fn all_join_in_kinders_order_or_all_at_once() {
         (Order::Parallel, ""),
     ] {
         let rig = nodes().await;
-        done(&rig, Action::KubeadmInit, options())
+        done(&rig, KinderAction::KubeadmInit, options())
             .await
             .0
             .expect("it works");
-        let (join, events) = done(&rig, Action::KubeadmJoin, Options { order, ..options() }).await;
+        let (join, events) = done(
+            &rig,
+            KinderAction::KubeadmJoin,
+            ActionOptions { order, ..options() },
+        )
+        .await;
         join.expect("it works");
         let commands = commands(&events);
         assert_eq!(commands.len(), 3, "{commands:?}");
@@ -374,7 +380,7 @@ async fn all_join_in_kinders_order_or_all_at_once() {
             "{order:?}"
         );
         assert_eq!(backends(&rig).len(), 3);
-        let reset = done(&rig, Action::KubeadmReset, options()).await;
+        let reset = done(&rig, KinderAction::KubeadmReset, options()).await;
         let nodes: Vec<String> = self::commands(&reset.1)
             .iter()
             .filter_map(|line| Some(line.split_once(':')?.0.to_owned()))
@@ -391,7 +397,7 @@ async fn all_join_in_kinders_order_or_all_at_once() {
 #[tokio::test(start_paused = true)]
 async fn certificates_are_copied_from_the_first_and_a_key_may_be_missing() {
     let rig = nodes().await;
-    let (copied, events) = done(&rig, Action::CopyCerts, options()).await;
+    let (copied, events) = done(&rig, KinderAction::CopyCerts, options()).await;
     copied.expect("it works");
     assert!(
         notes(&events).contains("to one-control-plane-2, one-control-plane-3"),
@@ -411,19 +417,19 @@ async fn certificates_are_copied_from_the_first_and_a_key_may_be_missing() {
 #[tokio::test(start_paused = true)]
 async fn an_upgrade_ends_when_each_node_is_whole_again() {
     let rig = nodes().await;
-    done(&rig, Action::KubeadmInit, options())
+    done(&rig, KinderAction::KubeadmInit, options())
         .await
         .0
         .expect("it works");
-    done(&rig, Action::KubeadmJoin, options())
+    done(&rig, KinderAction::KubeadmJoin, options())
         .await
         .0
         .expect("it works");
-    let patient = || Options {
+    let patient = || ActionOptions {
         wait: Duration::from_secs(30),
         ..options()
     };
-    let (upgraded, events) = done(&rig, Action::KubeadmUpgrade, patient()).await;
+    let (upgraded, events) = done(&rig, KinderAction::KubeadmUpgrade, patient()).await;
     upgraded.unwrap_or_else(|e| panic!("{e}\n{}", notes(&events)));
     assert!(
         notes(&events).contains("one-control-plane-3 is Ready"),
@@ -433,7 +439,7 @@ async fn an_upgrade_ends_when_each_node_is_whole_again() {
     // its kubelet has told its version, and its pod is not Ready any more
     rig.nodes
         .unready("one-control-plane-1", "kube-apiserver-one-control-plane-2");
-    let (upgraded, _) = done(&rig, Action::KubeadmUpgrade, patient()).await;
+    let (upgraded, _) = done(&rig, KinderAction::KubeadmUpgrade, patient()).await;
     let why = upgraded.expect_err("it is not whole").to_string();
     assert!(
         why.contains("one-control-plane-2 is Ready: not within")
@@ -453,8 +459,8 @@ async fn init_waits_until_the_controller_manager_signs_tokens() {
 
         let (result, events) = done(
             &rig,
-            Action::KubeadmInit,
-            Options {
+            KinderAction::KubeadmInit,
+            ActionOptions {
                 wait: Duration::from_mins(5),
                 ..options()
             },
@@ -478,8 +484,8 @@ async fn a_workers_kubelet_finds_the_cluster_without_the_authoritys_key() {
     let rig = nodes().await;
     let (_, events) = done(
         &rig,
-        Action::SetupExternalCa,
-        Options {
+        KinderAction::SetupExternalCa,
+        ActionOptions {
             dry_run: true,
             ..options()
         },
@@ -502,49 +508,49 @@ async fn what_cannot_be_done_is_refused_before_anything_is_tried() {
     let rig = nodes().await;
     for (action, options, expected_error) in [
         (
-            Action::KubeadmJoin,
-            Options {
+            KinderAction::KubeadmJoin,
+            ActionOptions {
                 only_node: Some("one-worker-7".into()),
                 ..options()
             },
             "no node \"one-worker-7\"",
         ),
         (
-            Action::KubeadmJoin,
-            Options {
+            KinderAction::KubeadmJoin,
+            ActionOptions {
                 only_node: Some("one-control-plane-1".into()),
                 ..options()
             },
             "cannot join",
         ),
         (
-            Action::KubeadmInit,
-            Options {
-                name: "two".into(),
+            KinderAction::KubeadmInit,
+            ActionOptions {
+                cluster_name: "two".into(),
                 ..options()
             },
             "no cluster \"two\"",
         ),
         (
-            Action::KubeadmUpgrade,
-            Options {
-                upgrade: None,
+            KinderAction::KubeadmUpgrade,
+            ActionOptions {
+                upgrade_version: None,
                 ..options()
             },
             "--upgrade-version is needed",
         ),
         (
-            Action::KubeadmUpgrade,
-            Options {
-                upgrade: Some("ci/latest".into()),
+            KinderAction::KubeadmUpgrade,
+            ActionOptions {
+                upgrade_version: Some("ci/latest".into()),
                 ..options()
             },
             "is no version",
         ),
         (
-            Action::KubeadmUpgrade,
-            Options {
-                upgrade: Some("v1.37.3".into()),
+            KinderAction::KubeadmUpgrade,
+            ActionOptions {
+                upgrade_version: Some("v1.37.3".into()),
                 ..options()
             },
             "says v1.37.2, and not v1.37.3",
@@ -553,7 +559,7 @@ async fn what_cannot_be_done_is_refused_before_anything_is_tried() {
         let (done, events) = done(&rig, action, options).await;
         let why = done.expect_err("it cannot be done");
         assert!(
-            why.is_unusable() && why.to_string().contains(expected_error),
+            why.is_bad_request() && why.to_string().contains(expected_error),
             "{why}"
         );
         assert!(commands(&events).is_empty());

@@ -10,7 +10,7 @@ use crate::support::{Rig, plan};
 async fn the_reason_why_measuring_ended_is_recorded() {
     let rig = Rig::new();
     rig.nodes
-        .refuse_calls(|call| matches!(call, Call::Meter { .. }));
+        .refuse_calls(|call| matches!(call, Call::SampleNode { .. }));
 
     let ran = rig
         .run(
@@ -22,7 +22,7 @@ async fn the_reason_why_measuring_ended_is_recorded() {
 
     let reason = ran.events.iter().find_map(|event| match event {
         Event::NodeChanged {
-            change: NodeChange::AgentLost { why },
+            change: NodeChange::AgentLost { reason: why },
             ..
         } => Some(why.as_str()),
         _ => None,

@@ -1,9 +1,9 @@
 //! Names, subnets and ports that somebody else has.
 
-use crate::support::engine::{Way, When};
+use crate::support::engine::{FailingCalls, FailureMode};
 use joinder::engine::api::Subnet;
 use joinder::engine::label::Labels;
-use joinder::engine::{Fault, NetworkSpec, Runtime};
+use joinder::engine::{ContainerEngine, EngineErrorKind, NetworkSpec};
 use joinder::event::Event;
 use joinder::runner::CaseResult;
 use joinder::sys::stop::Stop;
@@ -44,7 +44,7 @@ async fn two_runs_side_by_side_do_not_touch_each_other() {
         "{:?}",
         removed(&b)
     );
-    assert_eq!(rig.engine.holds(&[]), [""; 0]);
+    assert_eq!(rig.engine.objects_with_labels(&[]), [""; 0]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -56,7 +56,7 @@ async fn the_name_of_a_cluster_that_is_there_is_refused_and_the_cluster_stays() 
     let ran = rig
         .run(&workflow("one", "parallel"), "r2", &Stop::new())
         .await;
-    assert_eq!(ran.result.failed.as_deref(), Some("create"));
+    assert_eq!(ran.result.first_failure.as_deref(), Some("create"));
     assert!(
         ran.reason()
             .starts_with("cluster \"one\" already exists, run r1 of a joinder that still runs"),
@@ -64,7 +64,11 @@ async fn the_name_of_a_cluster_that_is_there_is_refused_and_the_cluster_stays() 
         ran.reason()
     );
     assert_eq!(ran.left, [""; 0]);
-    assert_eq!(rig.engine.holds(&["io.joinder.run=r1".into()]), kept.left);
+    assert_eq!(
+        rig.engine
+            .objects_with_labels(&["io.joinder.run=r1".into()]),
+        kept.left
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -84,7 +88,7 @@ async fn a_foreign_network_of_the_clusters_name_is_refused_and_stays() {
         "{}",
         ran.reason()
     );
-    assert_eq!(rig.engine.holds(&[]), ["network one"]);
+    assert_eq!(rig.engine.objects_with_labels(&[]), ["network one"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -119,19 +123,20 @@ async fn the_next_free_subnet_is_taken_and_one_of_the_users_own_is_not_replaced(
         "{}",
         ran.reason()
     );
-    assert_eq!(rig.engine.holds(&[]), ["network other"]);
+    assert_eq!(rig.engine.objects_with_labels(&[]), ["network other"]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_port_that_was_taken_meanwhile_is_replaced() {
     for target in ["one-control-plane-2", "one-lb"] {
         let rig = Rig::new();
-        let when = |times| When::Next {
-            op: "start container",
+        let when = |times| FailingCalls::Next {
+            action: "start container",
             target: target.into(),
             times,
         };
-        rig.engine.disturb(when(2), Way::Refuse(Fault::PortTaken));
+        rig.engine
+            .fail_calls(when(2), FailureMode::Refuse(EngineErrorKind::PortTaken));
         let ran = rig
             .run(&workflow("one", "parallel"), "r1", &Stop::new())
             .await;
@@ -143,8 +148,10 @@ async fn a_port_that_was_taken_meanwhile_is_replaced() {
         );
 
         let rig = Rig::new();
-        rig.engine
-            .disturb(when(usize::MAX), Way::Refuse(Fault::PortTaken));
+        rig.engine.fail_calls(
+            when(usize::MAX),
+            FailureMode::Refuse(EngineErrorKind::PortTaken),
+        );
         let ran = rig
             .run(&workflow("one", "parallel"), "r1", &Stop::new())
             .await;

@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use joinder::cluster::node::NodeError;
-use joinder::cluster::{self, Following, InventoryError};
-use joinder::engine::Runtime;
+use joinder::cluster::{self, ClusterTracker, InventoryError};
+use joinder::engine::ContainerEngine;
 use joinder::event::Outcome;
 use joinder::sys::stop::Stop;
 
@@ -27,7 +27,7 @@ async fn a_run_is_aborted_without_a_verdict_and_leaves_nothing() {
         );
         assert_eq!(ran.outcome("create"), Outcome::Stopped);
         assert!(
-            ran.result.stopped && ran.result.failed.is_none(),
+            ran.result.stopped && ran.result.first_failure.is_none(),
             "{:?}",
             ran.result
         );
@@ -41,7 +41,7 @@ async fn an_existing_cluster_is_neither_attached_nor_followed() {
     rig.run_with_retain(&workflow("one", "serial"), "r1", &Stop::new(), true)
         .await;
     rig.nodes.shift_clock(3_600);
-    let runtime: Arc<dyn Runtime> = Arc::new(rig.engine.clone());
+    let runtime: Arc<dyn ContainerEngine> = Arc::new(rig.engine.clone());
 
     let attached = cluster::attach(&runtime, "one", Duration::from_mins(1)).await;
     assert!(matches!(
@@ -49,11 +49,13 @@ async fn an_existing_cluster_is_neither_attached_nor_followed() {
         Some(InventoryError::Node(NodeError::Clock(_)))
     ));
 
-    let mut following = Following::new(runtime);
-    following.look(
-        &cluster::find(&rig.engine, "one").await.expect("it exists"),
+    let mut following = ClusterTracker::new(runtime);
+    following.update(
+        &cluster::find_cluster(&rig.engine, "one")
+            .await
+            .expect("it exists"),
         |_| false,
     );
-    assert!(following.reached().await.is_none());
+    assert!(following.finish_next_attempt().await.is_none());
     assert!(following.clock_mismatch().is_some());
 }

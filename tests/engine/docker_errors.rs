@@ -11,8 +11,8 @@ use std::time::Duration;
 use joinder::engine::api::Subnet;
 use joinder::engine::docker::DockerEngine;
 use joinder::engine::label::Labels;
-use joinder::engine::timeouts::Deadline;
-use joinder::engine::{ContainerSpec, Fault, NetworkSpec, Runtime, RuntimeError};
+use joinder::engine::timeouts::TimeoutEngine;
+use joinder::engine::{ContainerEngine, ContainerSpec, EngineError, EngineErrorKind, NetworkSpec};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tempfile::TempDir;
@@ -159,11 +159,13 @@ fn text(output: &Output) -> String {
 
 async fn called<T>(
     script: &[Answer],
-    call: impl AsyncFnOnce(Deadline) -> Result<T, RuntimeError>,
-) -> RuntimeError {
+    call: impl AsyncFnOnce(TimeoutEngine) -> Result<T, EngineError>,
+) -> EngineError {
     let scripted = Scripted::new(script);
-    let engine = DockerEngine::at(&scripted.host).await.expect("it answers");
-    match call(Deadline::new(Arc::new(engine))).await {
+    let engine = DockerEngine::connect_to_address(&scripted.host)
+        .await
+        .expect("it answers");
+    match call(TimeoutEngine::new(Arc::new(engine))).await {
         Ok(_) => panic!("the engine refused it"),
         Err(e) => e,
     }
@@ -195,26 +197,26 @@ async fn an_error_has_the_engines_own_words() {
         (
             called(
                 &[("POST", "/containers/create", 404, NO_IMAGE)],
-                async |e| e.create(&spec()).await,
+                async |e| e.create_container(&spec()).await,
             )
             .await,
-            Fault::NotFound,
+            EngineErrorKind::NotFound,
             "cannot create container x: No such image: none:1",
         ),
         (
             called(&[("POST", "/containers/x/start", 500, PORT)], async |e| {
-                e.start("x").await
+                e.start_container("x").await
             })
             .await,
-            Fault::PortTaken,
+            EngineErrorKind::PortTaken,
             "cannot start container x: driver failed programming external connectivity on endpoint x: Bind for 127.0.0.1:80 failed: port is already allocated",
         ),
         (
             called(&[("POST", "/containers/create", 500, SPACE)], async |e| {
-                e.create(&spec()).await
+                e.create_container(&spec()).await
             })
             .await,
-            Fault::Other,
+            EngineErrorKind::Other,
             "cannot create container x: mkdir /var/lib/docker/overlay2/ab: no space left on device",
         ),
         (
@@ -222,30 +224,30 @@ async fn an_error_has_the_engines_own_words() {
                 e.create_network(&network).await
             })
             .await,
-            Fault::SubnetTaken,
+            EngineErrorKind::SubnetTaken,
             "cannot create network n: Pool overlaps with other one on this address space",
         ),
         (
             called(
                 &[("POST", "/containers/x/start", 400, RUNTIME)],
-                async |e| e.start("x").await,
+                async |e| e.start_container("x").await,
             )
             .await,
-            Fault::Other,
+            EngineErrorKind::Other,
             "cannot start container x: OCI runtime create failed: unable to apply caps: operation not permitted",
         ),
         (
             called(
                 &[("GET", "/containers/x/json", 500, "<html>no JSON</html>")],
-                async |e| e.container("x").await,
+                async |e| e.inspect_container("x").await,
             )
             .await,
-            Fault::Other,
+            EngineErrorKind::Other,
             "cannot inspect container x: <html>no JSON</html>",
         ),
     ];
     for (error, fault, words) in cases {
-        assert_eq!((error.to_string().as_str(), error.fault), (words, fault));
+        assert_eq!((error.to_string().as_str(), error.kind), (words, fault));
     }
 }
 
@@ -257,9 +259,12 @@ async fn an_engine_that_is_too_old_is_reported_as_such() {
         200,
         r#"{"Version":"19.03","ApiVersion":"1.40","MinAPIVersion":"1.12"}"#,
     )]);
-    let error = DockerEngine::at(&old.host).await.err().expect("too old");
+    let error = DockerEngine::connect_to_address(&old.host)
+        .await
+        .err()
+        .expect("too old");
     assert!(
-        error.is(Fault::TooOld)
+        error.has_kind(EngineErrorKind::TooOld)
             && error
                 .to_string()
                 .contains("it speaks API 1.40\nhint: joinder needs Docker 20.10"),
@@ -283,18 +288,20 @@ async fn a_pull_ends_wherever_the_registry_hangs() {
         "{\"status\":\"Downloading\",\"id\":\"a\"}\n",
     ] {
         let scripted = Scripted::new(&[("POST", "/images/create", NEVER_ENDS, message)]);
-        let engine = Deadline::new(Arc::new(
-            DockerEngine::at(&scripted.host).await.expect("it answers"),
+        let engine = TimeoutEngine::new(Arc::new(
+            DockerEngine::connect_to_address(&scripted.host)
+                .await
+                .expect("it answers"),
         ));
         let mut progress = |_| ();
         let skip_time = async {
             tokio::time::sleep(Duration::from_millis(500)).await;
             tokio::time::pause();
         };
-        let (pulled, ()) = tokio::join!(engine.pull("none:1", &mut progress), skip_time);
+        let (pulled, ()) = tokio::join!(engine.pull_image("none:1", &mut progress), skip_time);
         tokio::time::resume();
         assert_eq!(
-            pulled.expect_err("it hangs").said,
+            pulled.expect_err("it hangs").message,
             "no data for 3m",
             "{message}"
         );

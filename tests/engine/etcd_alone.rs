@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use crate::support::engine::{Way, When};
-use joinder::engine::Fault;
-use joinder::event::{Event, Moment, Outcome};
+use crate::support::engine::{FailingCalls, FailureMode};
+use joinder::engine::EngineErrorKind;
+use joinder::event::{Event, MemberMilestone, Outcome};
 use joinder::plan::Plan;
 use joinder::runner::CaseResult;
 use joinder::sys::stop::Stop;
@@ -37,11 +37,16 @@ async fn a_learner_is_added_started_and_promoted_and_all_goes_again() {
     let rig = Rig::new();
     let ran = ran(&rig, &alone(1, 2, GROWS)).await;
     assert_eq!(ran.result, CaseResult::default(), "{}", ran.reason());
-    let moments: Vec<Moment> = ran
+    let moments: Vec<MemberMilestone> = ran
         .events
         .iter()
         .filter_map(|e| {
-            if let Event::Member { name, moment, .. } = e {
+            if let Event::MemberMilestone {
+                name,
+                milestone: moment,
+                ..
+            } = e
+            {
                 (name == "one-etcd-2").then_some(*moment)
             } else {
                 None
@@ -49,7 +54,7 @@ async fn a_learner_is_added_started_and_promoted_and_all_goes_again() {
         })
         .collect();
     assert!(
-        moments.contains(&Moment::Started) && moments.contains(&Moment::Promoted),
+        moments.contains(&MemberMilestone::Started) && moments.contains(&MemberMilestone::Promoted),
         "{moments:?}"
     );
     assert_eq!(ran.left, [""; 0]);
@@ -114,7 +119,7 @@ async fn etcd_that_ends_at_once_is_no_start() {
     let rig = Rig::new();
     rig.nodes.script("one-etcd-2", Script::Fails("bad flag"));
     let ran = ran(&rig, &alone(1, 2, ", {name: add, member: {add: {node: etcd2}}}, {name: start, member: {start: {node: etcd2}}}")).await;
-    assert_eq!(ran.result.failed.as_deref(), Some("start"));
+    assert_eq!(ran.result.first_failure.as_deref(), Some("start"));
     assert!(
         ran.reason().contains("etcd does not run"),
         "{}",
@@ -159,7 +164,7 @@ async fn every_call_fails_once_in_each_way() {
     let all = rig.engine.calls();
     let ordinary = all
         .iter()
-        .rposition(|c| !c.op.starts_with("list") && !c.op.starts_with("remove"))
+        .rposition(|c| !c.action.starts_with("list") && !c.action.starts_with("remove"))
         .map_or(0, |at| at + 1);
     assert!(
         ordinary > 8 && ordinary < all.len(),
@@ -168,26 +173,26 @@ async fn every_call_fails_once_in_each_way() {
     );
     for (at, call) in all.iter().enumerate() {
         for way in [
-            Way::Refuse(Fault::Other),
-            Way::Hang,
-            Way::Late(Duration::ZERO),
+            FailureMode::Refuse(EngineErrorKind::Other),
+            FailureMode::Hang,
+            FailureMode::ExecuteAfter(Duration::ZERO),
         ] {
             let rig = Rig::new();
-            rig.engine.disturb(When::Nth(at + 1), way);
+            rig.engine.fail_calls(FailingCalls::Nth(at + 1), way);
             let ran = ran(&rig, &plan).await;
             let what = format!(
                 "call {} ({} {}), {way:?}: {:?}",
                 at + 1,
-                call.op,
+                call.action,
                 call.target,
                 ran.outcomes()
             );
             assert_eq!(ran.left, [""; 0], "{what}");
             assert!(
-                !ran.result.left && ran.reported_leftovers().is_empty(),
+                !ran.result.has_leftovers && ran.reported_leftovers().is_empty(),
                 "{what}"
             );
-            assert_eq!(ran.result.failed.is_some(), at < ordinary, "{what}");
+            assert_eq!(ran.result.first_failure.is_some(), at < ordinary, "{what}");
         }
     }
 }

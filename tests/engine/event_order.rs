@@ -15,12 +15,15 @@ fn shown(event: &Event) -> Option<String> {
     // what is noticed comes in between as it happens; where time went is about earlier moments, and told once it is known
     if matches!(
         event,
-        Event::Etcd { .. } | Event::KubeadmLine { .. } | Event::Noticed { .. } | Event::Span { .. }
+        Event::EtcdSampled { .. }
+            | Event::KubeadmLine { .. }
+            | Event::Noticed { .. }
+            | Event::JoinSpan { .. }
     ) {
         return None;
     }
     // tests/engine/invariants.rs
-    if matches!(event, Event::Judged { index: 0, .. }) {
+    if matches!(event, Event::Judged { task_index: 0, .. }) {
         return None;
     }
     let outcome = value
@@ -103,8 +106,11 @@ async fn the_timeline_of_each_join_is_published_before_the_cluster_is_deleted() 
 }
 
 fn span_of(event: &Event, of: &str) -> Option<(SpanKind, Duration)> {
-    if let Event::Span {
-        node, span, took, ..
+    if let Event::JoinSpan {
+        node,
+        kind: span,
+        duration: took,
+        ..
     } = event
         && node == of
     {

@@ -1,9 +1,9 @@
 //! What a run over the fake engine comes to, by the rows of docs/reference/exit-codes.md that it can end in. The others are in
 //! `tests/cli/command_line.rs` (0, 2, 3, 4, 130, 143), `tests/cli/commands.rs` (1) and `tests/real/cluster.rs` (130, 143, a remote code).
 
-use crate::support::engine::{Way, When};
+use crate::support::engine::{FailingCalls, FailureMode};
 use joinder::cli::Exit;
-use joinder::engine::Fault;
+use joinder::engine::EngineErrorKind;
 use joinder::sys::stop::Stop;
 
 use crate::support::{Rig, Script, plan, workflow};
@@ -27,13 +27,13 @@ async fn exit(row: Row) -> u8 {
     };
     let refuse = || {
         let target = "one-control-plane-1".to_owned();
-        rig.engine.disturb(
-            When::Next {
-                op: "remove container",
+        rig.engine.fail_calls(
+            FailingCalls::Next {
+                action: "remove container",
                 target,
                 times: usize::MAX,
             },
-            Way::Refuse(Fault::Other),
+            FailureMode::Refuse(EngineErrorKind::Other),
         );
     };
     // a worker is no learner, so nothing of a promotion can be seen
@@ -61,7 +61,7 @@ async fn exit(row: Row) -> u8 {
         }
     };
     let ran = rig.run(&plan, "r1", &Stop::new()).await;
-    Exit::of(&ran.result, None).code()
+    Exit::of_case(&ran.result, None).code()
 }
 
 #[tokio::test(start_paused = true)]

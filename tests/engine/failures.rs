@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::support::engine::{Call, Way, When};
-use joinder::engine::Fault;
+use crate::support::engine::{EngineCall, FailingCalls, FailureMode};
+use joinder::engine::EngineErrorKind;
 use joinder::event::Outcome;
 use joinder::runner::CaseResult;
 use joinder::sys::stop::Stop;
@@ -12,14 +12,14 @@ use joinder::sys::stop::Stop;
 use crate::support::{Rig, plan, workflow};
 
 const ORDERS: [&str; 2] = ["parallel", "serial"];
-const WAYS: [Way; 3] = [
-    Way::Refuse(Fault::Other),
-    Way::Hang,
-    Way::Late(Duration::ZERO),
+const WAYS: [FailureMode; 3] = [
+    FailureMode::Refuse(EngineErrorKind::Other),
+    FailureMode::Hang,
+    FailureMode::ExecuteAfter(Duration::ZERO),
 ];
 
 /// The calls of a run in which nothing fails.
-async fn calls(order: &str) -> Vec<Call> {
+async fn calls(order: &str) -> Vec<EngineCall> {
     let rig = Rig::new();
     let ran = rig.run(&workflow("one", order), "r1", &Stop::new()).await;
     assert_eq!(ran.result, CaseResult::default(), "{}", ran.reason());
@@ -28,15 +28,15 @@ async fn calls(order: &str) -> Vec<Call> {
         "{:?}",
         ran.outcomes()
     );
-    assert_eq!(rig.engine.holds(&[]), [""; 0]);
+    assert_eq!(rig.engine.objects_with_labels(&[]), [""; 0]);
     rig.engine.calls()
 }
 
 /// How many calls are made before `delete`, which only lists and removes.
-fn before_delete(calls: &[Call]) -> usize {
+fn before_delete(calls: &[EngineCall]) -> usize {
     calls
         .iter()
-        .rposition(|c| !c.op.starts_with("list") && !c.op.starts_with("remove"))
+        .rposition(|c| !c.action.starts_with("list") && !c.action.starts_with("remove"))
         .map_or(0, |at| at + 1)
 }
 
@@ -45,7 +45,7 @@ async fn a_run_makes_no_more_calls_than_it_needs() {
     for order in ORDERS {
         let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
         for call in calls(order).await {
-            *counts.entry(call.op).or_default() += 1;
+            *counts.entry(call.action).or_default() += 1;
         }
         insta::with_settings!({description => "both orders ask the engine for the same"}, {
             insta::assert_json_snapshot!("calls", counts);
@@ -74,23 +74,23 @@ async fn fail_each(order: &str) {
     for (at, call) in all.iter().enumerate() {
         for way in WAYS {
             let rig = Rig::new();
-            rig.engine.disturb(When::Nth(at + 1), way);
+            rig.engine.fail_calls(FailingCalls::Nth(at + 1), way);
             let ran = rig.run(&workflow("one", order), "r1", &Stop::new()).await;
             let what = format!(
                 "{order}, call {} ({} {}), {way:?}: {:?}",
                 at + 1,
-                call.op,
+                call.action,
                 call.target,
                 ran.outcomes()
             );
             assert_eq!(ran.left, [""; 0], "{what}");
             assert_eq!(ran.kubeconfig, None, "{what}");
             assert!(
-                !ran.result.left && ran.reported_leftovers().is_empty(),
+                !ran.result.has_leftovers && ran.reported_leftovers().is_empty(),
                 "{what}"
             );
             // What fails while things are made fails the run; what fails while they are removed is tried again.
-            assert_eq!(ran.result.failed.is_some(), at < ordinary, "{what}");
+            assert_eq!(ran.result.first_failure.is_some(), at < ordinary, "{what}");
         }
     }
 }
@@ -101,16 +101,18 @@ async fn a_call_that_is_carried_out_after_its_deadline_leaves_nothing() {
     for (at, call) in all
         .iter()
         .enumerate()
-        .filter(|(_, c)| c.op.starts_with("create"))
+        .filter(|(_, c)| c.action.starts_with("create"))
     {
         let rig = Rig::new();
-        rig.engine
-            .disturb(When::Nth(at + 1), Way::Late(Duration::from_secs(125)));
+        rig.engine.fail_calls(
+            FailingCalls::Nth(at + 1),
+            FailureMode::ExecuteAfter(Duration::from_secs(125)),
+        );
         let ran = rig
             .run(&workflow("one", "parallel"), "r1", &Stop::new())
             .await;
         assert!(
-            ran.result.failed.is_some() && !ran.result.left,
+            ran.result.first_failure.is_some() && !ran.result.has_leftovers,
             "{call:?}: {:?}",
             ran.result
         );
@@ -123,14 +125,14 @@ async fn what_can_never_be_removed_is_named() {
     for way in WAYS {
         let rig = Rig::new();
         let target = "one-control-plane-2".to_owned();
-        let way = if matches!(way, Way::Late(_)) {
-            Way::Refuse(Fault::Unreachable)
+        let way = if matches!(way, FailureMode::ExecuteAfter(_)) {
+            FailureMode::Refuse(EngineErrorKind::Unreachable)
         } else {
             way
         };
-        rig.engine.disturb(
-            When::Next {
-                op: "remove container",
+        rig.engine.fail_calls(
+            FailingCalls::Next {
+                action: "remove container",
                 target,
                 times: usize::MAX,
             },
@@ -139,8 +141,8 @@ async fn what_can_never_be_removed_is_named() {
         let ran = rig
             .run(&workflow("one", "parallel"), "r1", &Stop::new())
             .await;
-        assert!(ran.result.left, "{way:?}: {:?}", ran.result);
-        assert_eq!(ran.result.failed.as_deref(), Some("delete"));
+        assert!(ran.result.has_leftovers, "{way:?}: {:?}", ran.result);
+        assert_eq!(ran.result.first_failure.as_deref(), Some("delete"));
         let reported = ran.reported_leftovers().join("\n");
         assert!(
             reported.contains("container one-control-plane-2: ")
@@ -163,14 +165,17 @@ async fn what_can_never_be_removed_is_named() {
 async fn an_engine_that_goes_away_for_good_ends_the_run_and_is_named() {
     let all = calls("parallel").await;
     for nth in (1..=all.len()).step_by(5) {
-        for way in [Way::Refuse(Fault::Unreachable), Way::Hang] {
+        for way in [
+            FailureMode::Refuse(EngineErrorKind::Unreachable),
+            FailureMode::Hang,
+        ] {
             let rig = Rig::new();
-            rig.engine.disturb(When::From(nth), way);
+            rig.engine.fail_calls(FailingCalls::FromNth(nth), way);
             let ran = rig
                 .run(&workflow("one", "parallel"), "r1", &Stop::new())
                 .await;
             assert!(
-                ran.result.left && ran.result.failed.is_some(),
+                ran.result.has_leftovers && ran.result.first_failure.is_some(),
                 "from call {nth}, {way:?}: {:?}",
                 ran.result
             );
@@ -213,7 +218,7 @@ async fn a_run_leaves_nothing_also_where_no_delete_took_place() {
             )
             .await;
         assert_eq!(ran.left, [""; 0], "{what}");
-        assert!(!ran.result.left, "{what}: {:?}", ran.result);
+        assert!(!ran.result.has_leftovers, "{what}: {:?}", ran.result);
     }
 }
 

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use crate::support::engine::{Way, When as Which};
-use joinder::engine::Fault;
+use crate::support::engine::{FailingCalls as Which, FailureMode};
+use joinder::engine::EngineErrorKind;
 use joinder::engine::label::Labels;
-use joinder::event::{Event, FaultMoment, Outcome, Verdict};
+use joinder::event::{Event, FaultStatus, Outcome, Verdict};
 use joinder::sys::stop::Stop;
 
 use crate::support::{FinishedRun, Rig, Script, plan};
@@ -26,17 +26,20 @@ const JOINS: &str = "{joins: ok, members: {voters: 2, learners: 0}}";
 
 /// The moments of the fault `name`.
 fn moments(ran: &FinishedRun, name: &str) -> Vec<&'static str> {
-    let word = |moment: &FaultMoment| match moment {
-        FaultMoment::Armed => "armed",
-        FaultMoment::Done { .. } => "done",
-        FaultMoment::Injected { .. } => "injected",
-        FaultMoment::Healed => "healed",
-        FaultMoment::NeverTriggered => "never",
-        FaultMoment::Failed { .. } => "failed",
-        FaultMoment::NotApplicable { .. } => "not applicable",
+    let word = |moment: &FaultStatus| match moment {
+        FaultStatus::Armed => "armed",
+        FaultStatus::Triggered { .. } => "done",
+        FaultStatus::Confirmed { .. } => "injected",
+        FaultStatus::Healed => "healed",
+        FaultStatus::NeverTriggered => "never",
+        FaultStatus::Failed { .. } => "failed",
+        FaultStatus::NotApplicable { .. } => "not applicable",
     };
     let of = |event: &Event| {
-        let Event::Fault { id, moment, .. } = event else {
+        let Event::FaultChanged {
+            id, status: moment, ..
+        } = event
+        else {
             return None;
         };
         (id == name).then(|| word(moment))
@@ -47,8 +50,13 @@ fn moments(ran: &FinishedRun, name: &str) -> Vec<&'static str> {
 /// Whose members cannot serve by the one fault, and whether that lasts until it is undone.
 fn down(ran: &FinishedRun) -> (Vec<&str>, bool) {
     for event in &ran.events {
-        if let Event::Fault {
-            moment: FaultMoment::Done { down, lasts, .. },
+        if let Event::FaultChanged {
+            status:
+                FaultStatus::Triggered {
+                    down_nodes: down,
+                    lasts_until_healed: lasts,
+                    ..
+                },
             ..
         } = event
         {
@@ -64,7 +72,7 @@ fn verdict(ran: &FinishedRun, name: &str) -> (Verdict, String) {
         let Event::Judged { judgement, .. } = event else {
             return None;
         };
-        (judgement.name == name).then(|| (judgement.verdict, judgement.saw.clone()))
+        (judgement.name == name).then(|| (judgement.verdict, judgement.actual.clone()))
     };
     ran.events
         .iter()
@@ -74,7 +82,7 @@ fn verdict(ran: &FinishedRun, name: &str) -> (Verdict, String) {
 
 fn clean(rig: &Rig, ran: &FinishedRun) {
     assert_eq!(
-        (rig.nodes.left(), ran.left.len(), ran.result.left),
+        (rig.nodes.left(), ran.left.len(), ran.result.has_leftovers),
         (Vec::new(), 0, false)
     );
 }
@@ -95,7 +103,7 @@ async fn a_lost_answer_is_shown_and_the_join_goes_on() {
             "MemberPromote dropped; MemberPromote dropped".into()
         )
     );
-    assert_eq!(ran.result.failed, None, "{}", ran.messages());
+    assert_eq!(ran.result.first_failure, None, "{}", ran.messages());
     clean(&rig, &ran);
 }
 
@@ -131,7 +139,7 @@ async fn a_fault_that_is_never_triggered_fails_its_step() {
             !on.contains("phase") || saw.contains(": there was no phase no-such, but preflight, "),
             "{saw}"
         );
-        assert_eq!(ran.result.failed.as_deref(), Some("join"), "{on}");
+        assert_eq!(ran.result.first_failure.as_deref(), Some("join"), "{on}");
         clean(&rig, &ran);
     }
 }
@@ -161,7 +169,7 @@ async fn kubeadm_is_killed_while_its_call_stands_still_and_what_it_leaves_is_nam
     );
     assert_eq!(down(&ran), (vec![], false), "only kubeadm");
     assert_eq!(
-        ran.result.failed,
+        ran.result.first_failure,
         None,
         "it failed as it should: {}",
         ran.messages()
@@ -189,7 +197,11 @@ async fn another_residue_than_the_wanted_one_counts() {
             &Stop::new(),
         )
         .await;
-        assert_eq!(ran.result.failed.as_deref(), Some("join"), "{residue}");
+        assert_eq!(
+            ran.result.first_failure.as_deref(),
+            Some("join"),
+            "{residue}"
+        );
         assert!(
             verdict(&ran, "joins").1.contains("unnamed-learner"),
             "{:?}",
@@ -211,7 +223,7 @@ async fn a_join_whose_proxy_dies_fails_with_just_that_reason() {
             reason: "the proxy of etcd's calls: it was killed".into()
         }
     );
-    assert_eq!(ran.result.failed.as_deref(), Some("join"));
+    assert_eq!(ran.result.first_failure.as_deref(), Some("join"));
     assert!(
         rig.nodes
             .left()
@@ -338,7 +350,7 @@ async fn a_slow_disk_is_inconclusive_and_the_step_runs_without_it() {
         "{judged:?} {reason}"
     );
     assert_eq!(ran.outcome("join"), Outcome::Passed);
-    assert_eq!(joinder::cli::Exit::of(&ran.result, None).code(), 102);
+    assert_eq!(joinder::cli::Exit::of_case(&ran.result, None).code(), 102);
     clean(&rig, &ran);
 }
 
@@ -354,7 +366,7 @@ async fn what_cannot_be_done_here_is_undecided_and_not_passed() {
         judged == Verdict::Inconclusive && saw.contains("no nft in this image"),
         "{judged:?} {saw}"
     );
-    assert!(ran.result.inconclusive && ran.result.failed.is_none());
+    assert!(ran.result.inconclusive && ran.result.first_failure.is_none());
     clean(&rig, &ran);
 }
 
@@ -378,8 +390,8 @@ async fn a_partition_is_shown_by_its_counter_and_ends_in_its_time() {
     let healed = |event: &Event| {
         matches!(
             event,
-            Event::Fault {
-                moment: FaultMoment::Healed,
+            Event::FaultChanged {
+                status: FaultStatus::Healed,
                 ..
             }
         )
@@ -407,7 +419,7 @@ async fn a_frozen_node_is_resumed_and_a_refusal_of_the_engine_is_reported() {
         .engine
         .calls()
         .into_iter()
-        .map(|call| call.op.to_owned())
+        .map(|call| call.action.to_owned())
         .collect();
     assert!(
         ops.contains(&"pause container".to_owned()) && ops.contains(&"resume container".to_owned())
@@ -419,7 +431,7 @@ async fn a_frozen_node_is_resumed_and_a_refusal_of_the_engine_is_reported() {
         let nth = ops.iter().position(|other| other == op).expect("a call") + 1;
         let rig = Rig::new();
         rig.engine
-            .disturb(Which::Nth(nth), Way::Refuse(Fault::Other));
+            .fail_calls(Which::Nth(nth), FailureMode::Refuse(EngineErrorKind::Other));
         let ran = run_on(&rig, fault, JOINS, &Stop::new()).await;
         assert!(
             moments(&ran, "ice").contains(&moment),
@@ -431,7 +443,7 @@ async fn a_frozen_node_is_resumed_and_a_refusal_of_the_engine_is_reported() {
             judged == Verdict::Fail && saw.contains(expected_text),
             "{op}: {saw}"
         );
-        assert_eq!(ran.result.failed.as_deref(), Some("join"));
+        assert_eq!(ran.result.first_failure.as_deref(), Some("join"));
         clean(&rig, &ran);
     }
 }
@@ -473,8 +485,8 @@ async fn a_fault_until_the_runs_end_is_undone_before_the_nodes_go() {
     let healed = at(&|event| {
         matches!(
             event,
-            Event::Fault {
-                moment: FaultMoment::Healed,
+            Event::FaultChanged {
+                status: FaultStatus::Healed,
                 ..
             }
         )
@@ -512,7 +524,7 @@ async fn proxies_of_slow_nodes_start_in_parallel() {
         let text = "{version: 2, cluster: {name: one, controlPlanes: 3}, tasks: [
                {name: init, init: {}}, {name: join, join: {watchCalls: true}}, {name: delete, force: true, delete: {}}]}";
         let ran = rig.run(&plan(text), "r1", &Stop::new()).await;
-        assert_eq!(ran.result.failed, None, "{}", ran.messages());
+        assert_eq!(ran.result.first_failure, None, "{}", ran.messages());
         took.push(ran.took);
         clean(&rig, &ran);
     }
@@ -547,19 +559,21 @@ async fn a_fault_of_its_own_lasts_until_it_is_healed() {
             |event: &Event| matches!(event, Event::TaskFinished { name, .. } if name == wanted);
         ran.events.iter().position(is).expect("such an event")
     };
-    let moment = |is: fn(&FaultMoment) -> bool| {
+    let moment = |is: fn(&FaultStatus) -> bool| {
         ran.events
             .iter()
-            .position(|event| matches!(event, Event::Fault { moment, .. } if is(moment)))
+            .position(
+                |event| matches!(event, Event::FaultChanged { status: moment, .. } if is(moment)),
+            )
             .expect("such an event")
     };
     assert!(
-        moment(|m| matches!(m, FaultMoment::Done { .. })) < finished("break"),
+        moment(|m| matches!(m, FaultStatus::Triggered { .. })) < finished("break"),
         "it is done when its task ends"
     );
-    let healed = moment(|m| matches!(m, FaultMoment::Healed));
+    let healed = moment(|m| matches!(m, FaultStatus::Healed));
     assert!(finished("join") < healed && healed < finished("mend"));
-    assert_eq!(ran.result.failed, None, "{}", ran.messages());
+    assert_eq!(ran.result.first_failure, None, "{}", ran.messages());
     clean(&rig, &ran);
 }
 
@@ -571,7 +585,7 @@ async fn healing_is_skipped_like_the_fault() {
         "{name: mend, heal: cut}, ",
     );
     let ran = rig.run(&plan(&text), "r1", &Stop::new()).await;
-    assert_eq!(ran.result.failed, None, "{}", ran.messages());
+    assert_eq!(ran.result.first_failure, None, "{}", ran.messages());
     let reason = "there is no fault \"cut\" to heal: its task was skipped, or failed".to_owned();
     assert_eq!(ran.outcome("mend"), Outcome::Skipped { reason });
     clean(&rig, &ran);
@@ -595,7 +609,7 @@ async fn a_fault_that_no_task_heals_ends_before_the_nodes_go_and_is_judged() {
             .await;
         assert_eq!(verdict(&ran, "fault x").0, came, "{fault}");
         assert_eq!(
-            ran.result.failed.as_deref(),
+            ran.result.first_failure.as_deref(),
             (came == Verdict::Fail).then_some("break"),
             "{fault}"
         );

@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
-use crate::support::engine::{Way, When};
-use joinder::engine::Fault;
-use joinder::event::{Event, Moment, Outcome};
+use crate::support::engine::{FailingCalls, FailureMode};
+use joinder::engine::EngineErrorKind;
+use joinder::event::{Event, MemberMilestone, Outcome};
 use joinder::expect::{Expectations, Members, NodesReady};
 use joinder::plan::{Plan, Step, Task};
 use joinder::runner::CaseResult;
 use joinder::step::{Join, Order, Reset, Scale, Wait, WaitFor};
 use joinder::sys::stop::Stop;
-use joinder::workflow::{Compare, Selector, Span};
+use joinder::workflow::{Bounds, DurationSpec, Selector};
 
 use crate::support::{
     FinishedRun, Rig, Script, plan, plan_after_join, plan_after_join_of_size, task,
@@ -37,14 +37,14 @@ fn scale(control_planes: u8, order: Order) -> Step {
 
 /// With so many voters, no learner, and so many nodes.
 fn expecting(name: &str, step: Step, voters: usize, ready: usize) -> Task {
-    let just = |count| Some(Compare::just(count));
+    let just = |count| Some(Bounds::exactly(count));
     let members = Some(Members {
         voters: just(voters),
         learners: just(0),
         ..Members::default()
     });
     let nodes = Some(NodesReady {
-        ready: Compare::just(ready),
+        ready: Bounds::exactly(ready),
         within: None,
         when: None,
     });
@@ -89,7 +89,7 @@ async fn a_node_that_was_reset_is_gone_and_can_join_again() {
         expecting("again", join, 3, 4),
     ]);
     let ran = kept(&rig, &plan).await;
-    let removed = |e: &Event| matches!(e, Event::Member { name, moment: Moment::Removed, .. } if name == "one-control-plane-3");
+    let removed = |e: &Event| matches!(e, Event::MemberMilestone { name, milestone: MemberMilestone::Removed, .. } if name == "one-control-plane-3");
     assert_eq!(ran.events.iter().filter(|e| removed(e)).count(), 1);
     assert_eq!(backends(&rig), ["1", "2", "3"]);
     assert!(
@@ -119,13 +119,13 @@ async fn the_load_balancer_is_updated_before_the_node_is_removed() {
         "kubeadm reset on one-control-plane-2 has left its etcd member, according to one-control-plane-1; remove it with `etcdctl member remove` on one-control-plane-1"
     );
     let rig = Rig::new();
-    let refuse = When::Next {
-        op: "write files",
+    let refuse = FailingCalls::Next {
+        action: "write files",
         target: "one-lb".into(),
         times: usize::MAX,
     };
     let pause = Wait {
-        what: WaitFor::Time(Span(Duration::from_mins(2))),
+        what: WaitFor::Time(DurationSpec(Duration::from_mins(2))),
         nodes: None,
         within: None,
         allow_empty: false,
@@ -137,7 +137,8 @@ async fn the_load_balancer_is_updated_before_the_node_is_removed() {
     let stop = Stop::new();
     let late = async {
         tokio::time::sleep(Duration::from_mins(1)).await;
-        rig.engine.disturb(refuse, Way::Refuse(Fault::Other));
+        rig.engine
+            .fail_calls(refuse, FailureMode::Refuse(EngineErrorKind::Other));
     };
     let (ran, ()) = tokio::join!(rig.run(&plan, "r1", &stop), late);
     assert!(
@@ -305,44 +306,53 @@ async fn every_call_of_a_scale_fails_once_and_leaves_nothing() {
     let rig = Rig::new();
     rig.run(&plan, "r1", &Stop::new()).await;
     let calls = rig.engine.calls();
-    let second = |call: &crate::support::engine::Call| call.target == "one-control-plane-2";
+    let second = |call: &crate::support::engine::EngineCall| call.target == "one-control-plane-2";
     let begin = calls.iter().position(second).expect("it is made");
     let end = calls.iter().rposition(second).expect("it is removed");
     assert!(
-        calls[begin].op == "create container"
-            && calls[end].op == "remove container"
+        calls[begin].action == "create container"
+            && calls[end].action == "remove container"
             && end - begin > 10
     );
     // the removal of a container is tried again
     let removal = calls
         .iter()
-        .rposition(|call| second(call) && call.op == "inspect container")
+        .rposition(|call| second(call) && call.action == "inspect container")
         .expect("it is inspected");
     for (nth, call) in calls.iter().enumerate().take(end + 1).skip(begin) {
         for way in [
-            Way::Refuse(Fault::Other),
-            Way::Hang,
-            Way::Late(Duration::ZERO),
+            FailureMode::Refuse(EngineErrorKind::Other),
+            FailureMode::Hang,
+            FailureMode::ExecuteAfter(Duration::ZERO),
         ] {
             let rig = Rig::new();
-            rig.engine.disturb(When::Nth(nth + 1), way);
+            rig.engine.fail_calls(FailingCalls::Nth(nth + 1), way);
             let ran = rig.run(&plan, "r1", &Stop::new()).await;
             let what = format!("{call:?} {way:?}: {:?}", ran.outcomes());
-            assert_eq!((ran.left.len(), ran.result.left), (0, false), "{what}");
-            assert!(ran.result.failed.is_some() || nth >= removal, "{what}");
+            assert_eq!(
+                (ran.left.len(), ran.result.has_leftovers),
+                (0, false),
+                "{what}"
+            );
             assert!(
-                ran.result.failed.is_none() || nth < removal || way != Way::Refuse(Fault::Other),
+                ran.result.first_failure.is_some() || nth >= removal,
+                "{what}"
+            );
+            assert!(
+                ran.result.first_failure.is_none()
+                    || nth < removal
+                    || way != FailureMode::Refuse(EngineErrorKind::Other),
                 "{what}"
             );
         }
         let (rig, stop) = (Rig::new(), Stop::new());
-        rig.engine.ring(nth + 1, stop.soft.clone());
+        rig.engine.cancel_at_call(nth + 1, stop.soft.clone());
         let ran = rig.run(&plan, "r1", &stop).await;
         assert_eq!(
-            (ran.left.len(), &ran.result.failed),
+            (ran.left.len(), &ran.result.first_failure),
             (0, &None),
             "stop at {call:?}: {:?}",
-            ran.result.left
+            ran.result.has_leftovers
         );
         assert!(
             ran.outcomes().contains(&Outcome::Stopped) || nth >= removal,
@@ -408,8 +418,8 @@ async fn a_staged_join_holds_one_ticket_for_etcd() {
         }
         promoted += usize::from(matches!(
             event,
-            Event::Member {
-                moment: Moment::Promoted,
+            Event::MemberMilestone {
+                milestone: MemberMilestone::Promoted,
                 ..
             }
         ));

@@ -1,9 +1,9 @@
 //! Invariants while a case runs: what a broken one ends, and what is told of the others.
 
-use crate::support::engine::{Way, When};
+use crate::support::engine::{FailingCalls, FailureMode};
 use joinder::cli::Exit;
-use joinder::engine::Fault;
-use joinder::event::{Event, INVARIANTS, Judgement, Outcome, Verdict};
+use joinder::engine::EngineErrorKind;
+use joinder::event::{Event, INVARIANTS_TASK, Judgement, Outcome, Verdict};
 use joinder::invariant::Invariant;
 use joinder::plan::Plan;
 use joinder::runner::CaseResult;
@@ -15,11 +15,11 @@ fn judged(ran: &FinishedRun) -> Vec<&Judgement> {
     let mut all = Vec::new();
     for event in &ran.events {
         if let Event::Judged {
-            index: 0,
-            task,
+            task_index: 0,
+            task_name: task,
             judgement,
         } = event
-            && task == INVARIANTS
+            && task == INVARIANTS_TASK
         {
             all.push(judgement);
         }
@@ -80,8 +80,8 @@ async fn each_is_judged_once_and_what_could_be_seen_holds() {
 async fn a_broken_one_ends_ordinary_work_and_leaves_cleanup_alone() {
     let rig = Rig::new();
     let ran = rig.run(&alarm(""), "r1", &Stop::new()).await;
-    assert_eq!(ran.result.failed.as_deref(), Some("no-alarm"));
-    assert_eq!(Exit::of(&ran.result, None).code(), 100);
+    assert_eq!(ran.result.first_failure.as_deref(), Some("no-alarm"));
+    assert_eq!(Exit::of_case(&ran.result, None).code(), 100);
     assert_eq!(
         ran.outcome("wait"),
         Outcome::Stopped,
@@ -98,7 +98,7 @@ async fn a_broken_one_ends_ordinary_work_and_leaves_cleanup_alone() {
     let violation_index = ran
         .events
         .iter()
-        .position(|e| matches!(e, Event::Judged { index: 0, .. }))
+        .position(|e| matches!(e, Event::Judged { task_index: 0, .. }))
         .expect("such an event");
     let stopped = ran
         .events
@@ -124,7 +124,7 @@ async fn without_fail_fast_the_case_goes_on_and_fails_at_its_end() {
         "{:?}",
         ran.outcomes()
     );
-    assert_eq!(ran.result.failed.as_deref(), Some("no-alarm"));
+    assert_eq!(ran.result.first_failure.as_deref(), Some("no-alarm"));
     assert_eq!(verdict(&ran, Invariant::NoAlarm), Some(Verdict::Fail));
 }
 
@@ -145,25 +145,25 @@ async fn other_data_on_one_voter_is_found_at_the_end_of_a_task() {
     let ran = rig
         .run(&workflow("one", "serial"), "r1", &Stop::new())
         .await;
-    assert_eq!(ran.result.failed.as_deref(), Some("I10 data-equal"));
+    assert_eq!(ran.result.first_failure.as_deref(), Some("I10 data-equal"));
 }
 
 #[tokio::test(start_paused = true)]
 async fn what_is_left_has_its_own_exit_code() {
     let rig = Rig::new();
     let target = "one-control-plane-1".to_owned();
-    rig.engine.disturb(
-        When::Next {
-            op: "remove container",
+    rig.engine.fail_calls(
+        FailingCalls::Next {
+            action: "remove container",
             target,
             times: usize::MAX,
         },
-        Way::Refuse(Fault::Other),
+        FailureMode::Refuse(EngineErrorKind::Other),
     );
     let ran =
         rig.run(&plan("{version: 2, cluster: {name: one, controlPlanes: 1}, tasks: [{name: init, init: {}}]}"), "r1", &Stop::new()).await;
     assert_eq!(verdict(&ran, Invariant::NothingLeft), Some(Verdict::Fail));
-    assert_eq!(Exit::of(&ran.result, None).code(), 101);
+    assert_eq!(Exit::of_case(&ran.result, None).code(), 101);
 }
 
 #[tokio::test(start_paused = true)]
@@ -183,7 +183,7 @@ async fn what_a_known_failure_breaks_is_known_with_it() {
     let ran = run("join").await;
     assert_eq!(
         (&ran.result, verdict(&ran, Invariant::Cause)),
-        (&CaseResult::default(), Some(Verdict::Known)),
+        (&CaseResult::default(), Some(Verdict::KnownFailure)),
         "{}",
         ran.reason()
     );

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use joinder::cluster::{self, Following, InventoryError};
+use joinder::cluster::{self, ClusterTracker, InventoryError};
 use joinder::engine::api::Subnet;
 use joinder::engine::label::{self, Labels, Lifetime};
-use joinder::engine::{ContainerSpec, NetworkSpec, Runtime};
+use joinder::engine::{ContainerEngine, ContainerSpec, NetworkSpec};
 use joinder::sys::owner::Uncertainty;
 use joinder::sys::stop::Stop;
 
@@ -19,7 +19,7 @@ async fn a_cluster_is_found_and_spoken_to_by_its_labels() {
     let rig = Rig::new();
     rig.run_with_retain(&workflow("one", "serial"), "r1", &Stop::new(), true)
         .await;
-    let runtime: Arc<dyn Runtime> = Arc::new(rig.engine.clone());
+    let runtime: Arc<dyn ContainerEngine> = Arc::new(rig.engine.clone());
     let cluster = cluster::attach(&runtime, "one", LIMIT)
         .await
         .expect("it is there");
@@ -38,13 +38,13 @@ async fn a_cluster_is_found_and_spoken_to_by_its_labels() {
         ("10.213.0.2:6443", "v1.36.3")
     );
 
-    let error = cluster::find(&rig.engine, "two")
+    let error = cluster::find_cluster(&rig.engine, "two")
         .await
         .expect_err("it is not there");
     assert_eq!(error.to_string(), "no cluster \"two\"; there are: one");
     assert_eq!(cluster.absent, []);
 
-    rig.engine.die("one-worker-1", 0, "");
+    rig.engine.exit_now("one-worker-1", 0, "");
     let cluster = cluster::attach(&runtime, "one", LIMIT)
         .await
         .expect("it is there");
@@ -63,7 +63,7 @@ async fn a_cluster_is_found_and_spoken_to_by_its_labels() {
         "one-control-plane-2",
         "one-control-plane-3",
     ] {
-        rig.engine.die(node, 0, "");
+        rig.engine.exit_now(node, 0, "");
     }
     let down = cluster::attach(&runtime, "one", LIMIT).await;
     assert!(matches!(down.err(), Some(InventoryError::Down { .. })));
@@ -74,9 +74,9 @@ async fn a_cluster_that_changes_is_followed() {
     let rig = Rig::new();
     rig.run_with_retain(&workflow("one", "serial"), "r1", &Stop::new(), true)
         .await;
-    let runtime: Arc<dyn Runtime> = Arc::new(rig.engine.clone());
-    let mut following = Following::new(runtime);
-    let found = cluster::find(&rig.engine, "one")
+    let runtime: Arc<dyn ContainerEngine> = Arc::new(rig.engine.clone());
+    let mut following = ClusterTracker::new(runtime);
+    let found = cluster::find_cluster(&rig.engine, "one")
         .await
         .expect("it is there");
     // one that comes later is reached later
@@ -84,46 +84,54 @@ async fn a_cluster_that_changes_is_followed() {
     let late = fewer.nodes.pop().expect("one").name;
     let mut reached = Vec::new();
     for found in [&fewer, &found] {
-        assert_eq!(following.look(found, |_| false), Vec::<String>::new());
-        while !following.tried() {
-            reached.extend(following.reached().await.map(|node| node.name.clone()));
+        assert_eq!(following.update(found, |_| false), Vec::<String>::new());
+        while !following.has_tried_all_nodes() {
+            reached.extend(
+                following
+                    .finish_next_attempt()
+                    .await
+                    .map(|node| node.name.clone()),
+            );
         }
     }
     assert_eq!((reached.len(), reached.last()), (4, Some(&late)));
 
     // a lost agent is connected again, and one that does not answer is reported and retried
-    following.look(&found, |node| node == "one-control-plane-2");
-    assert!(following.reached().await.is_none(), "it is no new node");
-    assert_eq!(following.nodes()["one-control-plane-2"].why, None);
+    following.update(&found, |node| node == "one-control-plane-2");
+    assert!(
+        following.finish_next_attempt().await.is_none(),
+        "it is no new node"
+    );
+    assert_eq!(following.nodes()["one-control-plane-2"].connect_error, None);
     rig.nodes.mute("one-control-plane-2");
     for _ in 0..2 {
-        following.look(&found, |node| node == "one-control-plane-2");
-        assert!(following.reached().await.is_none());
+        following.update(&found, |node| node == "one-control-plane-2");
+        assert!(following.finish_next_attempt().await.is_none());
         let why = following.nodes()["one-control-plane-2"]
-            .why
+            .connect_error
             .clone()
             .expect("it does not answer");
         assert!(why.contains("did not answer in 3.0s"), "{why}");
     }
 
     // what ends is shown with its state, what is removed is gone
-    rig.engine.die("one-worker-1", 137, "");
-    let mut found = cluster::find(&rig.engine, "one")
+    rig.engine.exit_now("one-worker-1", 137, "");
+    let mut found = cluster::find_cluster(&rig.engine, "one")
         .await
         .expect("it is there");
-    following.look(&found, |_| false);
+    following.update(&found, |_| false);
     assert_eq!(following.nodes()["one-worker-1"].state, "exited");
     found.nodes.retain(|node| node.name != "one-worker-1");
-    assert_eq!(following.look(&found, |_| false), ["one-worker-1"]);
+    assert_eq!(following.update(&found, |_| false), ["one-worker-1"]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn only_what_dead_processes_own_is_collected() {
     let rig = Rig::new();
-    let living = label::common("living", "a", Lifetime::Process);
-    let kept = label::common("kept", "b", Lifetime::Kept);
+    let living = label::for_cluster("living", "a", Lifetime::Process);
+    let kept = label::for_cluster("kept", "b", Lifetime::UntilDeleted);
     let owned_by = |run: &str, owner: &str| {
-        let mut labels = label::common(run, "c", Lifetime::Kept);
+        let mut labels = label::for_cluster(run, "c", Lifetime::UntilDeleted);
         labels.insert(label::OWNER.into(), owner.into());
         labels
     };
@@ -146,7 +154,7 @@ async fn only_what_dead_processes_own_is_collected() {
             labels: labels.clone(),
         };
         rig.engine.create_network(&network).await.expect("made");
-        let network = Some((name.clone(), network.subnet.host(11)));
+        let network = Some((name.clone(), network.subnet.address(11)));
         let spec = ContainerSpec {
             name,
             image: "node".into(),
@@ -154,7 +162,7 @@ async fn only_what_dead_processes_own_is_collected() {
             network,
             ..ContainerSpec::default()
         };
-        rig.engine.create(&spec).await.expect("made");
+        rig.engine.create_container(&spec).await.expect("made");
     }
     let gone = cluster::collect_garbage(&rig.engine, LIMIT, &Stop::new().hard)
         .await
@@ -166,11 +174,11 @@ async fn only_what_dead_processes_own_is_collected() {
             vec![]
         )
     );
-    assert_eq!(rig.engine.holds(&[]).len(), 10);
+    assert_eq!(rig.engine.objects_with_labels(&[]).len(), 10);
     let uncertain: Vec<_> = gone
         .uncertain
         .iter()
-        .map(|run| (run.run.as_str(), run.reason))
+        .map(|run| (run.run_id.as_str(), run.reason))
         .collect();
     assert_eq!(
         uncertain,

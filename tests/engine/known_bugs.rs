@@ -25,13 +25,13 @@ fn assert_result(ran: &FinishedRun, verdict: Verdict, text: &str) {
     });
     let judgement = on_the_bug.expect("a verdict on the known bug");
     assert!(
-        judgement.verdict == verdict && judgement.saw.contains(text),
+        judgement.verdict == verdict && judgement.actual.contains(text),
         "{judgement:?}"
     );
     assert_eq!(
         ran.result,
         CaseResult {
-            failed: (verdict == Verdict::Fail).then(|| "check".to_owned()),
+            first_failure: (verdict == Verdict::Fail).then(|| "check".to_owned()),
             ..CaseResult::default()
         }
     );
@@ -47,7 +47,7 @@ async fn one_expectation_does_not_excuse_another() {
     );
     assert_result(
         &run(&Rig::new(), "error: voters, also: [nodes]", task).await,
-        Verdict::Known,
+        Verdict::KnownFailure,
         "has the bug",
     );
 }
@@ -55,7 +55,7 @@ async fn one_expectation_does_not_excuse_another() {
 #[tokio::test(start_paused = true)]
 async fn one_failed_join_does_not_excuse_another() {
     for (second_error, verdict) in [
-        (FULL, Verdict::Known),
+        (FULL, Verdict::KnownFailure),
         (
             "error execution phase etcd-join: permission denied",
             Verdict::Fail,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use joinder::event::{ClientCall, Event, Judgement, Moment, Op, Verdict};
+use joinder::event::{CallKind, ClientCall, Event, Judgement, MemberMilestone, Verdict};
 use joinder::sys::stop::Stop;
 
 use crate::support::{FinishedRun, Rig, plan};
@@ -31,7 +31,7 @@ fn calls(ran: &FinishedRun) -> Vec<(usize, &ClientCall)> {
     let indexed_events = ran.events.iter().enumerate();
     indexed_events
         .filter_map(|(at, e)| {
-            if let Event::Called { call } = e {
+            if let Event::ClientCallFinished { call } = e {
                 Some((at, call))
             } else {
                 None
@@ -43,7 +43,7 @@ fn calls(ran: &FinishedRun) -> Vec<(usize, &ClientCall)> {
 fn judged(ran: &FinishedRun, task: &str) -> Vec<Judgement> {
     let of = |e: &Event| {
         if let Event::Judged {
-            task: of,
+            task_name: of,
             judgement,
             ..
         } = e
@@ -63,7 +63,7 @@ fn place(ran: &FinishedRun, is: impl Fn(&Event) -> bool) -> usize {
 #[tokio::test(start_paused = true)]
 async fn each_voter_has_its_clients_from_its_vote_to_the_end() {
     let ran = ran(&Rig::new(), "{name: wait, wait: {time: 10s}},").await;
-    assert_eq!(ran.result.failed, None, "{}", ran.reason());
+    assert_eq!(ran.result.first_failure, None, "{}", ran.reason());
     assert!(
         ran.messages().contains("put 10MiB into etcd's store"),
         "{}",
@@ -73,8 +73,8 @@ async fn each_voter_has_its_clients_from_its_vote_to_the_end() {
     let inited = place(&ran, |e| {
         matches!(
             e,
-            Event::Worked {
-                work: joinder::event::Work::Init,
+            Event::OperationFinished {
+                operation: joinder::event::Operation::Init,
                 ..
             }
         )
@@ -91,7 +91,7 @@ async fn each_voter_has_its_clients_from_its_vote_to_the_end() {
     );
     for n in 1..=3 {
         let name = format!("one-control-plane-{n}");
-        let vote = |e: &Event| matches!(e, Event::Member { name: of, moment: Moment::Founded | Moment::Promoted, .. } if *of == name);
+        let vote = |e: &Event| matches!(e, Event::MemberMilestone { name: of, milestone: MemberMilestone::Founded | MemberMilestone::Promoted, .. } if *of == name);
         // the first member gets its name later than its vote
         let voted = if n == 1 { inited } else { place(&ran, vote) };
         for (client, least) in [
@@ -107,14 +107,18 @@ async fn each_voter_has_its_clients_from_its_vote_to_the_end() {
             assert!(own.iter().all(|(_, call)| call.node == name));
         }
     }
-    let pair: BTreeMap<&str, Op> = calls
+    let pair: BTreeMap<&str, CallKind> = calls
         .iter()
         .filter(|(_, call)| call.node.is_empty())
-        .map(|(_, call)| (call.client.as_str(), call.op))
+        .map(|(_, call)| (call.client.as_str(), call.kind))
         .collect();
     assert_eq!(
         pair,
-        [("api-reader", Op::Read), ("api-writer", Op::Write)].into()
+        [
+            ("api-reader", CallKind::Read),
+            ("api-writer", CallKind::Write)
+        ]
+        .into()
     );
     let verdicts: Vec<_> = judged(&ran, "join")
         .into_iter()
@@ -134,9 +138,9 @@ async fn a_member_that_leaves_is_written_to_no_more_and_one_that_comes_back_is()
     let tasks = "{name: restart, restart: {nodes: cp2, how: kill}}, {name: again, wait: {time: 5s}}, \
                  {name: reset, reset: {nodes: cp3}}, {name: rest, wait: {time: 5s}},";
     let ran = ran(&Rig::new(), tasks).await;
-    assert_eq!(ran.result.failed, None, "{}", ran.reason());
+    assert_eq!(ran.result.first_failure, None, "{}", ran.reason());
     let calls = calls(&ran);
-    let removed = |e: &Event| matches!(e, Event::Member { name, moment: Moment::Removed, .. } if name == "one-control-plane-3");
+    let removed = |e: &Event| matches!(e, Event::MemberMilestone { name, milestone: MemberMilestone::Removed, .. } if name == "one-control-plane-3");
     let gone = place(&ran, removed);
     let of = |n: u32| {
         calls
@@ -173,7 +177,7 @@ async fn what_etcd_forgets_is_detected_by_the_read_after_the_step() {
         &format!("{{name: write, wait: {{time: 5s}}}}, {forget}"),
     )
     .await;
-    assert_eq!(ran.result.failed.as_deref(), Some("forget"));
+    assert_eq!(ran.result.first_failure.as_deref(), Some("forget"));
     let judged = judged(&ran, "forget");
     let lost = judged
         .iter()
@@ -181,14 +185,14 @@ async fn what_etcd_forgets_is_detected_by_the_read_after_the_step() {
         .expect("judged");
     assert_eq!(lost.verdict, Verdict::Fail);
     assert!(
-        lost.saw
+        lost.actual
             .contains("acknowledged writes are gone: own/one-control-plane-2/1"),
         "{}",
-        lost.saw
+        lost.actual
     );
     let shown = |seq: &u64| {
         let event = &ran.events[usize::try_from(*seq).expect("small") - 1];
-        matches!(event, Event::Called { call } if call.key.starts_with("own/one-control-plane-2/1"))
+        matches!(event, Event::ClientCallFinished { call } if call.key.starts_with("own/one-control-plane-2/1"))
     };
     assert!(
         !lost.evidence.is_empty() && lost.evidence.iter().all(shown),

@@ -5,17 +5,17 @@ use std::io::Read;
 
 use flate2::read::GzDecoder;
 use joinder::agent::Call;
-use joinder::engine::Fault;
-use joinder::event::{Entry, Event, Evidence, Judgement, NotCollected, Notice, Verdict};
-use joinder::expect::{Expectations, Seen, Window};
-use joinder::invariant::{CaseSetup, Invariance, Invariant, InvariantVerdict, Invariants};
+use joinder::engine::EngineErrorKind;
+use joinder::event::{Event, EventRecord, Evidence, Judgement, NotCollected, Notice, Verdict};
+use joinder::expect::{Expectations, JudgeContext, TaskWindow};
+use joinder::invariant::{CaseSetup, Invariant, InvariantChecker, InvariantVerdict, Invariants};
 use joinder::plan::Workflow;
 use joinder::runner::CaseResult;
-use joinder::state::State;
+use joinder::state::RunState;
 use joinder::sys::stop::Stop;
 use serde_json::{Value, json};
 
-use crate::support::engine::{Way, When};
+use crate::support::engine::{FailingCalls, FailureMode};
 use crate::support::{Blindness, Rig, plan, workflow};
 
 /// The keys of a table, each with the tasks of its example.
@@ -50,7 +50,7 @@ fn examples(table: &str) -> Vec<(String, Vec<Value>)> {
 }
 
 /// The events of a real run. In `join-parallel`, etcd refuses one of two joining nodes until the other one votes.
-struct Recording(Vec<Entry>);
+struct Recording(Vec<EventRecord>);
 
 impl Recording {
     fn read(name: &str) -> Self {
@@ -86,13 +86,13 @@ impl Recording {
 
     /// Judges other expectations than the recorded ones at the end of the first task that leaves three or more members.
     fn judge(&self, expect: &Value, evidence: &[Evidence]) -> Vec<Judgement> {
-        let mut state = State::default();
+        let mut state = RunState::default();
         let (mut step, mut end) = (None, None);
         for entry in &self.0 {
             state.apply(entry);
             match &entry.event {
                 Event::Evidence {
-                    evidence: Evidence::Step { began, ended, .. },
+                    evidence: Evidence::StepEnded { began, ended, .. },
                     ..
                 } => step = Some((*began, *ended)),
                 Event::Evidence {
@@ -101,12 +101,12 @@ impl Recording {
                             members: Ok(members),
                         },
                     ..
-                } if members.len() > 2 => end = Some(entry.at),
+                } if members.len() > 2 => end = Some(entry.time),
                 Event::Evidence {
-                    evidence: Evidence::Window { only: None, .. },
+                    evidence: Evidence::Window { only_for: None, .. },
                     ..
                 } if end.is_some() => {
-                    end = Some(entry.at);
+                    end = Some(entry.time);
                     break;
                 }
                 _ => {}
@@ -114,34 +114,34 @@ impl Recording {
         }
 
         let (from, ended) = step.expect("a step");
-        let window = Window {
-            from,
-            to: end.expect("a task that ends with three members"),
+        let window = TaskWindow {
+            start: from,
+            end: end.expect("a task that ends with three members"),
         };
         let tasks = json!([{"name": "init", "init": {}}, {"name": "join", "join": {"watchCalls": true}, "expect": expect}]);
         let plan = plan(
             &json!({"version": 2, "cluster": {"controlPlanes": 3}, "tasks": tasks}).to_string(),
         );
-        let seen = Seen {
+        let seen = JudgeContext {
             state: &state.cluster,
             topology: &plan.topology,
             versions: (None, None),
             window,
-            ended,
+            step_ended: ended,
             evidence,
         };
         plan.tasks[1].expect.assess(&seen).judgements
     }
 
     fn judge_invariants(&self) -> Vec<InvariantVerdict> {
-        let mut invariants = Invariance::new(&Invariants::default(), CaseSetup::default());
-        let mut state = State::default();
+        let mut invariants = InvariantChecker::new(&Invariants::default(), CaseSetup::default());
+        let mut state = RunState::default();
         let mut verdicts = Vec::new();
         for entry in &self.0 {
             state.apply(entry);
             verdicts.extend(invariants.apply(entry, &state.cluster));
         }
-        verdicts.extend(invariants.end(&state.cluster));
+        verdicts.extend(invariants.finish(&state.cluster));
         verdicts
     }
 
@@ -149,7 +149,7 @@ impl Recording {
     fn assert_verdict(&self, expect: &Value, verdict: Verdict, text: &str) {
         let judgement = self.judge(expect, &[]).remove(0);
         assert!(
-            judgement.verdict == verdict && judgement.saw.contains(text),
+            judgement.verdict == verdict && judgement.actual.contains(text),
             "{expect}: {judgement:?}"
         );
     }
@@ -161,16 +161,16 @@ fn failed_evidence() -> Vec<Evidence> {
     vec![
         Evidence::Prediction {
             nodes: Vec::new(),
-            before: Err(why()),
+            preconditions: Err(why()),
         },
         Evidence::Members {
             members: Err(why()),
         },
         Evidence::Nodes {
             nodes: Err(why()),
-            after: std::time::Duration::ZERO,
+            elapsed: std::time::Duration::ZERO,
         },
-        Evidence::Kept { kept: Err(why()) },
+        Evidence::FinalRead { read: Err(why()) },
     ]
 }
 
@@ -204,7 +204,7 @@ fn no_expectation_passes_or_fails_without_evidence() {
                 .filter(|judgement| judgement.name != "time step")
             {
                 assert!(
-                    judgement.verdict == Verdict::Inconclusive && !judgement.saw.is_empty(),
+                    judgement.verdict == Verdict::Inconclusive && !judgement.actual.is_empty(),
                     "{judgement:?}"
                 );
             }
@@ -220,8 +220,10 @@ fn fail_to_collect(event: &mut Event) -> bool {
         Event::Noticed {
             notice: notice @ Notice::DataHash { .. },
             ..
-        } => *notice = Notice::NoDataHash { why: why() },
-        Event::Etcd { .. } | Event::Noticed { .. } | Event::Member { .. } => return false,
+        } => *notice = Notice::NoDataHash { reason: why() },
+        Event::EtcdSampled { .. } | Event::Noticed { .. } | Event::MemberMilestone { .. } => {
+            return false;
+        }
         _ => {}
     }
     true
@@ -251,7 +253,7 @@ fn no_invariant_passes_or_fails_without_evidence() {
             _ => Verdict::Inconclusive,
         };
         assert!(
-            judgement.verdict == expected && !judgement.saw.is_empty(),
+            judgement.verdict == expected && !judgement.actual.is_empty(),
             "{judgement:?}"
         );
     }
@@ -262,7 +264,7 @@ fn an_inspection_that_an_old_record_lacks_is_not_applicable() {
     let verdicts = Recording::read("join-parallel").judge_invariants();
     let of_inspections = verdicts
         .iter()
-        .filter(|verdict| verdict.invariant.about().needs_inspection);
+        .filter(|verdict| verdict.invariant.info().needs_inspection);
     assert_eq!(
         of_inspections
             .map(|verdict| verdict.judgement.verdict)
@@ -301,12 +303,13 @@ async fn no_fault_passes_without_its_proof() {
                 ("pause container", 1),
                 ("pause container", 2),
             ] {
-                let when = When::Next {
-                    op,
+                let when = FailingCalls::Next {
+                    action: op,
                     target: format!("one-control-plane-{number}"),
                     times: usize::MAX,
                 };
-                rig.engine.disturb(when, Way::Refuse(Fault::NotFound));
+                rig.engine
+                    .fail_calls(when, FailureMode::Refuse(EngineErrorKind::NotFound));
             }
 
             // a trigger that never occurs would hide the proof
@@ -406,8 +409,8 @@ fn a_reworded_line_of_kubeadm_leaves_the_parts_of_a_join_inconclusive() {
 fn a_renamed_metric_of_etcd_is_named() {
     let run = Recording::read("join-parallel");
     let renamed = run.changed(|event| {
-        if let Event::Metrics { metrics, .. } = event {
-            (metrics.db_size, metrics.peer_sent, metrics.fsync_p99) = (0, 0, None);
+        if let Event::MetricsSampled { metrics, .. } = event {
+            (metrics.db_size, metrics.peer_sent_bytes, metrics.fsync_p99) = (0, 0, None);
         }
         true
     });
@@ -428,8 +431,9 @@ fn a_renamed_metric_of_etcd_is_named() {
 #[test]
 fn a_node_that_was_not_measured_is_not_left_out() {
     let run = Recording::read("join-parallel");
-    let partial = run
-        .changed(|event| !matches!(event, Event::Used { node, .. } if node.ends_with("plane-1")));
+    let partial = run.changed(
+        |event| !matches!(event, Event::UsageSampled { node, .. } if node.ends_with("plane-1")),
+    );
 
     for component in ["node", "etcd", "kube-apiserver", "kubelet"] {
         for of in ["each", "sum"] {
@@ -448,13 +452,15 @@ fn a_node_that_was_not_measured_is_not_left_out() {
 #[test]
 fn a_learner_that_was_missed_is_not_left_out() {
     let missed = Recording::read("join-parallel").changed(|event| match event {
-        Event::Etcd { sample, .. } => {
+        Event::EtcdSampled { sample, .. } => {
             sample.members.iter_mut().for_each(|list| {
-                list.retain(|member| !member.learner || !member.is_at([10, 213, 0, 13].into()));
+                list.retain(|member| {
+                    !member.is_learner || !member.has_address([10, 213, 0, 13].into())
+                });
             });
             true
         }
-        event => !matches!(event, Event::Member { .. }),
+        event => !matches!(event, Event::MemberMilestone { .. }),
     });
 
     let judgements = missed.judge(&json!({"promotion": {"max": "1h"}}), &[]);

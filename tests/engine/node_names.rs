@@ -24,7 +24,7 @@ async fn a_node_with_a_name_of_its_own_joins_is_waited_for_is_reset_and_joins_ag
     let ran = rig.run(&plan, "r1", &Stop::new()).await;
 
     assert_eq!(
-        (ran.result.failed.as_deref(), ran.result.inconclusive),
+        (ran.result.first_failure.as_deref(), ran.result.inconclusive),
         (None, false),
         "{}\n{}",
         ran.reason(),

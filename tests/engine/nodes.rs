@@ -12,11 +12,11 @@ use crate::support::{FinishedRun, Rig, Script, plan, workflow};
 async fn a_node_that_dies_while_booting_is_reported_with_its_last_lines() {
     let rig = Rig::new();
     rig.engine
-        .doom("one-control-plane-2", 7, "systemd: no cgroup\nexiting\n");
+        .exit_on_start("one-control-plane-2", 7, "systemd: no cgroup\nexiting\n");
     let ran = rig
         .run(&workflow("one", "parallel"), "r1", &Stop::new())
         .await;
-    assert_eq!(ran.result.failed.as_deref(), Some("create"));
+    assert_eq!(ran.result.first_failure.as_deref(), Some("create"));
     insta::assert_snapshot!(ran.reason());
     assert_eq!(ran.left, [""; 0]);
 }
@@ -28,13 +28,13 @@ async fn a_node_that_dies_during_its_join_fails_alone() {
     let dead = CancellationToken::new();
     let kill = async {
         tokio::time::sleep(Duration::from_secs(30)).await;
-        rig.engine.die("one-control-plane-3", 137, "");
+        rig.engine.exit_now("one-control-plane-3", 137, "");
         dead.cancel();
     };
     let plan = workflow("one", "parallel");
     let stop = Stop::new();
     let (ran, ()) = tokio::join!(rig.run(&plan, "r1", &stop), kill);
-    assert_eq!(ran.result.failed.as_deref(), Some("join"));
+    assert_eq!(ran.result.first_failure.as_deref(), Some("join"));
     assert!(
         ran.reason().contains("1 of 3 nodes did not join")
             && ran
@@ -54,7 +54,7 @@ async fn kubeadm_that_fails_on_one_node_does_not_stop_the_others() {
         rig.nodes
             .script("one-control-plane-2", Script::Fails(error));
         let ran = rig.run(&workflow("one", order), "r1", &Stop::new()).await;
-        assert_eq!(ran.result.failed.as_deref(), Some("join"));
+        assert_eq!(ran.result.first_failure.as_deref(), Some("join"));
         assert_eq!(
             ran.reason(),
             format!(
@@ -62,9 +62,9 @@ async fn kubeadm_that_fails_on_one_node_does_not_stop_the_others() {
             ),
             "{order}"
         );
-        let failed = |e: &Event| matches!(e, Event::KubeadmFinished { phase: Some(phase), code: Some(1), .. } if phase == "etcd-join");
+        let failed = |e: &Event| matches!(e, Event::KubeadmFinished { phase: Some(phase), exit_code: Some(1), .. } if phase == "etcd-join");
         assert!(ran.events.iter().any(failed), "{order}");
-        let joined = |e: &Event| matches!(e, Event::KubeadmFinished { node, code: Some(0), .. } if node == "one-control-plane-3");
+        let joined = |e: &Event| matches!(e, Event::KubeadmFinished { node, exit_code: Some(0), .. } if node == "one-control-plane-3");
         assert!(ran.events.iter().any(joined), "{order}");
         assert_eq!(ran.left, [""; 0]);
     }
@@ -81,9 +81,9 @@ async fn kubeadm_that_never_ends_is_ended_at_the_tasks_limit() {
                 .await;
             let limit = Duration::from_mins(5);
             let late = if node.ends_with('1') { 1 } else { 2 };
-            assert_eq!(ran.outcomes()[late], Outcome::TimedOut { limit });
+            assert_eq!(ran.outcomes()[late], Outcome::TimedOut { timeout: limit });
             assert_eq!(rig.nodes.cancelled(), [node]);
-            assert!(ran.result.failed.is_some());
+            assert!(ran.result.first_failure.is_some());
             assert_eq!(ran.left, [""; 0]);
         }
     }
@@ -101,14 +101,14 @@ async fn a_balancer_that_cannot_be_updated_is_the_error_and_kubeadm_does_not_wai
     ));
     let refuse = async {
         tokio::time::sleep(Duration::from_mins(1)).await;
-        let when = crate::support::engine::When::Next {
-            op: "write files",
+        let when = crate::support::engine::FailingCalls::Next {
+            action: "write files",
             target: "one-lb".into(),
             times: 1,
         };
-        rig.engine.disturb(
+        rig.engine.fail_calls(
             when,
-            crate::support::engine::Way::Refuse(joinder::engine::Fault::Other),
+            crate::support::engine::FailureMode::Refuse(joinder::engine::EngineErrorKind::Other),
         );
     };
     let stop = Stop::new();
@@ -150,7 +150,7 @@ async fn in_flight_bounds_how_many_join_at_once() {
         most = most.max(now);
     }
     assert_eq!(
-        (most, ran.result.failed.as_deref()),
+        (most, ran.result.first_failure.as_deref()),
         (2, None),
         "{}",
         ran.reason()
@@ -182,7 +182,7 @@ async fn a_failure_that_is_known_does_not_fail_the_run_and_any_other_does() {
             "can only promote",
             "1.36",
             true,
-            Some(Verdict::Known),
+            Some(Verdict::KnownFailure),
             false,
         ),
         ("something else", "1.36", true, Some(Verdict::Fail), true),
@@ -200,7 +200,7 @@ async fn a_failure_that_is_known_does_not_fail_the_run_and_any_other_does() {
             .run(&plan(&text(error, minor)), "r1", &Stop::new())
             .await;
         assert_eq!(
-            (verdict(&ran), ran.result.failed.is_some()),
+            (verdict(&ran), ran.result.first_failure.is_some()),
             (known, failed),
             "{error:?} {minor} {fails}: {}",
             ran.reason()
@@ -219,7 +219,7 @@ async fn what_could_not_be_sampled_is_inconclusive_and_never_passed() {
     let ran = rig.run(&plan(text), "r1", &Stop::new()).await;
     let of_a_task = |e: &Event| {
         if let Event::Judged {
-            index: 1..,
+            task_index: 1..,
             judgement,
             ..
         } = e
@@ -233,5 +233,5 @@ async fn what_could_not_be_sampled_is_inconclusive_and_never_passed() {
         ran.events.iter().filter_map(of_a_task).collect::<Vec<_>>(),
         [Verdict::Inconclusive; 3]
     );
-    assert!(ran.result.inconclusive && ran.result.failed.is_none());
+    assert!(ran.result.inconclusive && ran.result.first_failure.is_none());
 }

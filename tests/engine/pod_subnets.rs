@@ -1,6 +1,6 @@
 //! Ranges and routes of pods follow the subnet in kubeadm's configuration.
 
-use joinder::kinder::action::{Action, Options};
+use joinder::kinder::action::{ActionOptions, KinderAction};
 use joinder::sys::stop::Stop;
 
 use crate::actions::{done, file, options};
@@ -13,15 +13,15 @@ async fn run(cluster: &str, tasks: &str) -> Rig {
     ));
 
     let ran = rig.run_with_retain(&plan, "r1", &Stop::new(), true).await;
-    assert_eq!(ran.result.failed, None, "{}", ran.reason());
+    assert_eq!(ran.result.first_failure, None, "{}", ran.reason());
     rig
 }
 
-fn with_subnet(subnet: &str) -> Options {
+fn with_subnet(subnet: &str) -> ActionOptions {
     let mut options = options();
     options
         .kubeadm_overrides
-        .patch(&format!(
+        .add_documents(&format!(
             "{{kind: ClusterConfiguration, networking: {{podSubnet: {subnet}}}}}"
         ))
         .expect("a patch");
@@ -57,25 +57,37 @@ async fn a_patch_for_kubeadm_init_moves_the_ranges() {
     let rig = run("", "{name: create, create: {}}").await;
     assert_range(&rig, "one-worker-1", "10.244.2.0/24");
 
-    let error = done(&rig, Action::KubeadmInit, with_subnet("192.168.0.0/24"))
-        .await
-        .0
-        .expect_err("too small");
+    let error = done(
+        &rig,
+        KinderAction::KubeadmInit,
+        with_subnet("192.168.0.0/24"),
+    )
+    .await
+    .0
+    .expect_err("too small");
     assert!(
-        error.is_unusable() && error.to_string().contains("192.168.0.0/24 is too small"),
+        error.is_bad_request() && error.to_string().contains("192.168.0.0/24 is too small"),
         "{error}"
     );
 
-    done(&rig, Action::KubeadmConfig, with_subnet("172.29.0.0/16"))
-        .await
-        .0
-        .expect("written");
+    done(
+        &rig,
+        KinderAction::KubeadmConfig,
+        with_subnet("172.29.0.0/16"),
+    )
+    .await
+    .0
+    .expect("written");
     assert_range(&rig, "one-worker-1", "172.29.2.0/24");
 
-    done(&rig, Action::KubeadmInit, with_subnet("192.168.0.0/20"))
-        .await
-        .0
-        .expect("initialized");
+    done(
+        &rig,
+        KinderAction::KubeadmInit,
+        with_subnet("192.168.0.0/20"),
+    )
+    .await
+    .0
+    .expect("initialized");
     assert_range(&rig, "one-worker-1", "192.168.2.0/24");
 }
 
@@ -83,10 +95,14 @@ async fn a_patch_for_kubeadm_init_moves_the_ranges() {
 async fn the_ranges_of_an_initialized_cluster_stay() {
     let rig = crate::actions::nodes().await;
 
-    done(&rig, Action::KubeadmConfig, with_subnet("172.29.0.0/16"))
-        .await
-        .0
-        .expect("written");
+    done(
+        &rig,
+        KinderAction::KubeadmConfig,
+        with_subnet("172.29.0.0/16"),
+    )
+    .await
+    .0
+    .expect("written");
 
     assert_range(&rig, "one-worker-1", "10.244.4.0/24");
 }

@@ -43,7 +43,7 @@ async fn a_learner_that_the_reset_leaves_is_taken_out_and_the_node_joins_again()
         .script("one-control-plane-2", Script::LeavesMember);
     let repair = "{name: repair, repair: {}, expect: {members: {voters: 1, learners: 0}}}";
     let ran = run(&rig, &[&killed("MemberAdd"), repair, AGAIN]).await;
-    assert_eq!(ran.result.failed, None, "{}", ran.messages());
+    assert_eq!(ran.result.first_failure, None, "{}", ran.messages());
     let text = "repaired one-control-plane-2: kubeadm reset; removed its unnamed-learner 2 from etcd via one-control-plane-1";
     assert!(ran.messages().contains(text), "{}", ran.messages());
     assert_eq!(resets(&ran), 1);
@@ -54,7 +54,7 @@ async fn what_the_reset_itself_removes_is_attributed_to_it() {
     let rig = Rig::new();
     let repair = "{name: repair, repair: {nodes: cp2}}";
     let ran = run(&rig, &[&killed("MemberAdd"), repair, AGAIN]).await;
-    assert_eq!(ran.result.failed, None, "{}", ran.messages());
+    assert_eq!(ran.result.first_failure, None, "{}", ran.messages());
     assert!(
         ran.messages()
             .contains("kubeadm reset; that also removed its unnamed-learner from etcd"),
@@ -68,7 +68,7 @@ async fn a_voter_goes_out_of_etcd_before_its_data_goes() {
     let rig = Rig::new();
     let repair = "{name: repair, repair: {nodes: cp2}}";
     let ran = run(&rig, &[&killed("MemberPromote"), repair, AGAIN]).await;
-    assert_eq!(ran.result.failed, None, "{}", ran.messages());
+    assert_eq!(ran.result.first_failure, None, "{}", ran.messages());
     // this reset takes its member out, if it is still there
     assert!(
         ran.messages()
@@ -84,7 +84,7 @@ async fn nothing_to_repair_is_reported_and_nothing_is_done() {
     let all = "{name: all, repair: {}}";
     let one = "{name: one, repair: {nodes: [cp2, cp3]}}";
     let ran = run(&rig, &["{name: join, join: {}}", all, one]).await;
-    assert_eq!(ran.result.failed, None, "{}", ran.messages());
+    assert_eq!(ran.result.first_failure, None, "{}", ran.messages());
     for text in [
         "no failed joins and no orphaned learners",
         "nothing to repair on one-control-plane-3: its last join did not fail",
@@ -111,7 +111,7 @@ async fn a_voter_stays_where_it_is_needed_for_the_quorum() {
     )
     .await;
     assert_eq!(
-        ran.result.failed.as_deref(),
+        ran.result.first_failure.as_deref(),
         Some("repair"),
         "{}",
         ran.messages()
@@ -137,7 +137,7 @@ async fn the_learner_of_a_node_that_is_dead_is_taken_out_without_a_reset() {
         ],
     )
     .await;
-    assert_eq!(ran.result.failed, None, "{}", ran.messages());
+    assert_eq!(ran.result.first_failure, None, "{}", ran.messages());
     let text = "so nothing could be reset; removed its unnamed-learner 2 from etcd via one-control-plane-1";
     assert!(ran.messages().contains(text), "{}", ran.messages());
     assert_eq!(resets(&ran), 0);
@@ -163,7 +163,7 @@ async fn a_learner_that_has_started_is_taken_out_whether_the_reset_does_it_or_no
             &[&killed_at("MemberPromote", "request"), repair, AGAIN],
         )
         .await;
-        assert_eq!(ran.result.failed, None, "{}", ran.messages());
+        assert_eq!(ran.result.first_failure, None, "{}", ran.messages());
         assert!(ran.messages().contains(text), "{}", ran.messages());
     }
 }
@@ -182,7 +182,7 @@ async fn a_reset_that_nobody_can_confirm_is_no_success() {
     )
     .await;
     assert_eq!(
-        ran.result.failed.as_deref(),
+        ran.result.first_failure.as_deref(),
         Some("reset"),
         "{}",
         ran.messages()
@@ -202,7 +202,7 @@ async fn a_learner_without_a_name_that_a_reset_leaves_is_reported() {
         &[&killed("MemberAdd"), "{name: reset, reset: {nodes: cp2}}"],
     )
     .await;
-    assert_eq!(ran.result.failed, None, "{}", ran.messages());
+    assert_eq!(ran.result.first_failure, None, "{}", ran.messages());
     assert!(
         ran.messages().contains("kubeadm reset on one-control-plane-2 left its unnamed learner 2, according to one-control-plane-1"),
         "{}",

@@ -1,6 +1,6 @@
 //! Masking changes no verdict, live or in a replay.
 
-use joinder::event::{CasePlan, Entry, Event, Verdict};
+use joinder::event::{CasePlan, Event, EventRecord, Verdict};
 use joinder::plan::Plan;
 use joinder::runner::Replay;
 use joinder::sys::clock::Stamp;
@@ -59,12 +59,12 @@ async fn expectations_on_secrets_are_judged_alike_live_and_from_the_masked_recor
     });
     assert_eq!(verdicts.collect::<Vec<_>>(), [Verdict::Pass; 2]);
 
-    let start = Entry {
+    let start = EventRecord {
         seq: 0,
-        at: Stamp::default(),
+        time: Stamp::default(),
         event: case_started(&plan),
     }
-    .masked();
+    .mask_secrets();
     let mut replay = Replay::default();
     for entry in [start].into_iter().chain(ran.entries) {
         assert!(!format!("{entry:?}").contains("secret-23"), "{entry:?}");

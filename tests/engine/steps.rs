@@ -2,18 +2,18 @@
 
 use std::time::Duration;
 
-use crate::support::engine::{Way, When as Which};
-use joinder::engine::Fault;
+use crate::support::engine::{FailingCalls as Which, FailureMode};
+use joinder::engine::EngineErrorKind;
 use joinder::event::{Event, Outcome};
 use joinder::expect::{Expectations, Members};
 use joinder::plan::{Group, Step, Task};
 use joinder::runner::CaseResult;
 use joinder::step::{
-    Cmd, Command, Copy, Ending, Exec, Export, Join, Location, OutputWanted, Part, Restart, State,
-    Wait, WaitFor,
+    Cmd, Copy, Ending, Exec, ExecCommand, Export, Join, Location, OutputRequirements, Part,
+    Restart, State, Wait, WaitFor,
 };
 use joinder::sys::stop::Stop;
-use joinder::workflow::{Compare, Named, Selector, Span, When};
+use joinder::workflow::{Bounds, DurationSpec, OrderedMap, Selector, When};
 
 use crate::support::{
     FinishedRun, Rig, Script, numbered, plan_after_join, plan_after_join_of_size,
@@ -40,8 +40,8 @@ fn cmd(script: &str) -> Step {
 fn exec(nodes: &[&str], command: &[&str]) -> Exec {
     Exec {
         nodes: picks(nodes),
-        command: Command::Command(command.iter().map(|word| (*word).to_owned()).collect()),
-        env: Named::default(),
+        command: ExecCommand::Command(command.iter().map(|word| (*word).to_owned()).collect()),
+        env: OrderedMap::default(),
         exit_code: 0,
         output: None,
         parallel: false,
@@ -70,7 +70,7 @@ fn wait(until: State) -> Wait {
 
 fn pause(time: Duration) -> Step {
     Step::Wait(Wait {
-        what: WaitFor::Time(Span(time)),
+        what: WaitFor::Time(DurationSpec(time)),
         ..wait(State::Ready)
     })
 }
@@ -90,7 +90,7 @@ fn copy(from: Location, to: Location) -> Step {
 fn voters(count: usize) -> Expectations {
     Expectations {
         members: Some(Members {
-            voters: Some(Compare::just(count)),
+            voters: Some(Bounds::exactly(count)),
             ..Members::default()
         }),
         ..Expectations::default()
@@ -127,7 +127,7 @@ async fn a_commands_output_is_recorded_and_its_ways_to_end_are_distinguished() {
             ..Cmd::default()
         }),
     );
-    slow.timeout = Span(Duration::from_millis(300));
+    slow.timeout = DurationSpec(Duration::from_millis(300));
     let ignored = |name: &str, step| Task {
         ignore_error: true,
         ..task(name, step)
@@ -168,7 +168,7 @@ async fn a_commands_output_is_recorded_and_its_ways_to_end_are_distinguished() {
     assert_eq!(
         ran.outcome("slow"),
         Outcome::TimedOut {
-            limit: Duration::from_millis(300)
+            timeout: Duration::from_millis(300)
         }
     );
     let child = output.last().expect("its id").trim_start_matches(": ");
@@ -219,7 +219,7 @@ async fn a_failure_in_a_group_stops_the_others_and_all_are_reported() {
         let ran = rig
             .run_and_settle(&plan, "r1", &Stop::new(), false, Duration::ZERO)
             .await;
-        assert_eq!(ran.result.failed.as_deref(), Some("group"));
+        assert_eq!(ran.result.first_failure.as_deref(), Some("group"));
         assert_eq!(
             ran.outcome("group"),
             Outcome::Failed {
@@ -263,7 +263,7 @@ async fn joins_and_commands_run_side_by_side_and_each_is_judged() {
             }),
         );
         join.expect.members = Some(Members {
-            learners: Some(Compare::just(0)),
+            learners: Some(Bounds::exactly(0)),
             ..Members::default()
         });
         join
@@ -279,7 +279,8 @@ async fn joins_and_commands_run_side_by_side_and_each_is_judged() {
         .iter()
         .filter_map(|e| {
             if let Event::Judged {
-                index: index @ 1.., ..
+                task_index: index @ 1..,
+                ..
             } = e
             {
                 Some(*index)
@@ -338,7 +339,7 @@ async fn a_command_runs_in_the_nodes_that_are_meant_one_after_the_other() {
         );
     }
     let mut wanted = exec(&["control-planes"], &["hostname"]);
-    wanted.output = Some(OutputWanted {
+    wanted.output = Some(OutputRequirements {
         contains: vec!["I am".into()],
         lacks: vec!["nobody".into()],
     });
@@ -349,7 +350,7 @@ async fn a_command_runs_in_the_nodes_that_are_meant_one_after_the_other() {
         [1, 2, 3].map(|n| format!("one-control-plane-{n}: I am {n}"))
     );
 
-    wanted.output = Some(OutputWanted {
+    wanted.output = Some(OutputRequirements {
         contains: vec!["I am 1".into()],
         lacks: vec!["I am 1".into()],
     });
@@ -474,7 +475,7 @@ async fn a_limit_and_a_stop_end_a_command_in_its_node() {
     let limited = ran(
         &rig,
         vec![Task {
-            timeout: Span(limit),
+            timeout: DurationSpec(limit),
             ..endless()
         }],
     )
@@ -482,7 +483,7 @@ async fn a_limit_and_a_stop_end_a_command_in_its_node() {
     assert_eq!(
         (limited.outcome("it"), rig.nodes.cancelled()),
         (
-            Outcome::TimedOut { limit },
+            Outcome::TimedOut { timeout: limit },
             vec!["one-control-plane-2".to_owned()]
         )
     );
@@ -506,14 +507,14 @@ async fn files_go_in_and_out() {
     std::fs::write(&from, "text").expect("written");
     let copy_in = |nodes: &[&str], from: &std::path::Path| {
         copy(
-            Location::Here(from.to_owned()),
+            Location::Local(from.to_owned()),
             Location::Nodes(picks(nodes), "/etc/there".into()),
         )
     };
     let out = |node: &str, from: &str| {
         copy(
             Location::Nodes(picks(&[node]), from.into()),
-            Location::Here(dir.path().join("to")),
+            Location::Local(dir.path().join("to")),
         )
     };
     let rig = Rig::new();
@@ -534,7 +535,7 @@ async fn files_go_in_and_out() {
         rig.engine
             .calls()
             .iter()
-            .filter(|call| call.op == "write files" && call.target == "one-worker-1")
+            .filter(|call| call.action == "write files" && call.target == "one-worker-1")
             .count()
     };
     assert_eq!(
@@ -599,7 +600,12 @@ async fn waits_end_when_all_nodes_match_or_report_what_they_last_saw() {
     let ran = ran(&rig, tasks).await;
     assert_eq!(ran.result, CaseResult::default(), "{}", ran.reason());
     let took = ran.events.iter().find_map(|e| {
-        let Event::TaskFinished { name, took, .. } = e else {
+        let Event::TaskFinished {
+            name,
+            duration: took,
+            ..
+        } = e
+        else {
             return None;
         };
         (name == "time").then_some(*took)
@@ -612,7 +618,7 @@ async fn waits_end_when_all_nodes_match_or_report_what_they_last_saw() {
     let mut plan = plan_after_join(vec![task(
         "it",
         Step::Wait(Wait {
-            within: Some(Span(Duration::from_secs(5))),
+            within: Some(DurationSpec(Duration::from_secs(5))),
             ..wait(State::Voter)
         }),
     )]);
@@ -749,8 +755,7 @@ async fn what_is_restarted_runs_again_and_is_watched_again() {
             .iter()
             .position(|e| matches!(e, Event::TaskFinished { name, .. } if name == "node"))
             .expect("such an event");
-        let seen_again =
-            |e: &Event| matches!(e, Event::Etcd { node, .. } if node == "one-control-plane-3");
+        let seen_again = |e: &Event| matches!(e, Event::EtcdSampled { node, .. } if node == "one-control-plane-3");
         let before =
             ran.events.iter().rposition(|e| matches!(e, Event::Warning { text } if text.contains("one-control-plane-3 is not watched")));
         let again = ran.events.iter().rposition(seen_again);
@@ -766,7 +771,7 @@ async fn what_does_not_come_back_is_named() {
     let rig = Rig::new();
     rig.nodes.stays_down("one-control-plane-2", "etcd");
     let etcd = Task {
-        timeout: Span(Duration::from_mins(10)),
+        timeout: DurationSpec(Duration::from_mins(10)),
         ..task(
             "it",
             Step::Restart(restart(&["cp2"], Part::Etcd, Ending::Kill)),
@@ -781,7 +786,7 @@ async fn what_does_not_come_back_is_named() {
         down.reason()
     );
     let when = Which::Next {
-        op: "start container",
+        action: "start container",
         target: "one-control-plane-3".into(),
         times: usize::MAX,
     };
@@ -796,7 +801,8 @@ async fn what_does_not_come_back_is_named() {
     let stop = Stop::new();
     let refuse = async {
         tokio::time::sleep(Duration::from_mins(1)).await;
-        rig.engine.disturb(when, Way::Refuse(Fault::PortTaken));
+        rig.engine
+            .fail_calls(when, FailureMode::Refuse(EngineErrorKind::PortTaken));
     };
     let (ran, ()) = tokio::join!(rig.run(&plan, "r1", &stop), refuse);
     let reason = ran.reason();
@@ -817,7 +823,7 @@ async fn every_call_of_these_steps_fails_once_and_leaves_nothing() {
             task(
                 "in",
                 copy(
-                    Location::Here("Cargo.toml".into()),
+                    Location::Local("Cargo.toml".into()),
                     Location::Nodes(picks(&["cp2"]), "/etc/x".into()),
                 ),
             ),
@@ -825,7 +831,7 @@ async fn every_call_of_these_steps_fails_once_and_leaves_nothing() {
                 "out",
                 copy(
                     Location::Nodes(picks(&["cp1"]), "/kind/version".into()),
-                    Location::Here(dir.path().join("x")),
+                    Location::Local(dir.path().join("x")),
                 ),
             ),
             task(
@@ -841,31 +847,38 @@ async fn every_call_of_these_steps_fails_once_and_leaves_nothing() {
     let calls = rig.engine.calls();
     let begin = calls
         .iter()
-        .rposition(|call| call.op == "write files" && call.target == "one-control-plane-2")
+        .rposition(|call| call.action == "write files" && call.target == "one-control-plane-2")
         .expect("the copy");
     let end = calls
         .iter()
-        .rposition(|call| call.op == "inspect container")
+        .rposition(|call| call.action == "inspect container")
         .expect("the wait");
     assert!(end - begin >= 6, "{:?}", &calls[begin..=end]);
     for (nth, call) in calls.iter().enumerate().take(end + 1).skip(begin) {
-        for way in [Way::Refuse(Fault::Other), Way::Hang] {
+        for way in [
+            FailureMode::Refuse(EngineErrorKind::Other),
+            FailureMode::Hang,
+        ] {
             let rig = Rig::new();
-            rig.engine.disturb(Which::Nth(nth + 1), way);
+            rig.engine.fail_calls(Which::Nth(nth + 1), way);
             let ran = rig
                 .run(&plan_after_join_of_size(2, 0, tasks()), "r1", &Stop::new())
                 .await;
             let what = format!("{call:?} {way:?}: {:?}", ran.outcomes());
-            assert_eq!((ran.left.len(), ran.result.left), (0, false), "{what}");
+            assert_eq!(
+                (ran.left.len(), ran.result.has_leftovers),
+                (0, false),
+                "{what}"
+            );
             // a wait looks again
             let waits = ran.outcome("restart").passed();
-            assert_eq!(ran.result.failed.is_some(), !waits, "{what}");
+            assert_eq!(ran.result.first_failure.is_some(), !waits, "{what}");
         }
     }
     let stop = Stop::new();
     let rig = Rig::new();
     rig.nodes.script("one-control-plane-2", Script::Hangs);
-    rig.engine.ring(begin + 1, stop.soft.clone());
+    rig.engine.cancel_at_call(begin + 1, stop.soft.clone());
     assert_eq!(
         rig.run(&plan_after_join_of_size(2, 0, tasks()), "r1", &stop)
             .await

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::support::engine::{Way, When};
+use crate::support::engine::{FailingCalls, FailureMode};
 use joinder::event::{Event, Evidence, Outcome, Verdict};
 use joinder::plan::Plan;
 use joinder::sys::stop::Stop;
@@ -23,12 +23,15 @@ async fn a_soft_stop_at_every_call_leaves_nothing() {
     for nth in 1..=calls().await {
         let rig = Rig::new();
         let stop = Stop::new();
-        rig.engine.ring(nth, stop.soft.clone());
+        rig.engine.cancel_at_call(nth, stop.soft.clone());
         let ran = rig.run(&workflow("one", "parallel"), "r1", &stop).await;
         let what = format!("stop at call {nth}: {:?}", ran.outcomes());
         assert_eq!(ran.left, [""; 0], "{what}");
         assert_eq!(
-            (ran.result.failed.as_deref(), ran.result.left),
+            (
+                ran.result.first_failure.as_deref(),
+                ran.result.has_leftovers
+            ),
             (None, false),
             "{what}"
         );
@@ -54,7 +57,7 @@ async fn stopped_after(time: Duration, rig: &Rig, plan: &Plan) -> FinishedRun {
 /// Asserts that a run counts as stopped, and that no task or verdict has failed.
 fn assert_only_stopped(ran: &FinishedRun, what: &str) {
     assert_eq!(
-        (ran.result.stopped, ran.result.failed.as_deref()),
+        (ran.result.stopped, ran.result.first_failure.as_deref()),
         (true, None),
         "{what}: {:?}",
         ran.outcomes()
@@ -99,8 +102,8 @@ async fn a_stop_while_an_expectation_waits_is_not_a_failure() {
             matches!(
                 event,
                 Event::Evidence {
-                    index: 2,
-                    evidence: Evidence::Step { .. }
+                    task_index: 2,
+                    evidence: Evidence::StepEnded { .. }
                 }
             )
         };
@@ -123,10 +126,16 @@ async fn a_stop_at_every_call_fails_no_fault() {
            {name: join, join: {}}]}",
     );
     let rig = Rig::new();
-    assert_eq!(rig.run(&plan, "r1", &Stop::new()).await.result.failed, None);
+    assert_eq!(
+        rig.run(&plan, "r1", &Stop::new())
+            .await
+            .result
+            .first_failure,
+        None
+    );
     for nth in 1..=rig.engine.calls().len() {
         let (rig, stop) = (Rig::new(), Stop::new());
-        rig.engine.ring(nth, stop.soft.clone());
+        rig.engine.cancel_at_call(nth, stop.soft.clone());
         assert_only_stopped(
             &rig.run(&plan, "r1", &stop).await,
             &format!("stop at call {nth}"),
@@ -158,7 +167,7 @@ async fn a_stop_does_not_hide_a_failure_that_let_other_tasks_continue() {
         let ran = stopped_after(Duration::from_mins(2), &rig, &plan).await;
         assert_eq!(ran.outcome("wait"), Outcome::Stopped);
         assert_eq!(
-            (ran.result.failed.as_deref(), ran.result.stopped),
+            (ran.result.first_failure.as_deref(), ran.result.stopped),
             (Some(failed), false)
         );
     }
@@ -172,7 +181,7 @@ async fn a_stop_after_a_failure_does_not_hide_it() {
             "one-control-plane-2",
             Script::Fails("error execution phase etcd: no"),
         );
-        rig.engine.ring(nth, stop.soft.clone());
+        rig.engine.cancel_at_call(nth, stop.soft.clone());
         let ran = rig.run(&workflow("one", "parallel"), "r1", &stop).await;
         (ran.result, rig.engine.calls().len())
     };
@@ -182,7 +191,7 @@ async fn a_stop_after_a_failure_does_not_hide_it() {
         let (result, _) = run(nth).await;
         assert_eq!(
             result.stopped,
-            result.failed.is_none(),
+            result.first_failure.is_none(),
             "stop at call {nth}: {result:?}"
         );
         failed += usize::from(!result.stopped);
@@ -195,7 +204,7 @@ async fn a_hard_stop_at_every_call_ends_at_once_and_names_what_is_left() {
     for nth in 1..=calls().await {
         let rig = Rig::new();
         let stop = Stop::new();
-        rig.engine.ring(nth, stop.hard.clone());
+        rig.engine.cancel_at_call(nth, stop.hard.clone());
         let ran = rig.run(&workflow("one", "parallel"), "r1", &stop).await;
         let what = format!(
             "hard stop at call {nth}: {:?} {:?}",
@@ -203,7 +212,7 @@ async fn a_hard_stop_at_every_call_ends_at_once_and_names_what_is_left() {
             ran.reported_leftovers()
         );
         assert!(ran.took < Duration::from_secs(5), "{what}: {:?}", ran.took);
-        assert_eq!(ran.result.left, !ran.left.is_empty(), "{what}");
+        assert_eq!(ran.result.has_leftovers, !ran.left.is_empty(), "{what}");
         for left in &ran.left {
             assert!(
                 ran.reported_leftovers()
@@ -220,23 +229,23 @@ async fn a_hard_stop_does_not_wait_for_an_engine_that_hangs() {
     let rig = Rig::new();
     let stop = Stop::new();
     let first = "one-control-plane-1".to_owned();
-    rig.engine.disturb(
-        When::Next {
-            op: "start container",
+    rig.engine.fail_calls(
+        FailingCalls::Next {
+            action: "start container",
             target: first,
             times: usize::MAX,
         },
-        Way::Hang,
+        FailureMode::Hang,
     );
     let late = async {
         tokio::time::sleep(Duration::from_secs(10)).await;
-        rig.engine.disturb(
-            When::Next {
-                op: "list containers",
+        rig.engine.fail_calls(
+            FailingCalls::Next {
+                action: "list containers",
                 target: String::new(),
                 times: usize::MAX,
             },
-            Way::Hang,
+            FailureMode::Hang,
         );
         stop.soft.cancel();
         tokio::time::sleep(Duration::from_secs(1)).await;
@@ -245,7 +254,7 @@ async fn a_hard_stop_does_not_wait_for_an_engine_that_hangs() {
     let plan = workflow("one", "parallel");
     let (ran, ()) = tokio::join!(rig.run(&plan, "r1", &stop), late);
     assert!(ran.took < Duration::from_secs(20), "{:?}", ran.took);
-    assert!(ran.result.left);
+    assert!(ran.result.has_leftovers);
     let reported = ran.reported_leftovers().join("\n");
     assert!(
         reported.contains("io.joinder.run=r1"),
@@ -268,18 +277,18 @@ async fn a_stop_ends_a_boot_whose_agent_never_answers() {
 async fn a_stop_does_not_wait_for_a_call_that_hangs_and_removes_what_it_makes_later() {
     let rig = Rig::new();
     let target = "one-control-plane-2".to_owned();
-    rig.engine.disturb(
-        When::Next {
-            op: "create container",
+    rig.engine.fail_calls(
+        FailingCalls::Next {
+            action: "create container",
             target,
             times: 1,
         },
-        Way::Late(Duration::from_secs(25)),
+        FailureMode::ExecuteAfter(Duration::from_secs(25)),
     );
     let plan = workflow("one", "parallel");
     let ran = stopped_after(Duration::from_secs(5), &rig, &plan).await;
     assert_eq!(ran.outcomes()[0], Outcome::Stopped);
-    assert_eq!((ran.left, ran.result.left), (vec![], false));
+    assert_eq!((ran.left, ran.result.has_leftovers), (vec![], false));
     assert!(ran.took < Duration::from_mins(1), "{:?}", ran.took);
 }
 

@@ -25,7 +25,7 @@ async fn run(joins: &str) -> FinishedRun {
 async fn a_join_that_fails_as_it_should_does_not_end_the_run() {
     let ran = run("{cp3: {fails: too many learner}}").await;
     assert_eq!(
-        (ran.result.failed.as_deref(), ran.result.inconclusive),
+        (ran.result.first_failure.as_deref(), ran.result.inconclusive),
         (None, false),
         "{}",
         ran.messages()
@@ -46,7 +46,7 @@ async fn another_error_another_node_or_no_word_of_it_counts() {
     ] {
         let ran = run(joins).await;
         assert_eq!(
-            ran.result.failed.as_deref(),
+            ran.result.first_failure.as_deref(),
             Some("join"),
             "{joins}: {}",
             ran.messages()
@@ -69,7 +69,7 @@ async fn what_the_oracle_cannot_predict_is_inconclusive() {
     );
     let ran = rig.run(&plan, "r1", &Stop::new()).await;
     assert_eq!(
-        (ran.result.failed.as_deref(), ran.result.inconclusive),
+        (ran.result.first_failure.as_deref(), ran.result.inconclusive),
         (None, true),
         "{}",
         ran.messages()
@@ -92,7 +92,7 @@ async fn of_a_node_that_another_join_has_left_its_files_in_nothing_is_predicted(
         let Event::Judged { judgement, .. } = event else {
             return None;
         };
-        (judgement.name == "joins").then(|| judgement.saw.clone())
+        (judgement.name == "joins").then(|| judgement.actual.clone())
     };
     let saw = ran.events.iter().find_map(judged).expect("judged");
     assert!(

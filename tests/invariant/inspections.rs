@@ -1,10 +1,12 @@
 //! Reaches into the inspections of the recorded run, so that a test can change them.
 
-use joinder::event::inspection::{Certificate, Content, File, Kubeconfig, Probes};
-use joinder::event::{Entry, Event, Inspection};
+use joinder::event::inspection::{
+    Certificate, FileContent, InspectedFile, Kubeconfig, ProbeResults,
+};
+use joinder::event::{Event, EventRecord, Inspection};
 use serde_json::Value;
 
-pub(crate) fn inspection<'a>(entries: &'a mut [Entry], wanted: &str) -> &'a mut Inspection {
+pub(crate) fn inspection<'a>(entries: &'a mut [EventRecord], wanted: &str) -> &'a mut Inspection {
     let found = entries.iter_mut().find_map(|entry| match &mut entry.event {
         Event::Inspected {
             node, inspection, ..
@@ -15,7 +17,7 @@ pub(crate) fn inspection<'a>(entries: &'a mut [Entry], wanted: &str) -> &'a mut 
 }
 
 /// The file with this path below one of kubeadm's folders.
-pub(crate) fn file<'a>(node: &'a mut Inspection, name: &str) -> &'a mut File {
+pub(crate) fn file<'a>(node: &'a mut Inspection, name: &str) -> &'a mut InspectedFile {
     let paths = [
         "/var/lib",
         "/var/lib/kubelet",
@@ -33,21 +35,21 @@ pub(crate) fn file<'a>(node: &'a mut Inspection, name: &str) -> &'a mut File {
 }
 
 pub(crate) fn document<'a>(node: &'a mut Inspection, name: &str) -> &'a mut Value {
-    let Content::Document(document) = &mut file(node, name).content else {
+    let FileContent::Document(document) = &mut file(node, name).content else {
         panic!("{name} is no document")
     };
     document
 }
 
 pub(crate) fn certificate<'a>(node: &'a mut Inspection, name: &str) -> &'a mut Certificate {
-    let Content::Certificates(all) = &mut file(node, name).content else {
+    let FileContent::Certificates(all) = &mut file(node, name).content else {
         panic!("{name} is no certificate")
     };
     &mut all[0]
 }
 
 pub(crate) fn kubeconfig<'a>(node: &'a mut Inspection, name: &str) -> &'a mut Kubeconfig {
-    let Content::Kubeconfig(kubeconfig) = &mut file(node, name).content else {
+    let FileContent::Kubeconfig(kubeconfig) = &mut file(node, name).content else {
         panic!("{name} is no kubeconfig")
     };
     kubeconfig
@@ -68,10 +70,13 @@ pub(crate) fn set_flag(node: &mut Inspection, pod: &str, flag: &str) {
     command.extend(flag.contains('=').then(|| flag.into()));
 }
 
-pub(crate) fn probes(node: &mut Inspection) -> &mut Probes {
+pub(crate) fn probes(node: &mut Inspection) -> &mut ProbeResults {
     node.probes.as_mut().expect("probes")
 }
 
 pub(crate) fn cluster_configuration(node: &mut Inspection) -> &mut Value {
-    node.inputs.cluster.as_mut().expect("a configuration")
+    node.kubeadm_inputs
+        .cluster
+        .as_mut()
+        .expect("a configuration")
 }

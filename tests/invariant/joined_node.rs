@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use joinder::event::inspection::{Content, File, Patch, PatchKind};
+use joinder::event::inspection::{FileContent, InspectedFile, Patch, PatchKind};
 use joinder::event::{Inspection, Judgement, NotCollected, Verdict};
 use joinder::invariant::{Invariant, Invariants};
 use serde_json::json;
@@ -95,7 +95,9 @@ pub(crate) const FLAWS: &[(Invariant, &str, Change)] = &[
         Invariant::SameCertificates,
         "apiserver.crt lacks 10.96.0.1",
         |node| {
-            certificate(node, "apiserver.crt").names.remove("10.96.0.1");
+            certificate(node, "apiserver.crt")
+                .alt_names
+                .remove("10.96.0.1");
         },
     ),
     (
@@ -125,7 +127,7 @@ pub(crate) const FLAWS: &[(Invariant, &str, Change)] = &[
     (
         Invariant::SameCertificates,
         "sa.key has another key",
-        |node| file(node, "sa.key").content = Content::PrivateKey(Some("new".into())),
+        |node| file(node, "sa.key").content = FileContent::PrivateKey(Some("new".into())),
     ),
     (
         Invariant::SameFiles,
@@ -147,8 +149,8 @@ pub(crate) const FLAWS: &[(Invariant, &str, Change)] = &[
         Invariant::SameFiles,
         "super-admin.conf belongs only on the first",
         |node| {
-            let copy = File {
-                content: Content::Other,
+            let copy = InspectedFile {
+                content: FileContent::Other,
                 ..file(node, "admin.conf").clone()
             };
             node.files
@@ -181,17 +183,17 @@ pub(crate) const FLAWS: &[(Invariant, &str, Change)] = &[
         },
     ),
     (Invariant::EtcdOnDisk, "inside its container", |node| {
-        node.etcd_storage.as_mut().expect("files")[0].on_node = None
+        node.etcd_storage.as_mut().expect("files")[0].node_path = None
     }),
     (Invariant::EtcdOnDisk, "removed with its pod", |node| {
-        node.etcd_storage.as_mut().expect("files")[0].on_node =
+        node.etcd_storage.as_mut().expect("files")[0].node_path =
             Some("/var/lib/kubelet/pods/1/volumes/db".into());
     }),
     (Invariant::EtcdOnDisk, "in memory", |node| {
         node.etcd_storage.as_mut().expect("files")[0].file_system = "tmpfs".into()
     }),
     (Invariant::Reachable, "cannot reach it at", |node| {
-        answer_first(node, Err(NotCollected::because("connection refused")))
+        answer_first(node, Err(NotCollected::from_error("connection refused")))
     }),
     (
         Invariant::Reachable,
@@ -201,10 +203,10 @@ pub(crate) const FLAWS: &[(Invariant, &str, Change)] = &[
     (
         Invariant::ServesWrites,
         "its etcd does not serve a write",
-        |node| probes(node).etcd_write = Err(NotCollected::because("timeout")),
+        |node| probes(node).etcd_write = Err(NotCollected::from_error("timeout")),
     ),
     (Invariant::ServesWrites, "its API server does not", |node| {
-        probes(node).api_write = Err(NotCollected::because("status 500"))
+        probes(node).api_write = Err(NotCollected::from_error("status 500"))
     }),
 ];
 
@@ -222,7 +224,7 @@ const ASKED_FOR: &[(&str, Change)] = &[
     ("a name in the cluster's configuration", |node| {
         cluster_configuration(node)["etcd"]["local"]["peerCertSANs"] = json!(["etcd.example"]);
         certificate(node, "etcd/peer.crt")
-            .names
+            .alt_names
             .insert("etcd.example".into());
     }),
     ("another lifetime", |node| {
@@ -230,15 +232,18 @@ const ASKED_FOR: &[(&str, Change)] = &[
         certificate(node, "apiserver.crt").lifetime = Duration::from_hours(48);
     }),
     ("a setting of all kubelets", |node| {
-        node.inputs.kubelet.as_mut().expect("a configuration")["maxPods"] = json!(50);
+        node.kubeadm_inputs
+            .kubelet
+            .as_mut()
+            .expect("a configuration")["maxPods"] = json!(50);
         document(node, "config.yaml")["maxPods"] = json!(50);
     }),
     ("no taints", |node| {
-        node.inputs.node.taints = Some([].into());
+        node.kubeadm_inputs.node.taints = Some([].into());
         node.node_object.as_mut().expect("a Node").taints.clear();
     }),
     ("a skipped phase", |node| {
-        node.inputs
+        node.kubeadm_inputs
             .node
             .skipped_phases
             .push("control-plane-join/mark-control-plane".into());
@@ -247,7 +252,7 @@ const ASKED_FOR: &[(&str, Change)] = &[
         object.taints.clear();
     }),
     ("another version", |node| {
-        node.inputs.version = Some("v1.37.0".into());
+        node.kubeadm_inputs.version = Some("v1.37.0".into());
         set_flag(node, "etcd", "--new-flag=true");
         container(node, "etcd")["image"] = json!("registry.k8s.io/etcd:3.7.0-0");
     }),
@@ -260,7 +265,7 @@ const ASKED_FOR: &[(&str, Change)] = &[
 /// Gives the node a patch that adds a flag.
 fn add_patch(node: &mut Inspection, file: &str, flag: &str) {
     let body = json!([{"op": "add", "path": "/spec/containers/0/command/-", "value": flag}]);
-    node.inputs.patches.push(Patch {
+    node.kubeadm_inputs.patches.push(Patch {
         file: file.into(),
         kind: PatchKind::Json,
         body,
@@ -298,7 +303,7 @@ fn each_flaw_is_named_by_one_invariant() {
             Judgement {
                 name,
                 verdict: Verdict::Fail,
-                saw,
+                actual: saw,
                 ..
             },
         ] = &found[..]
@@ -354,7 +359,7 @@ fn a_patch_that_kubeadm_has_applied_only_on_the_first_node_is_a_flaw() {
     assert!(
         failed.verdict == Verdict::Fail
             && failed
-                .saw
+                .actual
                 .starts_with(&format!("{JOINER}: --snapshot-count")),
         "{failed:?}"
     );

@@ -12,8 +12,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use joinder::event::Verdict;
-use joinder::invariant::{About, CaseSetup, Invariance, Invariant, Invariants};
-use joinder::state::State;
+use joinder::invariant::{CaseSetup, Invariant, InvariantChecker, InvariantInfo, Invariants};
+use joinder::state::RunState;
 use joinder::sys::clock::Stamp;
 
 use crate::recording::{judge, recorded};
@@ -26,7 +26,7 @@ fn all_that_could_be_seen_of_a_real_run_holds() {
         .map(|judgement| {
             format!(
                 "{:?} {}: {}",
-                judgement.verdict, judgement.name, judgement.saw
+                judgement.verdict, judgement.name, judgement.actual
             )
         })
         .collect();
@@ -60,7 +60,7 @@ fn each_is_found_broken_when_just_that_is_changed() {
             Verdict::Fail,
             "{}: {}",
             judgement.name,
-            judgement.saw
+            judgement.actual
         );
         assert!(
             !judgement.evidence.is_empty() && judgement.evidence.iter().all(|seq| *seq > 0),
@@ -80,15 +80,15 @@ fn the_table_of_invariants_is_up_to_date() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/reference/invariants.md");
     let text = std::fs::read_to_string(&path).expect("read");
     let row = |invariant: Invariant| {
-        let About {
+        let InvariantInfo {
             title,
-            wanted,
+            requirement: wanted,
             evidence,
             tolerance,
-            inconclusive,
+            inconclusive_if: inconclusive,
             origin,
             ..
-        } = invariant.about();
+        } = invariant.info();
         let title = title.replace(invariant.as_str(), &format!("`{}`", invariant.as_str()));
         format!("| {title} | {wanted} | {evidence} | {tolerance} | {inconclusive} | {origin} |\n")
     };
@@ -112,8 +112,8 @@ fn the_table_of_invariants_is_up_to_date() {
 #[test]
 fn a_long_run_is_judged_quickly() {
     let entries = recorded();
-    let mut invariance = Invariance::new(&Invariants::default(), CaseSetup::default());
-    let mut state = State::default();
+    let mut invariance = InvariantChecker::new(&Invariants::default(), CaseSetup::default());
+    let mut state = RunState::default();
     let began = Stamp::now();
     let mut event_count = 0_u32;
     for _ in 0..20 {

@@ -3,9 +3,11 @@
 use std::path::Path;
 use std::time::Duration;
 
-use joinder::event::{CallEnd, ClientCall, Entry, EtcdCall, Event, Judgement, Moment, Op};
-use joinder::invariant::{CaseSetup, Invariance, Invariants};
-use joinder::state::State;
+use joinder::event::{
+    CallKind, CallOutcome, ClientCall, EtcdCall, Event, EventRecord, Judgement, MemberMilestone,
+};
+use joinder::invariant::{CaseSetup, InvariantChecker, Invariants};
+use joinder::state::RunState;
 use joinder::sys::clock::Stamp;
 
 pub(crate) const FIRST: &str = "joinder-control-plane-1";
@@ -13,10 +15,10 @@ pub(crate) const JOINER: &str = "joinder-control-plane-3";
 
 const WRITE_INTERVAL: Duration = Duration::from_millis(50);
 
-pub(crate) fn recorded() -> Vec<Entry> {
+pub(crate) fn recorded() -> Vec<EventRecord> {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/invariants/events.jsonl");
     let text = std::fs::read_to_string(path).expect("read");
-    let entries: Vec<Entry> = text
+    let entries: Vec<EventRecord> = text
         .lines()
         .map(|line| serde_json::from_str(line).expect("an event"))
         .collect();
@@ -24,15 +26,15 @@ pub(crate) fn recorded() -> Vec<Entry> {
     add_calls(entries)
 }
 
-pub(crate) fn judge(enabled: &Invariants, entries: &[Entry]) -> Vec<Judgement> {
-    let mut invariance = Invariance::new(enabled, CaseSetup::default());
-    let mut state = State::default();
+pub(crate) fn judge(enabled: &Invariants, entries: &[EventRecord]) -> Vec<Judgement> {
+    let mut invariance = InvariantChecker::new(enabled, CaseSetup::default());
+    let mut state = RunState::default();
     let mut verdicts = Vec::new();
     for entry in entries {
         state.apply(entry);
         verdicts.extend(invariance.apply(entry, &state.cluster));
     }
-    verdicts.extend(invariance.end(&state.cluster));
+    verdicts.extend(invariance.finish(&state.cluster));
     verdicts
         .into_iter()
         .map(|verdict| verdict.judgement)
@@ -40,17 +42,17 @@ pub(crate) fn judge(enabled: &Invariants, entries: &[Entry]) -> Vec<Judgement> {
 }
 
 /// Adds a client that writes from the first member list to the last sample, and a proxied call for each announced member.
-fn add_calls(original: Vec<Entry>) -> Vec<Entry> {
+fn add_calls(original: Vec<EventRecord>) -> Vec<EventRecord> {
     let first_list = original.iter().find(|entry| has_member_list(&entry.event));
     let last_sample = original
         .iter()
-        .rfind(|entry| matches!(entry.event, Event::Etcd { .. }));
-    let mut next_write = first_list.expect("a list").at;
-    let writes_end = last_sample.expect("a sample").at;
+        .rfind(|entry| matches!(entry.event, Event::EtcdSampled { .. }));
+    let mut next_write = first_list.expect("a list").time;
+    let writes_end = last_sample.expect("a sample").time;
 
     let mut entries = Vec::new();
     for entry in original {
-        let time = entry.at;
+        let time = entry.time;
         while next_write <= time && next_write <= writes_end {
             entries.push(unnumbered_entry(next_write, acknowledged_write(next_write)));
             next_write = next_write.after(WRITE_INTERVAL);
@@ -58,8 +60,8 @@ fn add_calls(original: Vec<Entry>) -> Vec<Entry> {
 
         let is_announcement = matches!(
             entry.event,
-            Event::Member {
-                moment: Moment::Announced,
+            Event::MemberMilestone {
+                milestone: MemberMilestone::Announced,
                 ..
             }
         );
@@ -76,13 +78,13 @@ fn add_calls(original: Vec<Entry>) -> Vec<Entry> {
 }
 
 fn has_member_list(event: &Event) -> bool {
-    matches!(event, Event::Etcd { sample, .. } if sample.members.is_some())
+    matches!(event, Event::EtcdSampled { sample, .. } if sample.members.is_some())
 }
 
-fn unnumbered_entry(time: Stamp, event: Event) -> Entry {
-    Entry {
+fn unnumbered_entry(time: Stamp, event: Event) -> EventRecord {
+    EventRecord {
         seq: 0,
-        at: time,
+        time,
         event,
     }
 }
@@ -91,15 +93,15 @@ fn acknowledged_write(time: Stamp) -> Event {
     let call = ClientCall {
         client: "writer".into(),
         node: FIRST.into(),
-        op: Op::Write,
+        kind: CallKind::Write,
         key: "k".into(),
         value: Some(1),
         began: time,
         ended: time,
-        end: CallEnd::Ok,
+        outcome: CallOutcome::Ok,
         revision: 1,
     };
-    Event::Called { call }
+    Event::ClientCallFinished { call }
 }
 
 /// The joiner's kubeadm asks the first member for the list.
@@ -109,11 +111,11 @@ fn proxied_member_list(time: Stamp) -> Event {
         endpoint: "10.213.0.11:2379".into(),
         began: time,
         ended: time,
-        answered: Some(0),
-        said: String::new(),
-        disturbed: None,
+        status_code: Some(0),
+        message: String::new(),
+        disturbance: None,
     };
-    Event::Proxied {
+    Event::EtcdCallProxied {
         node: JOINER.into(),
         call,
     }

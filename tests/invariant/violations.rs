@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use joinder::event::{
-    CallEnd, Entry, EtcdSample, Event, Member, MemberId, MemberStatus, Moment, Notice, Outcome,
-    Work,
+    CallOutcome, EtcdSample, Event, EventRecord, Member, MemberId, MemberMilestone, MemberStatus,
+    Notice, Operation, Outcome,
 };
 use joinder::invariant::Invariant;
 
@@ -12,10 +12,10 @@ use crate::inspections::inspection;
 use crate::joined_node::FLAWS;
 use crate::recording::{FIRST, JOINER};
 
-pub(crate) fn violate(invariant: Invariant, entries: &mut Vec<Entry>) {
+pub(crate) fn violate(invariant: Invariant, entries: &mut Vec<EventRecord>) {
     match invariant {
         Invariant::OneCluster => {
-            statuses(entries).next_back().expect("a status").cluster = MemberId(1);
+            statuses(entries).next_back().expect("a status").cluster_id = MemberId(1);
         }
         Invariant::SameList => drop_member_from_one_list(entries),
         Invariant::Started => {
@@ -26,14 +26,14 @@ pub(crate) fn violate(invariant: Invariant, entries: &mut Vec<Entry>) {
         Invariant::LearnerLimit => make_all_members_learners(entries),
         Invariant::LearnerFlag => {
             for status in joiner_statuses(after_join(entries)) {
-                status.learner = true;
+                status.is_learner = true;
             }
         }
         Invariant::WriteGap => acknowledge_no_write(after_last_promotion(entries)),
         // no list ever shows the promotion that kubeadm has seen
         Invariant::Truthful => {
             for member in listed_joiners(entries) {
-                member.learner = true;
+                member.is_learner = true;
             }
         }
         Invariant::InitialCluster => drop_first_from_initial_cluster(entries),
@@ -79,37 +79,39 @@ pub(crate) fn violate(invariant: Invariant, entries: &mut Vec<Entry>) {
 }
 
 /// All samples, each with its node.
-fn samples(entries: &mut [Entry]) -> impl DoubleEndedIterator<Item = (&str, &mut EtcdSample)> {
+fn samples(
+    entries: &mut [EventRecord],
+) -> impl DoubleEndedIterator<Item = (&str, &mut EtcdSample)> {
     entries
         .iter_mut()
         .filter_map(|entry| match &mut entry.event {
-            Event::Etcd { node, sample } => Some((node.as_str(), sample)),
+            Event::EtcdSampled { node, sample } => Some((node.as_str(), sample)),
             _ => None,
         })
 }
 
-fn statuses(entries: &mut [Entry]) -> impl DoubleEndedIterator<Item = &mut MemberStatus> {
+fn statuses(entries: &mut [EventRecord]) -> impl DoubleEndedIterator<Item = &mut MemberStatus> {
     samples(entries).filter_map(|(_, sample)| sample.status.as_mut())
 }
 
-fn joiner_statuses(entries: &mut [Entry]) -> impl Iterator<Item = &mut MemberStatus> {
+fn joiner_statuses(entries: &mut [EventRecord]) -> impl Iterator<Item = &mut MemberStatus> {
     samples(entries)
         .filter(|(node, _)| *node == JOINER)
         .filter_map(|(_, sample)| sample.status.as_mut())
 }
 
-fn member_lists(entries: &mut [Entry]) -> impl Iterator<Item = &mut Vec<Member>> {
+fn member_lists(entries: &mut [EventRecord]) -> impl Iterator<Item = &mut Vec<Member>> {
     samples(entries).filter_map(|(_, sample)| sample.members.as_mut())
 }
 
 /// The joiner as it stands in each member list.
-fn listed_joiners(entries: &mut [Entry]) -> impl Iterator<Item = &mut Member> {
+fn listed_joiners(entries: &mut [EventRecord]) -> impl Iterator<Item = &mut Member> {
     member_lists(entries)
         .flatten()
         .filter(|member| member.name == JOINER)
 }
 
-fn after_join(entries: &mut [Entry]) -> &mut [Entry] {
+fn after_join(entries: &mut [EventRecord]) -> &mut [EventRecord] {
     let index = entries
         .iter()
         .position(|entry| is_join_of_joiner(&entry.event))
@@ -117,7 +119,7 @@ fn after_join(entries: &mut [Entry]) -> &mut [Entry] {
     &mut entries[index..]
 }
 
-fn after_last_promotion(entries: &mut [Entry]) -> &mut [Entry] {
+fn after_last_promotion(entries: &mut [EventRecord]) -> &mut [EventRecord] {
     let index = entries
         .iter()
         .rposition(|entry| is_promotion(&entry.event))
@@ -126,20 +128,20 @@ fn after_last_promotion(entries: &mut [Entry]) -> &mut [Entry] {
 }
 
 fn is_join_of_joiner(event: &Event) -> bool {
-    matches!(event, Event::Worked { work: Work::Join, on: node, .. } if node == JOINER)
+    matches!(event, Event::OperationFinished { operation: Operation::Join, target: node, .. } if node == JOINER)
 }
 
 fn is_promotion(event: &Event) -> bool {
     matches!(
         event,
-        Event::Member {
-            moment: Moment::Promoted,
+        Event::MemberMilestone {
+            milestone: MemberMilestone::Promoted,
             ..
         }
     )
 }
 
-fn drop_member_from_one_list(entries: &mut [Entry]) {
+fn drop_member_from_one_list(entries: &mut [EventRecord]) {
     for (node, sample) in samples(after_join(entries)) {
         if node == FIRST
             && let Some(list) = &mut sample.members
@@ -149,26 +151,28 @@ fn drop_member_from_one_list(entries: &mut [Entry]) {
     }
 }
 
-fn make_all_members_learners(entries: &mut [Entry]) {
+fn make_all_members_learners(entries: &mut [EventRecord]) {
     let list = member_lists(entries)
-        .find(|list| list.len() > 1 && list.iter().any(|member| member.learner))
+        .find(|list| list.len() > 1 && list.iter().any(|member| member.is_learner))
         .expect("a learner");
     for member in list {
-        member.learner = true;
+        member.is_learner = true;
     }
 }
 
-fn acknowledge_no_write(entries: &mut [Entry]) {
+fn acknowledge_no_write(entries: &mut [EventRecord]) {
     let mut first_began = None;
     for entry in entries {
-        if let Event::Called { call } = &mut entry.event {
-            call.end = CallEnd::Unknown { why: "late".into() };
+        if let Event::ClientCallFinished { call } = &mut entry.event {
+            call.outcome = CallOutcome::Unknown {
+                reason: "late".into(),
+            };
             call.began = *first_began.get_or_insert(call.began);
         }
     }
 }
 
-fn drop_first_from_initial_cluster(entries: &mut [Entry]) {
+fn drop_first_from_initial_cluster(entries: &mut [EventRecord]) {
     for entry in entries {
         if let Event::Noticed {
             notice: Notice::InitialCluster { entries: peers, .. },
@@ -183,15 +187,15 @@ fn drop_first_from_initial_cluster(entries: &mut [Entry]) {
     panic!("there is no manifest of a join");
 }
 
-fn call_own_endpoint(entries: &mut [Entry]) {
+fn call_own_endpoint(entries: &mut [EventRecord]) {
     let first_call = entries.iter_mut().find_map(|entry| match &mut entry.event {
-        Event::Proxied { call, .. } => Some(call),
+        Event::EtcdCallProxied { call, .. } => Some(call),
         _ => None,
     });
     first_call.expect("a call").endpoint = "10.213.0.13:2379".into();
 }
 
-fn change_joiner_hash(entries: &mut [Entry]) {
+fn change_joiner_hash(entries: &mut [EventRecord]) {
     for entry in entries {
         if let Event::Noticed {
             node,
@@ -205,59 +209,69 @@ fn change_joiner_hash(entries: &mut [Entry]) {
     }
 }
 
-fn time_out_all_tasks(entries: &mut [Entry]) {
+fn time_out_all_tasks(entries: &mut [EventRecord]) {
     for entry in entries {
         if let Event::TaskFinished {
-            outcome, counts, ..
+            outcome,
+            counts_as_failure: counts,
+            ..
         } = &mut entry.event
         {
             *outcome = Outcome::TimedOut {
-                limit: Duration::from_mins(5),
+                timeout: Duration::from_mins(5),
             };
             *counts = true;
         }
     }
 }
 
-fn fail_kubeadm_without_error(entries: &mut [Entry]) {
+fn fail_kubeadm_without_error(entries: &mut [EventRecord]) {
     for entry in entries {
-        if let Event::KubeadmFinished { code, error, .. } = &mut entry.event {
+        if let Event::KubeadmFinished {
+            exit_code: code,
+            error,
+            ..
+        } = &mut entry.event
+        {
             *code = Some(1);
             *error = None;
         }
     }
 }
 
-fn leave_network(entries: &mut [Entry]) {
+fn leave_network(entries: &mut [EventRecord]) {
     for entry in entries {
-        if let Event::Cleaned { left, .. } = &mut entry.event {
+        if let Event::Cleaned {
+            leftovers: left, ..
+        } = &mut entry.event
+        {
             left.push("network joinder: in use".into());
         }
     }
 }
 
-fn add_as_voters(entries: &mut [Entry]) {
+fn add_as_voters(entries: &mut [EventRecord]) {
     for entry in entries {
-        if let Event::Member {
-            moment: moment @ Moment::Announced,
+        if let Event::MemberMilestone {
+            milestone: moment @ MemberMilestone::Announced,
             ..
         } = &mut entry.event
         {
-            *moment = Moment::Founded;
+            *moment = MemberMilestone::Founded;
         }
     }
 }
 
 /// No learner is ever promoted, although each has the leader's index.
-fn never_promote(entries: &mut Vec<Entry>) {
+fn never_promote(entries: &mut Vec<EventRecord>) {
     entries.retain(|entry| !is_promotion(&entry.event));
     for (node, sample) in samples(entries) {
         for member in sample.members.iter_mut().flatten() {
-            member.learner = member.name != FIRST;
+            member.is_learner = member.name != FIRST;
         }
         if let Some(status) = &mut sample.status {
-            status.learner = node != FIRST;
-            status.index = 100;
+            status.is_learner = node != FIRST;
+            status.raft_index = 100;
         }
     }
 }

@@ -11,7 +11,7 @@ use crate::{
     binary, block_on, combined_output, engine, joinder, leftovers, run, run_workflow, succeeds,
 };
 use joinder::agent::{Call, CallResult};
-use joinder::engine::Runtime;
+use joinder::engine::ContainerEngine;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
@@ -475,13 +475,13 @@ fn the_commands_describe_it(cluster: &Kept) {
 fn the_agent_reads_metrics_and_control_groups(cluster: &Kept) {
     block_on(async {
         let limit = Duration::from_secs(10);
-        let engine: Arc<dyn Runtime> = Arc::new(engine().await);
+        let engine: Arc<dyn ContainerEngine> = Arc::new(engine().await);
         let attached = joinder::cluster::attach(&engine, cluster.0, limit)
             .await
             .expect("attached");
         for node in attached.nodes.iter().take(3) {
-            let Ok(CallResult::Answer { status: 200, body }) =
-                node.agent().ask(Call::Metrics, limit).await
+            let Ok(CallResult::HttpResponse { status: 200, body }) =
+                node.agent().request(Call::Metrics, limit).await
             else {
                 panic!("no metrics")
             };
@@ -490,7 +490,8 @@ fn the_agent_reads_metrics_and_control_groups(cluster: &Kept) {
                 "{}",
                 node.name
             );
-            let Ok(CallResult::Used { usage }) = node.agent().ask(Call::Usage, limit).await else {
+            let Ok(CallResult::Usage { usage }) = node.agent().request(Call::Usage, limit).await
+            else {
                 panic!("no usage")
             };
             assert!(

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Output};
 
-use joinder::cluster::node::{NodeError, Overrides, check_agent_starts};
+use joinder::cluster::node::{FileOverrides, NodeError, check_agent_starts};
 use joinder::engine::label::{self, Lifetime};
 use joinder::image::lookup::local_images;
 use tokio_util::sync::CancellationToken;
@@ -74,7 +74,7 @@ fn too_few_inotify_instances_stop_the_creation_unless_the_user_insists() {
 }
 
 /// Writes a program that prints nothing and needs this version of glibc, whether that exists or not.
-fn program_for_glibc(version: &str, dir: &Path) -> Overrides {
+fn program_for_glibc(version: &str, dir: &Path) -> FileOverrides {
     let (source, program) = (dir.join("main.c"), dir.join(version));
     fs::write(&source, "int main(void) { return 0; }").expect("written");
     assert!(
@@ -96,9 +96,9 @@ fn program_for_glibc(version: &str, dir: &Path) -> Overrides {
     bytes[start..start + version.len()].copy_from_slice(version.as_bytes());
     fs::write(&program, bytes).expect("written");
 
-    Overrides {
+    FileOverrides {
         joinder: Some(program),
-        ..Overrides::default()
+        ..FileOverrides::default()
     }
 }
 
@@ -110,13 +110,15 @@ fn a_program_that_needs_a_newer_glibc_than_the_image_has_is_refused() {
     let [usual, newer] = ["GLIBC_2.34", "GLIBC_9.99"].map(|version| {
         block_on(async {
             let engine = engine().await;
-            let images = local_images::node_images(&engine).await.expect("listed");
-            let labels = label::common(cluster, cluster, Lifetime::Process);
+            let images = local_images::list_built_node_images(&engine)
+                .await
+                .expect("listed");
+            let labels = label::for_cluster(cluster, cluster, Lifetime::Process);
             let program = program_for_glibc(version, dir.path());
 
             check_agent_starts(
                 &engine,
-                local_images::reference(&images[0]),
+                local_images::image_reference(&images[0]),
                 &program,
                 labels,
                 &CancellationToken::new(),

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use crate::{combined_output, run_workflow, succeeds};
-use joinder::event::{Entry, EtcdCall, Event};
+use joinder::event::{EtcdCall, Event, EventRecord};
 use joinder::sys::clock::Stamp;
 
 /// Runs a shipped file, which must pass; kubeadm's calls to etcd.
@@ -22,10 +22,10 @@ fn calls_of(file: &str, args: &[&str]) -> Vec<EtcdCall> {
     let events = std::fs::read_to_string(dir.path().join("events.jsonl")).expect("events");
     let entry = events
         .lines()
-        .filter_map(|line| serde_json::from_str::<Entry>(line).ok());
+        .filter_map(|line| serde_json::from_str::<EventRecord>(line).ok());
     entry
         .filter_map(|entry| {
-            if let Event::Proxied { call, .. } = entry.event {
+            if let Event::EtcdCallProxied { call, .. } = entry.event {
                 Some(call)
             } else {
                 None
@@ -38,7 +38,7 @@ fn calls_of(file: &str, args: &[&str]) -> Vec<EtcdCall> {
 fn median(calls: &[EtcdCall], method: &str) -> Duration {
     let mut took: Vec<Duration> = calls
         .iter()
-        .filter(|call| call.method == method && call.disturbed.is_none())
+        .filter(|call| call.method == method && call.disturbance.is_none())
         .map(|call| call.ended.since(call.began))
         .collect();
     took.sort();
@@ -51,10 +51,10 @@ fn a_lost_answer_and_a_kubeadm_that_is_killed_between_two_calls() {
     let calls = calls_of("workflows/bugs/promote-answer-lost.yaml", &[]);
     let lost: Vec<&EtcdCall> = calls
         .iter()
-        .filter(|call| call.disturbed.is_some())
+        .filter(|call| call.disturbance.is_some())
         .collect();
     assert!(
-        matches!(lost[..], [call] if call.method == "MemberPromote" && call.answered == Some(0)),
+        matches!(lost[..], [call] if call.method == "MemberPromote" && call.status_code == Some(0)),
         "{lost:?}"
     );
     // how long kubeadm waits for what the proxy passes on, etcd's own time in it
@@ -69,10 +69,10 @@ fn a_lost_answer_and_a_kubeadm_that_is_killed_between_two_calls() {
     );
     let held = calls
         .iter()
-        .find(|call| call.disturbed.is_some())
+        .find(|call| call.disturbance.is_some())
         .expect("the call that was held");
     assert_eq!(
-        (held.method.as_str(), held.answered),
+        (held.method.as_str(), held.status_code),
         ("MemberAdd", Some(0))
     );
 }

@@ -21,7 +21,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use joinder::engine::docker::DockerEngine;
-use joinder::engine::{Runtime, label};
+use joinder::engine::{ContainerEngine, label};
 
 /// The program under test: a release build where `JOINDER_BIN` names one, since it is what is copied into nodes; else cargo's own.
 fn binary() -> PathBuf {
@@ -93,9 +93,9 @@ fn leftovers(cluster: &str) -> Vec<String> {
     let labels = [format!("{}={cluster}", label::CLUSTER)];
     block_on(async {
         let engine = engine().await;
-        let containers = engine.containers(&labels).await.expect("listed");
-        let volumes = engine.volumes(&labels).await.expect("listed");
-        let networks = engine.networks(&labels).await.expect("listed");
+        let containers = engine.list_containers(&labels).await.expect("listed");
+        let volumes = engine.list_volumes(&labels).await.expect("listed");
+        let networks = engine.list_networks(&labels).await.expect("listed");
 
         let mut names = Vec::new();
         names.extend(containers.into_iter().map(|container| container.name));

@@ -165,7 +165,7 @@ fn one_control_plane_is_upgraded_and_another_is_restored() {
                 "real-up",
                 UPGRADE,
                 [", etcd 3.7.4-0", "real-up-control-plane-1 runs 3.6.16"],
-            )
+            );
         });
         passes(
             "real-back",

@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 
 use crate::{binary, block_on, engine};
 use joinder::engine::docker::DockerEngine;
-use joinder::engine::{ContainerSpec, Runtime, label};
+use joinder::engine::{ContainerEngine, ContainerSpec, label};
 use joinder::image::default_versions::KUBERNETES;
 use joinder::image::lookup::local_images;
 use nix::sys::signal::{Signal, kill};
@@ -15,7 +15,9 @@ use sha2::{Digest, Sha256};
 
 /// A node image to take an upgrade out of, of another version than the default one where there is one, and its version.
 async fn source(engine: &DockerEngine) -> (String, String) {
-    let all = local_images::node_images(engine).await.expect("listed");
+    let all = local_images::list_built_node_images(engine)
+        .await
+        .expect("listed");
     let version = |image: &joinder::engine::Image| {
         image
             .labels
@@ -28,20 +30,23 @@ async fn source(engine: &DockerEngine) -> (String, String) {
         .find(|image| version(image) != KUBERNETES)
         .or(all.first())
         .expect("a node image");
-    (local_images::reference(image).to_owned(), version(image))
+    (
+        local_images::image_reference(image).to_owned(),
+        version(image),
+    )
 }
 
 /// What builds have left in the engine.
 async fn leftovers(engine: &DockerEngine) -> Vec<String> {
     let build = [format!("{}=build", label::ROLE)];
     let containers = engine
-        .containers(&build)
+        .list_containers(&build)
         .await
         .expect("listed")
         .into_iter()
         .map(|c| c.name);
     let mut images = engine
-        .images(&[label::VARIANT.to_owned()])
+        .list_images(&[label::VARIANT.to_owned()])
         .await
         .expect("listed");
     images.retain(|image| image.tags.is_empty());
@@ -71,7 +76,10 @@ fn command(image: &str, source: &str, files: &Path, home: &Path) -> Command {
 /// Paths below `path` of a container, with kind, mode and size.
 async fn listing(engine: &DockerEngine, container: &str, path: &str) -> Vec<(String, u32, u64)> {
     let mut tar = Vec::new();
-    engine.get(container, path, &mut tar).await.expect("read");
+    engine
+        .download_archive(container, path, &mut tar)
+        .await
+        .expect("read");
     let mut archive = tar::Archive::new(&tar[..]);
     let entries = archive.entries().expect("a tar").map(|entry| {
         let entry = entry.expect("one");
@@ -120,8 +128,11 @@ fn small_image(path: &Path) -> String {
 
 async fn read_file(engine: &DockerEngine, container: &str, path: &str) -> String {
     let mut tar = Vec::new();
-    engine.get(container, path, &mut tar).await.expect("read");
-    String::from_utf8(joinder::engine::api::only_file(&tar).expect("a file")).expect("UTF-8")
+    engine
+        .download_archive(container, path, &mut tar)
+        .await
+        .expect("read");
+    String::from_utf8(joinder::engine::api::read_single_file(&tar).expect("a file")).expect("UTF-8")
 }
 
 #[test]
@@ -146,20 +157,26 @@ fn a_variant_has_its_upgrade_at_kinders_paths_and_all_else_of_its_base() {
     assert_eq!(output.status.code(), Some(0), "{printed}");
     block_on(async {
         let engine = engine().await;
-        let image = engine.image(&name).await.expect("asked").expect("there");
+        let image = engine
+            .inspect_image(&name)
+            .await
+            .expect("asked")
+            .expect("there");
         assert_eq!(
             image.labels[label::KUBERNETES],
             KUBERNETES,
             "what runs is the base's"
         );
-        let all = local_images::node_images(&engine).await.expect("listed");
+        let all = local_images::list_built_node_images(&engine)
+            .await
+            .expect("listed");
         assert!(
             !all.iter().any(|known| known.id == image.id),
             "no variant is chosen by its version"
         );
         let container = format!("joinder-variant-test-{}", std::process::id());
         engine
-            .create(&ContainerSpec {
+            .create_container(&ContainerSpec {
                 name: container.clone(),
                 image: name.clone(),
                 ..ContainerSpec::default()
@@ -176,7 +193,7 @@ fn a_variant_has_its_upgrade_at_kinders_paths_and_all_else_of_its_base() {
         )
         .await;
         let there = listing(&engine, &container, &format!("/kinder/upgrade/{version}")).await;
-        engine.remove(&container).await.expect("removed");
+        engine.remove_container(&container).await.expect("removed");
         engine.remove_image(&name).await.expect("removed");
         assert!(
             stored.contains("diff_ids"),
@@ -243,7 +260,7 @@ fn a_signal_ends_a_build_and_leaves_nothing() {
     );
     block_on(async {
         let engine = engine().await;
-        assert_eq!(engine.image(&name).await.expect("asked"), None);
+        assert_eq!(engine.inspect_image(&name).await.expect("asked"), None);
         assert_eq!(leftovers(&engine).await, [""; 0], "{printed}");
     });
     assert_eq!(

@@ -6,8 +6,8 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use flate2::read::GzDecoder;
-use joinder::event::{Entry, Event};
-use joinder::report::rebuild;
+use joinder::event::{Event, EventRecord};
+use joinder::report::rebuild_report;
 use joinder::runner::Replay;
 
 /// What the test cases of the JUnit files below a folder came to: how many passed or were skipped, and which did not.
@@ -56,14 +56,17 @@ fn replay(path: &Path) -> String {
         .unwrap_or_else(|e| panic!("{name}: {e}"));
     let dir = tempfile::tempdir().expect("a folder");
     fs::write(dir.path().join("events.jsonl"), &text).expect("written");
-    let rebuilt = rebuild(dir.path()).unwrap_or_else(|e| panic!("{name}: {e}"));
-    assert_eq!(rebuilt.doubts, [""; 0], "{name}");
+    let rebuilt = rebuild_report(dir.path()).unwrap_or_else(|e| panic!("{name}: {e}"));
+    assert_eq!(rebuilt.warnings, [""; 0], "{name}");
 
-    let (mut run, mut wrong, mut exit) = (Replay::word_for_word(), Vec::new(), 0);
+    let (mut run, mut wrong, mut exit) = (Replay::comparing_wording(), Vec::new(), 0);
     for line in text.lines() {
-        let recorded_entry: Entry = serde_json::from_str(line).expect("an event");
+        let recorded_entry: EventRecord = serde_json::from_str(line).expect("an event");
         wrong.extend(run.apply(&recorded_entry));
-        if let Event::RunFinished { exit: code, .. } = recorded_entry.event {
+        if let Event::RunFinished {
+            exit_code: code, ..
+        } = recorded_entry.event
+        {
             exit = code;
         }
     }
@@ -102,8 +105,12 @@ fn the_replay_decides_the_case_by_itself() {
     let mut replay = Replay::default();
     let mut differences = Vec::new();
     for line in text.lines() {
-        let mut entry: Entry = serde_json::from_str(line).expect("an event");
-        if let Event::CaseFinished { failed, .. } = &mut entry.event {
+        let mut entry: EventRecord = serde_json::from_str(line).expect("an event");
+        if let Event::CaseFinished {
+            failed_task: failed,
+            ..
+        } = &mut entry.event
+        {
             *failed = None;
         }
         differences.extend(replay.apply(&entry));

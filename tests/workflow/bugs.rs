@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use joinder::expect::{Affected, Build, Builds, KnownBad};
-use joinder::kinder::plans;
-use joinder::plan::{Plan, Request, Step};
+use joinder::kinder::plan_workflow_file;
+use joinder::plan::{Plan, PlanOptions, Step};
 
 const PAGE: &str = "docs/results/known-bugs.md";
 /// The column of the page that is made from `knownBad`.
@@ -66,12 +66,12 @@ fn bugs() -> Vec<Bug> {
         let mut cases = Vec::new();
         for (line, is_good) in [(&good, true), (&bad, false)] {
             for (var, version) in line.iter().flat_map(|line| versions(line)) {
-                let request = Request {
+                let request = PlanOptions {
                     vars: [(var, version.clone())].into(),
-                    ..Request::default()
+                    ..PlanOptions::default()
                 };
-                let loaded =
-                    plans(&path, &request).unwrap_or_else(|problems| panic!("{name}: {problems}"));
+                let loaded = plan_workflow_file(&path, &request)
+                    .unwrap_or_else(|problems| panic!("{name}: {problems}"));
                 cases.push((version, is_good, loaded.plans));
             }
         }
@@ -173,7 +173,7 @@ fn bugs_without_a_fix_are_known_in_the_newest_version_whose_code_was_read() {
         "reset-while-api-is-away",
     ] {
         let path = root().join(format!("workflows/bugs/{name}.yaml"));
-        let loaded = plans(&path, &Request::default())
+        let loaded = plan_workflow_file(&path, &PlanOptions::default())
             .unwrap_or_else(|problems| panic!("{name}: {problems}"));
 
         let known_bad = &loaded.plans[0].known_bad;
@@ -293,7 +293,7 @@ fn describe_affected(known_bad: &[KnownBad]) -> String {
         .flat_map(|entry| entry.kubeadm.iter().chain(&entry.etcd))
     {
         let patches: Vec<u32> = (0..=LAST_PATCH)
-            .filter(|patch| demand.met_by(&format!("{minor}.{patch}")))
+            .filter(|patch| demand.matches(&format!("{minor}.{patch}")))
             .collect();
         ranges.insert((minor, patches[0], patches[patches.len() - 1]));
     }

@@ -2,34 +2,34 @@
 
 use std::path::Path;
 
-use joinder::kinder::{plans, plans_of_text};
-use joinder::plan::{Loaded, Request, Step};
+use joinder::kinder::{plan_workflow_file, plan_workflow_text};
+use joinder::plan::{PlanOptions, PlannedFile, Step};
 
-fn request(vars: &[(&str, &str)]) -> Request {
+fn request(vars: &[(&str, &str)]) -> PlanOptions {
     let vars = vars
         .iter()
         .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
         .collect();
-    Request {
+    PlanOptions {
         vars,
         env: [("HOME".to_owned(), "/home/x".to_owned())].into(),
-        ..Request::default()
+        ..PlanOptions::default()
     }
 }
 
-fn loaded(text: &str, vars: &[(&str, &str)]) -> Loaded {
-    plans_of_text(Path::new("x.yaml"), text, &request(vars))
+fn loaded(text: &str, vars: &[(&str, &str)]) -> PlannedFile {
+    plan_workflow_text(Path::new("x.yaml"), text, &request(vars))
         .unwrap_or_else(|problems| panic!("{problems}"))
 }
 
 fn refused(text: &str) -> String {
-    plans_of_text(Path::new("x.yaml"), text, &request(&[]))
+    plan_workflow_text(Path::new("x.yaml"), text, &request(&[]))
         .expect_err("wrong")
         .to_string()
 }
 
 /// The arguments of the first task of each case.
-fn first_task_args(loaded: &Loaded) -> Vec<String> {
+fn first_task_args(loaded: &PlannedFile) -> Vec<String> {
     let args = |step: &Step| {
         let Step::Cmd(cmd) = step else {
             panic!("no program: {step:?}")
@@ -61,7 +61,8 @@ fn the_command_line_wins_over_the_matrix_over_the_file_over_what_it_imports() {
         )
         .expect("written");
         first_task_args(
-            &plans(&main, &request(vars)).unwrap_or_else(|problems| panic!("{problems}")),
+            &plan_workflow_file(&main, &request(vars))
+                .unwrap_or_else(|problems| panic!("{problems}")),
         )
     };
     assert_eq!(with("", &[]), ["imported imported"]);
@@ -109,11 +110,11 @@ fn the_workflow_in_a_plan_gives_the_same_plan() {
     ] {
         for file in std::fs::read_dir(Path::new("workflows").join(folder)).expect("a folder") {
             let file = file.expect("an entry").path();
-            for plan in plans(&file, &request(&[]))
+            for plan in plan_workflow_file(&file, &request(&[]))
                 .unwrap_or_else(|problems| panic!("{problems}"))
                 .plans
             {
-                let again = plans_of_text(&file, &plan.workflow.to_string(), &request(&[]))
+                let again = plan_workflow_text(&file, &plan.workflow.to_string(), &request(&[]))
                     .unwrap_or_else(|problems| panic!("{problems}"));
                 // as JSON, where the order of a map's keys does not count
                 assert_eq!(again.plans[0].workflow, plan.workflow, "{}", file.display());
@@ -218,7 +219,7 @@ fn one_file_may_be_imported_twice_but_its_tasks_need_names_of_their_own() {
         "version: 2\ntasks: [{import: part.yaml}, {import: ./part.yaml}]\n",
     )
     .expect("written");
-    let names: Vec<String> = plans(&main, &request(&[]))
+    let names: Vec<String> = plan_workflow_file(&main, &request(&[]))
         .unwrap_or_else(|problems| panic!("{problems}"))
         .plans[0]
         .tasks
@@ -277,7 +278,7 @@ fn mangled_files_are_planned_or_refused() {
                 _ => drop(text.drain(at..).next()),
             }
         }
-        if let Err(problems) = plans_of_text(Path::new("x.yaml"), &text, &request(&[])) {
+        if let Err(problems) = plan_workflow_text(Path::new("x.yaml"), &text, &request(&[])) {
             assert!(problems.count() > 0 && !problems.to_string().is_empty());
         }
     }
@@ -319,7 +320,7 @@ fn imports_that_multiply_are_refused_once() {
             format!("version: {version}\ntasks: [{{name: a, cmd: 'true'}}]\n"),
         )
         .expect("written");
-        let message = plans(&at(0), &request(&[]))
+        let message = plan_workflow_file(&at(0), &request(&[]))
             .expect_err("it would be sixteen million tasks")
             .to_string();
         assert_eq!(

@@ -6,7 +6,7 @@ use etcd_client::{Certificate, ConnectOptions, GetOptions, Identity, ResponseHea
 
 use super::credentials::Credentials;
 use super::error::EtcdError;
-use crate::event::upstream::etcd::Failure;
+use crate::event::upstream::etcd::CallFailure;
 use crate::event::{MemberId, MemberStatus, Notice};
 use crate::sys::wait::timeout;
 
@@ -25,7 +25,7 @@ impl EtcdClient {
     /// Prepares a connection to `IP:PORT`; nothing is sent yet.
     ///
     /// # Errors
-    /// [`Failure::NotSent`] when the credentials are unusable.
+    /// [`CallFailure::NotSent`] when the credentials are unusable.
     pub(in crate::agent) async fn new(
         address: &str,
         credentials: &Credentials,
@@ -50,7 +50,7 @@ impl EtcdClient {
                 operation: "prepare a connection",
                 endpoint,
                 message: error.to_string(),
-                failure: Failure::NotSent,
+                failure: CallFailure::NotSent,
             }),
         }
     }
@@ -62,12 +62,12 @@ impl EtcdClient {
 
         Ok(MemberStatus {
             id: MemberId(header.map_or(0, ResponseHeader::member_id)),
-            cluster: MemberId(header.map_or(0, ResponseHeader::cluster_id)),
+            cluster_id: MemberId(header.map_or(0, ResponseHeader::cluster_id)),
             leader: MemberId(status.leader()),
             term: status.raft_term(),
-            index: status.raft_index(),
+            raft_index: status.raft_index(),
             db_size: u64::try_from(status.db_size()).unwrap_or(0),
-            learner: status.is_learner(),
+            is_learner: status.is_learner(),
             version: status.version().to_owned(),
             errors: status.errors().to_vec(),
         })
@@ -77,7 +77,7 @@ impl EtcdClient {
     /// before the call.
     ///
     /// # Errors
-    /// [`Failure::Refused`] from a learner, and for a revision that has been compacted.
+    /// [`CallFailure::Refused`] from a learner, and for a revision that has been compacted.
     pub(in crate::agent) async fn data_hash(
         &self,
         revision: Option<u64>,
@@ -93,7 +93,7 @@ impl EtcdClient {
         Ok(Notice::DataHash {
             member: MemberId(response.header().map_or(0, ResponseHeader::member_id)),
             revision: u64::try_from(revision).unwrap_or(0),
-            compacted: u64::try_from(response.compact_version()).unwrap_or(0),
+            compact_revision: u64::try_from(response.compact_version()).unwrap_or(0),
             hash: response.hash(),
         })
     }

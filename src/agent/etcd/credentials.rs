@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::agent::file_error::{FileError, read_file};
-use crate::agent::pki::{Authority, Leaf, PkiError, Usage};
+use crate::agent::pki::{Authority, CertificateSpec, KeyUsage, PkiError};
 
 /// The common name in the client's certificate, which appears in etcd's log.
 const CLIENT_NAME: &str = "joinder";
@@ -52,14 +52,15 @@ impl Credentials {
             return Ok(Self { ca, cert, key });
         }
 
-        let authority = Authority::read(&String::from_utf8_lossy(&ca), &key).map_err(|source| {
-            CredentialsError::UnusableAuthority {
-                key_path: access.key.clone(),
-                source,
-            }
-        })?;
+        let authority =
+            Authority::from_pem(&String::from_utf8_lossy(&ca), &key).map_err(|source| {
+                CredentialsError::UnusableAuthority {
+                    key_path: access.key.clone(),
+                    source,
+                }
+            })?;
         let issued = authority
-            .issue(&Leaf::new(CLIENT_NAME, Usage::Client))
+            .issue(&CertificateSpec::new(CLIENT_NAME, KeyUsage::Client))
             .map_err(CredentialsError::Issue)?;
         Ok(Self {
             ca,

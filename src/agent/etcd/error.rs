@@ -4,7 +4,7 @@ use std::error::Error as _;
 
 use thiserror::Error;
 
-use crate::event::upstream::etcd::Failure;
+use crate::event::upstream::etcd::CallFailure;
 
 /// Messages of the transport (tonic 0.14, rustls 0.23) if no connection was made.
 const NOT_CONNECTED_MESSAGES: [&str; 3] = ["Connection refused", "certificate", "HandshakeFailure"];
@@ -18,7 +18,7 @@ pub(in crate::agent) struct EtcdError {
     /// From etcd or from the transport.
     pub(super) message: String,
     /// Says whether the call may have taken effect.
-    pub(in crate::agent) failure: Failure,
+    pub(in crate::agent) failure: CallFailure,
 }
 
 impl EtcdError {
@@ -27,10 +27,10 @@ impl EtcdError {
         let failure = match error {
             // a status that the client itself has made, and not etcd, has a source
             etcd_client::Error::GRpcStatus(status) if status.source().is_none() => {
-                Failure::refused(status.code().into(), &message)
+                CallFailure::from_refusal(status.code().into(), &message)
             }
-            _ if is_not_connected(&message) => Failure::NotSent,
-            _ => Failure::NoAnswer,
+            _ if is_not_connected(&message) => CallFailure::NotSent,
+            _ => CallFailure::NoAnswer,
         };
 
         Self {
@@ -46,7 +46,7 @@ impl EtcdError {
             operation,
             endpoint: endpoint.to_owned(),
             message: "no answer in time".into(),
-            failure: Failure::NoAnswer,
+            failure: CallFailure::NoAnswer,
         }
     }
 }
@@ -75,7 +75,7 @@ fn message_with_causes(error: &etcd_client::Error) -> String {
 mod tests {
     use super::*;
 
-    fn classify(message: &str) -> Failure {
+    fn classify(message: &str) -> CallFailure {
         let error = etcd_client::Error::IoError(std::io::Error::other(message.to_owned()));
         EtcdError::new("put a key", "", &error).failure
     }
@@ -84,11 +84,11 @@ mod tests {
     fn only_a_call_without_a_connection_has_certainly_changed_nothing() {
         assert_eq!(
             classify("transport error: connection reset by peer"),
-            Failure::NoAnswer
+            CallFailure::NoAnswer
         );
         assert_eq!(
             classify("transport error: tcp connect error: Connection refused (os error 111)"),
-            Failure::NotSent
+            CallFailure::NotSent
         );
     }
 }

@@ -100,6 +100,6 @@ fn convert_member(member: &etcd_client::Member) -> Member {
         id: MemberId(member.id()),
         name: member.name().to_owned(),
         peer_urls: member.peer_urls().to_vec(),
-        learner: member.is_learner(),
+        is_learner: member.is_learner(),
     }
 }

@@ -22,8 +22,13 @@ pub(in crate::agent) fn parse_metrics(text: &str) -> EtcdMetrics {
                     peer_connections.insert(peer, line.value);
                 }
             }
-            metric::PEER_SENT => metrics.peer_sent += line.count(),
-            metric::PEER_RECEIVED => metrics.peer_received += line.count(),
+            metric::PEER_SENT => {
+                metrics.peer_sent_bytes = metrics.peer_sent_bytes.saturating_add(line.count())
+            }
+            metric::PEER_RECEIVED => {
+                metrics.peer_received_bytes =
+                    metrics.peer_received_bytes.saturating_add(line.count())
+            }
             metric::DB_SIZE => metrics.db_size = line.count(),
             LEADER_CHANGES => metrics.leader_changes = line.count(),
             PROPOSALS => metrics.proposals = line.count(),
@@ -135,7 +140,7 @@ mod tests {
         let metrics = parse_metrics(REAL_METRICS);
         assert_eq!(metrics.active_peers, [MemberId(0xc5fb_9a23_95c2_a7a1)]);
         assert_eq!(
-            (metrics.peer_sent, metrics.peer_received),
+            (metrics.peer_sent_bytes, metrics.peer_received_bytes),
             (1_425_322, 3_080)
         );
         assert_eq!((metrics.fsyncs, metrics.fsync_p99), (588, Some(0.032)));

@@ -20,7 +20,7 @@ use super::{InspectError, files, retry};
 use crate::agent::api_access::{ADMIN_CONF, ApiAccess};
 use crate::agent::etcd::EtcdAccess;
 use crate::agent::tls;
-use crate::event::inspection::{AdvertisedUrl, File, Neighbour, SHARED_KEYS, Service};
+use crate::event::inspection::{AdvertisedUrl, InspectedFile, NeighbourView, SHARED_KEYS, Service};
 use crate::sys::resolve::resolve;
 
 /// kubeadm finds etcd and the API servers by these annotations of their pods, in later joins, upgrades and resets.
@@ -31,7 +31,7 @@ const API_SERVER_ANNOTATION: &str =
 /// The URLs of this node: those of its member in etcd's member list, and those in its manifests.
 pub(super) fn collect_urls(
     member_urls: Vec<String>,
-    files: &BTreeMap<String, File>,
+    files: &BTreeMap<String, InspectedFile>,
 ) -> BTreeSet<AdvertisedUrl> {
     let mut urls: BTreeSet<_> = member_urls.into_iter().map(etcd_url).collect();
 
@@ -90,7 +90,7 @@ pub(in crate::agent) async fn reach_neighbour(
     urls: &BTreeSet<AdvertisedUrl>,
     etcd: &EtcdAccess,
     retry_for: Duration,
-) -> Result<Neighbour, InspectError> {
+) -> Result<NeighbourView, InspectError> {
     let mut probes = Vec::new();
     for AdvertisedUrl { service, url } in urls {
         let tls = client_config(*service, etcd)?;
@@ -110,7 +110,7 @@ pub(in crate::agent) async fn reach_neighbour(
             shared_keys.insert(path.to_owned(), file.content.public_keys());
         }
     }
-    Ok(Neighbour {
+    Ok(NeighbourView {
         reached,
         shared_keys,
     })

@@ -66,7 +66,7 @@ fn describe_certificate(
             .pop_first()
             .unwrap_or_default(),
         organizations: attribute_texts(subject.iter_organization()),
-        names: BTreeSet::new(),
+        alt_names: BTreeSet::new(),
         usages: BTreeSet::new(),
         key_type: key_type(certificate),
         public_key: fingerprint(certificate.public_key().raw),
@@ -102,7 +102,7 @@ fn add_extension(certificate: &mut Certificate, extension: &ParsedExtension<'_>)
         }
         ParsedExtension::SubjectAlternativeName(alternatives) => {
             let names = alternatives.general_names.iter().filter_map(describe_name);
-            certificate.names.extend(names);
+            certificate.alt_names.extend(names);
         }
         ParsedExtension::SubjectKeyIdentifier(id) => certificate.key_id = Some(fingerprint(id.0)),
         ParsedExtension::AuthorityKeyIdentifier(authority) => {

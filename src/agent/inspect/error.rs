@@ -60,6 +60,6 @@ impl InspectError {
 
 impl From<InspectError> for NotCollected {
     fn from(error: InspectError) -> Self {
-        Self::because(error)
+        Self::from_error(error)
     }
 }

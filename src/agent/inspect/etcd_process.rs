@@ -123,7 +123,7 @@ fn locate_file(
 
     Some(StoredFile {
         path: path.display().to_string(),
-        on_node: node_path.map(|path| path.display().to_string()),
+        node_path: node_path.map(|path| path.display().to_string()),
         file_system: mount.fs_type.clone(),
     })
 }
@@ -206,14 +206,14 @@ mod tests {
         let path = Path::new("/data/member/snap/db");
         let file = locate_file(path, &in_container, &on_node).expect("in a mount");
         assert_eq!(
-            file.on_node.as_deref(),
+            file.node_path.as_deref(),
             Some("/var/lib/etcd/member/snap/db")
         );
         assert_eq!(file.file_system, "ext4");
 
         let path = Path::new("/database/member/snap/db");
         let file = locate_file(path, &in_container, &on_node).expect("in a mount");
-        assert_eq!(file.on_node, None);
+        assert_eq!(file.node_path, None);
         assert_eq!(file.file_system, "overlay");
     }
 }

@@ -11,18 +11,24 @@ use serde_json::{Value, json};
 
 use super::certificate::{fingerprint_private_key, fingerprint_public_key, parse_certificates};
 use super::{InspectError, kubeconfig};
-use crate::event::inspection::{Content, File, KUBELET_CONFIGS, KUBELET_FLAGS, MANIFESTS};
+use crate::event::inspection::{
+    FileContent, InspectedFile, KUBELET_CONFIGS, KUBELET_FLAGS, MANIFESTS_DIR,
+};
 
 const KUBECONFIG_FOLDER: &str = "/etc/kubernetes";
 /// Folders in which everything is kubeadm's business.
-const KUBEADM_FOLDERS: [&str; 3] = [MANIFESTS, "/etc/kubernetes/pki", "/etc/kubernetes/pki/etcd"];
+const KUBEADM_FOLDERS: [&str; 3] = [
+    MANIFESTS_DIR,
+    "/etc/kubernetes/pki",
+    "/etc/kubernetes/pki/etcd",
+];
 /// The volume of etcd's manifest that holds the data.
 const ETCD_VOLUME: &str = "etcd-data";
 
 /// Reads all that exist, by path.
 pub(super) fn read_kubeadm_files(
     kubeadm_start: Timestamp,
-) -> Result<BTreeMap<String, File>, InspectError> {
+) -> Result<BTreeMap<String, InspectedFile>, InspectError> {
     let mut files = BTreeMap::new();
     for path in list_kubeadm_paths()? {
         if let Some(file) = read_entry(&path, kubeadm_start)? {
@@ -56,7 +62,7 @@ fn list_kubeadm_paths() -> Result<Vec<String>, InspectError> {
 pub(super) fn read_entry(
     path: &str,
     kubeadm_start: Timestamp,
-) -> Result<Option<File>, InspectError> {
+) -> Result<Option<InspectedFile>, InspectError> {
     let metadata = match fs::metadata(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
         result => result.map_err(InspectError::reading(path))?,
@@ -64,14 +70,14 @@ pub(super) fn read_entry(
     let written = written_at(&metadata);
 
     let content = if metadata.is_dir() {
-        Content::Folder
+        FileContent::Folder
     } else {
         let bytes = fs::read(path).map_err(InspectError::reading(path))?;
         parse_content(path, &bytes, written)
-            .unwrap_or_else(|error| Content::Invalid(first_line(&error)))
+            .unwrap_or_else(|error| FileContent::Invalid(first_line(&error)))
     };
 
-    Ok(Some(File {
+    Ok(Some(InspectedFile {
         mode: metadata.mode() & 0o7777,
         owner: format!("{}:{}", metadata.uid(), metadata.gid()),
         is_new: written >= kubeadm_start,
@@ -102,19 +108,23 @@ fn written_at(metadata: &Metadata) -> Timestamp {
         .unwrap_or_default()
 }
 
-fn parse_content(path: &str, bytes: &[u8], written: Timestamp) -> Result<Content, InspectError> {
+fn parse_content(
+    path: &str,
+    bytes: &[u8],
+    written: Timestamp,
+) -> Result<FileContent, InspectError> {
     let text = String::from_utf8_lossy(bytes);
     if path == KUBELET_FLAGS {
-        return Ok(Content::Document(parse_kubelet_flags(&text)));
+        return Ok(FileContent::Document(parse_kubelet_flags(&text)));
     }
 
     Ok(match extension(path) {
-        "yaml" => Content::Document(serde_saphyr::from_str(&text)?),
-        "conf" => Content::Kubeconfig(Box::new(kubeconfig::parse(&text, written)?)),
-        "crt" => Content::Certificates(parse_certificates(bytes, written)?),
-        "key" => Content::PrivateKey(fingerprint_private_key(bytes)?),
-        "pub" => Content::PublicKey(fingerprint_public_key(bytes)?),
-        _ => Content::Other,
+        "yaml" => FileContent::Document(serde_saphyr::from_str(&text)?),
+        "conf" => FileContent::Kubeconfig(Box::new(kubeconfig::parse(&text, written)?)),
+        "crt" => FileContent::Certificates(parse_certificates(bytes, written)?),
+        "key" => FileContent::PrivateKey(fingerprint_private_key(bytes)?),
+        "pub" => FileContent::PublicKey(fingerprint_public_key(bytes)?),
+        _ => FileContent::Other,
     })
 }
 
@@ -139,14 +149,17 @@ fn parse_kubelet_flags(text: &str) -> Value {
 }
 
 /// The manifest of a static pod, if it exists and is valid.
-pub(super) fn manifest<'a>(files: &'a BTreeMap<String, File>, pod: &str) -> Option<&'a Value> {
-    match &files.get(&format!("{MANIFESTS}/{pod}.yaml"))?.content {
-        Content::Document(manifest) => Some(manifest),
+pub(super) fn manifest<'a>(
+    files: &'a BTreeMap<String, InspectedFile>,
+    pod: &str,
+) -> Option<&'a Value> {
+    match &files.get(&format!("{MANIFESTS_DIR}/{pod}.yaml"))?.content {
+        FileContent::Document(manifest) => Some(manifest),
         _ => None,
     }
 }
 
-fn etcd_data_folder(files: &BTreeMap<String, File>) -> Option<String> {
+fn etcd_data_folder(files: &BTreeMap<String, InspectedFile>) -> Option<String> {
     let volumes = manifest(files, "etcd")?["spec"]["volumes"].as_array()?;
     let data_volume = volumes
         .iter()
@@ -170,7 +183,7 @@ mod tests {
                 .expect("no error")
                 .expect("a file");
             assert!(
-                matches!(&file.content, Content::Invalid(reason) if !reason.contains("SECRET")),
+                matches!(&file.content, FileContent::Invalid(reason) if !reason.contains("SECRET")),
                 "{name}: {file:?}"
             );
             assert!(file.is_new);

@@ -12,7 +12,7 @@ use super::etcd_process::EtcdProcess;
 use super::inputs::{NodeConfig, kubeadm_version};
 use super::{InspectError, advertised, files, retry};
 use crate::agent::etcd::{Credentials, EtcdAccess, EtcdClient};
-use crate::event::inspection::{File, KubeadmInputs, Probes};
+use crate::event::inspection::{InspectedFile, KubeadmInputs, ProbeResults};
 use crate::event::{Collected, Inspection, NotCollected};
 
 /// Timeout of one call to etcd.
@@ -30,8 +30,7 @@ pub struct InspectOptions {
     pub config: String,
     /// When kubeadm was started.
     #[serde(rename = "since")]
-    // RENAME: kubeadm_start
-    pub since: Timestamp,
+    pub kubeadm_start: Timestamp,
     /// Its etcd member; `None` with an external etcd.
     pub etcd: Option<EtcdAccess>,
     /// Whether to try things too, and not only to read.
@@ -46,7 +45,7 @@ pub(in crate::agent) async fn inspect_node(
 ) -> Result<Inspection, InspectError> {
     let config = NodeConfig::read(&options.config)?;
     let name = config.name().unwrap_or_else(|| options.host_name.clone());
-    let files = files::read_kubeadm_files(options.since)?;
+    let files = files::read_kubeadm_files(options.kubeadm_start)?;
 
     let api_server = ApiServer::new(options.address);
     let cluster = retry(options.retry_for, || {
@@ -78,7 +77,7 @@ pub(in crate::agent) async fn inspect_node(
     Ok(Inspection {
         name,
         address: options.address,
-        inputs,
+        kubeadm_inputs: inputs,
         files,
         node_object,
         etcd_storage,
@@ -90,8 +89,8 @@ pub(in crate::agent) async fn inspect_node(
 async fn run_probes(
     options: &InspectOptions,
     api_server: &ApiServer,
-    files: &BTreeMap<String, File>,
-) -> Option<Probes> {
+    files: &BTreeMap<String, InspectedFile>,
+) -> Option<ProbeResults> {
     if !options.probes {
         return None;
     }
@@ -114,7 +113,7 @@ async fn run_probes(
         Ok(Vec::new())
     };
     let advertised = member_urls.map(|urls| advertised::collect_urls(urls, files));
-    Some(Probes {
+    Some(ProbeResults {
         listeners,
         etcd_write,
         api_write,
@@ -134,7 +133,7 @@ where
     let etcd = options
         .etcd
         .as_ref()
-        .ok_or_else(|| NotCollected::because("etcd is external"))?;
+        .ok_or_else(|| NotCollected::from_error("etcd is external"))?;
     retry(options.retry_for, || attempt(etcd)).await
 }
 

@@ -6,7 +6,7 @@ use tokio::time::{Instant, sleep};
 
 use super::InspectError;
 use crate::event::Collected;
-use crate::sys::wait::extended;
+use crate::sys::wait::extend_by_patience;
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -15,7 +15,7 @@ pub(super) async fn retry<T, F>(limit: Duration, attempt: impl Fn() -> F) -> Col
 where
     F: Future<Output = Result<T, InspectError>>,
 {
-    let deadline = Instant::now() + extended(limit);
+    let deadline = Instant::now() + extend_by_patience(limit);
     loop {
         match attempt().await {
             Err(_) if Instant::now() < deadline => {}

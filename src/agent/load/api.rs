@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::outcome::CallOutcome;
+use super::outcome::FinishedCall;
 use crate::agent::http_client::{ApiClient, Method};
 
 const CONFIG_MAPS_PATH: &str = "/api/v1/namespaces/kube-system/configmaps";
@@ -21,7 +21,7 @@ impl ConfigMapRegister {
     }
 
     /// Creates the `ConfigMap` if it does not exist.
-    pub(super) async fn write(&self, number: u64) -> CallOutcome {
+    pub(super) async fn write(&self, number: u64) -> FinishedCall {
         let object = json!({
             "apiVersion": "v1",
             "kind": "ConfigMap",
@@ -35,30 +35,32 @@ impl ConfigMapRegister {
             .await
         {
             Ok(response) => response,
-            Err(error) if error.may_have_been_sent() => return CallOutcome::unknown(error),
-            Err(error) => return CallOutcome::failed(error),
+            Err(error) if error.may_have_been_sent() => return FinishedCall::unknown(error),
+            Err(error) => return FinishedCall::failed(error),
         };
         match response.status {
-            200 | 201 => CallOutcome::succeeded(None, StoredNumber::parse(&response.body).revision),
+            200 | 201 => {
+                FinishedCall::succeeded(None, StoredNumber::parse(&response.body).revision)
+            }
             // a 4xx was refused before anything was done; a 5xx may come after the write
-            status @ 400..500 => CallOutcome::failed(describe_error(status, &response.body)),
-            status => CallOutcome::unknown(describe_error(status, &response.body)),
+            status @ 400..500 => FinishedCall::failed(describe_error(status, &response.body)),
+            status => FinishedCall::unknown(describe_error(status, &response.body)),
         }
     }
 
-    pub(super) async fn read(&self) -> CallOutcome {
+    pub(super) async fn read(&self) -> FinishedCall {
         let response = match CLIENT.request(Method::Get, &self.path()).await {
             Ok(response) => response,
-            Err(error) => return CallOutcome::failed(error),
+            Err(error) => return FinishedCall::failed(error),
         };
 
         match response.status {
             200 => {
                 let stored = StoredNumber::parse(&response.body);
-                CallOutcome::succeeded(stored.value, stored.revision)
+                FinishedCall::succeeded(stored.value, stored.revision)
             }
-            404 => CallOutcome::succeeded(None, 0),
-            status => CallOutcome::failed(describe_error(status, &response.body)),
+            404 => FinishedCall::succeeded(None, 0),
+            status => FinishedCall::failed(describe_error(status, &response.body)),
         }
     }
 

@@ -8,28 +8,24 @@ use crate::agent::etcd::EtcdAccess;
 
 /// One client's calls.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-// RENAME: LoadSpec
-pub struct Load {
+pub struct LoadSpec {
     /// The client's name, which is reported with each call.
     pub name: String,
     /// The node that it calls; empty if it does not call a certain node.
     pub node: String,
     /// Between the starts of two calls.
     #[serde(rename = "every")]
-    // RENAME: interval
-    pub every: Duration,
+    pub interval: Duration,
     /// The number of its first call.
     #[serde(rename = "from")]
-    // RENAME: first_number
-    pub from: u64,
-    pub client: Client,
+    pub first_number: u64,
+    pub client: LoadClient,
 }
 
 /// What a client does.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "is", rename_all = "kebab-case")]
-// RENAME: LoadClient
-pub enum Client {
+pub enum LoadClient {
     /// Puts numbered values to keys below `prefix`.
     Writer {
         etcd: EtcdAccess,

@@ -7,8 +7,8 @@ use futures_util::stream::{self, StreamExt, TryStreamExt};
 
 use super::etcd::{MemberConnection, MemberError};
 use crate::agent::etcd::{EtcdAccess, EtcdClient, EtcdError};
-use crate::event::write_ids::{REGISTERS, register};
-use crate::event::{ClientCall, Kept, Op};
+use crate::event::write_ids::{REGISTER_COUNT, register_key};
+use crate::event::{CallKind, ClientCall, FinalRead};
 use crate::sys::clock::Stamp;
 
 /// etcd takes requests of up to 1.5 MiB.
@@ -55,7 +55,7 @@ pub(in crate::agent) async fn read_final_state(
     access: &EtcdAccess,
     prefix: &str,
     node: &str,
-) -> Result<Kept, MemberError> {
+) -> Result<FinalRead, MemberError> {
     let member = MemberConnection::new(access, prefix);
     let began = Stamp::now();
 
@@ -64,12 +64,12 @@ pub(in crate::agent) async fn read_final_state(
     let numbers = group_into_ranges(keys.iter().filter_map(|key| key.strip_prefix(prefix)));
 
     let mut registers = Vec::new();
-    for index in 0..REGISTERS {
-        registers.push(read_register(&member, register(index), node).await);
+    for index in 0..REGISTER_COUNT {
+        registers.push(read_register(&member, register_key(index), node).await);
     }
-    Ok(Kept {
+    Ok(FinalRead {
         began,
-        own: numbers,
+        unique_keys: numbers,
         registers,
     })
 }
@@ -81,12 +81,12 @@ async fn read_register(member: &MemberConnection, key: String, node: &str) -> Cl
     ClientCall {
         client: "judge".to_owned(),
         node: node.to_owned(),
-        op: Op::Read,
+        kind: CallKind::Read,
         key,
         value: outcome.value,
         began,
         ended: Stamp::now(),
-        end: outcome.end,
+        outcome: outcome.end,
         revision: outcome.revision,
     }
 }

@@ -7,7 +7,7 @@ use thiserror::Error;
 use tokio::net::TcpStream;
 use tokio::sync::Mutex;
 
-use super::outcome::CallOutcome;
+use super::outcome::FinishedCall;
 use crate::agent::etcd::{Credentials, CredentialsError, EtcdAccess, EtcdClient, EtcdError};
 use crate::event::write_ids;
 use crate::sys::wait::timeout;
@@ -59,46 +59,46 @@ impl MemberConnection {
         }
     }
 
-    pub(super) async fn put(&self, key: &str, value: u64, size: usize) -> CallOutcome {
+    pub(super) async fn put(&self, key: &str, value: u64, size: usize) -> FinishedCall {
         let connection = match self.connect().await {
             Ok(connection) => connection,
-            Err(error) => return CallOutcome::failed(error),
+            Err(error) => return FinishedCall::failed(error),
         };
 
         let key = format!("{}{key}", self.prefix);
         match connection
             .client
-            .put(&key, write_ids::stored(value, size))
+            .put(&key, write_ids::encode_value(value, size))
             .await
         {
-            Ok(revision) => CallOutcome::succeeded(None, revision),
+            Ok(revision) => FinishedCall::succeeded(None, revision),
             Err(error) => {
                 self.close(&connection).await;
-                if error.failure.is_final() {
-                    CallOutcome::failed(error)
+                if error.failure.had_no_effect() {
+                    FinishedCall::failed(error)
                 } else {
-                    CallOutcome::unknown(error)
+                    FinishedCall::unknown(error)
                 }
             }
         }
     }
 
     /// A failed read has no effect, so its outcome is never unknown.
-    pub(super) async fn get(&self, key: &str) -> CallOutcome {
+    pub(super) async fn get(&self, key: &str) -> FinishedCall {
         let connection = match self.connect().await {
             Ok(connection) => connection,
-            Err(error) => return CallOutcome::failed(error),
+            Err(error) => return FinishedCall::failed(error),
         };
 
         let key = format!("{}{key}", self.prefix);
         match connection.client.get(&key).await {
             Ok(read) => {
-                let number = read.value.as_deref().and_then(write_ids::read);
-                CallOutcome::succeeded(number, read.revision)
+                let number = read.value.as_deref().and_then(write_ids::decode_value);
+                FinishedCall::succeeded(number, read.revision)
             }
             Err(error) => {
                 self.close(&connection).await;
-                CallOutcome::failed(error)
+                FinishedCall::failed(error)
             }
         }
     }
@@ -160,7 +160,7 @@ mod tests {
     use tokio::net::TcpListener;
 
     use super::*;
-    use crate::event::CallEnd;
+    use crate::event::CallOutcome;
 
     const PKI_DIR: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/pki");
 
@@ -199,7 +199,7 @@ mod tests {
         let write = member.put("own/cp-1/1", 1, 8).await.end;
 
         assert!(
-            matches!(&write, CallEnd::Failed { why } if why.contains("refused")),
+            matches!(&write, CallOutcome::Failed { reason: why } if why.contains("refused")),
             "{write:?}"
         );
     }
@@ -212,12 +212,12 @@ mod tests {
         let (write, read) = tokio::join!(member.put("own/cp-1/1", 1, 8), member.get("register/0"));
 
         assert!(
-            matches!(write.end, CallEnd::Unknown { .. }),
+            matches!(write.end, CallOutcome::Unknown { .. }),
             "{:?}",
             write.end
         );
         assert!(
-            matches!(read.end, CallEnd::Failed { .. }),
+            matches!(read.end, CallOutcome::Failed { .. }),
             "a read has done nothing: {:?}",
             read.end
         );

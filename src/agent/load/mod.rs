@@ -7,7 +7,7 @@ mod etcd;
 mod outcome;
 mod scheduler;
 
-pub use config::{Client, Load};
+pub use config::{LoadClient, LoadSpec};
 pub(super) use data::{preload, read_final_state};
 pub(super) use etcd::MemberError;
 pub(super) use scheduler::run_client;

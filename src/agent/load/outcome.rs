@@ -2,20 +2,20 @@
 
 use std::fmt::Display;
 
-use crate::event::CallEnd;
+use crate::event::CallOutcome;
 
-pub(super) struct CallOutcome {
-    pub(super) end: CallEnd,
+pub(super) struct FinishedCall {
+    pub(super) end: CallOutcome,
     /// The value that was read.
     pub(super) value: Option<u64>,
     /// The revision in the answer; 0 without one.
     pub(super) revision: u64,
 }
 
-impl CallOutcome {
+impl FinishedCall {
     pub(super) fn succeeded(value: Option<u64>, revision: u64) -> Self {
         Self {
-            end: CallEnd::Ok,
+            end: CallOutcome::Ok,
             value,
             revision,
         }
@@ -24,8 +24,8 @@ impl CallOutcome {
     /// It certainly had no effect.
     pub(super) fn failed(reason: impl Display) -> Self {
         Self {
-            end: CallEnd::Failed {
-                why: reason.to_string(),
+            end: CallOutcome::Failed {
+                reason: reason.to_string(),
             },
             value: None,
             revision: 0,
@@ -35,8 +35,8 @@ impl CallOutcome {
     /// It may have taken effect.
     pub(super) fn unknown(reason: impl Display) -> Self {
         Self {
-            end: CallEnd::Unknown {
-                why: reason.to_string(),
+            end: CallOutcome::Unknown {
+                reason: reason.to_string(),
             },
             value: None,
             revision: 0,

@@ -7,11 +7,11 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use super::api::ConfigMapRegister;
-use super::config::{Client, Load};
+use super::config::{LoadClient, LoadSpec};
 use super::etcd::MemberConnection;
 use crate::agent::protocol::{CallResult, Responder};
-use crate::event::write_ids::{self, IN_FLIGHT};
-use crate::event::{ClientCall, Op};
+use crate::event::write_ids::{self, MAX_CALLS_IN_FLIGHT};
+use crate::event::{CallKind, ClientCall};
 use crate::sys::clock::Stamp;
 
 /// The last free slots for open calls are used slowly, so that there are still new calls while all others hang.
@@ -21,13 +21,13 @@ const RESERVED_SLOT_INTERVAL: Duration = Duration::from_millis(250);
 const CONFIG_MAP_KEY: &str = "config-map";
 
 /// Makes calls at a constant rate forever, and reports each when it has ended.
-pub(in crate::agent) async fn run_client(load: &Load, responder: &Responder) {
+pub(in crate::agent) async fn run_client(load: &LoadSpec, responder: &Responder) {
     let caller = Arc::new(Caller::new(load));
-    let mut ticks = interval(load.every);
+    let mut ticks = interval(load.interval);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
 
     let mut open_calls = JoinSet::new();
-    let mut number = load.from;
+    let mut number = load.first_number;
     let mut last_start = Instant::now();
     loop {
         ticks.tick().await;
@@ -41,14 +41,14 @@ pub(in crate::agent) async fn run_client(load: &Load, responder: &Responder) {
         let responder = responder.clone();
         open_calls.spawn(async move {
             let call = caller.call(number).await;
-            responder.send(CallResult::Called { call });
+            responder.send(CallResult::ClientCall { call });
         });
         number += 1;
     }
 }
 
 fn may_start_call(open_calls: usize, since_last_start: Duration) -> bool {
-    let slots = usize::try_from(IN_FLIGHT).unwrap_or(usize::MAX);
+    let slots = usize::try_from(MAX_CALLS_IN_FLIGHT).unwrap_or(usize::MAX);
     match slots.saturating_sub(open_calls) {
         0 => false,
         1..=RESERVED_SLOTS => since_last_start >= RESERVED_SLOT_INTERVAL,
@@ -74,9 +74,9 @@ enum Role {
 }
 
 impl Caller {
-    fn new(load: &Load) -> Self {
+    fn new(load: &LoadSpec) -> Self {
         let role = match &load.client {
-            Client::Writer {
+            LoadClient::Writer {
                 etcd,
                 prefix,
                 index,
@@ -86,11 +86,15 @@ impl Caller {
                 index: *index,
                 value_size: *value_size,
             },
-            Client::Reader { etcd, prefix } => {
+            LoadClient::Reader { etcd, prefix } => {
                 Role::EtcdReader(MemberConnection::new(etcd, prefix))
             }
-            Client::ApiWriter { config_map } => Role::ApiWriter(ConfigMapRegister::new(config_map)),
-            Client::ApiReader { config_map } => Role::ApiReader(ConfigMapRegister::new(config_map)),
+            LoadClient::ApiWriter { config_map } => {
+                Role::ApiWriter(ConfigMapRegister::new(config_map))
+            }
+            LoadClient::ApiReader { config_map } => {
+                Role::ApiReader(ConfigMapRegister::new(config_map))
+            }
         };
         Self {
             name: load.name.clone(),
@@ -108,12 +112,12 @@ impl Caller {
                 index,
                 value_size,
             } => {
-                let write = write_ids::write(&self.node, *index, number);
+                let write = write_ids::plan_write(&self.node, *index, number);
                 let outcome = member.put(&write.key, write.value, *value_size).await;
                 (write.key, Some(write.value), outcome)
             }
             Role::EtcdReader(member) => {
-                let key = write_ids::register(number);
+                let key = write_ids::register_key(number);
                 let outcome = member.get(&key).await;
                 (key, None, outcome)
             }
@@ -126,19 +130,19 @@ impl Caller {
         };
 
         let op = if written_value.is_some() {
-            Op::Write
+            CallKind::Write
         } else {
-            Op::Read
+            CallKind::Read
         };
         ClientCall {
             client: self.name.clone(),
             node: self.node.clone(),
-            op,
+            kind: op,
             key,
             value: written_value.or(outcome.value),
             began,
             ended: Stamp::now(),
-            end: outcome.end,
+            outcome: outcome.end,
             revision: outcome.revision,
         }
     }

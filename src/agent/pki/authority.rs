@@ -7,7 +7,7 @@ use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, 
 use thiserror::Error;
 
 use super::key::{KeyError, parse_key};
-use super::leaf::{BACKDATING, Leaf, to_date_time};
+use super::leaf::{BACKDATING, CertificateSpec, to_date_time};
 
 const CA_LIFETIME: Duration = Duration::from_hours(24 * 365);
 
@@ -33,8 +33,7 @@ pub struct Authority {
 }
 
 #[derive(Clone, Debug)]
-// RENAME: IssuedCertificate
-pub struct Issued {
+pub struct IssuedCertificate {
     /// In PEM.
     pub cert: String,
     /// The private key, in PKCS#8 PEM.
@@ -43,8 +42,7 @@ pub struct Issued {
 
 impl Authority {
     /// Reads a CA's certificate and key, as kubeadm writes them: `etcd/ca.crt` and `etcd/ca.key`.
-    // RENAME: from_pem
-    pub fn read(cert: &str, key: &[u8]) -> Result<Self, PkiError> {
+    pub fn from_pem(cert: &str, key: &[u8]) -> Result<Self, PkiError> {
         let key = parse_key(key).map_err(PkiError::Key)?;
         let issuer = Issuer::from_ca_cert_pem(cert, key).map_err(PkiError::Authority)?;
         Ok(Self {
@@ -54,8 +52,7 @@ impl Authority {
     }
 
     /// Makes a new CA, valid for a year, and returns its certificate and key too.
-    // RENAME: generate
-    pub fn make(common_name: &str) -> Result<(Self, Issued), PkiError> {
+    pub fn generate(common_name: &str) -> Result<(Self, IssuedCertificate), PkiError> {
         Self::self_signed(common_name).map_err(|source| PkiError::Sign {
             common_name: common_name.to_owned(),
             source,
@@ -71,20 +68,20 @@ impl Authority {
     ///
     /// # Errors
     /// If a certificate cannot contain one of the names.
-    pub fn issue(&self, leaf: &Leaf) -> Result<Issued, PkiError> {
+    pub fn issue(&self, leaf: &CertificateSpec) -> Result<IssuedCertificate, PkiError> {
         self.sign_with_new_key(leaf)
             .map_err(|source| PkiError::Sign {
-                common_name: leaf.name.clone(),
+                common_name: leaf.common_name.clone(),
                 source,
             })
     }
 
-    fn self_signed(common_name: &str) -> Result<(Self, Issued), rcgen::Error> {
+    fn self_signed(common_name: &str) -> Result<(Self, IssuedCertificate), rcgen::Error> {
         let key = KeyPair::generate()?;
         let params = ca_params(common_name);
         let cert = params.self_signed(&key)?.pem();
 
-        let issued = Issued {
+        let issued = IssuedCertificate {
             cert: cert.clone(),
             key: key.serialize_pem(),
         };
@@ -92,10 +89,10 @@ impl Authority {
         Ok((Self { cert, issuer }, issued))
     }
 
-    fn sign_with_new_key(&self, leaf: &Leaf) -> Result<Issued, rcgen::Error> {
+    fn sign_with_new_key(&self, leaf: &CertificateSpec) -> Result<IssuedCertificate, rcgen::Error> {
         let key = KeyPair::generate()?;
         let cert = leaf.params()?.signed_by(&key, &self.issuer)?;
-        Ok(Issued {
+        Ok(IssuedCertificate {
             cert: cert.pem(),
             key: key.serialize_pem(),
         })
@@ -127,7 +124,7 @@ mod tests {
     use x509_parser::prelude::{FromDer, X509Certificate};
 
     use super::*;
-    use crate::agent::pki::Usage;
+    use crate::agent::pki::KeyUsage;
 
     fn read_fixture(name: &str) -> String {
         let path = format!("{}/tests/data/pki/{name}", env!("CARGO_MANIFEST_DIR"));
@@ -161,9 +158,9 @@ mod tests {
             let key = read_fixture(&format!("{kind}.key"));
             assert!(key.contains(heading), "{kind}");
 
-            let authority = Authority::read(&cert, key.as_bytes()).expect(kind);
+            let authority = Authority::from_pem(&cert, key.as_bytes()).expect(kind);
             let issued = authority
-                .issue(&Leaf::new("joinder", Usage::Client))
+                .issue(&CertificateSpec::new("joinder", KeyUsage::Client))
                 .expect(kind);
             assert_signed_by(&issued.cert, &cert);
         }
@@ -171,14 +168,14 @@ mod tests {
 
     #[test]
     fn a_generated_authority_signs_for_names_addresses_and_times() {
-        let (generated, ca) = Authority::make("joinder-etcd").expect("generated");
-        let read_again = Authority::read(&ca.cert, ca.key.as_bytes()).expect("valid PEM");
-        let leaf = Leaf {
+        let (generated, ca) = Authority::generate("joinder-etcd").expect("generated");
+        let read_again = Authority::from_pem(&ca.cert, ca.key.as_bytes()).expect("valid PEM");
+        let leaf = CertificateSpec {
             addresses: vec!["10.0.0.2".parse().expect("an address")],
-            dns: vec!["localhost".into()],
-            from: "2030-01-01T00:00:00Z".parse().expect("a time"),
-            until: "2031-01-01T00:00:00Z".parse().expect("a time"),
-            ..Leaf::new("member", Usage::Both)
+            dns_names: vec!["localhost".into()],
+            not_before: "2030-01-01T00:00:00Z".parse().expect("a time"),
+            not_after: "2031-01-01T00:00:00Z".parse().expect("a time"),
+            ..CertificateSpec::new("member", KeyUsage::ServerAndClient)
         };
 
         for authority in [generated, read_again] {
@@ -188,8 +185,8 @@ mod tests {
             let der = to_der(&issued.cert);
             let (_, cert) = X509Certificate::from_der(&der).expect("DER");
             let validity = cert.validity();
-            assert_eq!(validity.not_before.timestamp(), leaf.from.as_second());
-            assert_eq!(validity.not_after.timestamp(), leaf.until.as_second());
+            assert_eq!(validity.not_before.timestamp(), leaf.not_before.as_second());
+            assert_eq!(validity.not_after.timestamp(), leaf.not_after.as_second());
 
             let names = cert.subject_alternative_name().expect("valid");
             assert_eq!(names.expect("present").value.general_names.len(), 2);
@@ -199,7 +196,7 @@ mod tests {
     #[test]
     fn an_unusable_key_or_certificate_is_named_with_the_supported_formats() {
         let dsa_key = b"-----BEGIN DSA PRIVATE KEY-----\n";
-        let error = Authority::read(&read_fixture("rsa.crt"), dsa_key)
+        let error = Authority::from_pem(&read_fixture("rsa.crt"), dsa_key)
             .err()
             .expect("no usable key");
         assert!(
@@ -207,7 +204,7 @@ mod tests {
             "{error}"
         );
 
-        let result = Authority::read("no certificate", read_fixture("rsa.key").as_bytes());
+        let result = Authority::from_pem("no certificate", read_fixture("rsa.key").as_bytes());
         assert!(matches!(result, Err(PkiError::Authority(_))));
     }
 }

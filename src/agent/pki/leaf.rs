@@ -13,64 +13,57 @@ const DEFAULT_LIFETIME: Duration = Duration::from_hours(24);
 
 /// What a certificate may authenticate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-// RENAME: KeyUsage
-pub enum Usage {
+pub enum KeyUsage {
     Client,
     /// As etcd's members need between each other.
-    // RENAME: ServerAndClient
-    Both,
+    ServerAndClient,
 }
 
 /// A certificate to be signed.
 #[derive(Clone, Debug)]
-// RENAME: CertificateSpec
-pub struct Leaf {
-    // RENAME: common_name
-    pub name: String,
-    // RENAME: dns_names
-    pub dns: Vec<String>,
+pub struct CertificateSpec {
+    pub common_name: String,
+    pub dns_names: Vec<String>,
     pub addresses: Vec<IpAddr>,
-    pub usage: Usage,
-    // RENAME: not_before
-    pub from: Timestamp,
-    // RENAME: not_after
-    pub until: Timestamp,
+    pub usage: KeyUsage,
+    pub not_before: Timestamp,
+    pub not_after: Timestamp,
 }
 
-impl Leaf {
+impl CertificateSpec {
     /// Valid for a day, from five minutes ago, without DNS names and addresses.
-    pub fn new(common_name: &str, usage: Usage) -> Self {
+    pub fn new(common_name: &str, usage: KeyUsage) -> Self {
         let now = Timestamp::now();
         Self {
-            name: common_name.to_owned(),
-            dns: Vec::new(),
+            common_name: common_name.to_owned(),
+            dns_names: Vec::new(),
             addresses: Vec::new(),
             usage,
-            from: now - BACKDATING,
-            until: now + DEFAULT_LIFETIME,
+            not_before: now - BACKDATING,
+            not_after: now + DEFAULT_LIFETIME,
         }
     }
 
     pub(super) fn params(&self) -> Result<CertificateParams, rcgen::Error> {
-        let mut alternative_names = self.dns.clone();
+        let mut alternative_names = self.dns_names.clone();
         alternative_names.extend(self.addresses.iter().map(ToString::to_string));
         let mut params = CertificateParams::new(alternative_names)?;
         params
             .distinguished_name
-            .push(DnType::CommonName, self.name.as_str());
+            .push(DnType::CommonName, self.common_name.as_str());
 
         params.key_usages = vec![
             KeyUsagePurpose::DigitalSignature,
             KeyUsagePurpose::KeyEncipherment,
         ];
         params.extended_key_usages = match self.usage {
-            Usage::Client => vec![ClientAuth],
-            Usage::Both => vec![ServerAuth, ClientAuth],
+            KeyUsage::Client => vec![ClientAuth],
+            KeyUsage::ServerAndClient => vec![ServerAuth, ClientAuth],
         };
         params.use_authority_key_identifier_extension = true;
 
-        params.not_before = to_date_time(self.from);
-        params.not_after = to_date_time(self.until);
+        params.not_before = to_date_time(self.not_before);
+        params.not_after = to_date_time(self.not_after);
         Ok(params)
     }
 }

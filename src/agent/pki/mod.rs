@@ -5,7 +5,7 @@ mod authority;
 mod key;
 mod leaf;
 
-pub use authority::{Authority, Issued, PkiError};
+pub use authority::{Authority, IssuedCertificate, PkiError};
 pub use key::KeyError;
 pub(super) use key::parse_key;
-pub use leaf::{Leaf, Usage};
+pub use leaf::{CertificateSpec, KeyUsage};

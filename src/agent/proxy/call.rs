@@ -12,7 +12,7 @@ use http::Request;
 use tokio::time::sleep;
 
 use super::body::read_body;
-use super::fault_rules::{Act, ActiveFault, FaultRules, Side};
+use super::fault_rules::{ActiveFault, CallAction, CallStage, FaultRules};
 use super::forward::{BufferedResponse, Outcome, forward_streaming};
 use super::grpc::{method_name, unavailable_response};
 use crate::agent::protocol::CallResult;
@@ -56,11 +56,11 @@ pub(super) async fn handle_call(
         endpoint: call.context.endpoint,
         began,
         ended: Stamp::now(),
-        answered: outcome.code,
-        said: outcome.message,
-        disturbed: call.fault_effect,
+        status_code: outcome.code,
+        message: outcome.message,
+        disturbance: call.fault_effect,
     };
-    (call.context.publish)(CallResult::Proxied { call: record });
+    (call.context.publish)(CallResult::ProxiedCall { call: record });
 
     if outcome.is_connection_broken {
         Some(call.respond)
@@ -85,7 +85,7 @@ impl ProxiedCall {
             etcd,
             ..
         } = &self.context;
-        let request_faults = faults.count_call(&self.method, endpoint, Side::Request);
+        let request_faults = faults.count_call(&self.method, endpoint, CallStage::Request);
 
         if request_faults.is_empty() && !faults.may_change_answer(&self.method, endpoint) {
             forward_streaming(request, &mut self.respond, etcd.clone()).await
@@ -100,12 +100,16 @@ impl ProxiedCall {
         request: Request<RecvStream>,
         request_faults: &[ActiveFault],
     ) -> Outcome {
-        if let Some(fault) = find_fault(request_faults, Act::Refuse) {
+        if let Some(fault) = find_fault(request_faults, CallAction::Refuse) {
             self.refuse(request, fault).await;
             return Outcome::not_forwarded("etcd did not see it");
         }
         for fault in request_faults {
-            if fault.action() == (Act::Hold { at: Side::Request }) {
+            if fault.action()
+                == (CallAction::Hold {
+                    stage: CallStage::Request,
+                })
+            {
                 self.hold_request(fault).await;
                 if self.has_kubeadm_given_up().await {
                     return Outcome::not_forwarded("etcd did not see it: kubeadm had given up");
@@ -121,18 +125,22 @@ impl ProxiedCall {
         };
         let outcome = response.outcome();
         for fault in request_faults {
-            if let Act::Delay { by: millis } = fault.action() {
+            if let CallAction::Delay { millis } = fault.action() {
                 self.delay_answer(fault, millis, &outcome).await;
             }
         }
 
         let answer_faults = self.count_answer(&outcome);
         for fault in &answer_faults {
-            if fault.action() == (Act::Hold { at: Side::Answer }) {
+            if fault.action()
+                == (CallAction::Hold {
+                    stage: CallStage::Answer,
+                })
+            {
                 self.hold_answer(fault, &outcome).await;
             }
         }
-        if let Some(fault) = find_fault(&answer_faults, Act::DropAnswer) {
+        if let Some(fault) = find_fault(&answer_faults, CallAction::DropAnswer) {
             self.drop_answer(fault, &outcome).await;
             return outcome;
         }
@@ -151,7 +159,7 @@ impl ProxiedCall {
         let CallContext {
             endpoint, faults, ..
         } = &self.context;
-        faults.count_call(&self.method, endpoint, Side::Answer)
+        faults.count_call(&self.method, endpoint, CallStage::Answer)
     }
 
     async fn refuse(&mut self, request: Request<RecvStream>, fault: &ActiveFault) {
@@ -225,10 +233,10 @@ impl ProxiedCall {
     }
 
     fn publish_fault(&self, fault: &ActiveFault, description: String) {
-        (self.context.publish)(CallResult::Disturbed {
+        (self.context.publish)(CallResult::FaultApplied {
             key: fault.key().to_owned(),
-            how: description,
-            held: matches!(fault.action(), Act::Hold { .. }),
+            description,
+            held: matches!(fault.action(), CallAction::Hold { .. }),
         });
     }
 
@@ -237,6 +245,6 @@ impl ProxiedCall {
     }
 }
 
-fn find_fault(faults: &[ActiveFault], action: Act) -> Option<&ActiveFault> {
+fn find_fault(faults: &[ActiveFault], action: CallAction) -> Option<&ActiveFault> {
     faults.iter().find(|fault| fault.action() == action)
 }

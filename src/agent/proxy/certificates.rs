@@ -8,7 +8,7 @@ use rustls::{ClientConfig, ServerConfig};
 use thiserror::Error;
 
 use crate::agent::file_error::{FileError, read_file};
-use crate::agent::pki::{Authority, Issued, Leaf, PkiError, Usage};
+use crate::agent::pki::{Authority, CertificateSpec, IssuedCertificate, KeyUsage, PkiError};
 use crate::agent::tls::{self, Identity, TlsError};
 
 const COMMON_NAME: &str = "joinder-proxy";
@@ -37,14 +37,14 @@ impl ProxyTls {
     pub(super) fn issue(ca_dir: &Path, member_address: Ipv4Addr) -> Result<Self, CertificateError> {
         let ca = read_file(ca_dir.join("ca.crt"))?;
         let ca_key = read_file(ca_dir.join("ca.key"))?;
-        let authority = Authority::read(&String::from_utf8_lossy(&ca), &ca_key)?;
+        let authority = Authority::from_pem(&String::from_utf8_lossy(&ca), &ca_key)?;
 
         // Go sends no server name when it connects to an address, so each address needs its own certificate
-        let member = authority.issue(&Leaf {
+        let member = authority.issue(&CertificateSpec {
             addresses: vec![member_address.into()],
-            ..Leaf::new(COMMON_NAME, Usage::Both)
+            ..CertificateSpec::new(COMMON_NAME, KeyUsage::ServerAndClient)
         })?;
-        let client = authority.issue(&Leaf::new(COMMON_NAME, Usage::Client))?;
+        let client = authority.issue(&CertificateSpec::new(COMMON_NAME, KeyUsage::Client))?;
 
         Ok(Self {
             as_member: Arc::new(server_config(&member)?),
@@ -53,7 +53,7 @@ impl ProxyTls {
     }
 }
 
-fn server_config(issued: &Issued) -> Result<ServerConfig, TlsError> {
+fn server_config(issued: &IssuedCertificate) -> Result<ServerConfig, TlsError> {
     let identity = Identity::from_pem(issued.cert.as_bytes(), issued.key.as_bytes())?;
     // no client authentication: etcd decides who may connect
     let mut config = ServerConfig::builder()
@@ -63,7 +63,7 @@ fn server_config(issued: &Issued) -> Result<ServerConfig, TlsError> {
     Ok(config)
 }
 
-fn client_config(ca: &[u8], issued: &Issued) -> Result<ClientConfig, TlsError> {
+fn client_config(ca: &[u8], issued: &IssuedCertificate) -> Result<ClientConfig, TlsError> {
     let mut config = tls::authenticated_client(ca, issued.cert.as_bytes(), issued.key.as_bytes())?;
     config.alpn_protocols = vec![HTTP2_PROTOCOL.to_vec()];
     Ok(config)

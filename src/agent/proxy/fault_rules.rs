@@ -10,8 +10,7 @@ use crate::sys::lock;
 
 /// A fault for some calls.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-// RENAME: CallFault
-pub struct Disturb {
+pub struct CallFault {
     /// Unique in this proxy.
     pub key: String,
     /// The fault's name in the workflow.
@@ -25,11 +24,10 @@ pub struct Disturb {
     /// How many calls are changed, including the first.
     pub times: u32,
     #[serde(rename = "act")]
-    // RENAME: action
-    pub act: Act,
+    pub action: CallAction,
 }
 
-impl Disturb {
+impl CallFault {
     fn matches(&self, method: &str, endpoint: &str) -> bool {
         let matches_endpoint =
             self.endpoints.is_empty() || self.endpoints.iter().any(|listed| listed == endpoint);
@@ -45,33 +43,30 @@ impl Disturb {
 /// What happens to a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "act", rename_all = "kebab-case")]
-// RENAME: CallAction
-pub enum Act {
+pub enum CallAction {
     /// etcd executes it, and the answer is dropped: kubeadm waits until it gives up.
     DropAnswer,
     /// etcd's answer is delayed.
     Delay {
         #[serde(rename = "by")]
-        // RENAME: millis
-        by: u64,
+        millis: u64,
     },
     /// etcd does not receive it; kubeadm gets gRPC's error `Unavailable`.
     Refuse,
     /// It is held until the fault ends.
     Hold {
         #[serde(rename = "at")]
-        // RENAME: stage
-        at: Side,
+        stage: CallStage,
     },
 }
 
-impl Act {
+impl CallAction {
     /// When a call is counted for a fault with this action.
-    fn counting_stage(self) -> Side {
+    fn counting_stage(self) -> CallStage {
         match self {
-            Self::DropAnswer => Side::Answer,
-            Self::Delay { .. } | Self::Refuse => Side::Request,
-            Self::Hold { at: stage } => stage,
+            Self::DropAnswer => CallStage::Answer,
+            Self::Delay { .. } | Self::Refuse => CallStage::Request,
+            Self::Hold { stage } => stage,
         }
     }
 }
@@ -80,8 +75,7 @@ impl Act {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 #[schemars(rename = "Side")]
-// RENAME: CallStage
-pub enum Side {
+pub enum CallStage {
     /// Before etcd sees it.
     Request,
     /// When etcd has answered.
@@ -90,7 +84,7 @@ pub enum Side {
 
 #[derive(Clone)]
 pub(super) struct ActiveFault {
-    fault: Disturb,
+    fault: CallFault,
     matching_calls: u32,
     /// Cancelled when the fault ends.
     pub(super) removed: CancellationToken,
@@ -105,11 +99,11 @@ impl ActiveFault {
         &self.fault.id
     }
 
-    pub(super) fn action(&self) -> Act {
-        self.fault.act
+    pub(super) fn action(&self) -> CallAction {
+        self.fault.action
     }
 
-    fn counts(&self, method: &str, endpoint: &str, stage: Side) -> bool {
+    fn counts(&self, method: &str, endpoint: &str, stage: CallStage) -> bool {
         self.action().counting_stage() == stage && self.fault.matches(method, endpoint)
     }
 }
@@ -119,7 +113,7 @@ impl ActiveFault {
 pub(in crate::agent) struct FaultRules(Arc<Mutex<Vec<ActiveFault>>>);
 
 impl FaultRules {
-    pub(in crate::agent) fn add(&self, fault: Disturb) {
+    pub(in crate::agent) fn add(&self, fault: CallFault) {
         lock(&self.0).push(ActiveFault {
             fault,
             matching_calls: 0,
@@ -145,11 +139,16 @@ impl FaultRules {
     pub(super) fn may_change_answer(&self, method: &str, endpoint: &str) -> bool {
         lock(&self.0)
             .iter()
-            .any(|active| active.counts(method, endpoint, Side::Answer))
+            .any(|active| active.counts(method, endpoint, CallStage::Answer))
     }
 
     /// Counts a call at this stage, and returns the faults that apply to it. Count an answer only if etcd has executed the call.
-    pub(super) fn count_call(&self, method: &str, endpoint: &str, stage: Side) -> Vec<ActiveFault> {
+    pub(super) fn count_call(
+        &self,
+        method: &str,
+        endpoint: &str,
+        stage: CallStage,
+    ) -> Vec<ActiveFault> {
         let mut applying = Vec::new();
         for active in lock(&self.0).iter_mut() {
             if !active.counts(method, endpoint, stage) {
@@ -169,15 +168,15 @@ impl FaultRules {
 mod tests {
     use super::*;
 
-    fn refuse_member_add(name: &str, nth: u32, times: u32, endpoints: &[&str]) -> Disturb {
-        Disturb {
+    fn refuse_member_add(name: &str, nth: u32, times: u32, endpoints: &[&str]) -> CallFault {
+        CallFault {
             key: name.into(),
             id: name.into(),
             method: "MemberAdd".into(),
             endpoints: endpoints.iter().map(ToString::to_string).collect(),
             nth,
             times,
-            act: Act::Refuse,
+            action: CallAction::Refuse,
         }
     }
 
@@ -194,7 +193,7 @@ mod tests {
             ("MemberAdd", "b:2379", vec!["second"]),
             ("MemberAdd", "b:2379", vec![]),
         ] {
-            let applying = rules.count_call(method, endpoint, Side::Request);
+            let applying = rules.count_call(method, endpoint, CallStage::Request);
             let names: Vec<&str> = applying.iter().map(ActiveFault::name).collect();
             assert_eq!(names, expected, "{method} to {endpoint}");
         }
@@ -204,13 +203,13 @@ mod tests {
     fn a_removed_fault_releases_its_calls_and_changes_no_more() {
         let rules = FaultRules::default();
         rules.add(refuse_member_add("held", 1, 5, &[]));
-        let before = rules.count_call("MemberAdd", "a:2379", Side::Request);
+        let before = rules.count_call("MemberAdd", "a:2379", CallStage::Request);
         assert!(!before[0].removed.is_cancelled());
 
         rules.remove("held");
 
         assert!(before[0].removed.is_cancelled());
-        let after = rules.count_call("MemberAdd", "a:2379", Side::Request);
+        let after = rules.count_call("MemberAdd", "a:2379", CallStage::Request);
         assert!(after.is_empty());
     }
 }

@@ -8,7 +8,7 @@ use tokio::time::sleep;
 
 use super::call::Publisher;
 use super::connection::forward_calls;
-use super::fault_rules::{Act, Disturb, FaultRules, Side};
+use super::fault_rules::{CallAction, CallFault, CallStage, FaultRules};
 use crate::sys::wait::timeout;
 
 const CLIENT_PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
@@ -18,12 +18,16 @@ const ANSWER_DELAY: Duration = Duration::from_secs(1);
 const CLOSE_DELAY: Duration = Duration::from_secs(5);
 const PROXY_TIMEOUT: Duration = Duration::from_mins(10);
 
-const FAULTS: [Act; 5] = [
-    Act::DropAnswer,
-    Act::Refuse,
-    Act::Delay { by: 500 },
-    Act::Hold { at: Side::Request },
-    Act::Hold { at: Side::Answer },
+const FAULTS: [CallAction; 5] = [
+    CallAction::DropAnswer,
+    CallAction::Refuse,
+    CallAction::Delay { millis: 500 },
+    CallAction::Hold {
+        stage: CallStage::Request,
+    },
+    CallAction::Hold {
+        stage: CallStage::Answer,
+    },
 ];
 
 /// The first byte selects a fault, and the second says how many of the others are from kubeadm. The rest is from etcd.
@@ -63,17 +67,17 @@ pub(crate) fn check_proxy_frames(input: &[u8]) {
     assert!(ended.is_ok(), "the proxy outlives both connections");
 }
 
-fn rules_with(fault: Option<Act>) -> FaultRules {
+fn rules_with(fault: Option<CallAction>) -> FaultRules {
     let rules = FaultRules::default();
     if let Some(action) = fault {
-        rules.add(Disturb {
+        rules.add(CallFault {
             key: "f".into(),
             id: "f".into(),
             method: "MemberAdd".into(),
             endpoints: Vec::new(),
             nth: 1,
             times: 1,
-            act: action,
+            action,
         });
     }
     rules

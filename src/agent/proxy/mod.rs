@@ -20,7 +20,7 @@ mod tests;
 
 pub(super) use body::read_body;
 pub(super) use fault_rules::FaultRules;
-pub use fault_rules::{Act, Disturb, Side};
+pub use fault_rules::{CallAction, CallFault, CallStage};
 pub(super) use grpc::GrpcStatus;
 pub(super) use redirect::BYPASS_MARK;
 pub(super) use serve::{ProxyError, serve};

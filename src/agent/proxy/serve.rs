@@ -68,7 +68,7 @@ pub(in crate::agent) async fn serve(
         .map_err(ProxyError::Listen)?;
     let port = listener.local_addr().map_err(ProxyError::Listen)?.port();
     redirect::install(port).await?;
-    publish(CallResult::Proxying { port });
+    publish(CallResult::ProxyStarted { port });
 
     let proxy = Proxy {
         ca_dir: ETCD_CA_DIR.into(),
@@ -115,9 +115,9 @@ impl Proxy {
         };
 
         if let Err(error) = self.forward_to_member(kubeadm, member).await {
-            (self.publish)(CallResult::Unproxied {
+            (self.publish)(CallResult::ProxyConnectionFailed {
                 endpoint: member.to_string(),
-                why: error.to_string(),
+                reason: error.to_string(),
             });
         }
     }

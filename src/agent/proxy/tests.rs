@@ -25,10 +25,10 @@ use super::body::{read_body, send_chunk};
 use super::call::Publisher;
 use super::certificates::ProxyTls;
 use super::connection::forward_calls;
-use super::fault_rules::{Act, Disturb, FaultRules, Side};
+use super::fault_rules::{CallAction, CallFault, CallStage, FaultRules};
 use super::grpc::method_name;
 use super::serve::Proxy;
-use crate::agent::pki::{Authority, Leaf, Usage};
+use crate::agent::pki::{Authority, CertificateSpec, KeyUsage};
 use crate::agent::protocol::CallResult;
 use crate::agent::tls::Identity;
 use crate::event::EtcdCall;
@@ -218,7 +218,7 @@ impl Reports {
 
     async fn next_call(&mut self) -> EtcdCall {
         loop {
-            if let CallResult::Proxied { call } = self.next().await {
+            if let CallResult::ProxiedCall { call } = self.next().await {
                 return call;
             }
         }
@@ -227,7 +227,11 @@ impl Reports {
     /// What a fault did, and whether it holds the call.
     async fn expect_fault(&mut self) -> (String, bool) {
         match self.next().await {
-            CallResult::Disturbed { how, held, .. } => (how, held),
+            CallResult::FaultApplied {
+                description: how,
+                held,
+                ..
+            } => (how, held),
             other => panic!("{other:?}"),
         }
     }
@@ -277,16 +281,16 @@ impl Fixture {
     }
 
     /// With a fault for the first call of a method.
-    async fn with_fault(name: &str, method: &str, action: Act) -> Self {
+    async fn with_fault(name: &str, method: &str, action: CallAction) -> Self {
         let fixture = Self::new().await;
-        fixture.faults.add(Disturb {
+        fixture.faults.add(CallFault {
             key: name.to_owned(),
             id: name.to_owned(),
             method: method.to_owned(),
             endpoints: Vec::new(),
             nth: 1,
             times: 1,
-            act: action,
+            action,
         });
         fixture
     }
@@ -307,14 +311,14 @@ async fn calls_are_forwarded_unchanged_and_reported_with_their_outcome() {
     let call = fixture.reports.next_call().await;
     assert_eq!(call.method, "MemberAdd");
     assert_eq!(call.endpoint, ENDPOINT);
-    assert_eq!(call.answered, Some(0));
-    assert_eq!(call.disturbed, None);
+    assert_eq!(call.status_code, Some(0));
+    assert_eq!(call.disturbance, None);
     assert!(call.ended >= call.began);
 
     assert_eq!(fixture.call("MemberRemove").await, answer(0, "5"));
     let call = fixture.reports.next_call().await;
-    assert_eq!(call.answered, Some(5));
-    assert_eq!(call.said, "etcdserver: member not found\nhere");
+    assert_eq!(call.status_code, Some(5));
+    assert_eq!(call.message, "etcdserver: member not found\nhere");
 }
 
 #[tokio::test(start_paused = true)]
@@ -359,14 +363,14 @@ async fn etcd_answers_a_complete_call_although_kubeadm_has_cancelled_it() {
     fixture.etcd.allow_promotion.cancel();
 
     let call = fixture.reports.next_call().await;
-    assert_eq!(call.answered, Some(0));
-    assert_eq!(call.said, "kubeadm had given up");
+    assert_eq!(call.status_code, Some(0));
+    assert_eq!(call.message, "kubeadm had given up");
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_dropped_answer_leaves_kubeadm_waiting_although_etcd_has_executed_the_call() {
     const KUBEADM_TIMEOUT: Duration = Duration::from_secs(2);
-    let mut fixture = Fixture::with_fault("lost", "MemberAdd", Act::DropAnswer).await;
+    let mut fixture = Fixture::with_fault("lost", "MemberAdd", CallAction::DropAnswer).await;
 
     let result = timeout(KUBEADM_TIMEOUT, fixture.call("MemberAdd")).await;
     assert!(result.is_err(), "{result:?}");
@@ -378,9 +382,9 @@ async fn a_dropped_answer_leaves_kubeadm_waiting_although_etcd_has_executed_the_
     );
     assert!(!is_held);
     let call = fixture.reports.next_call().await;
-    assert_eq!(call.answered, Some(0));
+    assert_eq!(call.status_code, Some(0));
     assert_eq!(
-        call.disturbed.as_deref(),
+        call.disturbance.as_deref(),
         Some("its answer dropped by \"lost\"")
     );
 
@@ -391,18 +395,19 @@ async fn a_dropped_answer_leaves_kubeadm_waiting_although_etcd_has_executed_the_
 
 #[tokio::test(start_paused = true)]
 async fn an_error_of_etcd_is_not_dropped() {
-    let mut fixture = Fixture::with_fault("lost", "MemberRemove", Act::DropAnswer).await;
+    let mut fixture = Fixture::with_fault("lost", "MemberRemove", CallAction::DropAnswer).await;
 
     assert_eq!(fixture.call("MemberRemove").await, answer(0, "5"));
 
     let call = fixture.reports.next_call().await;
-    assert_eq!(call.answered, Some(5));
-    assert_eq!(call.disturbed, None, "etcd has not executed the call");
+    assert_eq!(call.status_code, Some(5));
+    assert_eq!(call.disturbance, None, "etcd has not executed the call");
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_delay_holds_the_answer_back_for_just_that_time() {
-    let mut fixture = Fixture::with_fault("late", "MemberAdd", Act::Delay { by: 1500 }).await;
+    let mut fixture =
+        Fixture::with_fault("late", "MemberAdd", CallAction::Delay { millis: 1500 }).await;
     let start = Instant::now();
 
     assert_eq!(fixture.call("MemberAdd").await, answer(LARGE_MESSAGE, "0"));
@@ -410,25 +415,29 @@ async fn a_delay_holds_the_answer_back_for_just_that_time() {
     let elapsed = start.elapsed();
     assert!((1500..1600).contains(&elapsed.as_millis()), "{elapsed:?}");
     let call = fixture.reports.next_call().await;
-    assert_eq!(call.disturbed.as_deref(), Some("answered late by \"late\""));
+    assert_eq!(
+        call.disturbance.as_deref(),
+        Some("answered late by \"late\"")
+    );
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_refused_call_does_not_reach_etcd() {
-    let mut fixture = Fixture::with_fault("no", "MemberAdd", Act::Refuse).await;
+    let mut fixture = Fixture::with_fault("no", "MemberAdd", CallAction::Refuse).await;
 
     assert_eq!(fixture.call("MemberAdd").await, answer(0, "14"));
 
     assert_eq!(fixture.etcd.received(), [""; 0]);
     let call = fixture.reports.next_call().await;
-    assert_eq!(call.answered, None);
-    assert_eq!(call.disturbed.as_deref(), Some("refused by \"no\""));
+    assert_eq!(call.status_code, None);
+    assert_eq!(call.disturbance.as_deref(), Some("refused by \"no\""));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_held_call_waits_at_its_stage_until_the_fault_ends() {
-    for (stage, reaches_etcd) in [(Side::Request, false), (Side::Answer, true)] {
-        let mut fixture = Fixture::with_fault("held", "MemberAdd", Act::Hold { at: stage }).await;
+    for (stage, reaches_etcd) in [(CallStage::Request, false), (CallStage::Answer, true)] {
+        let mut fixture =
+            Fixture::with_fault("held", "MemberAdd", CallAction::Hold { stage }).await;
         let mut call = fixture.kubeadm.call_in_background("MemberAdd");
 
         let (description, is_held) = fixture.reports.expect_fault().await;
@@ -442,13 +451,15 @@ async fn a_held_call_waits_at_its_stage_until_the_fault_ends() {
 
         let result = join_call(&mut call).await.expect("answered");
         assert_eq!(result, answer(SMALL_MESSAGE, "0"), "{stage:?}");
-        assert_eq!(fixture.reports.next_call().await.answered, Some(0));
+        assert_eq!(fixture.reports.next_call().await.status_code, Some(0));
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_call_whose_kubeadm_died_while_it_was_held_does_not_reach_etcd() {
-    let hold = Act::Hold { at: Side::Request };
+    let hold = CallAction::Hold {
+        stage: CallStage::Request,
+    };
     let mut fixture = Fixture::with_fault("held", "MemberAdd", hold).await;
     let mut task = fixture.kubeadm.call_in_background("MemberAdd");
     fixture.reports.expect_fault().await;
@@ -459,8 +470,8 @@ async fn a_call_whose_kubeadm_died_while_it_was_held_does_not_reach_etcd() {
     fixture.faults.remove("held");
 
     let call = fixture.reports.next_call().await;
-    assert_eq!(call.answered, None);
-    assert_eq!(call.said, "etcd did not see it: kubeadm had given up");
+    assert_eq!(call.status_code, None);
+    assert_eq!(call.message, "etcd did not see it: kubeadm had given up");
     assert_eq!(fixture.etcd.received(), [""; 0]);
 }
 
@@ -474,7 +485,7 @@ async fn an_etcd_that_goes_away_ends_kubeadms_connection_and_leaves_the_call_una
 
     let call = fixture.reports.next_call().await;
     assert_eq!(call.method, "MemberPromote");
-    assert_eq!(call.answered, None);
+    assert_eq!(call.status_code, None);
     let result = join_call(&mut task).await;
     assert!(
         result.as_ref().is_err_and(|error| !error.is_reset()),
@@ -491,9 +502,9 @@ fn trust_only(authority: &Authority) -> RootCertStore {
 
 /// Requires a client certificate, as etcd does with client-cert-auth.
 fn etcd_acceptor(authority: &Authority, address: Ipv4Addr) -> TlsAcceptor {
-    let leaf = Leaf {
+    let leaf = CertificateSpec {
         addresses: vec![address.into()],
-        ..Leaf::new("member", Usage::Both)
+        ..CertificateSpec::new("member", KeyUsage::ServerAndClient)
     };
     let issued = authority.issue(&leaf).expect("signed");
     let identity = Identity::from_pem(issued.cert.as_bytes(), issued.key.as_bytes()).expect("PEM");
@@ -527,7 +538,7 @@ fn a_missing_ca_is_named() {
 #[tokio::test]
 async fn kubeadm_takes_the_proxy_for_etcd_and_etcd_takes_it_for_a_client() {
     let member: SocketAddrV4 = ENDPOINT.parse().expect("an address");
-    let (authority, ca) = Authority::make("etcd-ca").expect("a CA");
+    let (authority, ca) = Authority::generate("etcd-ca").expect("a CA");
     let ca_dir = tempfile::tempdir().expect("a folder");
     fs::write(ca_dir.path().join("ca.crt"), &ca.cert).expect("written");
     fs::write(ca_dir.path().join("ca.key"), &ca.key).expect("written");
@@ -563,11 +574,11 @@ async fn kubeadm_takes_the_proxy_for_etcd_and_etcd_takes_it_for_a_client() {
     let result = kubeadm.call("Status", SMALL_MESSAGE).await;
 
     assert_eq!(result.expect("answered"), answer(SMALL_MESSAGE, "0"));
-    let CallResult::Proxied { call } = reports.next().await else {
+    let CallResult::ProxiedCall { call } = reports.next().await else {
         panic!("the first report is not the call");
     };
     assert_eq!(call.method, "Status");
-    assert_eq!(call.answered, Some(0));
+    assert_eq!(call.status_code, Some(0));
 }
 
 /// Prints how much time the proxy adds to a call: `cargo test --lib proxy::tests::cost -- --ignored --nocapture`.

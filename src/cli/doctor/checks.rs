@@ -6,8 +6,8 @@ use super::facts::Facts;
 use crate::cluster;
 use crate::cluster::node::{CAPABILITIES, STATIC_INSTALL_COMMAND};
 use crate::engine::label;
-use crate::image::arch;
-use crate::image::lookup::local_images::{NodeImage, reference};
+use crate::image::host_arch;
+use crate::image::lookup::local_images::{NodeImageChoice, image_reference};
 
 const MIB: u64 = 1 << 20;
 const GIB: u64 = 1 << 30;
@@ -228,7 +228,7 @@ fn check_engine(facts: &Facts) -> Diagnosis {
         Some(endpoint) => format!("{} at {endpoint}", engine.describe()),
         None => engine.describe(),
     };
-    if engine.host.rootless {
+    if engine.host.is_rootless {
         return Diagnosis::warn(
             format!("{description}, rootless: not tested with joinder"),
             "use an engine that runs as root: DOCKER_HOST=unix:///var/run/docker.sock",
@@ -263,7 +263,7 @@ fn check_machine(facts: &Facts) -> Diagnosis {
         );
     }
 
-    let local_arch = arch();
+    let local_arch = host_arch();
     if !engine.arch.is_empty() && engine.arch != local_arch {
         return Diagnosis::fail(
             format!(
@@ -343,10 +343,10 @@ fn check_kmsg(facts: &Facts) -> Diagnosis {
 fn check_image(facts: &Facts) -> Diagnosis {
     match &facts.image {
         None => Diagnosis::not_known(NO_ENGINE),
-        Some(Ok(NodeImage::Here(image) | NodeImage::Tagged(image))) => {
-            Diagnosis::ok(reference(image))
+        Some(Ok(NodeImageChoice::Present(image) | NodeImageChoice::PresentByName(image))) => {
+            Diagnosis::ok(image_reference(image))
         }
-        Some(Ok(NodeImage::Published(image))) => Diagnosis::warn(
+        Some(Ok(NodeImageChoice::ToPull(image))) => Diagnosis::warn(
             format!("not built yet; the engine will pull {image}"),
             "without access to a registry: joinder build node-image",
         ),
@@ -366,8 +366,8 @@ fn check_memory(facts: &Facts) -> Diagnosis {
 
 fn check_disk(facts: &Facts) -> Diagnosis {
     let needed = match &facts.image {
-        Some(Ok(NodeImage::Published(_))) => DISK_PER_NODE_OF_KIND * facts.nodes + DISK_FOR_PULL,
-        Some(Ok(NodeImage::Here(image) | NodeImage::Tagged(image)))
+        Some(Ok(NodeImageChoice::ToPull(_))) => DISK_PER_NODE_OF_KIND * facts.nodes + DISK_FOR_PULL,
+        Some(Ok(NodeImageChoice::Present(image) | NodeImageChoice::PresentByName(image)))
             if !image.labels.contains_key(label::IMAGE) =>
         {
             DISK_PER_NODE_OF_KIND * facts.nodes
@@ -424,7 +424,7 @@ fn check_subnets(facts: &Facts) -> Diagnosis {
         return Diagnosis::not_known(NO_ENGINE);
     };
 
-    let detail = format!("{free} of 256 in {} are free", cluster::RANGE);
+    let detail = format!("{free} of 256 in {} are free", cluster::NETWORK_RANGE);
     match free {
         0 => Diagnosis::fail(
             detail,
@@ -446,7 +446,7 @@ fn check_proxies(facts: &Facts) -> Diagnosis {
         ));
     }
 
-    let mut no_proxy = vec!["localhost", "127.0.0.1", cluster::RANGE];
+    let mut no_proxy = vec!["localhost", "127.0.0.1", cluster::NETWORK_RANGE];
     if !facts.no_proxy.is_empty() {
         no_proxy.insert(0, &facts.no_proxy);
     }
@@ -462,7 +462,10 @@ fn covers_cluster_subnets(no_proxy_entry: &str) -> bool {
     if no_proxy_entry.trim() == "*" {
         return true;
     }
-    match (cluster::span(no_proxy_entry), cluster::span(cluster::RANGE)) {
+    match (
+        cluster::parse_address_range(no_proxy_entry),
+        cluster::parse_address_range(cluster::NETWORK_RANGE),
+    ) {
         (Some((entry_start, entry_end)), Some((clusters_start, clusters_end))) => {
             entry_start <= clusters_start && clusters_end <= entry_end
         }
@@ -522,28 +525,28 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::engine::api::Host;
-    use crate::engine::{Engine, Image};
+    use crate::engine::api::EngineHost;
+    use crate::engine::{EngineInfo, Image};
 
     /// A machine that passes all checks.
     fn healthy() -> Facts {
-        let host = Host {
+        let host = EngineHost {
             kernel: "6.1".into(),
-            store: "/var/lib/docker".into(),
+            data_dir: "/var/lib/docker".into(),
             cgroup_driver: "cgroupfs".into(),
-            ..Host::default()
+            ..EngineHost::default()
         };
-        let engine = Engine {
+        let engine = EngineInfo {
             name: "Docker 20.10".into(),
-            api: "1.41".into(),
+            api_version: "1.41".into(),
             cgroup_version: "1".into(),
-            arch: arch().into(),
+            arch: host_arch().into(),
             host,
         };
         let image = Image {
             id: "sha256:0".into(),
             tags: vec!["joinder/node:v1.36.3-etcd3.6.16".into()],
-            labels: label::of([(label::IMAGE, "node")]),
+            labels: label::from_pairs([(label::IMAGE, "node")]),
             ..Image::default()
         };
 
@@ -561,7 +564,7 @@ mod tests {
             available_memory: Some(16 * GIB),
             free_subnets: Some(256),
             has_kmsg: Some(true),
-            image: Some(Ok(NodeImage::Here(image))),
+            image: Some(Ok(NodeImageChoice::Present(image))),
             ..Facts::default()
         }
     }
@@ -572,7 +575,7 @@ mod tests {
         facts
     }
 
-    fn engine_with(change: impl FnOnce(&mut Engine)) -> Facts {
+    fn engine_with(change: impl FnOnce(&mut EngineInfo)) -> Facts {
         facts_with(|facts| change(facts.engine.as_mut().expect("an engine")))
     }
 
@@ -699,7 +702,7 @@ mod tests {
     fn lacking_resources() -> Vec<BadFacts> {
         let too_small_for_kind = Facts {
             free_disk: Some(2 * GIB),
-            image: Some(Ok(NodeImage::Tagged(Image::default()))),
+            image: Some(Ok(NodeImageChoice::PresentByName(Image::default()))),
             ..healthy()
         };
         vec![
@@ -748,7 +751,7 @@ mod tests {
     }
 
     fn risky_machines() -> Vec<BadFacts> {
-        let published = NodeImage::Published("kindest/node:x".into());
+        let published = NodeImageChoice::ToPull("kindest/node:x".into());
         let with_proxy = Facts {
             proxy_variables: vec!["HTTPS_PROXY"],
             no_proxy: "localhost,10.96.0.0/12".into(),
@@ -757,7 +760,7 @@ mod tests {
         vec![
             (
                 "engine",
-                engine_with(|engine| engine.host.rootless = true),
+                engine_with(|engine| engine.host.is_rootless = true),
                 "DOCKER_HOST",
             ),
             (

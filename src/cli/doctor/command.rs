@@ -8,7 +8,7 @@ use super::checks::{Check, Verdict, run_all_checks};
 use super::gather::gather_facts;
 use crate::cli::stdout::Printout;
 use crate::cli::{CommandResult, Exit, OutputFormat, Signals};
-use crate::text::plain;
+use crate::text::make_printable;
 
 pub(crate) async fn doctor(nodes: u8, format: Option<OutputFormat>) -> CommandResult {
     let signals = Signals::listen();
@@ -23,7 +23,7 @@ pub(crate) async fn doctor(nodes: u8, format: Option<OutputFormat>) -> CommandRe
     let not_ok = checks.iter().filter(|check| check.verdict != Verdict::Ok);
     let printout = Printout {
         names: not_ok.map(|check| check.name.to_owned()).collect(),
-        text: plain(&describe_checks(&checks)),
+        text: make_printable(&describe_checks(&checks)),
         data: json!({"nodes": nodes, "ok": !has_failure, "checks": checks}),
     };
     printout.print(format.unwrap_or(OutputFormat::Table))?;

@@ -1,15 +1,15 @@
 //! What is known about the engine and its machine.
 
-use crate::engine::Engine;
+use crate::engine::EngineInfo;
 use crate::engine::docker::Endpoint;
-use crate::image::lookup::local_images::NodeImage;
+use crate::image::lookup::local_images::NodeImageChoice;
 
 /// `None` means unknown.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Facts {
     /// Number of nodes that the cluster will have.
     pub(super) nodes: u64,
-    pub(super) engine: Option<Engine>,
+    pub(super) engine: Option<EngineInfo>,
     /// The message that says why the engine cannot be reached.
     pub(super) engine_error: Option<String>,
     /// The engine's address, and why it was chosen.
@@ -43,5 +43,5 @@ pub(super) struct Facts {
     /// Does `/dev/kmsg` exist?
     pub(super) has_kmsg: Option<bool>,
     /// The default node image, or the message that says why it is missing.
-    pub(super) image: Option<Result<NodeImage, String>>,
+    pub(super) image: Option<Result<NodeImageChoice, String>>,
 }

@@ -10,9 +10,9 @@ use super::facts::Facts;
 use crate::cli::connect::connect_engine;
 use crate::cluster;
 use crate::engine::docker::Endpoint;
-use crate::engine::{Engine, Runtime};
-use crate::image::lookup::local_images::{self, NodeImage};
-use crate::image::{ImageError, Published};
+use crate::engine::{ContainerEngine, EngineInfo};
+use crate::image::lookup::local_images::{self, NodeImageChoice};
+use crate::image::{ImageError, PublishedImages};
 use crate::sys::env;
 
 /// Go programs such as kubectl read both spellings.
@@ -55,7 +55,7 @@ pub(super) async fn gather_facts(nodes: u64) -> Facts {
 }
 
 /// What can be found out about an engine without calling it.
-pub(super) fn facts_of_engine(engine: Engine, node_count: usize) -> Facts {
+pub(super) fn facts_of_engine(engine: EngineInfo, node_count: usize) -> Facts {
     let mut facts = Facts {
         nodes: u64::try_from(node_count).unwrap_or(u64::MAX),
         ..Facts::default()
@@ -64,20 +64,20 @@ pub(super) fn facts_of_engine(engine: Engine, node_count: usize) -> Facts {
     facts
 }
 
-async fn add_networks_and_images(facts: &mut Facts, runtime: &dyn Runtime) {
-    if let Ok(networks) = runtime.networks(&[]).await {
-        facts.free_subnets = Some(cluster::free_subnets(&networks));
+async fn add_networks_and_images(facts: &mut Facts, runtime: &dyn ContainerEngine) {
+    if let Ok(networks) = runtime.list_networks(&[]).await {
+        facts.free_subnets = Some(cluster::count_free_subnets(&networks));
     }
 
     let image = default_node_image(runtime).await;
     facts.image = Some(image.map_err(|error| error.to_string()));
 }
 
-async fn default_node_image(runtime: &dyn Runtime) -> Result<NodeImage, ImageError> {
-    local_images::default_node_image(runtime, &Published::load()?).await
+async fn default_node_image(runtime: &dyn ContainerEngine) -> Result<NodeImageChoice, ImageError> {
+    local_images::choose_default_node_image(runtime, &PublishedImages::load()?).await
 }
 
-fn add_engine(facts: &mut Facts, engine: Engine) {
+fn add_engine(facts: &mut Facts, engine: EngineInfo) {
     facts.local_kernel = read_trimmed("/proc/sys/kernel/osrelease");
 
     // The same kernel release means the same machine: an engine in a virtual machine hardly has exactly the same one.
@@ -92,9 +92,9 @@ fn add_engine(facts: &mut Facts, engine: Engine) {
 }
 
 /// What can be read locally if the engine runs on this machine.
-fn add_local_machine(facts: &mut Facts, engine: &Engine) {
+fn add_local_machine(facts: &mut Facts, engine: &EngineInfo) {
     // The limit is per user, and nodes run as the engine's user.
-    let engine_user = if engine.host.rootless {
+    let engine_user = if engine.host.is_rootless {
         geteuid()
     } else {
         Uid::from_raw(0)
@@ -107,13 +107,13 @@ fn add_local_machine(facts: &mut Facts, engine: &Engine) {
     facts.available_memory = read_available_memory();
     // if it is missing here, the engine may still have it in another /dev
     facts.has_kmsg = Path::new(KMSG_DEVICE).exists().then_some(true);
-    if let Ok(file_system) = statvfs(engine.host.store.as_str()) {
+    if let Ok(file_system) = statvfs(engine.host.data_dir.as_str()) {
         facts.free_disk = Some(file_system.blocks_available() * file_system.fragment_size());
     }
 }
 
 /// The engine's process, if it can be seen from here.
-fn engine_pid(engine: &Engine) -> Option<i32> {
+fn engine_pid(engine: &EngineInfo) -> Option<i32> {
     let mut pid = engine.host.pid?;
     // With socket activation systemd is the listener, which says nothing about the engine.
     if process_name(pid)? == "systemd" {
@@ -225,7 +225,7 @@ mod tests {
     use tokio_util::sync::CancellationToken;
 
     use super::*;
-    use crate::sys::wait::{Attempt, Patience, wait};
+    use crate::sys::wait::{Attempt, WaitOptions, wait};
 
     #[test]
     fn this_process_has_a_limit_of_open_files() {
@@ -252,9 +252,9 @@ mod tests {
             .expect("started");
         let pid = tail.id().expect("it runs");
 
-        let options = Patience {
+        let options = WaitOptions {
             limit: Duration::from_secs(30),
-            every: Duration::from_millis(10),
+            interval: Duration::from_millis(10),
             stop: CancellationToken::new(),
         };
         wait("tail's inotify instance", &options, || async {

@@ -6,20 +6,23 @@ use super::checks::{self, Check};
 use super::gather::facts_of_engine;
 use crate::cli::EnvironmentError;
 use crate::cluster::Topology;
-use crate::engine::{Engine, Runtime};
+use crate::engine::{ContainerEngine, EngineInfo};
 use crate::sys::env;
 
 /// A variable and not a flag, so that it also reaches the commands of kinder's workflows and of `qualify`.
 const SKIP_VARIABLE: &str = "JOINDER_SKIP_PREFLIGHT";
 
 /// Fails with everything that is certain to break this cluster, and with the fixes.
-pub(crate) async fn preflight(runtime: &dyn Runtime, topology: &Topology) -> anyhow::Result<()> {
+pub(crate) async fn preflight(
+    runtime: &dyn ContainerEngine,
+    topology: &Topology,
+) -> anyhow::Result<()> {
     if env::var(SKIP_VARIABLE).is_some_and(|value| value != "0" && value != "false") {
         return Ok(());
     }
 
-    let facts = facts_of_engine(runtime.engine().await?, topology.nodes.len());
-    let has_kubernetes = topology.etcd.is_none();
+    let facts = facts_of_engine(runtime.info().await?, topology.nodes.len());
+    let has_kubernetes = topology.etcd_only.is_none();
     let failures = checks::blocking_failures(&facts, has_kubernetes);
     if failures.is_empty() {
         Ok(())
@@ -29,7 +32,7 @@ pub(crate) async fn preflight(runtime: &dyn Runtime, topology: &Topology) -> any
 }
 
 /// A warning if other programs use so many inotify instances that too few are left for the nodes.
-pub(crate) fn inotify_warning(engine: &Engine, node_count: usize) -> Option<String> {
+pub(crate) fn inotify_warning(engine: &EngineInfo, node_count: usize) -> Option<String> {
     checks::inotify_warning(&facts_of_engine(engine.clone(), node_count))
 }
 

@@ -204,7 +204,7 @@ mod tests {
             (Exit::Passed, 0),
             (Exit::Failed, 1),
             (Exit::BadCommandLine, 1),
-            (Exit::Left, 1),
+            (Exit::Leftovers, 1),
             (Exit::Remote(7), 7),
         ] {
             assert_eq!(InvokedAs::Kinder.adapt_exit(exit).code(), kinder_code);

@@ -7,15 +7,18 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
 use crate::cli::stdout;
-use crate::event::{Entry, Event, Outcome};
+use crate::event::{Event, EventRecord, Outcome};
 use crate::plan::Plan;
 use crate::report::KinderLines;
 use crate::state::Bus;
-use crate::text::plain;
+use crate::text::make_printable;
 
 /// The output of `--dry-run`.
 pub(crate) fn describe_plan(plan: &Plan) -> String {
-    plan.outline().iter().map(KinderLines::begin).collect()
+    plan.outline()
+        .iter()
+        .map(KinderLines::task_header)
+        .collect()
 }
 
 /// Prints kinder's lines while a run goes on. That their reader is gone does not change the result of the run.
@@ -33,18 +36,18 @@ impl KinderConsole {
     /// Waits until the bus is closed, and prints kinder's last lines.
     pub(crate) async fn finish(self, took: Duration, has_complete_record: bool) {
         for counts in self.printer.join_all().await {
-            let _ = stdout::print_text(&plain(&counts.summary(took, has_complete_record)));
+            let _ = stdout::print_text(&make_printable(&counts.summary(took, has_complete_record)));
         }
     }
 }
 
-async fn print_events(mut events: mpsc::UnboundedReceiver<Entry>) -> TaskCounts {
+async fn print_events(mut events: mpsc::UnboundedReceiver<EventRecord>) -> TaskCounts {
     // on a terminal, joinder's own view is shown instead
     let is_terminal = std::io::stdout().is_terminal();
     let mut lines = KinderLines::default();
     let mut counts = TaskCounts::default();
 
-    while let Some(Entry { event, .. }) = events.recv().await {
+    while let Some(EventRecord { event, .. }) = events.recv().await {
         counts.add(&event);
         let text = lines.apply(&event);
         if !is_terminal && !text.is_empty() {
@@ -68,7 +71,7 @@ impl TaskCounts {
             Event::CaseStarted { tasks, .. } => self.total += tasks.len(),
             Event::TaskFinished {
                 outcome,
-                counts: fails_case,
+                counts_as_failure: fails_case,
                 ..
             } => match outcome {
                 Outcome::Skipped { .. } => self.skipped += 1,

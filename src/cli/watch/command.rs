@@ -12,9 +12,9 @@ use crate::cli::args::{WatchArgs, WatchOutput};
 use crate::cli::{CommandResult, Exit, Signals, stderr, stdout};
 use crate::cluster::node::{Node, Role, path};
 use crate::cluster::observe::Observer;
-use crate::cluster::{self, Following, Found, InventoryError};
-use crate::engine::Runtime;
-use crate::report::{Screen, reader_gone};
+use crate::cluster::{self, ClusterTracker, ExistingCluster, InventoryError};
+use crate::engine::ContainerEngine;
+use crate::report::{WatchDisplay, wait_for_closed_stdout};
 use crate::state::{Bus, ClusterState};
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
@@ -28,9 +28,9 @@ pub(crate) async fn watch(args: &WatchArgs) -> CommandResult {
     let signals = Signals::listen();
     let runtime = signals.connect_runtime().await?;
     // here an unknown name is an error with suggestions; later a missing cluster means that it was deleted
-    signals.apply_to_result(cluster::find(runtime.as_ref(), name).await)?;
+    signals.apply_to_result(cluster::find_cluster(runtime.as_ref(), name).await)?;
 
-    let mut screen = Screen::look(args.output == Some(WatchOutput::Json), args.once);
+    let mut screen = WatchDisplay::detect(args.output == Some(WatchOutput::Json), args.once);
     let mut watcher = Watcher::new(args, runtime);
     let result = watcher.run(&mut screen, &signals.stop).await;
     screen.close();
@@ -51,9 +51,9 @@ enum ClusterStatus {
 
 struct Watcher<'a> {
     args: &'a WatchArgs,
-    runtime: Arc<dyn Runtime>,
+    runtime: Arc<dyn ContainerEngine>,
     observer: Observer,
-    tracker: Following,
+    tracker: ClusterTracker,
     /// Empty until a control plane has reported it.
     kubernetes_version: String,
     started: Instant,
@@ -63,11 +63,11 @@ struct Watcher<'a> {
 }
 
 impl<'a> Watcher<'a> {
-    fn new(args: &'a WatchArgs, runtime: Arc<dyn Runtime>) -> Self {
+    fn new(args: &'a WatchArgs, runtime: Arc<dyn ContainerEngine>) -> Self {
         Self {
             args,
             observer: Observer::start(std::iter::empty(), &Bus::new()),
-            tracker: Following::new(runtime.clone()),
+            tracker: ClusterTracker::new(runtime.clone()),
             runtime,
             kubernetes_version: String::new(),
             started: Instant::now(),
@@ -77,17 +77,17 @@ impl<'a> Watcher<'a> {
     }
 
     /// Runs until a signal comes, the requested output is shown, or the cluster is deleted.
-    async fn run(&mut self, screen: &mut Screen, stop: &Stop) -> io::Result<ClusterStatus> {
+    async fn run(&mut self, screen: &mut WatchDisplay, stop: &Stop) -> io::Result<ClusterStatus> {
         let mut updates = interval(UPDATE_INTERVAL);
         updates.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut output_closed = pin!(reader_gone());
+        let mut output_closed = pin!(wait_for_closed_stdout());
 
         loop {
             tokio::select! {
                 biased;
                 () = stop.soft.cancelled() => return Ok(ClusterStatus::Exists),
                 () = &mut output_closed => return Err(io::ErrorKind::BrokenPipe.into()),
-                node = self.tracker.reached() => {
+                node = self.tracker.finish_next_attempt() => {
                     self.on_connection_attempt(node, stop).await;
                     continue;
                 }
@@ -118,9 +118,9 @@ impl<'a> Watcher<'a> {
         }
         let Some(node) = node else { return };
 
-        self.observer.add(&node);
+        self.observer.add_node(&node);
         if self.kubernetes_version.is_empty() && node.role == Role::ControlPlane {
-            let version = node.read(path::VERSION).await.unwrap_or_default();
+            let version = node.read_file(path::VERSION_FILE).await.unwrap_or_default();
             String::from_utf8_lossy(&version)
                 .trim()
                 .clone_into(&mut self.kubernetes_version);
@@ -128,24 +128,24 @@ impl<'a> Watcher<'a> {
     }
 
     async fn refresh_nodes(&mut self) -> ClusterStatus {
-        match cluster::find(self.runtime.as_ref(), &self.args.cluster.name).await {
+        match cluster::find_cluster(self.runtime.as_ref(), &self.args.cluster.name).await {
             Ok(containers) => {
                 self.track_containers(&containers);
                 self.last_engine_error = None;
             }
-            Err(InventoryError::NoSuch { .. }) => return ClusterStatus::Deleted,
+            Err(InventoryError::NoSuchCluster { .. }) => return ClusterStatus::Deleted,
             Err(error) => self.report_engine_error(error.to_string()),
         }
         ClusterStatus::Exists
     }
 
-    fn track_containers(&mut self, containers: &Found) {
+    fn track_containers(&mut self, containers: &ExistingCluster) {
         let observer = &mut self.observer;
-        let removed_nodes = self.tracker.look(containers, |node| {
-            observer.look(|state| state.lost(node).is_some())
+        let removed_nodes = self.tracker.update(containers, |node| {
+            observer.read_state(|state| state.lost_reason(node).is_some())
         });
         for node in &removed_nodes {
-            observer.forget(node);
+            observer.remove_node(node);
         }
     }
 
@@ -162,12 +162,12 @@ impl<'a> Watcher<'a> {
             || self.started.elapsed() >= FIRST_OUTPUT_TIMEOUT
             || self
                 .observer
-                .look(|state| all_nodes_have_answered(&self.tracker, state))
+                .read_state(|state| all_nodes_have_answered(&self.tracker, state))
     }
 
-    fn show_snapshot(&mut self, screen: &mut Screen) -> io::Result<()> {
+    fn show_snapshot(&mut self, screen: &mut WatchDisplay) -> io::Result<()> {
         self.has_shown_snapshot = true;
-        let snapshot = self.observer.look(|state| {
+        let snapshot = self.observer.read_state(|state| {
             take_snapshot(
                 &self.args.cluster.name,
                 &self.kubernetes_version,
@@ -181,8 +181,8 @@ impl<'a> Watcher<'a> {
 }
 
 /// Do all connected nodes have a sample, and two measurements of their resource use?
-fn all_nodes_have_answered(tracker: &Following, state: &ClusterState) -> bool {
-    if !tracker.tried() {
+fn all_nodes_have_answered(tracker: &ClusterTracker, state: &ClusterState) -> bool {
+    if !tracker.has_tried_all_nodes() {
         return false;
     }
 
@@ -192,10 +192,10 @@ fn all_nodes_have_answered(tracker: &Following, state: &ClusterState) -> bool {
         .filter(|(_, tracked)| tracked.node.is_some());
     connected.all(|(name, tracked)| {
         let has_cpu_usage = state
-            .measures
-            .latest(name)
+            .measurements
+            .latest_usage(name)
             .any(|(_, usage)| usage.cores.is_some());
-        let has_sample = tracked.role == Role::Worker || state.last(name).is_some();
+        let has_sample = tracked.role == Role::Worker || state.last_sample(name).is_some();
         has_cpu_usage && has_sample
     })
 }

@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::cluster::Followed;
-use crate::event::{self, MemberId, MemberStatus, Moment};
-use crate::report::{self, Board, Row, Slot, Use};
+use crate::cluster::TrackedNode;
+use crate::event::{self, MemberId, MemberMilestone, MemberStatus};
+use crate::report::{self, ClusterSnapshot, ComponentUsage, NodeSnapshot, SlotSnapshot};
 use crate::state::ClusterState;
-use crate::sys::clock::{Stamp, human};
+use crate::sys::clock::{Stamp, human_duration};
 
 /// Samples arrive at least once a second; older ones are out of date.
 const MAX_SAMPLE_AGE: Duration = Duration::from_secs(3);
@@ -18,32 +18,36 @@ const NO_ID: MemberId = MemberId(0);
 pub(super) fn take_snapshot(
     cluster_name: &str,
     kubernetes: &str,
-    nodes: &BTreeMap<String, Followed>,
+    nodes: &BTreeMap<String, TrackedNode>,
     state: &ClusterState,
     now: Stamp,
-) -> Board {
+) -> ClusterSnapshot {
     let view = ClusterView::new(nodes, state, now);
-    let learners = view.members.iter().filter(|member| member.learner).count();
+    let learners = view
+        .members
+        .iter()
+        .filter(|member| member.is_learner)
+        .count();
 
-    Board {
-        at: now.wall,
+    ClusterSnapshot {
+        time: now.wall,
         cluster: cluster_name.to_owned(),
         kubernetes: kubernetes.to_owned(),
         voters: view.members.len() - learners,
         learners,
         leader: view.leader_label(),
         term: view.statuses.values().map(|status| status.term).max(),
-        slot: view.learner_slot(),
+        learner_slot: view.learner_slot(),
         alarms: view.alarms(),
-        clusters: view.cluster_ids(),
+        cluster_ids: view.cluster_ids(),
         nodes: view.node_rows(),
-        strangers: view.members_without_node(),
+        members_without_node: view.members_without_node(),
     }
 }
 
 /// A cluster at one moment.
 struct ClusterView<'a> {
-    nodes: &'a BTreeMap<String, Followed>,
+    nodes: &'a BTreeMap<String, TrackedNode>,
     state: &'a ClusterState,
     now: Stamp,
     /// The newest member list.
@@ -53,7 +57,7 @@ struct ClusterView<'a> {
 }
 
 impl<'a> ClusterView<'a> {
-    fn new(nodes: &'a BTreeMap<String, Followed>, state: &'a ClusterState, now: Stamp) -> Self {
+    fn new(nodes: &'a BTreeMap<String, TrackedNode>, state: &'a ClusterState, now: Stamp) -> Self {
         let mut statuses = BTreeMap::new();
         for name in nodes.keys() {
             if let Some(status) = current_status(state, name, now) {
@@ -61,7 +65,7 @@ impl<'a> ClusterView<'a> {
             }
         }
 
-        let members = state.newest_list().cloned().unwrap_or_default();
+        let members = state.newest_member_list().cloned().unwrap_or_default();
         Self {
             nodes,
             state,
@@ -93,7 +97,7 @@ impl<'a> ClusterView<'a> {
     fn leader_raft_index(&self) -> Option<u64> {
         let leader = self.leader()?;
         let status = self.statuses.values().find(|status| status.id == leader)?;
-        Some(status.index)
+        Some(status.raft_index)
     }
 
     fn member_by_id(&self, id: MemberId) -> Option<&event::Member> {
@@ -101,7 +105,7 @@ impl<'a> ClusterView<'a> {
     }
 
     /// The member that answers on this node, else the one with its name or address.
-    fn member_on_node(&self, name: &str, tracked: &Followed) -> Option<&event::Member> {
+    fn member_on_node(&self, name: &str, tracked: &TrackedNode) -> Option<&event::Member> {
         if let Some(status) = self.statuses.get(name)
             && let Some(member) = self.member_by_id(status.id)
         {
@@ -110,11 +114,11 @@ impl<'a> ClusterView<'a> {
 
         let address = tracked.node.as_ref().map(|node| node.address);
         self.members.iter().find(|member| {
-            member.name == name || address.is_some_and(|address| member.is_at(address))
+            member.name == name || address.is_some_and(|address| member.has_address(address))
         })
     }
 
-    fn members_without_node(&self) -> Vec<report::Member> {
+    fn members_without_node(&self) -> Vec<report::MemberSnapshot> {
         let with_node: BTreeSet<MemberId> = self
             .nodes
             .iter()
@@ -129,18 +133,19 @@ impl<'a> ClusterView<'a> {
             .collect()
     }
 
-    fn learner_slot(&self) -> Option<Slot> {
-        let learner = self.members.iter().find(|member| member.learner)?;
-        let history = self.state.lives.get(&learner.id);
-        let held_for = match history.and_then(|history| history.sight(Moment::Announced)) {
-            Some(announcement) => self.now.since(announcement.at),
-            None => Duration::ZERO,
-        };
+    fn learner_slot(&self) -> Option<SlotSnapshot> {
+        let learner = self.members.iter().find(|member| member.is_learner)?;
+        let history = self.state.members.get(&learner.id);
+        let held_for =
+            match history.and_then(|history| history.observation_of(MemberMilestone::Announced)) {
+                Some(announcement) => self.now.since(announcement.time),
+                None => Duration::ZERO,
+            };
 
-        Some(Slot {
+        Some(SlotSnapshot {
             holder: learner.label(),
-            started: learner.started(),
-            seen_ms: u64::try_from(held_for.as_millis()).unwrap_or(u64::MAX),
+            started: learner.has_started(),
+            observed_ms: u64::try_from(held_for.as_millis()).unwrap_or(u64::MAX),
         })
     }
 
@@ -157,13 +162,13 @@ impl<'a> ClusterView<'a> {
         let mut ids: BTreeSet<MemberId> = self
             .statuses
             .values()
-            .map(|status| status.cluster)
+            .map(|status| status.cluster_id)
             .collect();
         ids.remove(&NO_ID);
         ids.iter().map(ToString::to_string).collect()
     }
 
-    fn node_rows(&self) -> Vec<Row> {
+    fn node_rows(&self) -> Vec<NodeSnapshot> {
         let mut nodes: Vec<_> = self.nodes.iter().collect();
         nodes.sort_by_key(|(_, tracked)| tracked.index);
         nodes
@@ -172,7 +177,7 @@ impl<'a> ClusterView<'a> {
             .collect()
     }
 
-    fn node_row(&self, name: &str, tracked: &Followed) -> Row {
+    fn node_row(&self, name: &str, tracked: &TrackedNode) -> NodeSnapshot {
         let member = self.member_on_node(name, tracked).map(|member| {
             // the node may answer for a member of another cluster
             let status = self
@@ -183,13 +188,13 @@ impl<'a> ClusterView<'a> {
         });
         let health = self.node_health(name, tracked);
 
-        Row {
-            node: name.to_owned(),
+        NodeSnapshot {
+            name: name.to_owned(),
             role: tracked.role.as_str().into(),
             state: health.state,
-            why: health.problem,
+            error: health.problem,
             member,
-            used: self.resource_usage(name),
+            usage: self.resource_usage(name),
         }
     }
 
@@ -197,17 +202,17 @@ impl<'a> ClusterView<'a> {
         &self,
         member: &event::Member,
         status: Option<&MemberStatus>,
-    ) -> report::Member {
-        let index = status.map(|status| status.index);
+    ) -> report::MemberSnapshot {
+        let index = status.map(|status| status.raft_index);
         let with_leader_index = index.zip(self.leader_raft_index());
 
-        report::Member {
+        report::MemberSnapshot {
             id: member.id.to_string(),
             name: member.name.clone(),
-            learner: member.learner,
-            started: member.started(),
-            leads: self.leader() == Some(member.id),
-            answers: status.is_some(),
+            learner: member.is_learner,
+            started: member.has_started(),
+            is_leader: self.leader() == Some(member.id),
+            is_answering: status.is_some(),
             index,
             lag: with_leader_index.map(|(index, leader_index)| leader_index.saturating_sub(index)),
             in_sync: with_leader_index
@@ -219,37 +224,41 @@ impl<'a> ClusterView<'a> {
         }
     }
 
-    fn node_health(&self, name: &str, tracked: &Followed) -> NodeHealth {
+    fn node_health(&self, name: &str, tracked: &TrackedNode) -> NodeHealth {
         if tracked.state != "running" {
             return NodeHealth {
                 state: tracked.state.clone(),
                 problem: None,
             };
         }
-        if let Some(error) = tracked.why.as_deref().or(self.state.lost(name)) {
+        if let Some(error) = tracked
+            .connect_error
+            .as_deref()
+            .or(self.state.lost_reason(name))
+        {
             return NodeHealth::not_answering(error.to_owned());
         }
         if tracked.node.is_none() {
             return NodeHealth::not_answering("connecting".to_owned());
         }
-        let Some(sample) = self.state.last(name) else {
+        let Some(sample) = self.state.last_sample(name) else {
             return NodeHealth::running(None);
         };
 
-        let age = self.now.since(sample.seen);
+        let age = self.now.since(sample.observed_at);
         if age > MAX_SAMPLE_AGE {
-            NodeHealth::not_answering(format!("no answer for {}", human(age)))
+            NodeHealth::not_answering(format!("no answer for {}", human_duration(age)))
         } else {
             NodeHealth::running(sample.error.clone())
         }
     }
 
     /// By component.
-    fn resource_usage(&self, node: &str) -> BTreeMap<String, Use> {
+    fn resource_usage(&self, node: &str) -> BTreeMap<String, ComponentUsage> {
         let mut components = BTreeMap::new();
-        for (component, latest) in self.state.measures.latest(node) {
-            if self.now.since(latest.seen) <= MAX_SAMPLE_AGE {
-                let usage = Use {
+        for (component, latest) in self.state.measurements.latest_usage(node) {
+            if self.now.since(latest.observed_at) <= MAX_SAMPLE_AGE {
+                let usage = ComponentUsage {
                     cores: latest.cores,
                     rss: latest.usage.rss,
                     working_set: latest.usage.working_set,
@@ -284,8 +293,8 @@ impl NodeHealth {
 }
 
 fn current_status<'a>(state: &'a ClusterState, node: &str, now: Stamp) -> Option<&'a MemberStatus> {
-    let sample = state.last(node)?;
-    if state.lost(node).is_some() || now.since(sample.seen) > MAX_SAMPLE_AGE {
+    let sample = state.last_sample(node)?;
+    if state.lost_reason(node).is_some() || now.since(sample.observed_at) > MAX_SAMPLE_AGE {
         return None;
     }
     sample.status.as_ref()
@@ -308,7 +317,7 @@ fn sync_percent(index: u64, leader_index: u64) -> f64 {
 mod tests {
     use super::*;
     use crate::cluster::node::Role;
-    use crate::event::{EtcdSample, Usage};
+    use crate::event::{EtcdSample, ResourceUsage};
 
     const LEARNER_ID: u64 = 3;
 
@@ -320,10 +329,10 @@ mod tests {
     }
 
     /// The nodes `cp-N`, by their numbers and the states of their containers.
-    fn control_planes(states: &[(u8, &str)]) -> BTreeMap<String, Followed> {
+    fn control_planes(states: &[(u8, &str)]) -> BTreeMap<String, TrackedNode> {
         let mut nodes = BTreeMap::new();
         for &(number, state) in states {
-            let mut tracked = Followed::new(Role::ControlPlane, number);
+            let mut tracked = TrackedNode::new(Role::ControlPlane, number);
             tracked.state = state.into();
             nodes.insert(format!("cp-{number}"), tracked);
         }
@@ -335,7 +344,7 @@ mod tests {
             id: MemberId(id),
             name: name.into(),
             peer_urls: vec![],
-            learner: id == LEARNER_ID,
+            is_learner: id == LEARNER_ID,
         }
     }
 
@@ -352,12 +361,12 @@ mod tests {
     fn status(id: u64, raft_index: u64) -> MemberStatus {
         MemberStatus {
             id: MemberId(id),
-            cluster: MemberId(0xc),
+            cluster_id: MemberId(0xc),
             leader: MemberId(1),
             term: 2,
-            index: raft_index,
+            raft_index,
             db_size: 4_096,
-            learner: id == LEARNER_ID,
+            is_learner: id == LEARNER_ID,
             ..MemberStatus::default()
         }
     }
@@ -370,15 +379,15 @@ mod tests {
         members: Option<Vec<event::Member>>,
     ) {
         let sample = EtcdSample {
-            seen: at_ms(ms),
+            observed_at: at_ms(ms),
             members,
             status: Some(status),
             error: None,
-            gap_ms: Some(100),
-            looks: 1,
-            missed: 0,
+            ms_since_last_list: Some(100),
+            samples_taken: 1,
+            samples_missed: 0,
         };
-        state.sample(ms, node, &sample);
+        state.apply_sample(ms, node, &sample);
     }
 
     #[test]
@@ -389,12 +398,14 @@ mod tests {
         add_sample(&mut state, 1_100, "cp-2", status(2, 990), members);
         add_sample(&mut state, 1_200, "cp-3", status(LEARNER_ID, 400), None);
         for (ms, cpu_us) in [(1_000, 0), (2_000, 250_000)] {
-            let usage = Usage {
+            let usage = ResourceUsage {
                 cpu_us,
                 rss: 7,
-                ..Usage::default()
+                ..ResourceUsage::default()
             };
-            state.measures.used("cp-1", "etcd", at_ms(ms), &usage);
+            state
+                .measurements
+                .record_usage("cp-1", "etcd", at_ms(ms), &usage);
         }
         let nodes = control_planes(&[(1, "running"), (2, "running"), (3, "running")]);
 
@@ -405,23 +416,23 @@ mod tests {
         assert_eq!(snapshot.term, Some(2));
         assert_eq!(snapshot.leader.as_deref(), Some("cp-1"));
         assert_eq!(
-            snapshot.slot,
-            Some(Slot {
+            snapshot.learner_slot,
+            Some(SlotSnapshot {
                 holder: "cp-3".into(),
                 started: true,
-                seen_ms: 2_000
+                observed_ms: 2_000
             })
         );
         assert_eq!(
-            snapshot.nodes[0].used["etcd"],
-            Use {
+            snapshot.nodes[0].usage["etcd"],
+            ComponentUsage {
                 cores: Some(0.25),
                 rss: 7,
                 working_set: 0
             }
         );
-        assert_eq!(snapshot.clusters, ["c"]);
-        assert!(snapshot.strangers.is_empty());
+        assert_eq!(snapshot.cluster_ids, ["c"]);
+        assert!(snapshot.members_without_node.is_empty());
 
         let members = snapshot.nodes.iter().filter_map(|row| row.member.as_ref());
         let progress: Vec<_> = members
@@ -443,26 +454,29 @@ mod tests {
         let members = Some(two_voters_and_learner(""));
         add_sample(&mut state, 1_000, "cp-1", status(1, 1_000), members.clone());
         add_sample(&mut state, 1_000, "cp-2", status(2, 1_000), members);
-        state.lose("cp-2", "lost the agent in cp-2");
+        state.mark_lost("cp-2", "lost the agent in cp-2");
         let nodes = control_planes(&[(1, "running"), (2, "running"), (4, "exited")]);
 
         let first = take_snapshot("c", "", &nodes, &state, at_ms(1_500));
 
         let silent = &first.nodes[1];
         assert_eq!(silent.state, "not answering");
-        assert_eq!(silent.why.as_deref(), Some("lost the agent in cp-2"));
+        assert_eq!(silent.error.as_deref(), Some("lost the agent in cp-2"));
         assert!(
-            silent.member.as_ref().is_some_and(|member| !member.answers),
+            silent
+                .member
+                .as_ref()
+                .is_some_and(|member| !member.is_answering),
             "its member stays in the list"
         );
         assert_eq!(first.nodes[2].state, "exited");
         assert_eq!(first.nodes[2].member, None);
-        assert_eq!(first.strangers.len(), 1);
-        assert_eq!(first.strangers[0].id, "3");
-        assert!(!first.strangers[0].started);
+        assert_eq!(first.members_without_node.len(), 1);
+        assert_eq!(first.members_without_node[0].id, "3");
+        assert!(!first.members_without_node[0].started);
 
         let mut nodes = control_planes(&[(1, "running"), (2, "running"), (4, "paused")]);
-        nodes.get_mut("cp-2").expect("tracked").why = Some("no agent".into());
+        nodes.get_mut("cp-2").expect("tracked").connect_error = Some("no agent".into());
 
         let later = take_snapshot("c", "", &nodes, &state, at_ms(60_000));
 
@@ -471,7 +485,7 @@ mod tests {
             (None, None),
             "what is old says nothing of now"
         );
-        assert_eq!(later.nodes[1].why.as_deref(), Some("no agent"));
+        assert_eq!(later.nodes[1].error.as_deref(), Some("no agent"));
     }
 
     #[test]
@@ -479,7 +493,7 @@ mod tests {
         let mut state = ClusterState::default();
         let foreign = MemberStatus {
             id: MemberId(9),
-            cluster: MemberId(0xd),
+            cluster_id: MemberId(0xd),
             term: 7,
             ..MemberStatus::default()
         };
@@ -489,12 +503,12 @@ mod tests {
 
         let snapshot = take_snapshot("c", "", &nodes, &state, at_ms(1_000));
 
-        assert_eq!(snapshot.clusters, ["c", "d"]);
+        assert_eq!(snapshot.cluster_ids, ["c", "d"]);
         assert!(
             snapshot.nodes[1]
                 .member
                 .as_ref()
-                .is_some_and(|member| !member.answers),
+                .is_some_and(|member| !member.is_answering),
             "it speaks for another member"
         );
     }

@@ -6,13 +6,13 @@ use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
 use super::error::{NodeError, Result};
-use super::files::{Overrides, archive_with_agent};
+use super::files::{FileOverrides, archive_with_agent};
 use super::linking::LinkingError;
 use crate::agent;
 use crate::engine::label::{self, Labels};
-use crate::engine::{ContainerSpec, Runtime};
+use crate::engine::{ContainerEngine, ContainerSpec};
 use crate::sys::random;
-use crate::sys::wait::{Attempt, Patience, wait};
+use crate::sys::wait::{Attempt, WaitOptions, wait};
 
 const EXIT_TIMEOUT: Duration = Duration::from_mins(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -22,9 +22,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// # Errors
 /// [`NodeError::Linking`] if it cannot.
 pub async fn check_agent_starts(
-    runtime: &dyn Runtime,
+    runtime: &dyn ContainerEngine,
     image: &str,
-    overrides: &Overrides,
+    overrides: &FileOverrides,
     labels: Labels,
     stop: &CancellationToken,
 ) -> Result<()> {
@@ -33,32 +33,32 @@ pub async fn check_agent_starts(
     let spec = ContainerSpec {
         name: format!("joinder-linking-{suffix}"),
         image: image.to_owned(),
-        entrypoint: vec![agent::PATH.into()],
+        entrypoint: vec![agent::PROGRAM_PATH.into()],
         cmd: vec!["--version".into()],
         labels: label::with_role(labels, "programs"),
         ..ContainerSpec::default()
     };
 
-    runtime.create(&spec).await?;
+    runtime.create_container(&spec).await?;
     let result = run_agent(runtime, &spec, overrides, stop).await;
-    runtime.remove(&spec.name).await?;
+    runtime.remove_container(&spec.name).await?;
     result
 }
 
 async fn run_agent(
-    runtime: &dyn Runtime,
+    runtime: &dyn ContainerEngine,
     spec: &ContainerSpec,
-    overrides: &Overrides,
+    overrides: &FileOverrides,
     stop: &CancellationToken,
 ) -> Result<()> {
     let archive = archive_with_agent(overrides, &[])
         .map_err(|source| NodeError::files(&spec.name, source))?;
-    runtime.put(&spec.name, archive).await?;
-    runtime.start(&spec.name).await?;
+    runtime.upload_archive(&spec.name, archive).await?;
+    runtime.start_container(&spec.name).await?;
 
-    let patience = Patience {
+    let patience = WaitOptions {
         limit: EXIT_TIMEOUT,
-        every: POLL_INTERVAL,
+        interval: POLL_INTERVAL,
         stop: stop.clone(),
     };
     let exit_code = wait(format!("the end of {}", spec.name), &patience, || {
@@ -69,12 +69,12 @@ async fn run_agent(
         return Ok(());
     }
 
-    let output = runtime.logs(&spec.name, 1).await?;
+    let output = runtime.container_logs(&spec.name, 1).await?;
     Err(LinkingError::from_output(&spec.image, &output).into())
 }
 
-async fn poll_exit_code(runtime: &dyn Runtime, name: &str) -> Attempt<Option<i64>> {
-    match runtime.container(name).await {
+async fn poll_exit_code(runtime: &dyn ContainerEngine, name: &str) -> Attempt<Option<i64>> {
+    match runtime.inspect_container(name).await {
         Ok(container) if container.state == "exited" => Attempt::Done(container.exit_code),
         Ok(container) => Attempt::NotYet(format!("it is {}", container.state)),
         Err(error) => Attempt::Never(error.to_string()),

@@ -9,13 +9,13 @@ use tokio_util::sync::CancellationToken;
 
 use super::connection::{Node, NodeIdentity};
 use super::error::{NodeError, Result};
-use super::files::{self, NodeFile, Overrides};
+use super::files::{self, FileOverrides, NodeFile};
 use super::pod_network::PodNetwork;
 use super::{path, permissions};
 use crate::agent::AgentError;
-use crate::engine::{ContainerSpec, Runtime, Tar};
+use crate::engine::{ContainerEngine, ContainerSpec, Tar};
 use crate::event::Role;
-use crate::sys::wait::{Attempt, Patience, WaitError, wait};
+use crate::sys::wait::{Attempt, WaitError, WaitOptions, wait};
 
 /// Time limit from a node's start until containerd's CRI answers.
 pub(super) const BOOT_TIMEOUT: Duration = Duration::from_mins(2);
@@ -44,7 +44,7 @@ pub struct NodePlan {
     pub pods: PodNetwork,
     /// Image, network, labels and ports; permissions and mounts are added here.
     pub container: ContainerSpec,
-    pub overrides: Overrides,
+    pub overrides: FileOverrides,
     /// Additional files.
     pub files: Vec<NodeFile>,
 }
@@ -59,11 +59,11 @@ impl NodePlan {
         }
     }
 
-    async fn container_spec(&self, runtime: &dyn Runtime) -> Result<ContainerSpec> {
+    async fn container_spec(&self, runtime: &dyn ContainerEngine) -> Result<ContainerSpec> {
         let mut spec = self.container.clone();
         match self.role {
             Role::ControlPlane | Role::Worker => {
-                let engine = runtime.engine().await?;
+                let engine = runtime.info().await?;
                 permissions::configure_kubernetes_node(&mut spec, &engine.host);
                 spec.entrypoint = vec!["/bin/bash".into(), path::START_SCRIPT.into()];
             }
@@ -91,15 +91,15 @@ impl Node {
     ///
     /// # Errors
     /// [`NodeError::Engine`] or [`NodeError::Files`]; the container may then exist.
-    pub async fn create(plan: &NodePlan, runtime: &Arc<dyn Runtime>) -> Result<()> {
+    pub async fn create(plan: &NodePlan, runtime: &Arc<dyn ContainerEngine>) -> Result<()> {
         let spec = plan.container_spec(runtime.as_ref()).await?;
         let archive = plan
             .archive()
             .map_err(|source| NodeError::files(&plan.name, source))?;
 
-        runtime.create(&spec).await?;
-        runtime.put(&plan.name, archive).await?;
-        runtime.start(&plan.name).await?;
+        runtime.create_container(&spec).await?;
+        runtime.upload_archive(&plan.name, archive).await?;
+        runtime.start_container(&plan.name).await?;
         Ok(())
     }
 
@@ -109,7 +109,7 @@ impl Node {
     /// [`NodeError::Boot`] with the container's last lines, if it exits or is not ready in time.
     pub async fn boot(
         plan: &NodePlan,
-        runtime: &Arc<dyn Runtime>,
+        runtime: &Arc<dyn ContainerEngine>,
         stop: &CancellationToken,
     ) -> Result<Self> {
         tokio::select! {
@@ -120,7 +120,7 @@ impl Node {
 
     async fn attach_and_prepare(
         plan: &NodePlan,
-        runtime: &Arc<dyn Runtime>,
+        runtime: &Arc<dyn ContainerEngine>,
         stop: &CancellationToken,
     ) -> Result<Self> {
         let node = match Self::attach(plan.identity(), runtime, BOOT_TIMEOUT).await {
@@ -132,7 +132,7 @@ impl Node {
 
         if node.role != Role::Etcd {
             node.wait_for_containerd(stop).await?;
-            node.run_quietly(&["bash", path::PREPARE_SCRIPT], BOOT_TIMEOUT)
+            node.run(&["bash", path::PREPARE_SCRIPT], BOOT_TIMEOUT)
                 .await?;
         }
         Ok(node)
@@ -151,14 +151,14 @@ impl Node {
 
         let log = self
             .runtime
-            .logs(&self.name, LOG_LINES)
+            .container_logs(&self.name, LOG_LINES)
             .await
             .unwrap_or_default();
         Err(NodeError::Boot { wait: error, log })
     }
 
     async fn poll_containerd(&self) -> Attempt<()> {
-        let Err(error) = self.containerd(BOOT_TIMEOUT).await else {
+        let Err(error) = self.check_containerd(BOOT_TIMEOUT).await else {
             return Attempt::Done(());
         };
 
@@ -176,7 +176,7 @@ impl Node {
     /// Why containerd could not load its CRI plugin, if its journal says so.
     async fn read_cri_error(&self) -> Option<String> {
         let output = self
-            .script(CRI_ERROR_SCRIPT, &[], BOOT_TIMEOUT)
+            .run_script(CRI_ERROR_SCRIPT, &[], BOOT_TIMEOUT)
             .await
             .ok()?;
         match output.trim() {
@@ -186,10 +186,10 @@ impl Node {
     }
 }
 
-pub(super) fn boot_patience(stop: &CancellationToken) -> Patience {
-    Patience {
+pub(super) fn boot_patience(stop: &CancellationToken) -> WaitOptions {
+    WaitOptions {
         limit: BOOT_TIMEOUT,
-        every: POLL_INTERVAL,
+        interval: POLL_INTERVAL,
         stop: stop.clone(),
     }
 }
@@ -197,15 +197,19 @@ pub(super) fn boot_patience(stop: &CancellationToken) -> Patience {
 fn boot_stopped_error(name: &str) -> NodeError {
     NodeError::Boot {
         wait: WaitError::Stopped {
-            what: format!("boot of {name}"),
+            condition: format!("boot of {name}"),
         },
         log: String::new(),
     }
 }
 
 /// If the agent cannot be reached, the node has often exited: its last lines explain more than the failed exec.
-async fn explain_failed_attach(error: NodeError, name: &str, runtime: &dyn Runtime) -> NodeError {
-    let container = match runtime.container(name).await {
+async fn explain_failed_attach(
+    error: NodeError,
+    name: &str,
+    runtime: &dyn ContainerEngine,
+) -> NodeError {
+    let container = match runtime.inspect_container(name).await {
         Ok(container) if container.state != "running" => container,
         _ => return error,
     };
@@ -216,9 +220,12 @@ async fn explain_failed_attach(error: NodeError, name: &str, runtime: &dyn Runti
     };
     NodeError::Boot {
         wait: WaitError::Never {
-            what: format!("boot of {name}"),
-            why: reason,
+            condition: format!("boot of {name}"),
+            reason,
         },
-        log: runtime.logs(name, LOG_LINES).await.unwrap_or_default(),
+        log: runtime
+            .container_logs(name, LOG_LINES)
+            .await
+            .unwrap_or_default(),
     }
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use thiserror::Error;
 
-use crate::sys::clock::{Stamp, human};
+use crate::sys::clock::{Stamp, human_duration};
 
 /// The processors of one machine may disagree slightly about the time.
 const TOLERANCE: Duration = Duration::from_millis(10);
@@ -15,7 +15,7 @@ const TOLERANCE: Duration = Duration::from_millis(10);
     "the container engine has another clock than joinder: that of {node} differs by {}, so every measured time would be wrong\n\
      hint: the engine runs on another machine or in a virtual machine, as with Docker Desktop or a forwarded socket. \
      Run joinder on the engine's machine, or in its container image ({}/blob/main/docs/install.md#as-a-container)",
-    human(*offset),
+    human_duration(*offset),
     env!("CARGO_PKG_REPOSITORY")
 )]
 pub struct ClockMismatch {

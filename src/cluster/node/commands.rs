@@ -5,21 +5,20 @@ use std::time::Duration;
 
 use super::connection::Node;
 use super::path;
-use crate::agent::{self, AgentError, Output};
+use crate::agent::{self, AgentError, ProcessEvent};
 use crate::event::Role;
 use crate::sys::wait::timeout;
 
 impl Node {
     /// Starts a command with [`Node::env`], which `extra_env` overrides.
-    // RENAME: spawn
-    pub fn command(
+    pub fn spawn(
         &self,
         argv: Vec<String>,
         extra_env: BTreeMap<String, String>,
-    ) -> agent::Process {
+    ) -> agent::RemoteProcess {
         let mut env = self.env();
         env.extend(extra_env);
-        self.agent().run_with(argv, env)
+        self.agent().run_with_env(argv, env)
     }
 
     /// Variables for commands: on a control plane kubectl finds the administrator's kubeconfig, as in kind's nodes; on a node with etcd
@@ -30,7 +29,7 @@ impl Node {
             Role::Etcd => BTreeMap::from([
                 (
                     "ETCDCTL_ENDPOINTS".into(),
-                    format!("https://{}", path::ETCD),
+                    format!("https://{}", path::ETCD_ADDRESS),
                 ),
                 ("ETCDCTL_CACERT".into(), path::ETCD_ONLY_CLIENT.ca.into()),
                 ("ETCDCTL_CERT".into(), path::ETCD_ONLY_CLIENT.cert.into()),
@@ -44,18 +43,16 @@ impl Node {
     ///
     /// # Errors
     /// [`AgentError::Refused`] with the command and its output, if the exit code is not 0.
-    // RENAME: run
-    pub async fn run_quietly(&self, argv: &[&str], limit: Duration) -> Result<String, AgentError> {
+    pub async fn run(&self, argv: &[&str], limit: Duration) -> Result<String, AgentError> {
         let error_prefix = format!("{}: ", argv.join(" "));
-        self.said(argv, &error_prefix, limit).await
+        self.run_with_error_prefix(argv, &error_prefix, limit).await
     }
 
     /// Runs a shell script with these arguments, from `$1` on; returns its output.
     ///
     /// # Errors
     /// [`AgentError::Refused`] with its output, if the exit code is not 0.
-    // RENAME: run_script
-    pub async fn script(
+    pub async fn run_script(
         &self,
         script: &str,
         args: &[&str],
@@ -63,15 +60,14 @@ impl Node {
     ) -> Result<String, AgentError> {
         let mut argv = vec!["sh", "-c", script, "joinder"];
         argv.extend(args);
-        self.said(&argv, "", limit).await
+        self.run_with_error_prefix(&argv, "", limit).await
     }
 
     /// Runs a command; returns its output.
     ///
     /// # Errors
     /// [`AgentError::Refused`] with its output after `error_prefix`, if the exit code is not 0.
-    // RENAME: run_with_error_prefix
-    pub async fn said(
+    pub async fn run_with_error_prefix(
         &self,
         argv: &[&str],
         error_prefix: &str,
@@ -81,7 +77,7 @@ impl Node {
         let mut process = self.agent().run(argv);
 
         let Ok(result) = timeout(limit, wait_with_output(&mut process)).await else {
-            return Err(AgentError::Late {
+            return Err(AgentError::TimedOut {
                 node: self.name.clone(),
                 limit,
             });
@@ -91,7 +87,7 @@ impl Node {
         if finished.exit_code != Some(0) {
             return Err(AgentError::Refused {
                 node: self.name.clone(),
-                why: format!("{error_prefix}{}", finished.output.trim()),
+                reason: format!("{error_prefix}{}", finished.output.trim()),
             });
         }
         Ok(finished.output)
@@ -104,17 +100,23 @@ struct FinishedCommand {
     output: String,
 }
 
-async fn wait_with_output(process: &mut agent::Process) -> Result<FinishedCommand, AgentError> {
+async fn wait_with_output(
+    process: &mut agent::RemoteProcess,
+) -> Result<FinishedCommand, AgentError> {
     let mut output = String::new();
     loop {
         match process.next().await? {
-            Output::Line { text, more, .. } => {
+            ProcessEvent::Line {
+                text,
+                continues: more,
+                ..
+            } => {
                 output.push_str(&text);
                 if !more {
                     output.push('\n');
                 }
             }
-            Output::Exited { code, .. } => {
+            ProcessEvent::Exited { code, .. } => {
                 return Ok(FinishedCommand {
                     exit_code: code,
                     output,

@@ -11,10 +11,10 @@ use super::clock::check_clock;
 use super::error::{NodeError, Result};
 use super::path;
 use crate::agent::{self, Agent, AgentError, Call, CallResult, EtcdAccess};
-use crate::engine::{Runtime, RuntimeError};
+use crate::engine::{ContainerEngine, EngineError};
 use crate::event::Role;
 use crate::sys::clock::Stamp;
-use crate::sys::wait::patience;
+use crate::sys::wait::patience_factor;
 
 /// A running node with its agent.
 pub struct Node {
@@ -24,7 +24,7 @@ pub struct Node {
     pub index: u8,
     /// Stays the same after a restart.
     pub address: Ipv4Addr,
-    pub(super) runtime: Arc<dyn Runtime>,
+    pub(super) runtime: Arc<dyn ContainerEngine>,
     /// Replaced after each restart.
     agent: watch::Sender<Arc<Agent>>,
 }
@@ -45,7 +45,7 @@ impl Node {
     /// [`NodeError::OtherVersion`] if another version of joinder made it; [`NodeError::Clock`] if it runs on another kernel.
     pub async fn attach(
         identity: NodeIdentity,
-        runtime: &Arc<dyn Runtime>,
+        runtime: &Arc<dyn ContainerEngine>,
         limit: Duration,
     ) -> Result<Self> {
         let agent = connect(&identity.name, runtime.as_ref(), limit).await?;
@@ -64,8 +64,7 @@ impl Node {
     ///
     /// # Errors
     /// As [`Node::attach`].
-    // RENAME: reconnect
-    pub async fn renew(&self, limit: Duration) -> Result<()> {
+    pub async fn reconnect(&self, limit: Duration) -> Result<()> {
         let agent = connect(&self.name, self.runtime.as_ref(), limit).await?;
         self.agent.send_replace(Arc::new(agent));
         Ok(())
@@ -82,9 +81,8 @@ impl Node {
     }
 
     /// What is wrong with its container: `is paused`, `has exited with code 137`. `None` if it runs.
-    // RENAME: container_problem
-    pub async fn trouble(&self) -> Result<Option<String>, RuntimeError> {
-        let container = self.runtime.container(&self.name).await?;
+    pub async fn container_problem(&self) -> Result<Option<String>, EngineError> {
+        let container = self.runtime.inspect_container(&self.name).await?;
 
         Ok(match (container.state.as_str(), container.exit_code) {
             ("running", _) => None,
@@ -94,15 +92,14 @@ impl Node {
     }
 
     /// How to reach the node's etcd member from inside the node.
-    // RENAME: etcd_access
-    pub fn etcd(&self) -> EtcdAccess {
+    pub fn etcd_access(&self) -> EtcdAccess {
         let files = match self.role {
             Role::ControlPlane | Role::Worker => path::ETCD_HEALTHCHECK_CLIENT,
             Role::Etcd => path::ETCD_ONLY_CLIENT,
         };
 
         EtcdAccess {
-            address: path::ETCD.into(),
+            address: path::ETCD_ADDRESS.into(),
             ca: files.ca.into(),
             cert: Some(files.cert.into()),
             key: files.key.into(),
@@ -118,25 +115,24 @@ impl Node {
     }
 
     /// Checks that containerd's CRI answers.
-    // RENAME: check_containerd
-    pub async fn containerd(&self, limit: Duration) -> Result<(), AgentError> {
-        let call = Call::Cri {
+    pub async fn check_containerd(&self, limit: Duration) -> Result<(), AgentError> {
+        let call = Call::CheckCri {
             socket: path::CONTAINERD_SOCKET.into(),
         };
-        self.agent().ask(call, limit).await?;
+        self.agent().request(call, limit).await?;
         Ok(())
     }
 }
 
 /// Starts an agent in a running container, and checks its version and its clock.
-async fn connect(name: &str, runtime: &dyn Runtime, limit: Duration) -> Result<Agent> {
+async fn connect(name: &str, runtime: &dyn ContainerEngine, limit: Duration) -> Result<Agent> {
     let agent = start_agent(name, runtime).await?;
 
     let sent = Stamp::now();
-    let CallResult::Hello { version, now } = agent.ask(Call::Hello, limit).await? else {
+    let CallResult::Hello { version, now } = agent.request(Call::Hello, limit).await? else {
         return Err(NodeError::Agent(AgentError::Refused {
             node: name.to_owned(),
-            why: "no greeting".into(),
+            reason: "no greeting".into(),
         }));
     };
 
@@ -150,17 +146,17 @@ async fn connect(name: &str, runtime: &dyn Runtime, limit: Duration) -> Result<A
     Ok(agent)
 }
 
-async fn start_agent(name: &str, runtime: &dyn Runtime) -> Result<Agent> {
+async fn start_agent(name: &str, runtime: &dyn ContainerEngine) -> Result<Agent> {
     let argv = [
-        agent::PATH.into(),
-        agent::COMMAND.into(),
+        agent::PROGRAM_PATH.into(),
+        agent::SUBCOMMAND.into(),
         "--patience".into(),
-        patience().to_string(),
+        patience_factor().to_string(),
     ];
     let exec = runtime.exec(name, &argv).await?;
 
     let output = exec
         .output
         .map(|chunk| chunk.map_err(|error| error.to_string()));
-    Ok(Agent::over(name, exec.input, output.boxed()))
+    Ok(Agent::connect(name, exec.input, output.boxed()))
 }

@@ -10,7 +10,7 @@ use super::connection::Node;
 use super::error::{NodeError, Result};
 use super::pack::{pack_into_existing_dir, pack_into_new_dir, unpack};
 use super::path;
-use crate::engine::{Fault, Runtime};
+use crate::engine::{ContainerEngine, EngineErrorKind};
 use crate::event::Role;
 use crate::sys::random;
 
@@ -60,8 +60,10 @@ impl Node {
         };
         let packed = packed.map_err(|error| NodeError::host_file(from, error))?;
 
-        self.runtime.put(&self.name, packed.tar.into()).await?;
-        self.script(PLACE_SCRIPT, &[&stage, &source.name, to], MOVE_TIMEOUT)
+        self.runtime
+            .upload_archive(&self.name, packed.tar.into())
+            .await?;
+        self.run_script(PLACE_SCRIPT, &[&stage, &source.name, to], MOVE_TIMEOUT)
             .await?;
         Ok(packed.skipped)
     }
@@ -77,7 +79,7 @@ impl Node {
             // a container without a shell, in which nothing is mounted over the files
             Role::Etcd => from.to_owned(),
             Role::ControlPlane | Role::Worker => {
-                self.script(FETCH_SCRIPT, &[from, &stage], MOVE_TIMEOUT)
+                self.run_script(FETCH_SCRIPT, &[from, &stage], MOVE_TIMEOUT)
                     .await?
             }
         };
@@ -86,7 +88,7 @@ impl Node {
         let result = download(self.runtime.as_ref(), &self.name, readable_path, from, to).await;
 
         if readable_path.starts_with(&stage) {
-            self.script("rm -rf -- \"$1\"", &[&stage], MOVE_TIMEOUT)
+            self.run_script("rm -rf -- \"$1\"", &[&stage], MOVE_TIMEOUT)
                 .await?;
         }
         result
@@ -126,7 +128,7 @@ impl HostSource {
 /// # Errors
 /// [`NodeError::HostFile`] if it cannot be read, [`NodeError::MissingFolder`] if the target folder does not exist.
 pub async fn copy_into_container(
-    runtime: &dyn Runtime,
+    runtime: &dyn ContainerEngine,
     container: &str,
     from: &Path,
     to: &str,
@@ -139,7 +141,7 @@ pub async fn copy_into_container(
             .await
             .map_err(|error| NodeError::host_file(from, error))?;
 
-    runtime.put(container, packed.tar.into()).await?;
+    runtime.upload_archive(container, packed.tar.into()).await?;
     Ok(packed.skipped)
 }
 
@@ -151,7 +153,7 @@ struct ContainerTarget {
 }
 
 async fn find_container_target(
-    runtime: &dyn Runtime,
+    runtime: &dyn ContainerEngine,
     container: &str,
     source: &HostSource,
     to: &str,
@@ -190,17 +192,22 @@ fn missing_folder_error(container: &str, folder: &str) -> NodeError {
 }
 
 /// Is the path a folder, or a link to one? The engine returns `PATH/.` only for folders.
-async fn is_folder(runtime: &dyn Runtime, container: &str, path: &str) -> Result<bool> {
+async fn is_folder(runtime: &dyn ContainerEngine, container: &str, path: &str) -> Result<bool> {
     let mut writer = StopAtFirstBytes::default();
 
     match runtime
-        .get(container, &format!("{path}/."), &mut writer)
+        .download_archive(container, &format!("{path}/."), &mut writer)
         .await
     {
         Ok(()) => Ok(true),
         Err(_) if writer.got_bytes => Ok(true),
         // the engine's "not a directory" has no `Fault` of its own
-        Err(error) if error.is(Fault::NotFound) || error.is(Fault::Other) => Ok(false),
+        Err(error)
+            if error.has_kind(EngineErrorKind::NotFound)
+                || error.has_kind(EngineErrorKind::Other) =>
+        {
+            Ok(false)
+        }
         Err(error) => Err(error.into()),
     }
 }
@@ -227,7 +234,7 @@ impl Write for StopAtFirstBytes {
 /// # Errors
 /// [`NodeError::Engine`] if it does not exist, [`NodeError::HostFile`] if it cannot be written.
 pub async fn copy_from_container(
-    runtime: &dyn Runtime,
+    runtime: &dyn ContainerEngine,
     container: &str,
     from: &str,
     to: &Path,
@@ -237,7 +244,7 @@ pub async fn copy_from_container(
 
 /// Copies `from` to this machine. The engine finds it at `readable_path`, which is another path if it was staged.
 async fn download(
-    runtime: &dyn Runtime,
+    runtime: &dyn ContainerEngine,
     container: &str,
     readable_path: &str,
     from: &str,
@@ -247,7 +254,9 @@ async fn download(
     let target = prepare_host_target(from, to).map_err(host_error)?;
 
     let mut tar = tempfile::tempfile().map_err(host_error)?;
-    runtime.get(container, readable_path, &mut tar).await?;
+    runtime
+        .download_archive(container, readable_path, &mut tar)
+        .await?;
     tar.rewind().map_err(host_error)?;
 
     run_blocking(move || unpack(tar, &target))
@@ -434,7 +443,7 @@ mod tests {
             [("/etc/app/app.cfg".to_owned(), b"old".to_vec())],
         );
         engine
-            .create(&ContainerSpec {
+            .create_container(&ContainerSpec {
                 name: "a-lb".into(),
                 image: "lb".into(),
                 ..ContainerSpec::default()

@@ -16,12 +16,12 @@ use super::path::KUBEADM_CONFIG;
 use crate::agent;
 use crate::engine::api::Pipe;
 use crate::engine::{
-    Container, ContainerSpec, Engine, Exec, Fault, Image, Network, NetworkSpec, Pulling, Runtime,
-    RuntimeError, Tar, Volume,
+    Container, ContainerEngine, ContainerSpec, EngineError, EngineErrorKind, EngineInfo, Exec,
+    Image, Network, NetworkSpec, PullProgress, Tar, Volume,
 };
 use crate::sys::{lock, shell};
 
-type Result<T> = std::result::Result<T, RuntimeError>;
+type Result<T> = std::result::Result<T, EngineError>;
 
 /// Receives what would be done.
 pub type DryRunSink = Arc<dyn Fn(&str) + Send + Sync>;
@@ -30,9 +30,8 @@ pub type DryRunSink = Arc<dyn Fn(&str) + Send + Sync>;
 const PIPE_BUFFER_SIZE: usize = 64 * 1024;
 
 /// Wraps an engine, which is only read.
-// RENAME: DryRunEngine
-pub struct Pretend {
-    real: Arc<dyn Runtime>,
+pub struct DryRunEngine {
+    real: Arc<dyn ContainerEngine>,
     report: DryRunSink,
     /// The archives in which files were written. Each has one file.
     written: Mutex<BTreeMap<FileLocation, Vec<u8>>>,
@@ -44,8 +43,8 @@ struct FileLocation {
     path: String,
 }
 
-impl Pretend {
-    pub fn new(real: Arc<dyn Runtime>, report: DryRunSink) -> Self {
+impl DryRunEngine {
+    pub fn new(real: Arc<dyn ContainerEngine>, report: DryRunSink) -> Self {
         Self {
             real,
             report,
@@ -54,7 +53,7 @@ impl Pretend {
     }
 
     fn record_files(&self, container: &str, tar: Tar) -> io::Result<()> {
-        let tar = tar.read()?;
+        let tar = tar.into_bytes()?;
         for entry in tar::Archive::new(&tar[..]).entries()? {
             let mut entry = entry?;
             if !entry.header().entry_type().is_file() {
@@ -90,19 +89,23 @@ impl DryRunAgent {
     /// `None` when the host has closed the connection.
     async fn next_reply(&mut self) -> Option<Bytes> {
         let request = self.requests.next_line().await.ok()??;
-        let reply = agent::pretend(&request, |argv| {
-            (self.report)(&format!("{}: run {}", self.container, shell::line(argv)));
+        let reply = agent::dry_run_reply(&request, |argv| {
+            (self.report)(&format!(
+                "{}: run {}",
+                self.container,
+                shell::command_line(argv)
+            ));
         });
         Some(reply.into())
     }
 }
 
-fn dry_run_error(message: String) -> RuntimeError {
-    RuntimeError {
-        op: "pretend to change",
+fn dry_run_error(message: String) -> EngineError {
+    EngineError {
+        action: "pretend to change",
         target: "the cluster".into(),
-        said: message,
-        fault: Fault::Other,
+        message,
+        kind: EngineErrorKind::Other,
     }
 }
 
@@ -121,57 +124,62 @@ fn describe_contents(path: &str, contents: &[u8]) -> String {
 }
 
 #[async_trait]
-impl Runtime for Pretend {
-    async fn engine(&self) -> Result<Engine> {
+impl ContainerEngine for DryRunEngine {
+    async fn info(&self) -> Result<EngineInfo> {
         unsupported()
     }
 
-    async fn containers(&self, labels: &[String]) -> Result<Vec<Container>> {
-        self.real.containers(labels).await
+    async fn list_containers(&self, labels: &[String]) -> Result<Vec<Container>> {
+        self.real.list_containers(labels).await
     }
 
-    async fn container(&self, name: &str) -> Result<Container> {
-        self.real.container(name).await
+    async fn inspect_container(&self, name: &str) -> Result<Container> {
+        self.real.inspect_container(name).await
     }
 
-    async fn create(&self, _: &ContainerSpec) -> Result<()> {
+    async fn create_container(&self, _: &ContainerSpec) -> Result<()> {
         unsupported()
     }
 
-    async fn start(&self, _: &str) -> Result<()> {
+    async fn start_container(&self, _: &str) -> Result<()> {
         unsupported()
     }
 
-    async fn signal(&self, _: &str, _: &str) -> Result<()> {
+    async fn signal_container(&self, _: &str, _: &str) -> Result<()> {
         unsupported()
     }
 
-    async fn stop(&self, _: &str, _: Duration) -> Result<()> {
+    async fn stop_container(&self, _: &str, _: Duration) -> Result<()> {
         unsupported()
     }
 
-    async fn pause(&self, _: &str) -> Result<()> {
+    async fn pause_container(&self, _: &str) -> Result<()> {
         unsupported()
     }
 
-    async fn resume(&self, _: &str) -> Result<()> {
+    async fn resume_container(&self, _: &str) -> Result<()> {
         unsupported()
     }
 
-    async fn remove(&self, _: &str) -> Result<()> {
+    async fn remove_container(&self, _: &str) -> Result<()> {
         unsupported()
     }
 
-    async fn logs(&self, _: &str, _: usize) -> Result<String> {
+    async fn container_logs(&self, _: &str, _: usize) -> Result<String> {
         unsupported()
     }
 
-    async fn put(&self, name: &str, tar: Tar) -> Result<()> {
+    async fn upload_archive(&self, name: &str, tar: Tar) -> Result<()> {
         self.record_files(name, tar)
             .map_err(|error| dry_run_error(error.to_string()))
     }
 
-    async fn get(&self, name: &str, path: &str, to: &mut (dyn Write + Send)) -> Result<()> {
+    async fn download_archive(
+        &self,
+        name: &str,
+        path: &str,
+        to: &mut (dyn Write + Send),
+    ) -> Result<()> {
         let location = FileLocation {
             container: name.to_owned(),
             path: path.to_owned(),
@@ -182,7 +190,7 @@ impl Runtime for Pretend {
             Some(tar) => to
                 .write_all(&tar)
                 .map_err(|error| dry_run_error(error.to_string())),
-            None => self.real.get(name, path, to).await,
+            None => self.real.download_archive(name, path, to).await,
         }
     }
 
@@ -206,11 +214,11 @@ impl Runtime for Pretend {
         })
     }
 
-    async fn exec_code(&self, _: &str) -> Result<Option<i64>> {
+    async fn exec_exit_code(&self, _: &str) -> Result<Option<i64>> {
         unsupported()
     }
 
-    async fn networks(&self, _: &[String]) -> Result<Vec<Network>> {
+    async fn list_networks(&self, _: &[String]) -> Result<Vec<Network>> {
         unsupported()
     }
 
@@ -222,7 +230,7 @@ impl Runtime for Pretend {
         unsupported()
     }
 
-    async fn volumes(&self, _: &[String]) -> Result<Vec<Volume>> {
+    async fn list_volumes(&self, _: &[String]) -> Result<Vec<Volume>> {
         unsupported()
     }
 
@@ -230,23 +238,23 @@ impl Runtime for Pretend {
         unsupported()
     }
 
-    async fn images(&self, _: &[String]) -> Result<Vec<Image>> {
+    async fn list_images(&self, _: &[String]) -> Result<Vec<Image>> {
         unsupported()
     }
 
-    async fn image(&self, name: &str) -> Result<Option<Image>> {
-        self.real.image(name).await
+    async fn inspect_image(&self, name: &str) -> Result<Option<Image>> {
+        self.real.inspect_image(name).await
     }
 
-    async fn load(&self, _: &Path) -> Result<()> {
+    async fn load_image(&self, _: &Path) -> Result<()> {
         unsupported()
     }
 
-    async fn build(&self, _: &str, _: Tar) -> Result<String> {
+    async fn build_image(&self, _: &str, _: Tar) -> Result<String> {
         unsupported()
     }
 
-    async fn pull(&self, _: &str, _: &mut (dyn FnMut(Pulling) + Send)) -> Result<()> {
+    async fn pull_image(&self, _: &str, _: &mut (dyn FnMut(PullProgress) + Send)) -> Result<()> {
         unsupported()
     }
 

@@ -8,7 +8,7 @@ use thiserror::Error;
 use super::clock::ClockMismatch;
 use super::linking::LinkingError;
 use crate::agent::AgentError;
-use crate::engine::{Fault, RuntimeError};
+use crate::engine::{EngineError, EngineErrorKind};
 use crate::sys::wait::WaitError;
 
 pub(super) type Result<T, E = NodeError> = std::result::Result<T, E>;
@@ -17,7 +17,7 @@ pub(super) type Result<T, E = NodeError> = std::result::Result<T, E>;
 #[derive(Debug, Error)]
 pub enum NodeError {
     #[error(transparent)]
-    Engine(#[from] RuntimeError),
+    Engine(#[from] EngineError),
     #[error(transparent)]
     Agent(#[from] AgentError),
     #[error(transparent)]
@@ -66,7 +66,7 @@ impl NodeError {
 
     /// Has the engine reported that the file or the container does not exist?
     pub(crate) fn is_not_found(&self) -> bool {
-        matches!(self, Self::Engine(error) if error.is(Fault::NotFound))
+        matches!(self, Self::Engine(error) if error.has_kind(EngineErrorKind::NotFound))
     }
 }
 

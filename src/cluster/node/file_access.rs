@@ -9,11 +9,10 @@ use crate::engine::{Tar, api};
 
 impl Node {
     /// Writes one file into the node. Paths on tmpfs (`/tmp`, `/run`) cannot be written.
-    // RENAME: write_file
-    pub async fn write(&self, path: &str, mode: u32, bytes: &[u8]) -> Result<()> {
-        let tar = Tar::of_file(path, mode, bytes)
+    pub async fn write_file(&self, path: &str, mode: u32, bytes: &[u8]) -> Result<()> {
+        let tar = Tar::with_single_file(path, mode, bytes)
             .map_err(|source| NodeError::files(&self.name, source))?;
-        self.runtime.put(&self.name, tar).await?;
+        self.runtime.upload_archive(&self.name, tar).await?;
         Ok(())
     }
 
@@ -23,7 +22,9 @@ impl Node {
     /// The engine's; `NotFound` if it does not exist.
     pub async fn read_tar(&self, path: &str) -> Result<Vec<u8>> {
         let mut tar = Vec::new();
-        self.runtime.get(&self.name, path, &mut tar).await?;
+        self.runtime
+            .download_archive(&self.name, path, &mut tar)
+            .await?;
         Ok(tar)
     }
 
@@ -31,16 +32,15 @@ impl Node {
     ///
     /// # Errors
     /// The engine's; `NotFound` if it does not exist.
-    // RENAME: read_file
-    pub async fn read(&self, path: &str) -> Result<Bytes> {
+    pub async fn read_file(&self, path: &str) -> Result<Bytes> {
         let tar = self.read_tar(path).await?;
-        let bytes = api::only_file(&tar).map_err(|source| NodeError::files(&self.name, source))?;
+        let bytes =
+            api::read_single_file(&tar).map_err(|source| NodeError::files(&self.name, source))?;
         Ok(bytes.into())
     }
 
-    // RENAME: read_file_if_exists
-    pub async fn read_if_there(&self, path: &str) -> Result<Option<Bytes>> {
-        match self.read(path).await {
+    pub async fn read_file_if_exists(&self, path: &str) -> Result<Option<Bytes>> {
+        match self.read_file(path).await {
             Ok(bytes) => Ok(Some(bytes)),
             Err(error) if error.is_not_found() => Ok(None),
             Err(error) => Err(error),
@@ -49,7 +49,7 @@ impl Node {
 
     /// The Kubernetes version of its image, `v1.36.3`.
     pub(crate) async fn read_kubernetes_version(&self) -> Result<String> {
-        let bytes = self.read(path::VERSION).await?;
+        let bytes = self.read_file(path::VERSION_FILE).await?;
         Ok(String::from_utf8_lossy(&bytes).trim().to_owned())
     }
 }

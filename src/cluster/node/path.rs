@@ -10,14 +10,11 @@ pub const DISCOVERY_KUBECONFIG: &str = "/kinder/discovery.conf";
 pub const DISCOVERY_CLIENT_CERT: &str = "/kinder/discovery-client-cert.pem";
 pub const DISCOVERY_CLIENT_KEY: &str = "/kinder/discovery-client-key.pem";
 /// Patches for kubeadm.
-// RENAME: PATCHES_DIR
-pub const PATCHES: &str = "/kinder/patches";
+pub const PATCHES_DIR: &str = "/kinder/patches";
 /// Has one folder for each version, and the file `version`.
-// RENAME: UPGRADE_DIR
-pub const UPGRADE: &str = "/kinder/upgrade";
+pub const UPGRADE_DIR: &str = "/kinder/upgrade";
 /// The Kubernetes version of the image, one line.
-// RENAME: VERSION_FILE
-pub const VERSION: &str = "/kind/version";
+pub const VERSION_FILE: &str = "/kind/version";
 
 // joinder's paths
 
@@ -49,10 +46,8 @@ pub const KUBELET: &str = "/usr/bin/kubelet";
 /// The administrator's kubeconfig.
 pub const ADMIN_CONF: &str = "/etc/kubernetes/admin.conf";
 pub const API_SERVER_MANIFEST: &str = "/etc/kubernetes/manifests/kube-apiserver.yaml";
-// RENAME: PKI_DIR
-pub const PKI: &str = "/etc/kubernetes/pki";
-// RENAME: CLUSTER_CA
-pub const CA: &str = "/etc/kubernetes/pki/ca.crt";
+pub const PKI_DIR: &str = "/etc/kubernetes/pki";
+pub const CLUSTER_CA: &str = "/etc/kubernetes/pki/ca.crt";
 pub const ETCD_CA: &str = "/etc/kubernetes/pki/etcd/ca.crt";
 /// Only control planes have it.
 pub const ETCD_CA_KEY: &str = "/etc/kubernetes/pki/etcd/ca.key";
@@ -71,8 +66,7 @@ pub const API_PORT: u16 = 6443;
 pub const ETCD_CLIENT_PORT: u16 = 2379;
 pub const ETCD_PEER_PORT: u16 = 2380;
 /// Where the node's etcd member serves clients, including kubeadm.
-// RENAME: ETCD_ADDRESS
-pub const ETCD: &str = "127.0.0.1:2379";
+pub const ETCD_ADDRESS: &str = "127.0.0.1:2379";
 /// Where etcd serves its metrics, also while it serves no clients.
 pub const ETCD_METRICS_ADDRESS: &str = "127.0.0.1:2381";
 

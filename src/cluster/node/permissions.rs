@@ -3,7 +3,7 @@
 use super::path;
 use crate::agent;
 use crate::engine::ContainerSpec;
-use crate::engine::api::Host;
+use crate::engine::api::EngineHost;
 
 /// Capabilities that not every engine grants by default. `docs/reference/platforms.md` lists what fails without each.
 pub const CAPABILITIES: &[&str] = &[
@@ -22,7 +22,7 @@ pub const CAPABILITIES: &[&str] = &[
 ];
 
 /// Sets the options that systemd, containerd and a kubelet need.
-pub(super) fn configure_kubernetes_node(spec: &mut ContainerSpec, host: &Host) {
+pub(super) fn configure_kubernetes_node(spec: &mut ContainerSpec, host: &EngineHost) {
     spec.unconfined = true;
     spec.capabilities = CAPABILITIES.iter().copied().map(str::to_owned).collect();
 
@@ -43,7 +43,11 @@ pub(super) fn configure_kubernetes_node(spec: &mut ContainerSpec, host: &Host) {
 
 /// Sets the options that etcd alone needs: no permissions, a volume for its data, and a first process that stays while etcd restarts.
 pub(super) fn configure_etcd_node(spec: &mut ContainerSpec) {
-    spec.entrypoint = vec![agent::PATH.into(), agent::COMMAND.into(), "--idle".into()];
+    spec.entrypoint = vec![
+        agent::PROGRAM_PATH.into(),
+        agent::SUBCOMMAND.into(),
+        "--idle".into(),
+    ];
     spec.volumes = vec![path::ETCD_DATA.into()];
     spec.stop_signal = Some("SIGTERM".into());
 }
@@ -53,9 +57,9 @@ mod tests {
     use super::*;
 
     fn binds_on(filesystem: &str) -> Vec<String> {
-        let host = Host {
+        let host = EngineHost {
             filesystem: filesystem.into(),
-            ..Host::default()
+            ..EngineHost::default()
         };
         let mut spec = ContainerSpec::default();
         configure_kubernetes_node(&mut spec, &host);

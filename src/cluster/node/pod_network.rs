@@ -7,7 +7,7 @@ use ipnet::Ipv4Net;
 use serde_json::json;
 
 use super::path;
-use crate::engine::Archive;
+use crate::engine::TarBuilder;
 
 /// The pods' network as one node has it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,11 +27,11 @@ pub struct PodRoute {
 
 impl PodNetwork {
     /// Adds the files that depend on the ranges.
-    pub(super) fn add_files(&self, archive: &mut Archive) -> io::Result<()> {
+    pub(super) fn add_files(&self, archive: &mut TarBuilder) -> io::Result<()> {
         let range = format!("{}\n", self.range);
-        archive.file(path::POD_RANGE, 0o644, range.as_bytes())?;
-        archive.file(path::CNI_CONFIG, 0o644, self.cni_config().as_bytes())?;
-        archive.file(path::NETWORK_SCRIPT, 0o755, self.script().as_bytes())
+        archive.add_file(path::POD_RANGE, 0o644, range.as_bytes())?;
+        archive.add_file(path::CNI_CONFIG, 0o644, self.cni_config().as_bytes())?;
+        archive.add_file(path::NETWORK_SCRIPT, 0o755, self.script().as_bytes())
     }
 
     fn script(&self) -> String {
@@ -67,9 +67,9 @@ impl PodNetwork {
 }
 
 /// Adds the services that set the routes at each boot, and the `podCIDR` at each start of the kubelet.
-pub(super) fn add_services(archive: &mut Archive) -> io::Result<()> {
+pub(super) fn add_services(archive: &mut TarBuilder) -> io::Result<()> {
     let set_pod_cidr = include_bytes!("../../../images/node/set-pod-cidr");
-    archive.file(path::SET_POD_CIDR_SCRIPT, 0o755, set_pod_cidr)?;
+    archive.add_file(path::SET_POD_CIDR_SCRIPT, 0o755, set_pod_cidr)?;
 
     add_enabled_unit(
         archive,
@@ -87,7 +87,7 @@ pub(super) fn add_services(archive: &mut Archive) -> io::Result<()> {
 
 /// Adds a systemd unit, and the link that `systemctl enable` would make.
 fn add_enabled_unit(
-    archive: &mut Archive,
+    archive: &mut TarBuilder,
     name: &str,
     wanted_by: &str,
     text: &str,
@@ -95,8 +95,8 @@ fn add_enabled_unit(
     let unit = format!("/etc/systemd/system/{name}");
     let link = format!("/etc/systemd/system/{wanted_by}.wants/{name}");
 
-    archive.file(&unit, 0o644, text.as_bytes())?;
-    archive.link(&link, &unit)
+    archive.add_file(&unit, 0o644, text.as_bytes())?;
+    archive.add_symlink(&link, &unit)
 }
 
 #[cfg(test)]

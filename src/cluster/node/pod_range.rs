@@ -11,7 +11,7 @@ use super::error::{NodeError, Result};
 use super::path;
 use super::pod_network::PodNetwork;
 use crate::agent::AgentError;
-use crate::engine::{Archive, Tar};
+use crate::engine::{Tar, TarBuilder};
 
 /// A kubelet registers its node within a second or two after kubeadm has ended.
 const POD_CIDR_TIMEOUT: Duration = Duration::from_secs(15);
@@ -24,11 +24,11 @@ impl Node {
     pub async fn set_pod_network(&self, network: &PodNetwork) -> Result<()> {
         let tar =
             pack_network_files(network).map_err(|source| NodeError::files(&self.name, source))?;
-        self.runtime.put(&self.name, tar).await?;
+        self.runtime.upload_archive(&self.name, tar).await?;
 
-        let is_running = self.trouble().await?.is_none();
+        let is_running = self.container_problem().await?.is_none();
         if is_running {
-            self.run_quietly(&["sh", path::NETWORK_SCRIPT], BOOT_TIMEOUT)
+            self.run(&["sh", path::NETWORK_SCRIPT], BOOT_TIMEOUT)
                 .await?;
         }
         Ok(())
@@ -36,7 +36,7 @@ impl Node {
 
     /// The range of its pods; `None` in a node of a release that did not record it.
     pub async fn pod_range(&self) -> Result<Option<Ipv4Net>> {
-        let Some(bytes) = self.read_if_there(path::POD_RANGE).await? else {
+        let Some(bytes) = self.read_file_if_exists(path::POD_RANGE).await? else {
             return Ok(None);
         };
         Ok(String::from_utf8_lossy(&bytes).trim().parse().ok())
@@ -47,14 +47,14 @@ impl Node {
     /// # Errors
     /// [`AgentError::Late`] if it is still trying.
     pub async fn wait_for_pod_cidr(&self) -> Result<(), AgentError> {
-        self.script(WAIT_FOR_POD_CIDR_SCRIPT, &[], POD_CIDR_TIMEOUT)
+        self.run_script(WAIT_FOR_POD_CIDR_SCRIPT, &[], POD_CIDR_TIMEOUT)
             .await?;
         Ok(())
     }
 }
 
 fn pack_network_files(network: &PodNetwork) -> io::Result<Tar> {
-    let mut archive = Archive::default();
+    let mut archive = TarBuilder::default();
     network.add_files(&mut archive)?;
     archive.finish()
 }

@@ -21,17 +21,20 @@ impl Node {
         grace: Option<Duration>,
         stop: &CancellationToken,
     ) -> Result<String> {
-        let end_state = self.end(grace, stop).await?;
-        self.begin(stop).await?;
+        let end_state = self.stop_container(grace, stop).await?;
+        self.start_container(stop).await?;
         Ok(end_state)
     }
 
     /// Stops the container as [`Node::restart`] does, and does not start it again.
-    // RENAME: stop_container
-    pub async fn end(&self, grace: Option<Duration>, stop: &CancellationToken) -> Result<String> {
+    pub async fn stop_container(
+        &self,
+        grace: Option<Duration>,
+        stop: &CancellationToken,
+    ) -> Result<String> {
         match grace {
-            Some(grace) => self.runtime.stop(&self.name, grace).await?,
-            None => self.runtime.signal(&self.name, "SIGKILL").await?,
+            Some(grace) => self.runtime.stop_container(&self.name, grace).await?,
+            None => self.runtime.signal_container(&self.name, "SIGKILL").await?,
         }
 
         // the engine ignores a start that comes before it has noticed the end
@@ -45,7 +48,7 @@ impl Node {
     }
 
     async fn poll_end_state(&self) -> Attempt<String> {
-        match self.trouble().await {
+        match self.container_problem().await {
             Ok(Some(end_state)) => Attempt::Done(end_state),
             Ok(None) => Attempt::NotYet("it still runs".into()),
             Err(error) => Attempt::Never(error.to_string()),
@@ -53,10 +56,9 @@ impl Node {
     }
 
     /// Starts a stopped container, and waits until containerd and the agent answer.
-    // RENAME: start_container
-    pub async fn begin(&self, stop: &CancellationToken) -> Result<()> {
-        self.runtime.start(&self.name).await?;
-        self.renew(BOOT_TIMEOUT).await?;
+    pub async fn start_container(&self, stop: &CancellationToken) -> Result<()> {
+        self.runtime.start_container(&self.name).await?;
+        self.reconnect(BOOT_TIMEOUT).await?;
 
         if self.role != Role::Etcd {
             self.wait_for_containerd(stop).await?;
@@ -65,10 +67,10 @@ impl Node {
     }
 
     pub async fn pause(&self) -> Result<()> {
-        Ok(self.runtime.pause(&self.name).await?)
+        Ok(self.runtime.pause_container(&self.name).await?)
     }
 
     pub async fn resume(&self) -> Result<()> {
-        Ok(self.runtime.resume(&self.name).await?)
+        Ok(self.runtime.resume_container(&self.name).await?)
     }
 }

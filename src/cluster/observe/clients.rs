@@ -9,7 +9,7 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-use crate::agent::{Agent, AgentError, Call, CallResult, Client, EtcdAccess, Load};
+use crate::agent::{Agent, AgentError, Call, CallResult, EtcdAccess, LoadClient, LoadSpec};
 use crate::cluster::node::{Node, Role, path};
 use crate::event::Event;
 use crate::state::Bus;
@@ -19,36 +19,30 @@ const RESTART_DELAY: Duration = Duration::from_secs(1);
 
 /// Rate and size of the calls of all clients in a run.
 #[derive(Clone, Debug)]
-// RENAME: LoadSettings
-pub struct Pace {
+pub struct LoadSettings {
     /// Of a client that writes to etcd.
-    // RENAME: writes_per_second
-    pub writes: u32,
+    pub writes_per_second: u32,
     /// Of each other client.
-    // RENAME: reads_per_second
-    pub reads: u32,
+    pub reads_per_second: u32,
     /// Bytes of a value.
     pub value_size: usize,
-    // RENAME: run_id
-    pub run: String,
+    pub run_id: String,
 }
 
-impl Pace {
+impl LoadSettings {
     /// The prefix of all keys of the run.
-    // RENAME: key_prefix
-    pub fn prefix(run: &str) -> String {
+    pub fn key_prefix(run: &str) -> String {
         format!("joinder/{run}/")
     }
 
     /// How a client authenticates to the node's member.
-    // RENAME: etcd_access
-    pub fn access(node: &Node) -> EtcdAccess {
+    pub fn etcd_access(node: &Node) -> EtcdAccess {
         // joinder has made the certificates of etcd alone itself
         if node.role == Role::Etcd {
-            return node.etcd();
+            return node.etcd_access();
         }
         EtcdAccess {
-            address: path::ETCD.into(),
+            address: path::ETCD_ADDRESS.into(),
             ca: path::ETCD_CA.into(),
             cert: None,
             key: path::ETCD_CA_KEY.into(),
@@ -62,7 +56,7 @@ pub(super) type Voters = BTreeSet<String>;
 /// What the clients of all nodes share.
 #[derive(Clone)]
 pub(super) struct ClientContext {
-    pub(super) settings: Pace,
+    pub(super) settings: LoadSettings,
     pub(super) events: Bus,
     pub(super) voters: watch::Receiver<Voters>,
 }
@@ -83,14 +77,14 @@ pub(super) async fn track_voters(
         };
         let Some(record) = record else { return };
 
-        if matches!(record.event, Event::Member { .. }) {
+        if matches!(record.event, Event::MemberMilestone { .. }) {
             send_voters_if_changed(&events, &sender);
         }
     }
 }
 
 fn send_voters_if_changed(events: &Bus, sender: &watch::Sender<Voters>) {
-    let current = events.state(|state| state.cluster.voting());
+    let current = events.read_state(|state| state.cluster.voter_nodes());
     sender.send_if_modified(|voters| {
         let is_changed = *voters != current;
         *voters = current;
@@ -143,7 +137,9 @@ pub(super) async fn supervise_clients(
         };
 
         // The observer reports a lost agent. A refusal may come again with each attempt, and is reported once.
-        if let Err(AgentError::Refused { why: refusal, .. }) = result
+        if let Err(AgentError::Refused {
+            reason: refusal, ..
+        }) = result
             && last_refusal.as_ref() != Some(&refusal)
         {
             context.events.warn(format!(
@@ -198,57 +194,85 @@ impl ClientContext {
         first_result
     }
 
-    fn etcd_loads(&self, node: &Node) -> [Load; 2] {
+    fn etcd_loads(&self, node: &Node) -> [LoadSpec; 2] {
         let name = &node.name;
-        let etcd = Pace::access(node);
-        let prefix = Pace::prefix(&self.settings.run);
+        let etcd = LoadSettings::etcd_access(node);
+        let prefix = LoadSettings::key_prefix(&self.settings.run_id);
 
-        let writer = Client::Writer {
+        let writer = LoadClient::Writer {
             etcd: etcd.clone(),
             prefix: prefix.clone(),
             index: u64::from(node.index),
             value_size: self.settings.value_size,
         };
-        let reader = Client::Reader { etcd, prefix };
+        let reader = LoadClient::Reader { etcd, prefix };
         [
-            self.load(format!("writer {name}"), name, self.settings.writes, writer),
-            self.load(format!("reader {name}"), name, self.settings.reads, reader),
+            self.load(
+                format!("writer {name}"),
+                name,
+                self.settings.writes_per_second,
+                writer,
+            ),
+            self.load(
+                format!("reader {name}"),
+                name,
+                self.settings.reads_per_second,
+                reader,
+            ),
         ]
     }
 
-    fn api_loads(&self) -> [Load; 2] {
-        let config_map = format!("joinder-{}", self.settings.run);
+    fn api_loads(&self) -> [LoadSpec; 2] {
+        let config_map = format!("joinder-{}", self.settings.run_id);
 
-        let writer = Client::ApiWriter {
+        let writer = LoadClient::ApiWriter {
             config_map: config_map.clone(),
         };
-        let reader = Client::ApiReader { config_map };
+        let reader = LoadClient::ApiReader { config_map };
         [
-            self.load("api-writer".into(), "", self.settings.reads, writer),
-            self.load("api-reader".into(), "", self.settings.reads, reader),
+            self.load(
+                "api-writer".into(),
+                "",
+                self.settings.reads_per_second,
+                writer,
+            ),
+            self.load(
+                "api-reader".into(),
+                "",
+                self.settings.reads_per_second,
+                reader,
+            ),
         ]
     }
 
     /// A client that is started again continues to number its calls where it ended. `node` is empty if it calls no certain node.
-    fn load(&self, name: String, node: &str, calls_per_second: u32, client: Client) -> Load {
-        let next_call = self.events.state(|state| state.cluster.history.next(&name));
+    fn load(
+        &self,
+        name: String,
+        node: &str,
+        calls_per_second: u32,
+        client: LoadClient,
+    ) -> LoadSpec {
+        let next_call = self
+            .events
+            .read_state(|state| state.cluster.client_history.next_write_number(&name));
 
-        Load {
+        LoadSpec {
             name,
             node: node.to_owned(),
-            every: Duration::from_secs(1) / calls_per_second.max(1),
-            from: next_call,
+            interval: Duration::from_secs(1) / calls_per_second.max(1),
+            first_number: next_call,
             client,
         }
     }
 
     /// Publishes the calls of one client until it ends. Returns the agent's error if that has ended it.
-    async fn publish_calls(&self, agent: &Agent, load: Load) -> Result<(), AgentError> {
+    async fn publish_calls(&self, agent: &Agent, load: LoadSpec) -> Result<(), AgentError> {
         let mut replies = agent.call(Call::Load { load });
         loop {
             match replies.next().await? {
-                CallResult::Called { call } => {
-                    self.events.publish(Event::Called { call });
+                CallResult::ClientCall { call } => {
+                    self.events.publish(Event::ClientCallFinished { call });
                 }
                 reply if reply.is_last() => return Ok(()),
                 _ => {}

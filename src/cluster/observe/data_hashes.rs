@@ -28,8 +28,12 @@ struct DataHash {
 /// Asks each answering member for its hash at the newest revision of the first one. Other members are not asked, since their
 /// timeouts would delay the next task.
 pub(super) async fn compare(nodes: &SharedNodes, events: &Bus) {
-    let (has_learner, answering) =
-        events.state(|state| (state.cluster.learning(), state.cluster.answering()));
+    let (has_learner, answering) = events.read_state(|state| {
+        (
+            state.cluster.has_learner(),
+            state.cluster.answering_voter_nodes(),
+        )
+    });
     // a learner has no hash to compare, and computing hashes reads the whole store of the others
     if has_learner {
         return;
@@ -75,16 +79,16 @@ async fn compare_once(nodes: &SharedNodes, answering: &BTreeSet<String>, events:
 /// Asks one member for its hash, and publishes the hash or the error. `None` from a learner, or without an answer.
 async fn fetch_hash(node: &Node, revision: Option<u64>, events: &Bus) -> Option<DataHash> {
     let call = Call::DataHash {
-        etcd: node.etcd(),
+        etcd: node.etcd_access(),
         revision,
     };
 
-    match node.agent().ask(call, HASH_TIMEOUT).await {
-        Ok(CallResult::Noticed { seen, notice }) => {
+    match node.agent().request(call, HASH_TIMEOUT).await {
+        Ok(CallResult::Notice { time: seen, notice }) => {
             let hash = DataHash::from_notice(&notice)?;
             events.publish(Event::Noticed {
                 node: node.name.clone(),
-                seen,
+                observed_at: seen,
                 notice,
             });
             Some(hash)
@@ -93,9 +97,9 @@ async fn fetch_hash(node: &Node, revision: Option<u64>, events: &Bus) -> Option<
         Err(error) => {
             events.publish(Event::Noticed {
                 node: node.name.clone(),
-                seen: Stamp::now(),
+                observed_at: Stamp::now(),
                 notice: Notice::NoDataHash {
-                    why: error.to_string(),
+                    reason: error.to_string(),
                 },
             });
             None
@@ -108,7 +112,7 @@ impl DataHash {
         match *notice {
             Notice::DataHash {
                 revision,
-                compacted,
+                compact_revision: compacted,
                 hash,
                 ..
             } => Some(Self {

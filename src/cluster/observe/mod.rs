@@ -4,5 +4,5 @@ mod clients;
 mod data_hashes;
 mod observer;
 
-pub use clients::Pace;
+pub use clients::LoadSettings;
 pub use observer::Observer;

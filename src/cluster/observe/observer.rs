@@ -10,15 +10,15 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-use super::clients::{ClientContext, Pace, Voters, supervise_clients, track_voters};
+use super::clients::{ClientContext, LoadSettings, Voters, supervise_clients, track_voters};
 use super::data_hashes::{self, SharedNodes};
 use crate::agent::{Agent, AgentError, Call, CallResult};
 use crate::cluster::node::Node;
-use crate::event::{Event, Moment, NodeChange};
+use crate::event::{Event, MemberMilestone, NodeChange};
 use crate::state::{Bus, ClusterState};
 use crate::sys::clock::Stamp;
 use crate::sys::lock;
-use crate::sys::wait::extended;
+use crate::sys::wait::extend_by_patience;
 
 /// Time between two samples of a member.
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(100);
@@ -60,7 +60,7 @@ impl Observer {
         };
 
         for node in nodes {
-            observer.add(node);
+            observer.add_node(node);
         }
         observer.tasks.spawn(compare_data_regularly(
             observer.shared_nodes.clone(),
@@ -71,8 +71,7 @@ impl Observer {
     }
 
     /// Observes one more node.
-    // RENAME: add_node
-    pub fn add(&mut self, node: &Arc<Node>) {
+    pub fn add_node(&mut self, node: &Arc<Node>) {
         let stop = self.stop.child_token();
         let observed = ObservedNode {
             node: node.clone(),
@@ -100,8 +99,7 @@ impl Observer {
     }
 
     /// Stops observing a node that will be removed; earlier samples stay.
-    // RENAME: remove_node
-    pub fn forget(&mut self, node: &str) {
+    pub fn remove_node(&mut self, node: &str) {
         if let Some(observed) = self.nodes.remove(node) {
             observed.stop.cancel();
         }
@@ -119,8 +117,7 @@ impl Observer {
     }
 
     /// Starts joinder's own clients on every node whose member is a voter, also on later ones.
-    // RENAME: start_clients
-    pub fn load(&mut self, settings: Pace) {
+    pub fn start_clients(&mut self, settings: LoadSettings) {
         let (sender, voters) = watch::channel(Voters::new());
         self.tasks
             .spawn(track_voters(self.events.clone(), sender, self.stop.clone()));
@@ -143,21 +140,19 @@ impl Observer {
     }
 
     /// Reads the state of the cluster without a copy.
-    // RENAME: read_state
-    pub fn look<T>(&self, read: impl FnOnce(&ClusterState) -> T) -> T {
-        self.events.state(|state| read(&state.cluster))
+    pub fn read_state<T>(&self, read: impl FnOnce(&ClusterState) -> T) -> T {
+        self.events.read_state(|state| read(&state.cluster))
     }
 
     /// Has a member of this node been promoted since then?
-    // RENAME: was_promoted_since
-    pub fn promoted(&self, node: &str, since: Stamp) -> bool {
-        self.look(|cluster| {
+    pub fn was_promoted_since(&self, node: &str, since: Stamp) -> bool {
+        self.read_state(|cluster| {
             cluster
-                .lives
+                .members
                 .values()
-                .filter(|member| member.is_on(node))
-                .filter_map(|member| member.sight(Moment::Promoted))
-                .any(|promotion| promotion.at >= since)
+                .filter(|member| member.is_on_node(node))
+                .filter_map(|member| member.observation_of(MemberMilestone::Promoted))
+                .any(|promotion| promotion.time >= since)
         })
     }
 
@@ -219,14 +214,14 @@ impl Sampler {
 
     fn report_end(self, error: AgentError, node: &Node, events: &Bus) {
         let reason = match error {
-            AgentError::Refused { why: reason, .. } => reason,
+            AgentError::Refused { reason, .. } => reason,
             other => other.to_string(),
         };
 
         events.publish(Event::NodeChanged {
             node: node.name.clone(),
             change: NodeChange::AgentLost {
-                why: reason.clone(),
+                reason: reason.clone(),
             },
         });
         if self == Self::Member {
@@ -243,15 +238,15 @@ async fn publish_member_samples(
     node: &Node,
     events: &Bus,
 ) -> Result<Infallible, AgentError> {
-    let mut replies = agent.call(Call::Watch {
-        etcd: node.etcd(),
-        every: slowed_down(SAMPLE_INTERVAL),
-        busy: slowed_down(JOIN_SAMPLE_INTERVAL),
+    let mut replies = agent.call(Call::SampleEtcd {
+        etcd: node.etcd_access(),
+        interval: slowed_down(SAMPLE_INTERVAL),
+        joining_interval: slowed_down(JOIN_SAMPLE_INTERVAL),
     });
 
     loop {
         if let CallResult::Sample { sample } = replies.next().await? {
-            events.publish(Event::Etcd {
+            events.publish(Event::EtcdSampled {
                 node: node.name.clone(),
                 sample,
             });
@@ -261,7 +256,7 @@ async fn publish_member_samples(
 
 /// An interval with `--patience`: on a slow machine, samples would take the time that the cluster needs.
 fn slowed_down(interval: Duration) -> Duration {
-    extended(interval).min(USAGE_INTERVAL / 2)
+    extend_by_patience(interval).min(USAGE_INTERVAL / 2)
 }
 
 async fn publish_usage_samples(
@@ -269,39 +264,39 @@ async fn publish_usage_samples(
     node: &Node,
     events: &Bus,
 ) -> Result<Infallible, AgentError> {
-    let mut replies = agent.call(Call::Meter {
+    let mut replies = agent.call(Call::SampleNode {
         node: node.name.clone(),
-        every: USAGE_INTERVAL,
+        interval: USAGE_INTERVAL,
         log: node.etcd_log().map(str::to_owned),
     });
 
     loop {
         match replies.next().await? {
-            CallResult::Metered {
-                seen,
-                used,
+            CallResult::NodeSample {
+                time: seen,
+                usage: used,
                 metrics,
             } => {
                 for (component, usage) in used {
-                    events.publish(Event::Used {
+                    events.publish(Event::UsageSampled {
                         node: node.name.clone(),
                         component,
-                        seen,
+                        observed_at: seen,
                         usage,
                     });
                 }
                 if let Some(metrics) = metrics {
-                    events.publish(Event::Metrics {
+                    events.publish(Event::MetricsSampled {
                         node: node.name.clone(),
-                        seen,
+                        observed_at: seen,
                         metrics,
                     });
                 }
             }
-            CallResult::Noticed { seen, notice } => {
+            CallResult::Notice { time: seen, notice } => {
                 events.publish(Event::Noticed {
                     node: node.name.clone(),
-                    seen,
+                    observed_at: seen,
                     notice,
                 });
             }

@@ -8,7 +8,7 @@ use serde_json::Value;
 use sha2::{Digest, Sha256};
 use thiserror::Error;
 
-use crate::engine::error::{Fault, RuntimeError};
+use crate::engine::error::{EngineError, EngineErrorKind};
 use crate::sys::env;
 
 /// The action in errors while connecting.
@@ -70,7 +70,7 @@ impl Endpoint {
     ///
     /// # Errors
     /// If the selected context cannot be read.
-    pub fn choose() -> Result<Self, RuntimeError> {
+    pub fn choose() -> Result<Self, EngineError> {
         Settings {
             host: env::var("DOCKER_HOST"),
             context: env::var("DOCKER_CONTEXT"),
@@ -80,7 +80,7 @@ impl Endpoint {
     }
 
     /// Fails if the engine is not reached through a Unix socket.
-    pub(super) fn socket_path(&self) -> Result<&str, RuntimeError> {
+    pub(super) fn socket_path(&self) -> Result<&str, EngineError> {
         if let Some(path) = self.address.strip_prefix("unix://") {
             return Ok(path);
         }
@@ -93,23 +93,23 @@ impl Endpoint {
             "only unix:// sockets are supported, because nodes must share joinder's clock\n\
              hint: run joinder on the engine's machine, or use this machine's engine: {remedy}"
         );
-        Err(self.error(Fault::Other, message))
+        Err(self.error(EngineErrorKind::Other, message))
     }
 
     /// An error while connecting. A context is named, because it may have been selected long ago.
-    pub(super) fn error(&self, kind: Fault, message: String) -> RuntimeError {
+    pub(super) fn error(&self, kind: EngineErrorKind, message: String) -> EngineError {
         let target = if matches!(self.source, EndpointSource::Context(_)) {
             self.to_string()
         } else {
             self.address_without_user()
         };
-        RuntimeError::new(kind, message).with_action(CONNECT_ACTION, &target)
+        EngineError::new(kind, message).with_action(CONNECT_ACTION, &target)
     }
 
     /// Explains why its socket cannot be opened.
-    pub(super) fn connect_error(&self, error: &std::io::Error) -> RuntimeError {
+    pub(super) fn connect_error(&self, error: &std::io::Error) -> EngineError {
         if error.kind() == ErrorKind::PermissionDenied {
-            return self.error(Fault::Denied, error.to_string());
+            return self.error(EngineErrorKind::Denied, error.to_string());
         }
 
         match &self.source {
@@ -117,10 +117,10 @@ impl Endpoint {
                 let command = context.command_to_leave();
                 let message =
                     format!("{error}\nhint: start that engine, or use the default one: {command}");
-                self.error(Fault::Other, message)
+                self.error(EngineErrorKind::Other, message)
             }
             EndpointSource::Variable | EndpointSource::Default => {
-                self.error(Fault::Unreachable, error.to_string())
+                self.error(EngineErrorKind::Unreachable, error.to_string())
             }
         }
     }
@@ -170,12 +170,12 @@ impl Context {
         }
     }
 
-    fn explain_error(&self, error: &ContextError) -> RuntimeError {
+    fn explain_error(&self, error: &ContextError) -> EngineError {
         let message = format!(
             "{error}\nhint: choose one of `docker context ls`, or use the default engine: {}",
             self.command_to_leave()
         );
-        RuntimeError::new(Fault::Other, message).with_action("use", &self.to_string())
+        EngineError::new(EngineErrorKind::Other, message).with_action("use", &self.to_string())
     }
 }
 
@@ -190,7 +190,7 @@ impl fmt::Display for Context {
 }
 
 impl Settings {
-    fn choose(self) -> Result<Endpoint, RuntimeError> {
+    fn choose(self) -> Result<Endpoint, EngineError> {
         if let Some(address) = self.host {
             return Ok(Endpoint {
                 address,
@@ -275,7 +275,7 @@ mod tests {
         context: Option<&str>,
         config: &str,
         meta: &str,
-    ) -> Result<Endpoint, RuntimeError> {
+    ) -> Result<Endpoint, EngineError> {
         let dir = tempfile::tempdir().expect("a folder");
         fs::create_dir_all(dir.path().join(DESKTOP_DIR)).expect("made");
         fs::write(dir.path().join(DESKTOP_DIR).join("meta.json"), meta).expect("written");

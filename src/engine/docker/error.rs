@@ -4,9 +4,9 @@ use std::error::Error;
 
 use bollard::errors::Error as ApiError;
 
-use crate::engine::error::{Fault, Result, RuntimeError};
+use crate::engine::error::{EngineError, EngineErrorKind, Result};
 
-impl From<ApiError> for RuntimeError {
+impl From<ApiError> for EngineError {
     fn from(error: ApiError) -> Self {
         match &error {
             ApiError::DockerResponseServerError {
@@ -14,15 +14,17 @@ impl From<ApiError> for RuntimeError {
                 message,
             } => Self::new(classify_response(*status_code, message), message.clone()),
             ApiError::SocketNotFoundError(path) => {
-                Self::new(Fault::Unreachable, format!("no socket at {path}"))
+                Self::new(EngineErrorKind::Unreachable, format!("no socket at {path}"))
             }
-            ApiError::RequestTimeoutError => Self::new(Fault::Late, error.to_string()),
+            ApiError::RequestTimeoutError => {
+                Self::new(EngineErrorKind::TimedOut, error.to_string())
+            }
             ApiError::HyperLegacyError { .. }
             | ApiError::HyperResponseError { .. }
             | ApiError::IOError { .. } => {
-                Self::new(Fault::Unreachable, describe_with_causes(&error))
+                Self::new(EngineErrorKind::Unreachable, describe_with_causes(&error))
             }
-            _ => Self::new(Fault::Other, describe_with_causes(&error)),
+            _ => Self::new(EngineErrorKind::Other, describe_with_causes(&error)),
         }
     }
 }
@@ -31,20 +33,20 @@ impl From<ApiError> for RuntimeError {
 pub(super) fn with_action(
     action: &'static str,
     target: &str,
-) -> impl FnOnce(ApiError) -> RuntimeError {
-    move |error| RuntimeError::from(error).with_action(action, target)
+) -> impl FnOnce(ApiError) -> EngineError {
+    move |error| EngineError::from(error).with_action(action, target)
 }
 
 /// Removing something that does not exist succeeds.
 pub(super) fn ignore_not_found<T>(removal: Result<T, ApiError>) -> Result<()> {
-    match removal.map_err(RuntimeError::from) {
-        Err(error) if !error.is(Fault::NotFound) => Err(error),
+    match removal.map_err(EngineError::from) {
+        Err(error) if !error.has_kind(EngineErrorKind::NotFound) => Err(error),
         _ => Ok(()),
     }
 }
 
 /// Goes by the status and, where the engine only returns 500, by the text: Docker 20.10 and 28, Podman 5.
-fn classify_response(status: u16, message: &str) -> Fault {
+fn classify_response(status: u16, message: &str) -> EngineErrorKind {
     const NOT_FOUND: &[&str] = &["No such", "no such", "not found", "Could not find the file"];
     const NAME_CONFLICT: &[&str] = &[
         "is already in use by container",
@@ -64,15 +66,15 @@ fn classify_response(status: u16, message: &str) -> Fault {
     let is_address_conflict = message.contains("Address already in use, requested ip");
 
     if status == 404 && contains_any(message, NOT_FOUND) {
-        Fault::NotFound
+        EngineErrorKind::NotFound
     } else if is_name_conflict || message.contains("that name is already in use") {
-        Fault::NameTaken
+        EngineErrorKind::NameTaken
     } else if contains_any(message, PORT_TAKEN) && !is_address_conflict {
-        Fault::PortTaken
+        EngineErrorKind::PortTaken
     } else if contains_any(message, SUBNET_TAKEN) {
-        Fault::SubnetTaken
+        EngineErrorKind::SubnetTaken
     } else {
-        Fault::Other
+        EngineErrorKind::Other
     }
 }
 
@@ -100,45 +102,49 @@ mod tests {
     #[test]
     fn responses_are_classified_by_what_the_caller_can_do() {
         let cases = [
-            (404, "No such container: x", Fault::NotFound),
-            (404, "network x not found", Fault::NotFound),
+            (404, "No such container: x", EngineErrorKind::NotFound),
+            (404, "network x not found", EngineErrorKind::NotFound),
             (
                 404,
                 "Could not find the file /a/b in container x",
-                Fault::NotFound,
+                EngineErrorKind::NotFound,
             ),
             (
                 409,
                 r#"Conflict. The container name "/x" is already in use by container "ab""#,
-                Fault::NameTaken,
+                EngineErrorKind::NameTaken,
             ),
-            (409, "network with name x already exists", Fault::NameTaken),
+            (
+                409,
+                "network with name x already exists",
+                EngineErrorKind::NameTaken,
+            ),
             (
                 500,
                 "driver failed programming external connectivity: Bind for 127.0.0.1:80 failed: port is already allocated",
-                Fault::PortTaken,
+                EngineErrorKind::PortTaken,
             ),
             (
                 500,
                 "Error starting userland proxy: listen tcp4 127.0.0.1:80: bind: address already in use",
-                Fault::PortTaken,
+                EngineErrorKind::PortTaken,
             ),
             (
                 403,
                 "Pool overlaps with other one on this address space",
-                Fault::SubnetTaken,
+                EngineErrorKind::SubnetTaken,
             ),
             (
                 500,
                 r#"creating container storage: the container name "x" is already in use by ab: that name is already in use"#,
-                Fault::NameTaken,
+                EngineErrorKind::NameTaken,
             ),
             (
                 500,
                 "subnet 10.1.0.0/16 is already used on the host or by another config",
-                Fault::SubnetTaken,
+                EngineErrorKind::SubnetTaken,
             ),
-            (500, "something new", Fault::Other),
+            (500, "something new", EngineErrorKind::Other),
         ];
 
         for (status, message, expected) in cases {

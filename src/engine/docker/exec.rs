@@ -7,7 +7,7 @@ use futures_util::StreamExt;
 
 use super::DockerEngine;
 use crate::engine::api::{Exec, Pipe};
-use crate::engine::error::{Fault, Result, RuntimeError};
+use crate::engine::error::{EngineError, EngineErrorKind, Result};
 
 const OUTPUT_BUFFER_BYTES: usize = 64 * 1024;
 
@@ -39,14 +39,14 @@ impl DockerEngine {
         let started = self.api.start_exec(&id, Some(start_options)).await?;
         let StartExecResults::Attached { output, input } = started else {
             let message = "the engine did not attach to its output".to_owned();
-            return Err(RuntimeError::new(Fault::Other, message));
+            return Err(EngineError::new(EngineErrorKind::Other, message));
         };
 
         let container = container.to_owned();
         let output =
             output.map(move |chunk| match chunk {
                 Ok(chunk) => Ok(pipe_and_bytes(chunk)),
-                Err(error) => Err(RuntimeError::from(error)
+                Err(error) => Err(EngineError::from(error)
                     .with_action("follow a command in container", &container)),
             });
         Ok(Exec {
@@ -57,8 +57,7 @@ impl DockerEngine {
     }
 
     /// Fails if the command has ended.
-    // RENAME: resize_terminal
-    pub async fn resize(&self, exec_id: &str, (rows, columns): (u16, u16)) -> Result<()> {
+    pub async fn resize_terminal(&self, exec_id: &str, (rows, columns): (u16, u16)) -> Result<()> {
         let options = ResizeExecOptions {
             height: rows,
             width: columns,

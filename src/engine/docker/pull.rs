@@ -12,11 +12,11 @@ use tokio::time::{Instant, sleep_until};
 use super::DockerEngine;
 use super::error::contains_any;
 use super::login::Registry;
-use crate::engine::api::Pulling;
-use crate::engine::error::{Fault, Result, RuntimeError};
-use crate::sys::clock::human;
+use crate::engine::api::PullProgress;
+use crate::engine::error::{EngineError, EngineErrorKind, Result};
+use crate::sys::clock::human_duration;
 use crate::sys::secret::mask;
-use crate::sys::wait::extended;
+use crate::sys::wait::extend_by_patience;
 
 /// How long a download may go without new data.
 const IDLE_TIMEOUT: Duration = Duration::from_mins(3);
@@ -33,7 +33,7 @@ const LOGIN_REFUSALS: [&str; 8] = [
     "429 too many requests",
 ];
 
-type OnProgress<'a> = dyn FnMut(Pulling) + Send + 'a;
+type OnProgress<'a> = dyn FnMut(PullProgress) + Send + 'a;
 
 impl DockerEngine {
     /// Neither an expired login nor a broken credential helper keeps a public image from being pulled.
@@ -53,7 +53,7 @@ impl DockerEngine {
                 let result = self.pull_once(name, Some(credentials), on_progress).await;
                 match result {
                     Err(error) if is_login_refusal(&error) => {
-                        format!("with your login: {}", mask(&error.said))
+                        format!("with your login: {}", mask(&error.message))
                     }
                     result => return result,
                 }
@@ -65,8 +65,8 @@ impl DockerEngine {
         match self.pull_once(name, None, on_progress).await {
             Err(error) if is_login_refusal(&error) => {
                 let command = registry.login_command();
-                let message = format!("{} ({login_problem}; to log in: {command})", error.said);
-                Err(RuntimeError::new(Fault::NotFound, message))
+                let message = format!("{} ({login_problem}; to log in: {command})", error.message);
+                Err(EngineError::new(EngineErrorKind::NotFound, message))
             }
             result => result,
         }
@@ -87,7 +87,7 @@ impl DockerEngine {
 
         loop {
             // if a registry stops in the middle of a layer, Docker waits, and some versions report the same number of bytes again and again
-            let idle_timeout = sleep_until(state.last_change + extended(IDLE_TIMEOUT));
+            let idle_timeout = sleep_until(state.last_change + extend_by_patience(IDLE_TIMEOUT));
             let message = tokio::select! {
                 message = messages.try_next() => message?,
                 () = idle_timeout, if state.is_waiting_for_registry() => return Err(idle_error()),
@@ -164,7 +164,7 @@ impl PullState {
     }
 
     /// Returns the sum over all layers that have had the message's status; `None` if the message has no numbers.
-    fn update_bytes(&mut self, message: CreateImageInfo) -> Option<Pulling> {
+    fn update_bytes(&mut self, message: CreateImageInfo) -> Option<PullProgress> {
         let status = message.status?;
         let layer_id = message.id?;
         let detail = message.progress_detail?;
@@ -176,17 +176,20 @@ impl PullState {
         let layers = self.bytes.entry(status.clone()).or_default();
         layers.insert(layer_id, bytes);
 
-        Some(Pulling {
-            doing: status,
-            done: layers.values().map(|layer| layer.done).sum(),
-            total: layers.values().map(|layer| layer.total).sum(),
+        Some(PullProgress {
+            status,
+            done_bytes: layers.values().map(|layer| layer.done).sum(),
+            total_bytes: layers.values().map(|layer| layer.total).sum(),
         })
     }
 }
 
-fn idle_error() -> RuntimeError {
-    let message = format!("no data for {}", human(extended(IDLE_TIMEOUT)));
-    RuntimeError::new(Fault::Late, message)
+fn idle_error() -> EngineError {
+    let message = format!(
+        "no data for {}",
+        human_duration(extend_by_patience(IDLE_TIMEOUT))
+    );
+    EngineError::new(EngineErrorKind::TimedOut, message)
 }
 
 /// Without a tag, the engine would pull all tags.
@@ -199,8 +202,11 @@ fn with_tag(name: &str) -> String {
     }
 }
 
-fn is_login_refusal(error: &RuntimeError) -> bool {
+fn is_login_refusal(error: &EngineError) -> bool {
     // the engine may also be denied access to its own files
-    let message = error.said.to_lowercase().replace("permission denied", "");
+    let message = error
+        .message
+        .to_lowercase()
+        .replace("permission denied", "");
     contains_any(&message, &LOGIN_REFUSALS)
 }

@@ -25,7 +25,7 @@ pub(super) fn network_body(
 ) -> NetworkCreateRequest {
     let addresses = IpamConfig {
         subnet: Some(spec.subnet.to_string()),
-        gateway: Some(spec.subnet.host(1).to_string()),
+        gateway: Some(spec.subnet.address(1).to_string()),
         ..Default::default()
     };
 

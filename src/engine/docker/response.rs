@@ -7,7 +7,7 @@ use bollard::models::{self, EndpointSettings, PortBinding, PortMap, SystemInfo, 
 use jiff::Timestamp;
 use nix::sys::statfs::{self, statfs};
 
-use crate::engine::api::{Container, Host, Image, Network, Volume};
+use crate::engine::api::{Container, EngineHost, Image, Network, Volume};
 use crate::engine::label::Labels;
 
 /// Before API 1.43, untagged images have this name.
@@ -23,7 +23,7 @@ pub(super) fn product_and_version(version: &SystemVersion) -> String {
     format!("{product} {number}")
 }
 
-pub(super) fn host_from_info(info: SystemInfo, pid: Option<i32>) -> Host {
+pub(super) fn host_from_info(info: SystemInfo, pid: Option<i32>) -> EngineHost {
     let data_dir = info.docker_root_dir.unwrap_or_default();
     // containerd's image store and the storage drivers btrfs and zfs do not report a file system
     let filesystem = reported_filesystem(&info.driver_status.unwrap_or_default())
@@ -31,12 +31,12 @@ pub(super) fn host_from_info(info: SystemInfo, pid: Option<i32>) -> Host {
         .or(info.driver);
     let security_options = info.security_options.unwrap_or_default();
 
-    Host {
+    EngineHost {
         kernel: info.kernel_version.unwrap_or_default(),
-        store: data_dir,
+        data_dir,
         filesystem: filesystem.unwrap_or_default(),
         cgroup_driver: text_or_empty(info.cgroup_driver.as_ref()),
-        rootless: security_options
+        is_rootless: security_options
             .iter()
             .any(|option| option.contains("rootless")),
         pid,

@@ -6,14 +6,12 @@ use semver::Version;
 use serde::{Deserialize, Serialize};
 
 /// How long a connection between members must have been up before it counts (`HealthInterval`, `server/etcdserver/server.go`).
-// RENAME: MIN_CONNECTION_AGE
-pub const CONNECTED_FOR: Duration = Duration::from_secs(5);
+pub const MIN_CONNECTION_AGE: Duration = Duration::from_secs(5);
 /// How long etcd tries to change its members or to publish a member's name: 5 s and two election timeouts (`ReqTimeout`,
 /// `server/config/config.go`).
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(7);
 /// The default of `--max-learners`, and the fixed limit of older versions (`server/etcdserver/api/membership/cluster_opts.go`).
-// RENAME: DEFAULT_MAX_LEARNERS
-pub const MAX_LEARNERS: usize = 1;
+pub const DEFAULT_MAX_LEARNERS: usize = 1;
 
 /// The names of the metrics that verdicts depend on.
 pub mod metric {
@@ -40,15 +38,13 @@ pub fn is_in_sync(learner_index: u64, leader_index: u64) -> bool {
 
 /// The rules of one version of etcd.
 #[derive(Clone, Debug, PartialEq, Eq)]
-// RENAME: EtcdRules
-pub struct Rules {
+pub struct EtcdRules {
     version: Version,
 }
 
-impl Rules {
+impl EtcdRules {
     /// The rules of a version, such as `3.6.16`.
-    // RENAME: for_version
-    pub fn of(text: &str) -> Result<Self, String> {
+    pub fn for_version(text: &str) -> Result<Self, String> {
         let number = text.trim().trim_start_matches('v');
         match Version::parse(number) {
             Ok(version) => Ok(Self { version }),
@@ -85,8 +81,7 @@ impl Rules {
     }
 
     /// Whether `--max-learners` exists. It was added in 3.6.
-    // RENAME: has_max_learners_flag
-    pub fn knows_max_learners(&self) -> bool {
+    pub fn has_max_learners_flag(&self) -> bool {
         (self.version.major, self.version.minor) >= (3, 6)
     }
 }
@@ -94,8 +89,7 @@ impl Rules {
 /// What a failed call means for the caller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-// RENAME: CallFailure
-pub enum Failure {
+pub enum CallFailure {
     /// It never reached etcd: nothing listens there, or the certificates are wrong.
     NotSent,
     /// No answer: a change may have been applied.
@@ -105,8 +99,7 @@ pub enum Failure {
         code: i32,
         /// The reason, if joinder distinguishes it.
         #[serde(rename = "why")]
-        // RENAME: reason
-        why: Option<Refusal>,
+        reason: Option<Refusal>,
     },
 }
 
@@ -114,24 +107,22 @@ pub enum Failure {
 /// `FailedPrecondition`, `OutOfRange`, `Unauthenticated`.
 const NO_EFFECT_CODES: [i32; 7] = [3, 5, 7, 8, 9, 11, 16];
 
-impl Failure {
+impl CallFailure {
     /// Classifies etcd's answer.
-    // RENAME: from_refusal
-    pub fn refused(code: i32, message: &str) -> Self {
+    pub fn from_refusal(code: i32, message: &str) -> Self {
         Self::Refused {
             code,
-            why: Refusal::in_text(message),
+            reason: Refusal::find_in(message),
         }
     }
 
     /// Whether the call certainly had no effect, and will have none.
-    // RENAME: had_no_effect
-    pub fn is_final(self) -> bool {
+    pub fn had_no_effect(self) -> bool {
         match self {
             // the code is `Unavailable` in 3.5, and `FailedPrecondition` in 3.6
             Self::NotSent
             | Self::Refused {
-                why: Some(Refusal::Learner),
+                reason: Some(Refusal::UnsupportedByLearner),
                 ..
             } => true,
             Self::NoAnswer => false,
@@ -144,11 +135,14 @@ impl Failure {
         match self {
             Self::NotSent
             | Self::Refused {
-                why: Some(Refusal::Learner),
+                reason: Some(Refusal::UnsupportedByLearner),
                 ..
             } => false,
-            Self::NoAnswer | Self::Refused { why: Some(_), .. } => true,
-            Self::Refused { code, why: None } => !NO_EFFECT_CODES.contains(&code),
+            Self::NoAnswer
+            | Self::Refused {
+                reason: Some(_), ..
+            } => true,
+            Self::Refused { code, reason: None } => !NO_EFFECT_CODES.contains(&code),
         }
     }
 }
@@ -169,8 +163,7 @@ pub enum Refusal {
     TooManyRequests,
     /// Learners do not support this call.
     #[serde(rename = "learner")]
-    // RENAME: UnsupportedByLearner
-    Learner,
+    UnsupportedByLearner,
 }
 
 /// Parts of its messages (`api/v3rpc/rpctypes/error.go`), the same in 3.5.16, 3.6.16 and 3.7.0.
@@ -180,13 +173,12 @@ const REFUSALS: [(&str, Refusal); 6] = [
     ("in sync with leader", Refusal::NotInSync),
     ("not enough started members", Refusal::NotEnoughStarted),
     ("too many requests", Refusal::TooManyRequests),
-    ("not supported for learner", Refusal::Learner),
+    ("not supported for learner", Refusal::UnsupportedByLearner),
 ];
 
 impl Refusal {
     /// The refusal that a text contains: etcd's own message, or an error or log line of kubeadm that repeats it.
-    // RENAME: find_in
-    pub fn in_text(text: &str) -> Option<Self> {
+    pub fn find_in(text: &str) -> Option<Self> {
         REFUSALS
             .iter()
             .find(|(part, _)| text.contains(part))
@@ -194,8 +186,7 @@ impl Refusal {
     }
 
     /// The part of etcd's message by which it is recognized.
-    // RENAME: message_part
-    pub fn text(self) -> &'static str {
+    pub fn message_part(self) -> &'static str {
         REFUSALS
             .iter()
             .find(|(_, refusal)| *refusal == self)
@@ -214,8 +205,7 @@ pub enum Alarm {
 
 impl Alarm {
     /// Reads `memberID:1 alarm:NOSPACE ` (`AlarmMember.String`; 3.5.16, 3.6.16); `None` for an error that is not an alarm.
-    // RENAME: parse
-    pub fn of(error: &str) -> Option<Self> {
+    pub fn parse(error: &str) -> Option<Self> {
         let (_, name) = error.split_once("alarm:")?;
         match name.trim() {
             "NOSPACE" => Some(Self::NoSpace),
@@ -246,8 +236,7 @@ pub enum LogMessage {
 
 /// `msg` of a log line, and the key that names the member (`server/etcdserver/api/membership/cluster.go`, `server/etcdserver/server.go`,
 /// `server/embed`; 3.5.16, 3.6.16).
-// RENAME: LOG_MESSAGES
-pub const LOG: [(&str, LogMessage, &str); 7] = [
+pub const LOG_MESSAGES: [(&str, LogMessage, &str); 7] = [
     ("starting an etcd server", LogMessage::Starting, ""),
     ("added member", LogMessage::Added, "added-peer-id"),
     ("promote member", LogMessage::Promoted, "promoted-member-id"),
@@ -284,19 +273,19 @@ mod tests {
             ("3.6.11", [1, 2, 3, 3, 4, 5]),
             ("3.7.0", [1, 2, 3, 3, 4, 5]),
         ] {
-            let rules = Rules::of(version).expect("a version");
+            let rules = EtcdRules::for_version(version).expect("a version");
             assert_eq!(
                 [1, 2, 3, 4, 5, 7].map(|voters| rules.connections_needed(voters)),
                 expected,
                 "{version}"
             );
         }
-        assert!(Rules::of("3.6.0").is_ok_and(|rules| rules.knows_max_learners()));
+        assert!(EtcdRules::for_version("3.6.0").is_ok_and(|rules| rules.has_max_learners_flag()));
         assert!(
-            Rules::of("3.5.31")
-                .is_ok_and(|rules| !rules.knows_max_learners() && rules.lists_by_quorum())
+            EtcdRules::for_version("3.5.31")
+                .is_ok_and(|rules| !rules.has_max_learners_flag() && rules.lists_by_quorum())
         );
-        assert!(Rules::of("").is_err());
+        assert!(EtcdRules::for_version("").is_err());
     }
 
     #[test]
@@ -349,20 +338,20 @@ mod tests {
             (
                 14,
                 "rpc not supported for learner",
-                Some(Refusal::Learner),
+                Some(Refusal::UnsupportedByLearner),
                 false,
                 true,
             ),
             (14, "leader changed", None, true, false),
             (4, "context deadline exceeded", None, true, false),
         ] {
-            let failure = Failure::refused(code, &format!("etcdserver: {message}"));
-            assert_eq!(failure, Failure::Refused { code, why: reason }, "{message}");
+            let failure = CallFailure::from_refusal(code, &format!("etcdserver: {message}"));
+            assert_eq!(failure, CallFailure::Refused { code, reason }, "{message}");
             assert_eq!(failure.is_temporary(), is_temporary, "{message}");
-            assert_eq!(failure.is_final(), had_no_effect, "{message}");
+            assert_eq!(failure.had_no_effect(), had_no_effect, "{message}");
         }
         assert_eq!(
-            Refusal::in_text("Failed to add etcd member: etcdserver: unhealthy cluster"),
+            Refusal::find_in("Failed to add etcd member: etcdserver: unhealthy cluster"),
             Some(Refusal::UnhealthyCluster)
         );
     }
@@ -374,7 +363,7 @@ mod tests {
             ("memberID:1 alarm:CORRUPT ", Some(Alarm::Corrupt)),
             ("etcdserver: no leader", None),
         ] {
-            assert_eq!(Alarm::of(error), alarm, "{error}");
+            assert_eq!(Alarm::parse(error), alarm, "{error}");
         }
     }
 }

@@ -1,6 +1,6 @@
 //! kubeadm's output: versions 1.30 to 1.37 with `--v=5`, unless noted otherwise. Paths are below `cmd/kubeadm/app/`.
 
-pub use super::kubeadm_error::{error, failed_phase, reason};
+pub use super::kubeadm_error::{failed_phase, find_error, strip_phase};
 use crate::event::SpanKind;
 
 /// The newest minor version of Kubernetes 1 whose output joinder was tested with.
@@ -42,15 +42,14 @@ const SPAN_MARKERS: [(&str, SpanKind); 8] = [
 ];
 
 /// The span of a join that begins with this line, if any.
-// RENAME: span_begun_by
-pub fn part(line: &str) -> Option<SpanKind> {
+pub fn span_begun_by(line: &str) -> Option<SpanKind> {
     for (marker, span) in SPAN_MARKERS {
         if line.contains(marker) {
             return Some(span);
         }
     }
 
-    match phase(line)? {
+    match parse_phase(line)? {
         "download-certs" | "certs" | "kubeconfig" | "control-plane" | "check-etcd"
         | "kubelet-start" => Some(SpanKind::Prepare),
         "mark-control-plane" | "control-plane-check" => Some(SpanKind::ReadinessFloor),
@@ -59,8 +58,7 @@ pub fn part(line: &str) -> Option<SpanKind> {
 }
 
 /// The phase of a line: `[etcd] Waiting …` gives `etcd`. Log lines of `--v` begin with `I0512 12:00:00` instead.
-// RENAME: parse_phase
-pub fn phase(line: &str) -> Option<&str> {
+pub fn parse_phase(line: &str) -> Option<&str> {
     let (label, _) = line.strip_prefix('[')?.split_once(']')?;
     let is_name = !label.is_empty()
         && label
@@ -93,8 +91,7 @@ pub const ETCD_UNAVAILABLE: &str = "timeout waiting for etcd cluster to be avail
 pub const NO_CERTIFICATE: &str = "failed while waiting for TLS bootstrap";
 
 /// When kubeadm failed, for a message.
-// RENAME: describe_phase
-pub fn in_phase(phase: Option<&str>) -> String {
+pub fn describe_phase(phase: Option<&str>) -> String {
     match phase {
         Some(phase) => format!("in phase {phase}"),
         None => "before its first phase".to_owned(),
@@ -151,7 +148,7 @@ mod tests {
             ),
             ("", None),
         ] {
-            assert_eq!(part(line), expected, "{line}");
+            assert_eq!(span_begun_by(line), expected, "{line}");
         }
     }
 
@@ -171,13 +168,13 @@ mod tests {
             ("	[WARNING SystemVerification]: x", None),
             ("", None),
         ] {
-            assert_eq!(phase(line), expected, "{line}");
+            assert_eq!(parse_phase(line), expected, "{line}");
         }
     }
 
     #[test]
     fn a_timeout_is_recognised_after_its_phase() {
-        assert!(is_only_a_timeout(reason(
+        assert!(is_only_a_timeout(strip_phase(
             "error execution phase etcd-join: timed out waiting for the condition"
         )));
     }

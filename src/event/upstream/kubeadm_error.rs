@@ -16,8 +16,7 @@ const HINTS: [&str; 2] = ["no stack trace", "To see the stack trace of this erro
 const FAILED_CHECK: &str = "[ERROR ";
 
 /// kubeadm's whole error, with the preflight checks that failed. `None` if it printed none.
-// RENAME: find_error
-pub fn error(output: &[(Pipe, String)]) -> Option<String> {
+pub fn find_error(output: &[(Pipe, String)]) -> Option<String> {
     let (stream, _) = output
         .iter()
         .rfind(|(_, line)| begins_error(line) || is_source_location(line) || is_hint(line))?;
@@ -49,8 +48,7 @@ pub fn failed_phase(error: &str) -> Option<&str> {
 }
 
 /// An error without the phase that it occurred in.
-// RENAME: strip_phase
-pub fn reason(error: &str) -> &str {
+pub fn strip_phase(error: &str) -> &str {
     if let Some(rest) = error.strip_prefix(PHASE_PREFIX)
         && let Some((_phase, reason)) = rest.split_once(':')
     {
@@ -218,7 +216,7 @@ mod tests {
     }
 
     fn error_after_log(text: &str) -> Option<String> {
-        error(&standard_error(&format!("{LOG}\n{text}")))
+        find_error(&standard_error(&format!("{LOG}\n{text}")))
     }
 
     #[test]
@@ -234,7 +232,7 @@ mod tests {
             }
         }
         assert_eq!(
-            (failed_phase(&message), reason(&message)),
+            (failed_phase(&message), strip_phase(&message)),
             (Some("preflight"), CAUSE)
         );
     }
@@ -244,7 +242,7 @@ mod tests {
         let mut output = standard_error(&format!("error: first\nsecond\n{STACK}"));
         output.insert(1, (Pipe::Out, "[etcd] Waiting".into()));
         output.push((Pipe::Out, "[etcd] Still waiting".into()));
-        assert_eq!(error(&output).as_deref(), Some("first\nsecond"));
+        assert_eq!(find_error(&output).as_deref(), Some("first\nsecond"));
     }
 
     #[test]

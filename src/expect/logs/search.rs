@@ -5,7 +5,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use thiserror::Error;
 
-use crate::agent::{AgentError, Output, PROBE_SOURCE};
+use crate::agent::{AgentError, PROBE_SOURCE, ProcessEvent};
 use crate::cluster::node::{Node, NodeError};
 use crate::expect::Component;
 use crate::sys::wait::timeout;
@@ -54,7 +54,7 @@ pub(super) enum SearchError {
 impl Search<'_> {
     pub(super) async fn run_in(&self, node: &Node) -> Result<SearchResult, SearchError> {
         if let Some(file) = node.etcd_log() {
-            let log = node.read(file).await?;
+            let log = node.read_file(file).await?;
             return self.search_etcd_file(&String::from_utf8_lossy(&log));
         }
 
@@ -68,8 +68,8 @@ impl Search<'_> {
         let mut last_line = None;
         loop {
             match process.next().await? {
-                Output::Line { text, .. } => last_line = Some(text),
-                Output::Exited { code, .. } => return result_of_script(code, last_line),
+                ProcessEvent::Line { text, .. } => last_line = Some(text),
+                ProcessEvent::Exited { code, .. } => return result_of_script(code, last_line),
             }
         }
     }

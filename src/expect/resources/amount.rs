@@ -12,9 +12,9 @@ use serde::de::{self, Deserializer};
 
 use super::unmeasured::{Coverage, Unmeasured};
 use crate::event::Verdict;
-use crate::expect::{Check, Component, Conclusion, Seen, TimeScope};
+use crate::expect::{CheckContext, Component, Conclusion, JudgeContext, TimeScope};
 use crate::state::Measure;
-use crate::workflow::{Comparable, Compare, Percent, Size, Span};
+use crate::workflow::{Bounds, Comparable, DurationSpec, Percent, Size};
 
 /// Measurements by node, in bytes or microseconds.
 type ValuesByNode = BTreeMap<String, u64>;
@@ -119,7 +119,7 @@ impl Unit for Size {
     }
 }
 
-impl Unit for Span {
+impl Unit for DurationSpec {
     fn from_measurement(microseconds: u64) -> Self {
         Self(Duration::from_micros(microseconds))
     }
@@ -129,14 +129,19 @@ impl Unit for Span {
 pub(super) trait AnyAmount {
     fn is_relative(&self) -> bool;
 
-    fn check(&self, context: &mut Check<'_, '_>);
+    fn check(&self, context: &mut CheckContext<'_, '_>);
 
     fn describe_bounds(&self) -> String;
 
     /// The bounds, with the nodes and the time that they are for.
     fn describe(&self) -> String;
 
-    fn judge(&self, component: Component, measure: Measure, context: &Seen<'_>) -> Conclusion;
+    fn judge(
+        &self,
+        component: Component,
+        measure: Measure,
+        context: &JudgeContext<'_>,
+    ) -> Conclusion;
 }
 
 impl<T: Unit> AnyAmount for Amount<T> {
@@ -144,7 +149,7 @@ impl<T: Unit> AnyAmount for Amount<T> {
         self.ratio_to.is_some()
     }
 
-    fn check(&self, context: &mut Check<'_, '_>) {
+    fn check(&self, context: &mut CheckContext<'_, '_>) {
         let limits = [self.equals, self.min, self.max];
         let has_percentage = limits
             .iter()
@@ -159,7 +164,7 @@ impl<T: Unit> AnyAmount for Amount<T> {
                 "add `ratioTo: before`, or write an amount",
             ),
             None => {
-                if let Some(mistake) = self.absolute_bounds().wrong() {
+                if let Some(mistake) = self.absolute_bounds().invalid_reason() {
                     context.report(mistake);
                 }
             }
@@ -171,7 +176,7 @@ impl<T: Unit> AnyAmount for Amount<T> {
                 .at_key("over")
                 .report("there is no value before the run"),
             Some(RatioTo::Before) => {
-                if let Some(mistake) = self.relative_bounds().wrong() {
+                if let Some(mistake) = self.relative_bounds().invalid_reason() {
                     context.report(mistake);
                 }
             }
@@ -198,7 +203,12 @@ impl<T: Unit> AnyAmount for Amount<T> {
         format!("{} {nodes}{time}", self.describe_bounds())
     }
 
-    fn judge(&self, component: Component, measure: Measure, context: &Seen<'_>) -> Conclusion {
+    fn judge(
+        &self,
+        component: Component,
+        measure: Measure,
+        context: &JudgeContext<'_>,
+    ) -> Conclusion {
         let coverage = Coverage {
             state: context.state,
             component,
@@ -232,16 +242,16 @@ impl<T: Unit> AnyAmount for Amount<T> {
 }
 
 impl<T: Comparable> Amount<T> {
-    fn absolute_bounds(&self) -> Compare<T> {
-        Compare {
+    fn absolute_bounds(&self) -> Bounds<T> {
+        Bounds {
             equals: self.equals.and_then(Limit::absolute),
             min: self.min.and_then(Limit::absolute),
             max: self.max.and_then(Limit::absolute),
         }
     }
 
-    fn relative_bounds(&self) -> Compare<Percent> {
-        Compare {
+    fn relative_bounds(&self) -> Bounds<Percent> {
+        Bounds {
             equals: self.equals.and_then(Limit::relative),
             min: self.min.and_then(Limit::relative),
             max: self.max.and_then(Limit::relative),
@@ -274,11 +284,11 @@ impl<T: Comparable> Amount<T> {
 }
 
 /// Of a value that may be higher than measured, only the upper bound can be judged.
-fn is_within<T: Comparable>(bounds: Compare<T>, value: T, may_be_higher: bool) -> bool {
+fn is_within<T: Comparable>(bounds: Bounds<T>, value: T, may_be_higher: bool) -> bool {
     if may_be_higher {
         bounds.equals.or(bounds.max).is_none_or(|max| value <= max)
     } else {
-        bounds.holds(value)
+        bounds.contains(value)
     }
 }
 
@@ -305,12 +315,14 @@ impl Measurements {
             range,
             ..
         } = *coverage;
-        let mut values = state
-            .measures
-            .of(component.as_str(), measure, range.start, range.end);
-        let mut earlier_values = state
-            .measures
-            .before(component.as_str(), measure, range.start);
+        let mut values =
+            state
+                .measurements
+                .amounts_between(component.as_str(), measure, range.start, range.end);
+        let mut earlier_values =
+            state
+                .measurements
+                .values_before(component.as_str(), measure, range.start);
         let mut unmeasured = coverage.unmeasured_nodes();
 
         match scope {

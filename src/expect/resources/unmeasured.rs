@@ -5,9 +5,9 @@ use std::fmt;
 use std::time::Duration;
 
 use crate::event::upstream::etcd::metric;
-use crate::event::{EtcdMetrics, MemberId, Moment};
+use crate::event::{EtcdMetrics, MemberId, MemberMilestone};
 use crate::expect::Component;
-use crate::state::{ClusterState, Life, Measure, NodeState};
+use crate::state::{ClusterState, Measure, MemberHistory, NodeState};
 use crate::sys::clock::Stamp;
 use crate::sys::time_range::TimeRange;
 
@@ -56,7 +56,7 @@ impl Coverage<'_> {
     pub(super) fn unmeasured_nodes(&self) -> BTreeMap<String, Unmeasured> {
         let mut unmeasured = BTreeMap::new();
         for (name, node) in &self.state.nodes {
-            if node.gone || self.is_held_down(name) {
+            if node.is_removed || self.is_held_down(name) {
                 continue;
             }
             if let Some(reason) = self.check_node(name, node) {
@@ -68,9 +68,9 @@ impl Coverage<'_> {
 
     fn is_held_down(&self, name: &str) -> bool {
         self.state
-            .downs
+            .downtimes
             .iter()
-            .any(|down| down.node == name && down.told_back.is_none())
+            .any(|down| down.node == name && down.released.is_none())
     }
 
     fn check_node(&self, name: &str, node: &NodeState) -> Option<Unmeasured> {
@@ -80,7 +80,7 @@ impl Coverage<'_> {
         if !self.should_run(name, node) {
             return None;
         }
-        if let Some(reason) = self.state.lost(name) {
+        if let Some(reason) = self.state.lost_reason(name) {
             return Some(Unmeasured::Lost(reason.to_owned()));
         }
         if !self.has_value(name, self.component, self.measure) {
@@ -96,14 +96,14 @@ impl Coverage<'_> {
     /// Whether the component runs on the node, as far as that is known.
     fn should_run(&self, name: &str, node: &NodeState) -> bool {
         let is_observed = node.has_member
-            || self.state.lost(name).is_some()
+            || self.state.lost_reason(name).is_some()
             || self.was_ever_measured(name, Component::Node);
 
         match self.component {
             Component::Node => is_observed,
             Component::Etcd => self
                 .state
-                .last(name)
+                .last_sample(name)
                 .is_some_and(|sample| sample.status.is_some()),
             Component::KubeApiserver if !node.has_member => false,
             component if self.has_value(name, component, Measure::Cpu) => true,
@@ -118,32 +118,33 @@ impl Coverage<'_> {
 
     fn was_ever_measured(&self, name: &str, component: Component) -> bool {
         self.state
-            .measures
-            .latest(name)
+            .measurements
+            .latest_usage(name)
             .any(|(measured, _)| measured == component.as_str())
     }
 
     fn has_value(&self, name: &str, component: Component, measure: Measure) -> bool {
         let TimeRange { start, end } = self.range;
-        let values = self
-            .state
-            .measures
-            .of(component.as_str(), measure, start, end);
+        let values =
+            self.state
+                .measurements
+                .amounts_between(component.as_str(), measure, start, end);
         values.contains_key(name)
     }
 
     fn has_earlier_value(&self, name: &str) -> bool {
-        let measures = &self.state.measures;
-        let values = measures.before(self.component.as_str(), self.measure, self.range.start);
+        let measures = &self.state.measurements;
+        let values =
+            measures.values_before(self.component.as_str(), self.measure, self.range.start);
         values.contains_key(name)
     }
 
     fn ran_before(&self, name: &str, node: &NodeState) -> bool {
         let member_started = self
             .state
-            .moments(name)
-            .and_then(|moments| moments.get(&Moment::Started))
-            .map(|started| started.at);
+            .milestones_on_node(name)
+            .and_then(|moments| moments.get(&MemberMilestone::Started))
+            .map(|started| started.time);
         let since = match self.component {
             Component::Etcd => member_started,
             _ => joined_at(node).or(member_started),
@@ -163,10 +164,12 @@ impl Coverage<'_> {
         match self.measure {
             Measure::DbSize if metrics.db_size == 0 => Some(metric::DB_SIZE),
             Measure::FsyncP99 if metrics.fsync_p99.is_none() => Some(metric::FSYNC),
-            Measure::PeerBytes if metrics.peer_sent == 0 && self.has_peer(name, metrics) => {
+            Measure::PeerBytes if metrics.peer_sent_bytes == 0 && self.has_peer(name, metrics) => {
                 Some(metric::PEER_SENT)
             }
-            Measure::PeerBytes if metrics.peer_received == 0 && self.has_peer(name, metrics) => {
+            Measure::PeerBytes
+                if metrics.peer_received_bytes == 0 && self.has_peer(name, metrics) =>
+            {
                 Some(metric::PEER_RECEIVED)
             }
             _ => None,
@@ -177,7 +180,7 @@ impl Coverage<'_> {
     fn has_peer(&self, name: &str, metrics: &EtcdMetrics) -> bool {
         let running_members = self
             .state
-            .lives
+            .members
             .values()
             .filter(|member| is_running(member))
             .count();
@@ -190,14 +193,15 @@ impl Coverage<'_> {
     }
 }
 
-fn is_running(member: &Life) -> bool {
-    member.sight(Moment::Started).is_some() && member.sight(Moment::Removed).is_none()
+fn is_running(member: &MemberHistory) -> bool {
+    member.observation_of(MemberMilestone::Started).is_some()
+        && member.observation_of(MemberMilestone::Removed).is_none()
 }
 
 /// When kubeadm made the node a part of the cluster, unless it was reset since.
 fn joined_at(node: &NodeState) -> Option<Stamp> {
     let run = node
-        .kubeadm
+        .kubeadm_runs
         .iter()
         .rfind(|run| matches!(run.command.as_str(), "init" | "join" | "reset"))?;
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::state::History;
+use crate::state::ClientHistory;
 use crate::sys::time_range::TimeRange;
 
 /// The failures of at most this many clients are described.
@@ -17,9 +17,9 @@ struct ClientFailures<'a> {
 }
 
 /// `412 writes acknowledged, writer cp-1: 3 failed (connection refused)`.
-pub(super) fn describe_clients(history: &History, range: TimeRange) -> String {
+pub(super) fn describe_clients(history: &ClientHistory, range: TimeRange) -> String {
     let acknowledged = history
-        .probes
+        .etcd_writes
         .iter()
         .filter(|write| write.acknowledged && range.contains(write.ended))
         .count();
@@ -41,23 +41,23 @@ pub(super) fn describe_clients(history: &History, range: TimeRange) -> String {
     parts.join(", ")
 }
 
-fn count_failures(history: &History, range: TimeRange) -> BTreeMap<&str, ClientFailures<'_>> {
+fn count_failures(history: &ClientHistory, range: TimeRange) -> BTreeMap<&str, ClientFailures<'_>> {
     let mut failures_by_client: BTreeMap<&str, ClientFailures<'_>> = BTreeMap::new();
 
     for call in history
-        .troubles
+        .failed_calls
         .iter()
         .filter(|call| range.contains(call.ended))
     {
         let failures = failures_by_client.entry(&call.client).or_default();
-        if call.unknown {
+        if call.is_result_unknown {
             failures.unknown_result += 1;
         } else {
             failures.failed += 1;
         }
         *failures
             .count_by_cause
-            .entry(root_cause(&call.why))
+            .entry(root_cause(&call.reason))
             .or_default() += 1;
     }
     failures_by_client

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use thiserror::Error;
 
-use crate::state::Probe;
+use crate::state::WriteAttempt;
 use crate::sys::clock::Stamp;
 use crate::sys::time_range::{DurationRange, TimeRange};
 
@@ -97,7 +97,7 @@ struct Boundary {
 
 /// The times between acknowledgements within `range`. The last one ends with the range.
 pub(super) fn find_gaps<'a>(
-    writes: impl Iterator<Item = &'a Probe> + Clone,
+    writes: impl Iterator<Item = &'a WriteAttempt> + Clone,
     range: TimeRange,
 ) -> Result<Vec<Gap>, NoWrites> {
     let attempts = Attempts::new(writes.clone(), range);
@@ -151,7 +151,7 @@ struct Attempts {
 }
 
 impl Attempts {
-    fn new<'a>(writes: impl Iterator<Item = &'a Probe>, range: TimeRange) -> Self {
+    fn new<'a>(writes: impl Iterator<Item = &'a WriteAttempt>, range: TimeRange) -> Self {
         let mut starts: Vec<Stamp> = writes
             .map(|write| write.began)
             .filter(|began| *began <= range.end)

@@ -7,10 +7,10 @@ use super::gaps::{Gap, NoWrites, find_gaps};
 use super::quorum::{is_near_promotion, planned_outages, second_voter_promotions};
 use crate::event::Verdict;
 use crate::expect::{Conclusion, noise};
-use crate::state::{ClusterState, Noise, Probe, Sight};
-use crate::sys::clock::human;
+use crate::state::{ClusterState, Noise, Observation, WriteAttempt};
+use crate::sys::clock::human_duration;
 use crate::sys::time_range::{DurationRange, TimeRange};
-use crate::workflow::{Compare, Span};
+use crate::workflow::{Bounds, DurationSpec};
 
 /// Clients write at least once a second, and give up a write after two.
 const MAX_TIME_WITHOUT_WRITE: Duration = Duration::from_secs(3);
@@ -31,7 +31,7 @@ pub(super) enum GapKind {
 pub(super) struct GapJudge<'a> {
     state: &'a ClusterState,
     range: TimeRange,
-    second_voter_promotions: Vec<Sight>,
+    second_voter_promotions: Vec<Observation>,
     outages: Vec<TimeRange>,
     /// Without separate bounds, gaps near the promotion of the second voter are ordinary ones.
     has_one_to_two_bounds: bool,
@@ -50,12 +50,15 @@ impl<'a> GapJudge<'a> {
             second_voter_promotions: second_voter_promotions(state, range),
             outages: planned_outages(state, range),
             has_one_to_two_bounds,
-            etcd_gaps: find_gaps(state.history.probes.iter(), range),
+            etcd_gaps: find_gaps(state.client_history.etcd_writes.iter(), range),
         }
     }
 
-    pub(super) fn judge(&self, kind: GapKind, bounds: Compare<Span>) -> Conclusion {
-        let general_noise = self.state.measures.noise(self.range.start, self.range.end);
+    pub(super) fn judge(&self, kind: GapKind, bounds: Bounds<DurationSpec>) -> Conclusion {
+        let general_noise = self
+            .state
+            .measurements
+            .noise(self.range.start, self.range.end);
 
         match self.gaps_of_kind(kind) {
             Ok(gaps) => {
@@ -71,7 +74,7 @@ impl<'a> GapJudge<'a> {
 
     fn gaps_of_kind(&self, kind: GapKind) -> Result<Vec<Gap>, NoWrites> {
         if kind == GapKind::ThroughApi {
-            return find_gaps(self.state.history.api.iter(), self.range);
+            return find_gaps(self.state.client_history.api_writes.iter(), self.range);
         }
 
         let mut gaps = Vec::new();
@@ -103,11 +106,18 @@ impl<'a> GapJudge<'a> {
     }
 
     /// The machine may have been busy just during the gap that would fail the bounds.
-    fn noise_during_failing_gap(&self, gaps: &[Gap], bounds: Compare<Span>) -> Option<Noise> {
+    fn noise_during_failing_gap(
+        &self,
+        gaps: &[Gap],
+        bounds: Bounds<DurationSpec>,
+    ) -> Option<Noise> {
         let gap = gaps.iter().max_by_key(|gap| gap.min_duration)?;
 
         match noise::judge_duration(self.state, &bounds, gap.duration(), false) {
-            Verdict::Fail => self.state.measures.missed(gap.range.start, gap.range.end),
+            Verdict::Fail => self
+                .state
+                .measurements
+                .missed_samples_noise(gap.range.start, gap.range.end),
             _ => None,
         }
     }
@@ -116,19 +126,19 @@ impl<'a> GapJudge<'a> {
         &self,
         kind: GapKind,
         gaps: &[Gap],
-        bounds: Compare<Span>,
+        bounds: Bounds<DurationSpec>,
         was_busy: bool,
     ) -> Conclusion {
-        let history = &self.state.history;
+        let history = &self.state.client_history;
         match kind {
             GapKind::OneToTwo if self.second_voter_promotions.is_empty() => {
                 Conclusion::inconclusive("no promotion of a second voter was seen")
             }
             GapKind::WhileDown if self.outages.is_empty() => self.judge_no_outage(bounds),
-            GapKind::Ordinary if self.were_clients_idle(history.probes.iter()) => {
+            GapKind::Ordinary if self.were_clients_idle(history.etcd_writes.iter()) => {
                 no_writes_in_range()
             }
-            GapKind::ThroughApi if self.were_clients_idle(history.api.iter()) => {
+            GapKind::ThroughApi if self.were_clients_idle(history.api_writes.iter()) => {
                 no_writes_in_range()
             }
             _ => self.judge_longest_gap(kind, gaps, bounds, was_busy),
@@ -136,12 +146,12 @@ impl<'a> GapJudge<'a> {
     }
 
     /// No outage is a gap of zero.
-    fn judge_no_outage(&self, bounds: Compare<Span>) -> Conclusion {
+    fn judge_no_outage(&self, bounds: Bounds<DurationSpec>) -> Conclusion {
         if self
             .state
-            .lives
+            .members
             .values()
-            .all(|member| member.vote().is_none())
+            .all(|member| member.voter_since().is_none())
         {
             return Conclusion::inconclusive(
                 "no voter was seen, so it is unknown whether there was a quorum",
@@ -154,7 +164,7 @@ impl<'a> GapJudge<'a> {
     }
 
     /// Whether no write was under way, although the range is long enough for several.
-    fn were_clients_idle<'w>(&self, mut writes: impl Iterator<Item = &'w Probe>) -> bool {
+    fn were_clients_idle<'w>(&self, mut writes: impl Iterator<Item = &'w WriteAttempt>) -> bool {
         self.range.duration() > MAX_TIME_WITHOUT_WRITE
             && !writes.any(|write| write.ended >= self.range.start && write.began <= self.range.end)
     }
@@ -163,7 +173,7 @@ impl<'a> GapJudge<'a> {
         &self,
         kind: GapKind,
         gaps: &[Gap],
-        bounds: Compare<Span>,
+        bounds: Bounds<DurationSpec>,
         was_busy: bool,
     ) -> Conclusion {
         let longest_possible = gaps.iter().max_by_key(|gap| gap.max_duration());
@@ -192,18 +202,18 @@ impl<'a> GapJudge<'a> {
 
     /// Old writes are thinned out, which may hide gaps of up to this length.
     fn history_resolution(&self) -> Duration {
-        match self.state.history.coarse {
+        match self.state.client_history.thinned_out {
             Some((thinned_until, resolution)) if thinned_until > self.range.start => resolution,
             _ => Duration::ZERO,
         }
     }
 
     fn describe_gap(&self, kind: GapKind, gap: &Gap) -> String {
-        let min = human(gap.min_duration);
-        let max = human(gap.max_duration());
+        let min = human_duration(gap.min_duration);
+        let max = human_duration(gap.max_duration());
         let text = format!(
             "{max} ({min} to {max}) until {}",
-            self.state.time(gap.range.end)
+            self.state.format_time(gap.range.end)
         );
 
         if kind == GapKind::ThroughApi {
@@ -211,7 +221,7 @@ impl<'a> GapJudge<'a> {
         }
         format!(
             "{text}; {}",
-            describe_clients(&self.state.history, self.range)
+            describe_clients(&self.state.client_history, self.range)
         )
     }
 }

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::event::Moment;
+use crate::event::MemberMilestone;
 use crate::event::upstream::etcd::quorum;
-use crate::state::{ClusterState, Life, Sight};
+use crate::state::{ClusterState, MemberHistory, Observation};
 use crate::sys::clock::Stamp;
 use crate::sys::time_range::TimeRange;
 
@@ -14,23 +14,26 @@ const MARGIN_BEFORE_PROMOTION: Duration = Duration::from_secs(1);
 const MARGIN_AFTER_PROMOTION: Duration = Duration::from_secs(5);
 
 /// Whether a time range overlaps with a promotion and its margins.
-pub(super) fn is_near_promotion(range: TimeRange, promotion: &Sight) -> bool {
-    range.start <= promotion.at.after(MARGIN_AFTER_PROMOTION)
-        && promotion.at <= range.end.after(MARGIN_BEFORE_PROMOTION + promotion.unsure)
+pub(super) fn is_near_promotion(range: TimeRange, promotion: &Observation) -> bool {
+    range.start <= promotion.time.after(MARGIN_AFTER_PROMOTION)
+        && promotion.time
+            <= range
+                .end
+                .after(MARGIN_BEFORE_PROMOTION + promotion.uncertainty)
 }
 
 /// The promotions from one voter to two that are near this time range.
-pub(super) fn second_voter_promotions(state: &ClusterState, range: TimeRange) -> Vec<Sight> {
+pub(super) fn second_voter_promotions(state: &ClusterState, range: TimeRange) -> Vec<Observation> {
     let mut promotions = Vec::new();
-    for (id, member) in &state.lives {
-        let Some(promotion) = member.vote() else {
+    for (id, member) in &state.members {
+        let Some(promotion) = member.voter_since() else {
             continue;
         };
 
         let other_voters = state
-            .lives
+            .members
             .iter()
-            .filter(|(other_id, other)| *other_id != id && is_voter_at(other, promotion.at));
+            .filter(|(other_id, other)| *other_id != id && is_voter_at(other, promotion.time));
         if other_voters.count() == 1 && is_near_promotion(range, &promotion) {
             promotions.push(promotion);
         }
@@ -60,20 +63,20 @@ pub(super) fn planned_outages(state: &ClusterState, range: TimeRange) -> Vec<Tim
 fn quorum_change_times(state: &ClusterState, range: TimeRange) -> Vec<Stamp> {
     let mut times = BTreeSet::from([range.start, range.end]);
 
-    for down in &state.downs {
-        times.insert(down.from);
-        if let Some(back) = down.back {
+    for down in &state.downtimes {
+        times.insert(down.start);
+        if let Some(back) = down.recovered {
             times.insert(back);
         }
     }
 
-    for member in state.lives.values() {
-        let Some(promoted) = member.vote() else {
+    for member in state.members.values() {
+        let Some(promoted) = member.voter_since() else {
             continue;
         };
-        times.insert(promoted.at);
-        if let Some(removed) = member.sight(Moment::Removed) {
-            times.insert(removed.at);
+        times.insert(promoted.time);
+        if let Some(removed) = member.observation_of(MemberMilestone::Removed) {
+            times.insert(removed.time);
         }
     }
 
@@ -84,8 +87,8 @@ fn quorum_change_times(state: &ClusterState, range: TimeRange) -> Vec<Stamp> {
 }
 
 fn is_quorum_taken_down(state: &ClusterState, time: Stamp) -> bool {
-    let voters: Vec<&Life> = state
-        .lives
+    let voters: Vec<&MemberHistory> = state
+        .members
         .values()
         .filter(|member| is_voter_at(member, time))
         .collect();
@@ -97,16 +100,20 @@ fn is_quorum_taken_down(state: &ClusterState, time: Stamp) -> bool {
     down > 0 && voters.len() - down < quorum(voters.len())
 }
 
-fn is_voter_at(member: &Life, time: Stamp) -> bool {
-    let is_promoted = member.vote().is_some_and(|promoted| promoted.at <= time);
+fn is_voter_at(member: &MemberHistory, time: Stamp) -> bool {
+    let is_promoted = member
+        .voter_since()
+        .is_some_and(|promoted| promoted.time <= time);
     let is_removed = member
-        .sight(Moment::Removed)
-        .is_some_and(|removed| removed.at <= time);
+        .observation_of(MemberMilestone::Removed)
+        .is_some_and(|removed| removed.time <= time);
     is_promoted && !is_removed
 }
 
-fn is_taken_down(state: &ClusterState, member: &Life, time: Stamp) -> bool {
-    state.downs.iter().any(|down| {
-        member.is_on(&down.node) && down.from <= time && down.back.is_none_or(|back| time < back)
+fn is_taken_down(state: &ClusterState, member: &MemberHistory, time: Stamp) -> bool {
+    state.downtimes.iter().any(|down| {
+        member.is_on_node(&down.node)
+            && down.start <= time
+            && down.recovered.is_none_or(|back| time < back)
     })
 }

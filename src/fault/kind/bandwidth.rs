@@ -57,7 +57,7 @@ impl FaultAction for Bandwidth {
 
     fn check(&self, context: &CheckContext<'_>, findings: &mut Findings<'_>) {
         if self.rate == Size(0) {
-            findings.wrong_with(
+            findings.report_with_help(
                 &context.path.key("rate"),
                 "nothing can be sent at this rate",
                 "use `partition` to cut nodes off",

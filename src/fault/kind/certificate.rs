@@ -10,7 +10,7 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use crate::agent::pki::{Authority, Issued, Leaf, PkiError, Usage};
+use crate::agent::pki::{Authority, CertificateSpec, IssuedCertificate, KeyUsage, PkiError};
 use crate::cluster::node::{Node, NodeError, path};
 use crate::fault::scripts::run_proof;
 use crate::fault::{
@@ -81,11 +81,11 @@ impl Certificate {
     }
 
     fn cert_path(self) -> String {
-        format!("{}/{}.crt", path::PKI, self.file_stem())
+        format!("{}/{}.crt", path::PKI_DIR, self.file_stem())
     }
 
     fn key_path(self) -> String {
-        format!("{}/{}.key", path::PKI, self.file_stem())
+        format!("{}/{}.key", path::PKI_DIR, self.file_stem())
     }
 
     fn lock_path(self) -> String {
@@ -95,11 +95,11 @@ impl Certificate {
         )
     }
 
-    fn usage(self) -> Usage {
+    fn usage(self) -> KeyUsage {
         match self {
             // etcd's gRPC gateway also uses it as a client certificate
-            Self::EtcdServer | Self::EtcdPeer => Usage::Both,
-            Self::EtcdHealthcheckClient | Self::ApiserverEtcdClient => Usage::Client,
+            Self::EtcdServer | Self::EtcdPeer => KeyUsage::ServerAndClient,
+            Self::EtcdHealthcheckClient | Self::ApiserverEtcdClient => KeyUsage::Client,
         }
     }
 }
@@ -207,14 +207,14 @@ impl ReplacedCertificates {
 
         let ca_cert = read_required_file(&node, path::ETCD_CA).await?;
         let ca_key = read_required_file(&node, path::ETCD_CA_KEY).await?;
-        let flawed = Authority::read(&String::from_utf8_lossy(&ca_cert), &ca_key)
+        let flawed = Authority::from_pem(&String::from_utf8_lossy(&ca_cert), &ca_key)
             .and_then(|authority| self.issue_flawed_certificate(&node, &authority))
             .map_err(|source| InjectError::Certificate {
                 node: node.name.clone(),
                 source,
             })?;
 
-        node.script(LOCK, &[&self.certificate.lock_path()], COMMAND_TIMEOUT)
+        node.run_script(LOCK, &[&self.certificate.lock_path()], COMMAND_TIMEOUT)
             .await?;
         self.originals.push(original);
         self.write_files(&node, flawed.cert.as_bytes(), flawed.key.as_bytes())
@@ -226,9 +226,9 @@ impl ReplacedCertificates {
         &self,
         node: &Node,
         authority: &Authority,
-    ) -> Result<Issued, PkiError> {
-        let mut leaf = Leaf::new(&node.name, self.certificate.usage());
-        leaf.dns = vec![node.name.clone(), "localhost".to_owned()];
+    ) -> Result<IssuedCertificate, PkiError> {
+        let mut leaf = CertificateSpec::new(&node.name, self.certificate.usage());
+        leaf.dns_names = vec![node.name.clone(), "localhost".to_owned()];
         leaf.addresses = vec![
             IpAddr::V4(node.address),
             Ipv4Addr::LOCALHOST.into(),
@@ -237,19 +237,19 @@ impl ReplacedCertificates {
 
         match self.flaw {
             Flaw::Expired => {
-                leaf.from = self.injected_at - DAY;
-                leaf.until = self.injected_at - HOUR;
+                leaf.not_before = self.injected_at - DAY;
+                leaf.not_after = self.injected_at - HOUR;
             }
             Flaw::NotYetValid => {
-                leaf.from = self.injected_at + HOUR;
-                leaf.until = self.injected_at + DAY;
+                leaf.not_before = self.injected_at + HOUR;
+                leaf.not_after = self.injected_at + DAY;
             }
             Flaw::WrongCa => {
-                let (unknown_authority, _) = Authority::make("etcd-ca")?;
+                let (unknown_authority, _) = Authority::generate("etcd-ca")?;
                 return unknown_authority.issue(&leaf);
             }
             Flaw::MissingSan => {
-                leaf.dns = vec!["nobody.invalid".to_owned()];
+                leaf.dns_names = vec!["nobody.invalid".to_owned()];
                 leaf.addresses = vec![Ipv4Addr::UNSPECIFIED.into()];
             }
         }
@@ -261,7 +261,7 @@ impl ReplacedCertificates {
 
         // a reset may have removed the certificate
         if node
-            .read_if_there(&self.certificate.cert_path())
+            .read_file_if_exists(&self.certificate.cert_path())
             .await?
             .is_some()
         {
@@ -269,14 +269,16 @@ impl ReplacedCertificates {
                 .await?;
         }
 
-        node.script(UNLOCK, &[&self.certificate.lock_path()], COMMAND_TIMEOUT)
+        node.run_script(UNLOCK, &[&self.certificate.lock_path()], COMMAND_TIMEOUT)
             .await?;
         Ok(())
     }
 
     async fn write_files(&self, node: &Node, cert: &[u8], key: &[u8]) -> Result<(), NodeError> {
-        node.write(&self.certificate.key_path(), 0o600, key).await?;
-        node.write(&self.certificate.cert_path(), 0o644, cert).await
+        node.write_file(&self.certificate.key_path(), 0o600, key)
+            .await?;
+        node.write_file(&self.certificate.cert_path(), 0o644, cert)
+            .await
     }
 }
 
@@ -300,7 +302,7 @@ impl Guard for ReplacedCertificates {
 
 /// Reads a file without which the fault does not apply.
 async fn read_required_file(node: &Node, path: &str) -> Result<Bytes, InjectError> {
-    match node.read_if_there(path).await? {
+    match node.read_file_if_exists(path).await? {
         Some(contents) => Ok(contents),
         None => Err(NotApplicable::MissingFile {
             node: node.name.clone(),

@@ -5,9 +5,9 @@ use std::num::NonZeroU32;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use crate::agent::Act;
+use crate::agent::CallAction;
 use crate::fault::{CallDisturbance, CheckContext, FaultAction, describe_calls};
-use crate::workflow::{Findings, Span};
+use crate::workflow::{DurationSpec, Findings};
 
 /// Delays etcd's answer to a call.
 ///
@@ -21,7 +21,7 @@ use crate::workflow::{Findings, Span};
 #[serde(deny_unknown_fields)]
 pub struct Delay {
     /// By how long.
-    pub by: Span,
+    pub by: DurationSpec,
     /// How many calls to delay, including the one that triggers the fault. Default: 1.
     pub times: Option<NonZeroU32>,
 }
@@ -37,14 +37,14 @@ impl FaultAction for Delay {
 
     fn check(&self, context: &CheckContext<'_>, findings: &mut Findings<'_>) {
         if self.by.0.is_zero() {
-            findings.wrong(&context.path.key("by"), "this delays nothing");
+            findings.report(&context.path.key("by"), "this delays nothing");
         }
     }
 
     fn call_disturbance(&self) -> Option<CallDisturbance> {
         let millis = u64::try_from(self.by.0.as_millis()).unwrap_or(u64::MAX);
         Some(CallDisturbance {
-            action: Act::Delay { by: millis },
+            action: CallAction::Delay { millis },
             times: self.times(),
         })
     }

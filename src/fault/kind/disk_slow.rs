@@ -43,7 +43,7 @@ impl FaultAction for DiskSlow {
 
     fn check(&self, context: &CheckContext<'_>, findings: &mut Findings<'_>) {
         if self.rate == Size(0) {
-            findings.wrong_with(
+            findings.report_with_help(
                 &context.path.key("rate"),
                 "nothing can be written at this rate",
                 "use `pause` to stop etcd",

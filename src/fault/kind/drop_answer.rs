@@ -5,7 +5,7 @@ use std::num::NonZeroU32;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use crate::agent::Act;
+use crate::agent::CallAction;
 use crate::fault::{CallDisturbance, FaultAction, describe_calls};
 
 /// Drops etcd's answer to a call that etcd has executed.
@@ -32,7 +32,7 @@ impl FaultAction for DropAnswer {
 
     fn call_disturbance(&self) -> Option<CallDisturbance> {
         Some(CallDisturbance {
-            action: Act::DropAnswer,
+            action: CallAction::DropAnswer,
             times: self.times.get(),
         })
     }

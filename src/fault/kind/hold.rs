@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use crate::agent::{Act, Side};
+use crate::agent::{CallAction, CallStage};
 use crate::fault::{CallDisturbance, FaultAction};
 
 /// Holds a call until the fault ends.
@@ -20,20 +20,20 @@ use crate::fault::{CallDisturbance, FaultAction};
 #[serde(deny_unknown_fields)]
 pub struct Hold {
     /// Where it is held.
-    pub at: Side,
+    pub at: CallStage,
 }
 
 impl FaultAction for Hold {
     fn describe(&self) -> String {
         match self.at {
-            Side::Request => "hold a call before etcd sees it".into(),
-            Side::Answer => "hold the answer to a call".into(),
+            CallStage::Request => "hold a call before etcd sees it".into(),
+            CallStage::Answer => "hold the answer to a call".into(),
         }
     }
 
     fn call_disturbance(&self) -> Option<CallDisturbance> {
         Some(CallDisturbance {
-            action: Act::Hold { at: self.at },
+            action: CallAction::Hold { stage: self.at },
             times: 1,
         })
     }

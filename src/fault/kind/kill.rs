@@ -9,7 +9,7 @@ use serde::Deserialize;
 use tokio_util::sync::CancellationToken;
 
 use crate::cluster::node::{Node, NodeError};
-use crate::engine::Fault;
+use crate::engine::EngineErrorKind;
 use crate::fault::context::node_names;
 use crate::fault::processes::ProcessList;
 use crate::fault::{
@@ -112,16 +112,16 @@ struct KilledNodes {
 impl KilledNodes {
     /// Returns how the container ended.
     async fn kill(&self, node: &Node) -> Result<String, NodeError> {
-        let exit = node.end(None, &self.hard_stop).await?;
+        let exit = node.stop_container(None, &self.hard_stop).await?;
         Ok(format!("container {} {exit}", node.name))
     }
 
     async fn start_if_stopped(&self, node: &Node) -> Result<(), NodeError> {
-        match node.trouble().await {
-            Ok(Some(_stopped)) => node.begin(&self.hard_stop).await,
+        match node.container_problem().await {
+            Ok(Some(_stopped)) => node.start_container(&self.hard_stop).await,
             Ok(None) => Ok(()),
             // the workflow has removed it
-            Err(error) if error.is(Fault::NotFound) => Ok(()),
+            Err(error) if error.has_kind(EngineErrorKind::NotFound) => Ok(()),
             Err(error) => Err(error.into()),
         }
     }

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use crate::fault::{
     CheckContext, FaultAction, FaultContext, Guard, InjectError, ScriptFailure, Scripts, Target,
 };
-use crate::sys::words;
+use crate::sys::string_enum;
 use crate::workflow::{Findings, Selector};
 
 /// `$1`: the static pod; `$2`: the name of the backup files; `$3`: the image, or `$4`: the flag.
@@ -81,7 +81,7 @@ pub struct Manifest {
     pub flag: Option<String>,
 }
 
-words! {
+string_enum! {
     /// A static pod that kubeadm creates.
     StaticPod {
         /// etcd.
@@ -118,7 +118,7 @@ impl FaultAction for Manifest {
 
     fn check(&self, context: &CheckContext<'_>, findings: &mut Findings<'_>) {
         if self.image.is_some() == self.flag.is_some() {
-            findings.wrong(
+            findings.report(
                 &context.path,
                 "exactly one of `image` and `flag` is required",
             );
@@ -127,7 +127,7 @@ impl FaultAction for Manifest {
         if let Some(image) = &self.image
             && !is_safe_text(image)
         {
-            findings.wrong(
+            findings.report(
                 &context.path.key("image"),
                 format!("{image:?} is not the name of an image"),
             );
@@ -136,7 +136,7 @@ impl FaultAction for Manifest {
         if let Some(flag) = &self.flag
             && !is_safe_flag(flag)
         {
-            findings.wrong_with(
+            findings.report_with_help(
                 &context.path.key("flag"),
                 format!("{flag:?} is not a flag"),
                 "write it as `--name=value`, without spaces and quotes",

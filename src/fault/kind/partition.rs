@@ -62,10 +62,10 @@ impl FaultAction for Partition {
     }
 
     fn check(&self, context: &CheckContext<'_>, findings: &mut Findings<'_>) {
-        let from = context.topology.selected(&self.from);
-        let to = context.topology.selected(&self.to);
-        if from == to && from.nodes.len() == 1 && !from.unknown {
-            findings.wrong(&context.path, InjectError::PartitionOfOneNode.to_string());
+        let from = context.topology.select(&self.from);
+        let to = context.topology.select(&self.to);
+        if from == to && from.nodes.len() == 1 && !from.depends_on_etcd {
+            findings.report(&context.path, InjectError::PartitionOfOneNode.to_string());
         }
     }
 

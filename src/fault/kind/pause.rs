@@ -59,7 +59,7 @@ impl Pause {
         match (self.what, &context.points.kubeadm_on) {
             (Component::Kubeadm, _) => true,
             (Component::Node, Some(kubeadm_on)) => {
-                let paused = context.topology.selected(&self.nodes);
+                let paused = context.topology.select(&self.nodes);
                 !paused.nodes.is_disjoint(kubeadm_on)
             }
             _ => false,
@@ -80,7 +80,7 @@ impl FaultAction for Pause {
     fn check(&self, context: &CheckContext<'_>, findings: &mut Findings<'_>) {
         let ends_by_itself = matches!(context.fault.until, Until::After(_));
         if self.pauses_kubeadm(context) && !ends_by_itself {
-            findings.wrong_with(&context.path, "the step would never end: it waits for kubeadm, which is paused until the fault ends", "add a time, such as `until: 5s`");
+            findings.report_with_help(&context.path, "the step would never end: it waits for kubeadm, which is paused until the fault ends", "add a time, such as `until: 5s`");
         }
     }
 
@@ -130,7 +130,7 @@ impl Guard for PausedNodes {
 
 /// `None` unless the engine reports the container as paused.
 async fn prove_paused(node: &Node) -> Option<String> {
-    match node.trouble().await {
+    match node.container_problem().await {
         // "paused" is the engine's own word for the state
         Ok(Some(state)) if state.contains("paused") => {
             Some(format!("container {} {state}", node.name))

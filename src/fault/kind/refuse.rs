@@ -5,7 +5,7 @@ use std::num::NonZeroU32;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use crate::agent::Act;
+use crate::agent::CallAction;
 use crate::fault::{CallDisturbance, FaultAction, describe_calls};
 
 /// Refuses a call before etcd sees it.
@@ -32,7 +32,7 @@ impl FaultAction for Refuse {
 
     fn call_disturbance(&self) -> Option<CallDisturbance> {
         Some(CallDisturbance {
-            action: Act::Refuse,
+            action: CallAction::Refuse,
             times: self.times.get(),
         })
     }

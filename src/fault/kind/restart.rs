@@ -68,7 +68,7 @@ impl FaultAction for Restart {
 
     fn check(&self, context: &CheckContext<'_>, findings: &mut Findings<'_>) {
         if self.what == Component::Kubeadm {
-            findings.wrong_with(
+            findings.report_with_help(
                 &context.path.key("what"),
                 "kubeadm cannot be restarted: nothing starts it again",
                 "use `kill`, and join again in a later task",

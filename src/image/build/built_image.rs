@@ -1,30 +1,27 @@
 //! The result of a build.
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-// RENAME: BuiltImage
-pub struct Built {
+pub struct BuiltImage {
     pub name: String,
-    // RENAME: already_existed
-    pub reused: bool,
+    pub already_existed: bool,
     /// Resources that could not be removed afterwards, each with the command that removes it.
-    // RENAME: leftovers
-    pub left: Vec<String>,
+    pub leftovers: Vec<String>,
 }
 
-impl Built {
+impl BuiltImage {
     pub(crate) fn newly_built(name: String, leftovers: Vec<String>) -> Self {
         Self {
             name,
-            reused: false,
-            left: leftovers,
+            already_existed: false,
+            leftovers,
         }
     }
 
     pub(crate) fn existing(name: String) -> Self {
         Self {
             name,
-            reused: true,
-            left: Vec::new(),
+            already_existed: true,
+            leftovers: Vec::new(),
         }
     }
 }

@@ -13,9 +13,9 @@ use sha2::{Digest, Sha256};
 use crate::image::error::{ImageError, PathContext};
 use crate::image::host::files::list_names;
 use crate::image::session::OnProgress;
-use crate::sys::clock::{Stamp, human};
+use crate::sys::clock::{Stamp, human_duration};
 use crate::sys::stop::Stop;
-use crate::sys::wait::{Attempt, Patience, wait};
+use crate::sys::wait::{Attempt, WaitOptions, wait};
 
 /// Maximum time to wait for another build.
 const LOCK_TIMEOUT: Duration = Duration::from_hours(2);
@@ -105,9 +105,9 @@ impl Cache {
         let path = self.root.join(LOCKS_DIR).join(entry.file_name());
         let file = File::create(&path).path_context(LOCK_ACTION, &path)?;
 
-        let patience = Patience {
+        let patience = WaitOptions {
             limit: LOCK_TIMEOUT,
-            every: LOCK_POLL_INTERVAL,
+            interval: LOCK_POLL_INTERVAL,
             stop: stop.soft.clone(),
         };
         let mut has_reported_wait = false;
@@ -229,7 +229,7 @@ pub(super) async fn report_duration(
     work.await?;
 
     let duration = Stamp::now().since(start);
-    on_progress(&format!("  {stage}: built in {}", human(duration)));
+    on_progress(&format!("  {stage}: built in {}", human_duration(duration)));
     Ok(())
 }
 

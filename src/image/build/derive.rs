@@ -8,10 +8,10 @@ use super::plan::ETCD_IMAGE_PASSWD;
 use super::variant_files::VariantFiles;
 use super::variant_request::VariantRequest;
 use crate::engine::label::{ETCD, KUBERNETES};
-use crate::engine::{Archive, Image};
+use crate::engine::{Image, TarBuilder};
 use crate::image::container::dockerfile::{DockerfileBuild, SCRIPT_DIR};
 use crate::image::error::{ImageError, PathContext};
-use crate::image::lookup::local_images::reference;
+use crate::image::lookup::local_images::image_reference;
 use crate::image::session::Session;
 use crate::image::version::Version;
 
@@ -36,9 +36,9 @@ impl NodeRecipe<'_> {
         build.run(name, &dockerfile, context).await
     }
 
-    fn build_context(&self) -> io::Result<Archive> {
+    fn build_context(&self) -> io::Result<TarBuilder> {
         let request = VariantRequest {
-            additional: true,
+            pulls_additional_images: true,
             ..VariantRequest::default()
         };
         let mut context = match self.release {
@@ -46,7 +46,7 @@ impl NodeRecipe<'_> {
             None => VariantFiles::default().build_context(&request)?,
         };
 
-        context.file(
+        context.add_file(
             "/work/etcd-version",
             0o644,
             self.etcd.to_string().as_bytes(),
@@ -57,12 +57,12 @@ impl NodeRecipe<'_> {
     fn dockerfile(&self, build_label: &str) -> String {
         let mut lines = Vec::new();
         if let Some(image) = self.etcd_image {
-            lines.push(format!("FROM {} AS etcd", reference(image)));
+            lines.push(format!("FROM {} AS etcd", image_reference(image)));
         }
 
         let kubernetes = self.kubernetes.tagged();
         let etcd = self.etcd;
-        lines.push(format!("FROM {} AS files", reference(self.base)));
+        lines.push(format!("FROM {} AS files", image_reference(self.base)));
         lines.push(format!(
             r#"LABEL {build_label} {KUBERNETES}="{kubernetes}" {ETCD}="{etcd}""#
         ));
@@ -111,7 +111,7 @@ impl EtcdSource {
     }
 
     fn dockerfile(&self, build_label: &str, version: &Version) -> String {
-        let mut lines = vec![format!("FROM {} AS source", reference(self.image()))];
+        let mut lines = vec![format!("FROM {} AS source", image_reference(self.image()))];
         let programs_dir = match self {
             Self::OfficialImage(_) => "/usr/local/bin".to_owned(),
             Self::NodeImage(_) => {
@@ -133,13 +133,13 @@ impl EtcdSource {
     }
 }
 
-fn etcd_build_context() -> io::Result<Archive> {
-    let mut context = Archive::default();
-    context.file("/files/etc/passwd", 0o644, ETCD_IMAGE_PASSWD.as_bytes())?;
+fn etcd_build_context() -> io::Result<TarBuilder> {
+    let mut context = TarBuilder::default();
+    context.add_file("/files/etc/passwd", 0o644, ETCD_IMAGE_PASSWD.as_bytes())?;
 
     // an archive creates the folders of its files
     for folder in ["var/lib", "var/log", "tmp", "root"] {
-        context.file(&format!("/files/{folder}/.keep"), 0o644, b"")?;
+        context.add_file(&format!("/files/{folder}/.keep"), 0o644, b"")?;
     }
     Ok(context)
 }

@@ -7,7 +7,7 @@ use super::component::ETCD_PROGRAMS;
 use super::debian_etcd::LIBRARIES_DIR;
 use super::image_archive::{ImageArchive, ImageConfig};
 use super::layer::{LayerWriter, write_layer};
-use super::plan::{ETCD_IMAGE_PASSWD, EtcdPlan};
+use super::plan::{ETCD_IMAGE_PASSWD, EtcdImagePlan};
 use crate::image::error::ImageError;
 use crate::image::session::Session;
 
@@ -23,7 +23,7 @@ const DIRS: [&str; 6] = [
 
 pub(super) async fn assemble_etcd_image(
     session: Session<'_>,
-    plan: &EtcdPlan,
+    plan: &EtcdImagePlan,
     bin_dir: PathBuf,
     work_dir: &Path,
 ) -> Result<(), ImageError> {

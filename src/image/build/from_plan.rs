@@ -2,15 +2,15 @@
 
 use std::path::Path;
 
-use super::built_image::Built;
+use super::built_image::BuiltImage;
 use super::cache::{Cache, CacheEntry, report_duration};
 use super::component::Component;
 use super::etcd::assemble_etcd_image;
 use super::node::assemble_node_image;
-use super::plan::{EtcdPlan, ImagePlan};
-use super::stage::{Recipe, Source, VersionedStage};
+use super::plan::{EtcdImagePlan, NodeImagePlan};
+use super::stage::{BinarySource, Recipe, VersionedStage};
 use super::stage_builder::{StageBuilder, pending_recipe};
-use crate::engine::{Image, Runtime, label};
+use crate::engine::{ContainerEngine, Image, label};
 use crate::image::container::temporary::{TemporaryObjects, remove_orphans};
 use crate::image::default_versions::{ETCD_IMAGE_KIND, NODE_IMAGE_KIND};
 use crate::image::error::{EngineContext, ImageError};
@@ -34,14 +34,13 @@ const ETCD_ASSEMBLY_BYTES: u64 = 200 << 20;
 ///
 /// Finished stages stay in `cache_dir`. Parallel builds share common stages. After a soft stop or a failure, unfinished parts are removed
 /// from the cache and from the engine; the error lists what could not be removed.
-// RENAME: build_node_image
-pub async fn build(
-    plan: &ImagePlan,
-    engine: &dyn Runtime,
+pub async fn build_node_image(
+    plan: &NodeImagePlan,
+    engine: &dyn ContainerEngine,
     cache_dir: &Path,
     stop: &Stop,
     on_progress: &OnProgress<'_>,
-) -> Result<Built, ImageError> {
+) -> Result<BuiltImage, ImageError> {
     let session = Session {
         engine,
         stop,
@@ -54,7 +53,7 @@ pub async fn build(
         progress_name: "node",
     };
     if image.exists(engine).await? {
-        return Ok(Built::existing(plan.name.clone()));
+        return Ok(BuiltImage::existing(plan.name.clone()));
     }
 
     let cache = Cache::open(cache_dir)?;
@@ -75,7 +74,7 @@ pub async fn build(
         .await
 }
 
-fn node_requirements<'a>(plan: &'a ImagePlan, cache: &Cache) -> Requirements<'a> {
+fn node_requirements<'a>(plan: &'a NodeImagePlan, cache: &Cache) -> Requirements<'a> {
     let mut requirements = Requirements {
         debian_mirror: plan.debian_mirror.as_deref(),
         disk_bytes: NODE_ASSEMBLY_BYTES,
@@ -103,14 +102,13 @@ fn node_requirements<'a>(plan: &'a ImagePlan, cache: &Cache) -> Requirements<'a>
 }
 
 /// Builds the etcd image of a plan, unless the engine already has it. The binaries are a stage that is shared with node images.
-// RENAME: build_etcd_image
-pub async fn build_etcd(
-    plan: &EtcdPlan,
-    engine: &dyn Runtime,
+pub async fn build_etcd_image(
+    plan: &EtcdImagePlan,
+    engine: &dyn ContainerEngine,
     cache_dir: &Path,
     stop: &Stop,
     on_progress: &OnProgress<'_>,
-) -> Result<Built, ImageError> {
+) -> Result<BuiltImage, ImageError> {
     let session = Session {
         engine,
         stop,
@@ -123,7 +121,7 @@ pub async fn build_etcd(
         progress_name: "etcd image",
     };
     if image.exists(engine).await? {
-        return Ok(Built::existing(plan.name.clone()));
+        return Ok(BuiltImage::existing(plan.name.clone()));
     }
 
     let cache = Cache::open(cache_dir)?;
@@ -143,7 +141,7 @@ pub async fn build_etcd(
         .await
 }
 
-fn etcd_requirements(plan: &EtcdPlan, cache: &Cache) -> Requirements<'static> {
+fn etcd_requirements(plan: &EtcdImagePlan, cache: &Cache) -> Requirements<'static> {
     let mut requirements = Requirements {
         disk_bytes: ETCD_ASSEMBLY_BYTES,
         ..Requirements::default()
@@ -162,7 +160,7 @@ pub(crate) async fn compile_and_ask_for_etcd(
     stop: &Stop,
     on_progress: &OnProgress<'_>,
 ) -> Result<Option<Version>, ImageError> {
-    let source = Source::Go(kubernetes.to_owned());
+    let source = BinarySource::Version(kubernetes.to_owned());
     let VersionedStage { version, stage } = VersionedStage::for_kubernetes(&source)?;
     let cache = Cache::open(cache_dir)?;
 
@@ -196,7 +194,7 @@ struct PlannedImage<'a> {
 }
 
 impl PlannedImage<'_> {
-    async fn exists(&self, engine: &dyn Runtime) -> Result<bool, ImageError> {
+    async fn exists(&self, engine: &dyn ContainerEngine) -> Result<bool, ImageError> {
         let filters = [
             kind_filter(self.kind),
             format!("{}={}", label::PLAN, self.digest),
@@ -214,7 +212,7 @@ impl PlannedImage<'_> {
         session: Session<'_>,
         cache: &Cache,
         assemble: impl AsyncFnOnce(&Path, &mut TemporaryObjects) -> Result<(), ImageError>,
-    ) -> Result<Built, ImageError> {
+    ) -> Result<BuiltImage, ImageError> {
         let Session {
             engine,
             stop,
@@ -226,12 +224,12 @@ impl PlannedImage<'_> {
         };
         let lock = cache.lock(entry, stop, on_progress).await?;
         if self.exists(engine).await? {
-            return Ok(Built::existing(self.name.to_owned()));
+            return Ok(BuiltImage::existing(self.name.to_owned()));
         }
 
         let work_dir = lock.create_work_dir()?;
         let previous_image = engine
-            .image(self.name)
+            .inspect_image(self.name)
             .await
             .engine_context("look for the image")?;
 
@@ -250,14 +248,14 @@ impl PlannedImage<'_> {
         if let Some(previous_image) = previous_image {
             remove_replaced_image(engine, &previous_image).await;
         }
-        Ok(Built::newly_built(self.name.to_owned(), leftovers))
+        Ok(BuiltImage::newly_built(self.name.to_owned(), leftovers))
     }
 }
 
 /// Removes an image of an earlier plan that has lost its last name. The engine refuses while a container uses it.
-async fn remove_replaced_image(engine: &dyn Runtime, replaced: &Image) {
+async fn remove_replaced_image(engine: &dyn ContainerEngine, replaced: &Image) {
     if replaced.labels.contains_key(label::PLAN)
-        && let Ok(Some(image)) = engine.image(&replaced.id).await
+        && let Ok(Some(image)) = engine.inspect_image(&replaced.id).await
         && image.tags.is_empty()
     {
         let _ = engine.remove_image(&replaced.id).await;

@@ -53,7 +53,7 @@ impl ImageConfig {
         let history_entry = json!({ "created": self.created, "created_by": "joinder" });
 
         json!({
-            "architecture": host::arch(),
+            "architecture": host::host_arch(),
             "os": "linux",
             "created": self.created,
             "config": {
@@ -95,7 +95,11 @@ impl ImageArchive {
 
         let action = "load the image into the engine";
         check_not_stopped(session.stop, action)?;
-        session.engine.load(&path).await.engine_context(action)?;
+        session
+            .engine
+            .load_image(&path)
+            .await
+            .engine_context(action)?;
 
         fs::remove_file(&path).path_context("remove", &path)
     }
@@ -168,7 +172,7 @@ mod tests {
                 created: "2026-07-22T18:07:38Z".into(),
                 entrypoint: vec!["/pause".into(), "-P".into()],
                 env: Vec::new(),
-                labels: label::of([("a", "b")]),
+                labels: label::from_pairs([("a", "b")]),
                 stop_signal: Some("SIGRTMIN+3".into()),
             },
             layers: vec![

@@ -7,14 +7,14 @@ use std::time::Duration;
 
 use super::layer::{IO_BUFFER_BYTES, Layer, LayerWriter, Packing};
 use super::pod_images::PodImage;
-use crate::engine::{Archive, ContainerSpec, Tar};
+use crate::engine::{ContainerSpec, Tar, TarBuilder};
 use crate::image::container::dockerfile::CONTAINERD_IMPORT_CONFIG;
 use crate::image::container::exec::run_in_container;
 use crate::image::container::temporary::temporary_labels;
 use crate::image::error::{EngineContext, ImageError, PathContext, check_not_stopped};
 use crate::image::host::files::run_blocking;
 use crate::image::session::Session;
-use crate::sys::wait::{Attempt, Patience, wait};
+use crate::sys::wait::{Attempt, WaitOptions, wait};
 
 /// The store's path in a node image: outside `/var`, which is a separate volume on each node.
 const STORE_DIR: &str = "kind/store";
@@ -91,23 +91,29 @@ impl StoreContainer<'_> {
     async fn start_containerd(&self) -> Result<(), ImageError> {
         let action = "start containerd in a build container";
         let engine = self.session.engine;
-        engine.create(&self.spec()).await.engine_context(action)?;
+        engine
+            .create_container(&self.spec())
+            .await
+            .engine_context(action)?;
 
-        let config = Tar::of_file(
+        let config = Tar::with_single_file(
             IMPORT_CONFIG_PATH,
             0o644,
             CONTAINERD_IMPORT_CONFIG.as_bytes(),
         )
         .path_context("pack files for", Path::new(IMPORT_CONFIG_PATH))?;
         engine
-            .put(&self.name, config)
+            .upload_archive(&self.name, config)
             .await
             .engine_context(action)?;
-        engine.start(&self.name).await.engine_context(action)?;
+        engine
+            .start_container(&self.name)
+            .await
+            .engine_context(action)?;
 
-        let patience = Patience {
+        let patience = WaitOptions {
             limit: START_TIMEOUT,
-            every: START_POLL_INTERVAL,
+            interval: START_POLL_INTERVAL,
             stop: self.session.stop.soft.clone(),
         };
         let condition = "containerd answers in the build container";
@@ -124,9 +130,9 @@ impl StoreContainer<'_> {
             Err(error) => error.to_string(),
         };
 
-        let container = engine.container(&self.name).await;
+        let container = engine.inspect_container(&self.name).await;
         if container.is_ok_and(|container| container.state == "exited") {
-            let log = engine.logs(&self.name, ERROR_LOG_LINES).await;
+            let log = engine.container_logs(&self.name, ERROR_LOG_LINES).await;
             return Attempt::Never(log.unwrap_or(exec_error));
         }
         Attempt::NotYet(exec_error)
@@ -149,7 +155,7 @@ impl StoreContainer<'_> {
 
         let engine = self.session.engine;
         engine
-            .put(&self.name, upload)
+            .upload_archive(&self.name, upload)
             .await
             .engine_context(UNPACK_ACTION)
     }
@@ -184,11 +190,14 @@ impl StoreContainer<'_> {
         let action = "end containerd in the build container";
         let engine = self.session.engine;
         engine
-            .stop(&self.name, STOP_GRACE_PERIOD)
+            .stop_container(&self.name, STOP_GRACE_PERIOD)
             .await
             .engine_context(action)?;
 
-        let container = engine.container(&self.name).await.engine_context(action)?;
+        let container = engine
+            .inspect_container(&self.name)
+            .await
+            .engine_context(action)?;
         match container.exit_code {
             Some(0) | None => Ok(()),
             Some(code) => Err(ImageError::ContainerFailed { action, code }),
@@ -203,7 +212,7 @@ impl StoreContainer<'_> {
         let file = File::create(&download_path).path_context(action, &download_path)?;
         let mut writer = BufWriter::with_capacity(IO_BUFFER_BYTES, file);
         engine
-            .get(&self.name, "/var/lib/containerd", &mut writer)
+            .download_archive(&self.name, "/var/lib/containerd", &mut writer)
             .await
             .engine_context(action)?;
         writer.flush().path_context(action, &download_path)?;
@@ -218,8 +227,8 @@ impl StoreContainer<'_> {
 
 /// Removes the file, which the result keeps open.
 fn pack_for_upload(image_archive: &Path) -> io::Result<Tar> {
-    let mut upload = Archive::default();
-    upload.copy(UPLOADED_IMAGE_PATH, 0o600, image_archive)?;
+    let mut upload = TarBuilder::default();
+    upload.add_local_file(UPLOADED_IMAGE_PATH, 0o600, image_archive)?;
     fs::remove_file(image_archive)?;
     upload.finish()
 }
@@ -258,7 +267,7 @@ mod tests {
     #[test]
     fn the_layer_has_only_the_parts_of_the_store_that_a_node_needs() {
         let dir = tempfile::tempdir().unwrap();
-        let mut archive = Archive::default();
+        let mut archive = TarBuilder::default();
         for path in [
             "/containerd/io.containerd.metadata.v1.bolt/meta.db",
             "/containerd/io.containerd.snapshotter.v1.overlayfs/metadata.db",
@@ -267,10 +276,14 @@ mod tests {
             "/containerd/io.containerd.content.v1.content/ingest/half",
             "/containerd/tmpmounts/x",
         ] {
-            archive.file(path, 0o755, path.as_bytes()).unwrap();
+            archive.add_file(path, 0o755, path.as_bytes()).unwrap();
         }
         let archive_path = dir.path().join("containerd.tar");
-        fs::write(&archive_path, archive.finish().unwrap().read().unwrap()).unwrap();
+        fs::write(
+            &archive_path,
+            archive.finish().unwrap().into_bytes().unwrap(),
+        )
+        .unwrap();
 
         let layer = repack_store(&archive_path, &dir.path().join("store.tar")).unwrap();
 

@@ -25,9 +25,9 @@ pub(super) mod variant;
 pub(super) mod variant_files;
 mod variant_request;
 
-pub use built_image::Built;
-pub use from_plan::{build, build_etcd};
-pub use plan::{EtcdPlan, ImagePlan};
-pub use stage::Source;
+pub use built_image::BuiltImage;
+pub use from_plan::{build_etcd_image, build_node_image};
+pub use plan::{EtcdImagePlan, NodeImagePlan};
+pub use stage::BinarySource;
 pub use variant::build_variant;
 pub use variant_request::{CopiedPath, VariantRequest};

@@ -13,7 +13,7 @@ use super::node_contents::{
     ENABLED_UNITS, ENTRYPOINT, ETCD_TOOLS, KUBERNETES_TOOLS, MASKED_UNITS, STOP_SIGNAL,
     WANTED_UNITS_DIR,
 };
-use super::plan::ImagePlan;
+use super::plan::NodeImagePlan;
 use super::pod_images::{PodImageNames, plan_pod_images};
 use super::rootfs;
 use super::stage::StageDirs;
@@ -44,7 +44,7 @@ const KIND_AND_KINDER_DIRS: [&str; 6] = [
 /// Loads the image into the engine. What it creates there on the way is added to `temporary`.
 pub(super) async fn assemble_node_image(
     session: Session<'_>,
-    plan: &ImagePlan,
+    plan: &NodeImagePlan,
     dirs: &StageDirs,
     work_dir: &Path,
     temporary: &mut TemporaryObjects,
@@ -95,7 +95,7 @@ pub(super) async fn assemble_node_image(
     node_image.load_into_engine(session, work_dir).await
 }
 
-fn node_config(plan: &ImagePlan) -> ImageConfig {
+fn node_config(plan: &NodeImagePlan) -> ImageConfig {
     ImageConfig {
         entrypoint: ENTRYPOINT.map(str::to_owned).into(),
         env: vec!["container=docker".into()],
@@ -153,7 +153,7 @@ fn add_container_runtime(layer: &mut LayerWriter, dirs: &StageDirs) -> io::Resul
 
 /// The files that depend on the versions of Kubernetes and etcd.
 async fn write_binaries_layer(
-    plan: &ImagePlan,
+    plan: &NodeImagePlan,
     dirs: &StageDirs,
     image_names: &PodImageNames,
     work_dir: &Path,

@@ -8,7 +8,7 @@ use super::debian_etcd::find_apt_candidate;
 use super::embedded::{CONTAINERD_CONFIG, NODE_FILES};
 use super::node_contents;
 use super::pod_images::KUBERNETES_COMPONENTS;
-use super::stage::{ETCD_RECIPE_VERSION, NodeStages, Source, Stage, VersionedStage};
+use super::stage::{BinarySource, ETCD_RECIPE_VERSION, NodeStages, Stage, VersionedStage};
 use crate::engine::label::{self, Labels};
 use crate::image::container::dockerfile::CONTAINERD_IMPORT_CONFIG;
 use crate::image::default_versions::{
@@ -24,8 +24,7 @@ use crate::image::version::Version;
 pub(super) const ETCD_IMAGE_PASSWD: &str = "root:x:0:0:root:/root:/sbin/nologin\n";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-// RENAME: NodeImagePlan
-pub struct ImagePlan {
+pub struct NodeImagePlan {
     /// With its tag.
     pub(super) name: String,
     pub(super) kubernetes: Version,
@@ -38,15 +37,15 @@ pub struct ImagePlan {
     pub(super) debian_mirror: Option<String>,
 }
 
-impl ImagePlan {
+impl NodeImagePlan {
     /// Resolves the sources. Reads source folders and this machine's apt sources, but creates nothing. Default for `name`: derived from
     /// the versions; for `debian_mirror`: the one in this machine's apt sources.
     ///
     /// # Errors
     /// [`ImageError::Version`], also for an invalid name; [`ImageError::InvalidBinaries`].
     pub fn new(
-        kubernetes: &Source,
-        etcd: &Source,
+        kubernetes: &BinarySource,
+        etcd: &BinarySource,
         name: Option<&str>,
         debian_mirror: Option<String>,
     ) -> Result<Self, ImageError> {
@@ -76,7 +75,7 @@ impl ImagePlan {
             ),
         };
         let digest = node_image_digest(&stages, &kubernetes.version, &etcd.version);
-        let labels = label::of([
+        let labels = label::from_pairs([
             (label::IMAGE, NODE_IMAGE_KIND),
             (label::KUBERNETES, &kubernetes.version.tagged()),
             (label::ETCD, &etcd.version.to_string()),
@@ -128,9 +127,9 @@ fn node_image_digest(stages: &NodeStages<Stage>, kubernetes: &Version, etcd: &Ve
     cache_key(&parts)
 }
 
-impl fmt::Display for ImagePlan {
+impl fmt::Display for NodeImagePlan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "node image       {} ({})", self.name, host::arch())?;
+        writeln!(f, "node image       {} ({})", self.name, host::host_arch())?;
         write_stages(f, &self.stages.in_order())?;
 
         writeln!(
@@ -158,8 +157,7 @@ impl fmt::Display for ImagePlan {
 
 /// The plan for an image of etcd without Kubernetes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-// RENAME: EtcdImagePlan
-pub struct EtcdPlan {
+pub struct EtcdImagePlan {
     /// With its tag.
     pub(super) name: String,
     pub(super) stage: Stage,
@@ -168,12 +166,12 @@ pub struct EtcdPlan {
     pub(super) labels: Labels,
 }
 
-impl EtcdPlan {
+impl EtcdImagePlan {
     /// Resolves the source of etcd. Reads the source folder, if there is one, but creates nothing.
     ///
     /// # Errors
     /// [`ImageError::Version`], also for an invalid name; [`ImageError::InvalidBinaries`].
-    pub fn new(source: &Source, name: Option<&str>) -> Result<Self, ImageError> {
+    pub fn new(source: &BinarySource, name: Option<&str>) -> Result<Self, ImageError> {
         let VersionedStage { version, stage } = VersionedStage::for_etcd(source)?;
         let name = match name {
             Some(name) => full_name(name)?,
@@ -186,8 +184,7 @@ impl EtcdPlan {
     ///
     /// # Errors
     /// If apt has no such package, or the name is invalid.
-    // RENAME: from_debian
-    pub fn of_debian(name: Option<&str>) -> Result<Self, ImageError> {
+    pub fn from_debian(name: Option<&str>) -> Result<Self, ImageError> {
         let candidate = find_apt_candidate()?;
         let version = &candidate.etcd_version;
         let stage = Stage::debian_etcd(&candidate.package_version);
@@ -207,7 +204,7 @@ impl EtcdPlan {
             &version,
             &stage.key,
         ]);
-        let labels = label::of([
+        let labels = label::from_pairs([
             (label::IMAGE, ETCD_IMAGE_KIND),
             (label::ETCD, &version),
             (label::PLAN, &digest),
@@ -221,9 +218,9 @@ impl EtcdPlan {
     }
 }
 
-impl fmt::Display for EtcdPlan {
+impl fmt::Display for EtcdImagePlan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "etcd image       {} ({})", self.name, host::arch())?;
+        writeln!(f, "etcd image       {} ({})", self.name, host::host_arch())?;
         write_stages(f, &[&self.stage])?;
         write_labels(f, &self.labels)
     }
@@ -254,23 +251,23 @@ mod tests {
     use super::*;
     use crate::image::default_versions::{ETCD, KUBERNETES};
 
-    fn node_plan(kubernetes: &str, etcd: &str) -> ImagePlan {
-        let kubernetes = Source::Go(kubernetes.into());
-        let etcd = Source::Go(etcd.into());
-        ImagePlan::new(&kubernetes, &etcd, None, None).unwrap()
+    fn node_plan(kubernetes: &str, etcd: &str) -> NodeImagePlan {
+        let kubernetes = BinarySource::Version(kubernetes.into());
+        let etcd = BinarySource::Version(etcd.into());
+        NodeImagePlan::new(&kubernetes, &etcd, None, None).unwrap()
     }
 
-    fn default_plan_named(name: &str) -> Result<ImagePlan, ImageError> {
-        let kubernetes = Source::Go(KUBERNETES.into());
-        let etcd = Source::Go(ETCD.into());
-        ImagePlan::new(&kubernetes, &etcd, Some(name), None)
+    fn default_plan_named(name: &str) -> Result<NodeImagePlan, ImageError> {
+        let kubernetes = BinarySource::Version(KUBERNETES.into());
+        let etcd = BinarySource::Version(ETCD.into());
+        NodeImagePlan::new(&kubernetes, &etcd, Some(name), None)
     }
 
-    fn etcd_plan(version: &str) -> EtcdPlan {
-        EtcdPlan::new(&Source::Go(version.into()), None).unwrap()
+    fn etcd_plan(version: &str) -> EtcdImagePlan {
+        EtcdImagePlan::new(&BinarySource::Version(version.into()), None).unwrap()
     }
 
-    fn changed_stages(old: &ImagePlan, new: &ImagePlan) -> Vec<&'static str> {
+    fn changed_stages(old: &NodeImagePlan, new: &NodeImagePlan) -> Vec<&'static str> {
         std::iter::zip(old.stages.in_order(), new.stages.in_order())
             .filter(|(old, new)| old.key != new.key)
             .map(|(old, _)| old.name)

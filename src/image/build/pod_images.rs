@@ -200,7 +200,7 @@ example.com/etcd:3.6.8-0
 ";
 
     fn parse_names(list: &str) -> Result<PodImageNames, ImageError> {
-        PodImageNames::parse(list, &Version::etcd("3.6.16").unwrap())
+        PodImageNames::parse(list, &Version::parse_etcd("3.6.16").unwrap())
     }
 
     #[test]

@@ -134,7 +134,7 @@ async fn run_debootstrap(mirror: &str, root: &Path, stop: &Stop) -> Result<(), I
     let argv = [
         "debootstrap",
         "--variant=minbase",
-        &format!("--arch={}", host::arch()),
+        &format!("--arch={}", host::host_arch()),
         &format!("--include={}", PACKAGES.join(",")),
         DEBIAN,
         &root.display().to_string(),

@@ -22,16 +22,14 @@ const DISPLAYED_KEY_DIGITS: usize = 12;
 
 /// The source of the binaries of Kubernetes, etcd or Cluster API.
 #[derive(Clone, Debug, PartialEq, Eq)]
-// RENAME: BinarySource
-pub enum Source {
+pub enum BinarySource {
     /// A version from Go modules, with or without the leading `v`.
-    // RENAME: Version
-    Go(String),
+    Version(String),
     /// A folder with binaries of one version, built for this machine. For etcd also the path of the `etcd` binary in it.
     Dir(PathBuf),
 }
 
-impl FromStr for Source {
+impl FromStr for BinarySource {
     type Err = std::convert::Infallible;
 
     /// A path contains a slash or begins with `dir:` or `path:`; anything else is a version, optionally after `go:`.
@@ -39,9 +37,9 @@ impl FromStr for Source {
         let text = text.trim();
         let source = match text.split_once(':') {
             Some(("dir" | "path", path)) => Self::Dir(path.into()),
-            Some(("go", version)) => Self::Go(version.into()),
+            Some(("go", version)) => Self::Version(version.into()),
             _ if text.contains('/') || text == "." || text == ".." => Self::Dir(text.into()),
-            _ => Self::Go(text.into()),
+            _ => Self::Version(text.into()),
         };
         Ok(source)
     }
@@ -87,21 +85,23 @@ pub(super) struct VersionedStage {
 }
 
 impl VersionedStage {
-    pub(super) fn for_kubernetes(source: &Source) -> Result<Self, ImageError> {
+    pub(super) fn for_kubernetes(source: &BinarySource) -> Result<Self, ImageError> {
         match source {
-            Source::Go(version) => {
+            BinarySource::Version(version) => {
                 Self::from_go_modules(Component::Kubernetes, Version::parse_kubernetes(version)?)
             }
-            Source::Dir(folder) => {
+            BinarySource::Dir(folder) => {
                 Self::from_folder(Component::Kubernetes, &KUBERNETES_BINARIES, folder)
             }
         }
     }
 
-    pub(super) fn for_etcd(source: &Source) -> Result<Self, ImageError> {
+    pub(super) fn for_etcd(source: &BinarySource) -> Result<Self, ImageError> {
         match source {
-            Source::Go(version) => Self::from_go_modules(Component::Etcd, Version::etcd(version)?),
-            Source::Dir(path) => {
+            BinarySource::Version(version) => {
+                Self::from_go_modules(Component::Etcd, Version::parse_etcd(version)?)
+            }
+            BinarySource::Dir(path) => {
                 let folder = match path.parent() {
                     Some(parent) if path.is_file() => parent,
                     _ => path,
@@ -157,7 +157,7 @@ impl Stage {
         let package_count = rootfs::PACKAGES.len();
         Self {
             name,
-            key: cache_key(&[name, &rootfs::key_input(), DEBIAN, host::arch()]),
+            key: cache_key(&[name, &rootfs::key_input(), DEBIAN, host::host_arch()]),
             description: format!(
                 "Debian {DEBIAN} by debootstrap with {package_count} packages beyond the minimum"
             ),
@@ -167,7 +167,7 @@ impl Stage {
 
     pub(super) fn pause() -> Self {
         let name = "pause";
-        let mut key_parts = vec![name, host::arch()];
+        let mut key_parts = vec![name, host::host_arch()];
         for (file_name, text) in PAUSE_SOURCES {
             key_parts.extend([file_name, text]);
         }
@@ -184,7 +184,12 @@ impl Stage {
         let name = "etcd-debian";
         Self {
             name,
-            key: cache_key(&[name, ETCD_RECIPE_VERSION, package_version, host::arch()]),
+            key: cache_key(&[
+                name,
+                ETCD_RECIPE_VERSION,
+                package_version,
+                host::host_arch(),
+            ]),
             description: format!(
                 "etcd-server and etcd-client {package_version} from Debian, with this machine's libraries"
             ),
@@ -208,7 +213,7 @@ impl Stage {
             "go",
             name,
             &tagged_version,
-            host::arch(),
+            host::host_arch(),
             &linker_flags,
             &list_packages_and_binaries(component),
             &module_key,
@@ -293,16 +298,16 @@ mod tests {
     #[test]
     fn a_source_is_a_version_unless_it_resembles_a_path() {
         for (text, expected) in [
-            ("v1.36.3", Source::Go("v1.36.3".into())),
-            ("go:1.36.3", Source::Go("1.36.3".into())),
-            ("./out", Source::Dir("./out".into())),
-            ("/out", Source::Dir("/out".into())),
-            ("dir:out", Source::Dir("out".into())),
-            ("path:bin", Source::Dir("bin".into())),
-            (".", Source::Dir(".".into())),
-            ("latest", Source::Go("latest".into())),
+            ("v1.36.3", BinarySource::Version("v1.36.3".into())),
+            ("go:1.36.3", BinarySource::Version("1.36.3".into())),
+            ("./out", BinarySource::Dir("./out".into())),
+            ("/out", BinarySource::Dir("/out".into())),
+            ("dir:out", BinarySource::Dir("out".into())),
+            ("path:bin", BinarySource::Dir("bin".into())),
+            (".", BinarySource::Dir(".".into())),
+            ("latest", BinarySource::Version("latest".into())),
         ] {
-            assert_eq!(text.parse::<Source>(), Ok(expected), "{text}");
+            assert_eq!(text.parse::<BinarySource>(), Ok(expected), "{text}");
         }
     }
 }

@@ -64,7 +64,7 @@ impl StageBuilder<'_> {
 
     /// The root file system waits for the network, the programs for the CPU. A failure on one side stops the other.
     async fn build_in_parallel(self, stages: &NodeStages<Stage>) -> Result<StageDirs, ImageError> {
-        let shared_stop = self.stop.part();
+        let shared_stop = self.stop.child();
         let builder = StageBuilder {
             stop: &shared_stop,
             ..self

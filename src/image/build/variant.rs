@@ -4,16 +4,16 @@
 
 use std::path::Path;
 
-use super::built_image::Built;
+use super::built_image::BuiltImage;
 use super::cache::{Cache, CacheEntry, WorkDir, cache_key};
 use super::variant_files::VariantFiles;
 use super::variant_request::VariantRequest;
-use crate::engine::{Runtime, label};
+use crate::engine::{ContainerEngine, label};
 use crate::image::container::dockerfile::{DockerfileBuild, SCRIPT_DIR};
 use crate::image::container::temporary::remove_orphans;
 use crate::image::error::{ImageError, PathContext};
 use crate::image::host::requirements::Requirements;
-use crate::image::lookup::local_images::{get_named_image, reference};
+use crate::image::lookup::local_images::{get_named_image, image_reference};
 use crate::image::name::full_name;
 use crate::image::release::fetch::{Fetcher, LocalFiles};
 use crate::image::session::{OnProgress, Session};
@@ -25,17 +25,17 @@ const REQUIRED_DISK_BYTES: u64 = 2 << 30;
 /// After an error, the image's name refers to the same image as before. The error lists what could not be removed.
 pub async fn build_variant(
     request: &VariantRequest,
-    engine: &dyn Runtime,
+    engine: &dyn ContainerEngine,
     cache_dir: &Path,
     stop: &Stop,
     on_progress: &OnProgress<'_>,
-) -> Result<Built, ImageError> {
+) -> Result<BuiltImage, ImageError> {
     let session = Session {
         engine,
         stop,
         on_progress,
     };
-    let name = full_name(&request.image)?;
+    let name = full_name(&request.name)?;
     let work_dir = prepare_work_dir(session, cache_dir, &name, &|_| {
         session.report("another build makes this image, waiting");
     })
@@ -45,7 +45,7 @@ pub async fn build_variant(
 
     let leftovers = work_dir.remove();
     result.map_err(|error| error.with_leftovers(&leftovers))?;
-    Ok(Built::newly_built(name, leftovers))
+    Ok(BuiltImage::newly_built(name, leftovers))
 }
 
 /// Checks the disk space, removes what killed builds have left, and waits until no other process builds an image of this name.
@@ -77,8 +77,8 @@ async fn fetch_and_build(
     name: &str,
     work_dir: &Path,
 ) -> Result<(), ImageError> {
-    let base_image = get_named_image(session, &request.base).await?;
-    let base = reference(&base_image);
+    let base_image = get_named_image(session, &request.base_image).await?;
+    let base = image_reference(&base_image);
 
     let fetcher = Fetcher {
         dir: work_dir,
@@ -126,8 +126,8 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::engine::Fault;
-    use crate::engine::fake::{FakeEngine, Way, When};
+    use crate::engine::EngineErrorKind;
+    use crate::engine::fake::{FailingCalls, FailureMode, FakeEngine};
     use crate::engine::label::Labels;
     use crate::image::build::variant_files::tests::upgrade_request;
 
@@ -139,14 +139,17 @@ mod tests {
         for failing_call in 1.. {
             let engine = FakeEngine::new(Arc::new(()));
             engine.add_image("base", Labels::new(), []);
-            engine.disturb(When::Nth(failing_call), Way::Refuse(Fault::Other));
+            engine.fail_calls(
+                FailingCalls::Nth(failing_call),
+                FailureMode::Refuse(EngineErrorKind::Other),
+            );
 
             let result = build_variant(&request, &engine, dir.path(), &Stop::new(), &|_| {}).await;
             let call_count = engine.calls().len();
 
             // once all calls of the build have succeeded, this one is refused
-            let _ = engine.image("base").await;
-            let exists = matches!(engine.image("a/variant:latest").await, Ok(Some(_)));
+            let _ = engine.inspect_image("base").await;
+            let exists = matches!(engine.inspect_image("a/variant:latest").await, Ok(Some(_)));
             assert_eq!(exists, result.is_ok(), "call {failing_call}: {result:?}");
 
             let cache_entries = std::fs::read_dir(dir.path().join("image")).unwrap();

@@ -6,12 +6,12 @@ use std::{fs, io};
 
 use super::layer::PERMISSION_BITS;
 use super::variant_request::{CopiedPath, VariantRequest};
-use crate::engine::Archive;
+use crate::engine::TarBuilder;
 use crate::engine::archive::error_with_path;
 use crate::image::error::{ImageError, PathContext};
 use crate::image::host::kubeadm::default_etcd_version;
 use crate::image::release::fetch::{FetchedRelease, Fetcher};
-use crate::image::release::source::{FilePaths, Origin, What, is_image_archive};
+use crate::image::release::source::{FilePaths, ReleaseSource, RequestedFiles, is_image_archive};
 use crate::image::version::Version;
 use crate::sys::stop::Stop;
 
@@ -31,7 +31,7 @@ pub(crate) struct VariantFiles {
 impl VariantFiles {
     /// Gets only the release that nodes start with.
     pub(crate) async fn fetch_init_release(
-        source: &Origin,
+        source: &ReleaseSource,
         fetcher: &Fetcher<'_>,
     ) -> Result<Self, ImageError> {
         let release = fetcher.fetch_release(source, "init").await?;
@@ -53,35 +53,35 @@ impl VariantFiles {
         fetcher: &Fetcher<'_>,
     ) -> Result<Self, ImageError> {
         // a wrong path is reported before anything is downloaded
-        for path in &request.paths {
+        for path in &request.copied_paths {
             path.source.metadata().path_context("read", &path.source)?;
         }
 
-        let mut files = match &request.init {
+        let mut files = match &request.init_release {
             Some(source) => Self::fetch_init_release(source, fetcher).await?,
             None => Self::default(),
         };
 
         if let Some(source) = &request.kubeadm {
             let kubeadm = fetcher
-                .fetch_files(source, What::Kubeadm, "kubeadm")
+                .fetch_files(source, RequestedFiles::Kubeadm, "kubeadm")
                 .await?;
             files.programs.extend(kubeadm.paths);
         }
         if let Some(source) = &request.kubelet {
             let kubelet = fetcher
-                .fetch_files(source, What::Kubelet, "kubelet")
+                .fetch_files(source, RequestedFiles::Kubelet, "kubelet")
                 .await?;
             files.programs.extend(kubelet.paths);
         }
-        for (index, source) in request.images.iter().enumerate() {
+        for (index, source) in request.extra_images.iter().enumerate() {
             let subfolder = format!("images-{index}");
             let images = fetcher
-                .fetch_files(source, What::AnyImages, &subfolder)
+                .fetch_files(source, RequestedFiles::AnyImages, &subfolder)
                 .await?;
             files.image_archives.extend(images.paths.into_values());
         }
-        if let Some(source) = &request.upgrade {
+        if let Some(source) = &request.upgrade_release {
             files.upgrade = Some(fetcher.fetch_release(source, "upgrade").await?);
         }
         Ok(files)
@@ -104,30 +104,30 @@ impl VariantFiles {
     }
 
     /// In the context, `files` is copied to `/`, and `work` is used by the script.
-    pub(super) fn build_context(&self, request: &VariantRequest) -> io::Result<Archive> {
-        let mut context = Archive::default();
+    pub(super) fn build_context(&self, request: &VariantRequest) -> io::Result<TarBuilder> {
+        let mut context = TarBuilder::default();
         self.add_version_and_programs(&mut context)?;
         if let Some(upgrade) = &self.upgrade {
             add_upgrade_release(&mut context, upgrade)?;
         }
 
         for (index, archive) in self.image_archives.iter().enumerate() {
-            context.copy(&format!("/work/images/{index}"), 0o644, archive)?;
+            context.add_local_file(&format!("/work/images/{index}"), 0o644, archive)?;
         }
-        if request.additional {
-            context.file("/work/additional", 0o644, b"")?;
+        if request.pulls_additional_images {
+            context.add_file("/work/additional", 0o644, b"")?;
         }
-        add_copied_paths(&mut context, &request.paths)?;
+        add_copied_paths(&mut context, &request.copied_paths)?;
         Ok(context)
     }
 
-    fn add_version_and_programs(&self, context: &mut Archive) -> io::Result<()> {
+    fn add_version_and_programs(&self, context: &mut TarBuilder) -> io::Result<()> {
         if let Some(version) = &self.init_version {
             add_version_file(context, "/files/kind/version", version)?;
         }
         for (name, path) in &self.programs {
-            context.copy(&format!("/files/usr/bin/{name}"), 0o755, path)?;
-            context.link(
+            context.add_local_file(&format!("/files/usr/bin/{name}"), 0o755, path)?;
+            context.add_symlink(
                 &format!("/files/kind/bin/{name}"),
                 &format!("/usr/bin/{name}"),
             )?;
@@ -136,17 +136,17 @@ impl VariantFiles {
     }
 }
 
-fn add_version_file(context: &mut Archive, path: &str, version: &str) -> io::Result<()> {
-    context.file(path, 0o644, format!("{version}\n").as_bytes())
+fn add_version_file(context: &mut TarBuilder, path: &str, version: &str) -> io::Result<()> {
+    context.add_file(path, 0o644, format!("{version}\n").as_bytes())
 }
 
-fn add_upgrade_release(context: &mut Archive, release: &FetchedRelease) -> io::Result<()> {
+fn add_upgrade_release(context: &mut TarBuilder, release: &FetchedRelease) -> io::Result<()> {
     let version = &release.version;
     add_version_file(context, "/files/kinder/upgrade/version", version)?;
 
     for (name, path) in &release.paths {
         let mode = if is_image_archive(name) { 0o644 } else { 0o755 };
-        context.copy(
+        context.add_local_file(
             &format!("/files/kinder/upgrade/{version}/{name}"),
             mode,
             path,
@@ -156,7 +156,7 @@ fn add_upgrade_release(context: &mut Archive, release: &FetchedRelease) -> io::R
 }
 
 /// The script copies what is in `paths/N` to the path in line N of `destinations`.
-fn add_copied_paths(context: &mut Archive, paths: &[CopiedPath]) -> io::Result<()> {
+fn add_copied_paths(context: &mut TarBuilder, paths: &[CopiedPath]) -> io::Result<()> {
     let mut destinations = String::new();
     for (number, path) in (1..).zip(paths) {
         destinations.push_str(&path.destination);
@@ -169,10 +169,10 @@ fn add_copied_paths(context: &mut Archive, paths: &[CopiedPath]) -> io::Result<(
         add_recursively(context, &canonical, &format!("/work/paths/{number}/{name}"))?;
     }
 
-    context.file("/work/destinations", 0o644, destinations.as_bytes())
+    context.add_file("/work/destinations", 0o644, destinations.as_bytes())
 }
 
-fn add_recursively(context: &mut Archive, source: &Path, path: &str) -> io::Result<()> {
+fn add_recursively(context: &mut TarBuilder, source: &Path, path: &str) -> io::Result<()> {
     let metadata = source
         .symlink_metadata()
         .map_err(|error| error_with_path(&error, source))?;
@@ -180,7 +180,7 @@ fn add_recursively(context: &mut Archive, source: &Path, path: &str) -> io::Resu
     if metadata.is_dir() {
         add_dir_contents(context, source, path)
     } else if metadata.is_symlink() {
-        context.link(path, &source.read_link()?.to_string_lossy())
+        context.add_symlink(path, &source.read_link()?.to_string_lossy())
     } else if metadata.is_file() {
         add_regular_file(context, source, &metadata, path)
     } else {
@@ -192,7 +192,7 @@ fn add_recursively(context: &mut Archive, source: &Path, path: &str) -> io::Resu
     }
 }
 
-fn add_dir_contents(context: &mut Archive, dir: &Path, path: &str) -> io::Result<()> {
+fn add_dir_contents(context: &mut TarBuilder, dir: &Path, path: &str) -> io::Result<()> {
     let entries = dir
         .read_dir()
         .map_err(|error| error_with_path(&error, dir))?;
@@ -205,18 +205,18 @@ fn add_dir_contents(context: &mut Archive, dir: &Path, path: &str) -> io::Result
 }
 
 fn add_regular_file(
-    context: &mut Archive,
+    context: &mut TarBuilder,
     source: &Path,
     metadata: &fs::Metadata,
     path: &str,
 ) -> io::Result<()> {
     let mode = metadata.permissions().mode() & PERMISSION_BITS;
     if metadata.len() >= LARGE_FILE_BYTES {
-        return context.copy(path, mode, source);
+        return context.add_local_file(path, mode, source);
     }
 
     let bytes = fs::read(source).map_err(|error| error_with_path(&error, source))?;
-    context.file(path, mode, &bytes)
+    context.add_file(path, mode, &bytes)
 }
 
 #[cfg(test)]
@@ -241,9 +241,9 @@ pub(super) mod tests {
         fs::write(dir.join("version"), "v1.37.2").unwrap();
 
         VariantRequest {
-            image: "a/variant".into(),
-            base: "base".into(),
-            upgrade: Some(Origin::Local(dir.to_owned())),
+            name: "a/variant".into(),
+            base_image: "base".into(),
+            upgrade_release: Some(ReleaseSource::Local(dir.to_owned())),
             ..VariantRequest::default()
         }
     }
@@ -259,7 +259,7 @@ pub(super) mod tests {
         };
         let files = VariantFiles::fetch(request, &fetcher).await.unwrap();
         let context = files.build_context(request).unwrap();
-        let tar = context.finish().unwrap().read().unwrap();
+        let tar = context.finish().unwrap().into_bytes().unwrap();
 
         let mut lines = Vec::new();
         for entry in tar::Archive::new(&tar[..]).entries().unwrap() {
@@ -283,9 +283,9 @@ pub(super) mod tests {
         let custom_kubelet = dir.path().join("custom");
         fs::write(&custom_kubelet, "custom").unwrap();
         let mut request = upgrade_request(&dir.path().join("up"));
-        request.init.clone_from(&request.upgrade);
-        request.kubelet = Some(Origin::Local(custom_kubelet));
-        request.additional = true;
+        request.init_release.clone_from(&request.upgrade_release);
+        request.kubelet = Some(ReleaseSource::Local(custom_kubelet));
+        request.pulls_additional_images = true;
 
         let lines = describe_context(&request, dir.path()).await;
 
@@ -320,7 +320,7 @@ pub(super) mod tests {
 
         let mut request = VariantRequest::default();
         for source in ["sub/a.conf", "sub/link", ""] {
-            request.paths.push(CopiedPath {
+            request.copied_paths.push(CopiedPath {
                 source: tree.join(source),
                 destination: "/etc".into(),
             });

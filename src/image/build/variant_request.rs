@@ -5,30 +5,23 @@ use std::str::FromStr;
 
 use thiserror::Error;
 
-use crate::image::release::Origin;
+use crate::image::release::ReleaseSource;
 
 /// Anything not given stays as in the base image.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct VariantRequest {
     /// Name of the new image.
-    // RENAME: name
-    pub image: String,
-    // RENAME: base_image
-    pub base: String,
+    pub name: String,
+    pub base_image: String,
     /// The release that nodes start with: programs, images, version.
-    // RENAME: init_release
-    pub init: Option<Origin>,
-    // RENAME: upgrade_release
-    pub upgrade: Option<Origin>,
-    pub kubeadm: Option<Origin>,
-    pub kubelet: Option<Origin>,
-    // RENAME: extra_images
-    pub images: Vec<Origin>,
+    pub init_release: Option<ReleaseSource>,
+    pub upgrade_release: Option<ReleaseSource>,
+    pub kubeadm: Option<ReleaseSource>,
+    pub kubelet: Option<ReleaseSource>,
+    pub extra_images: Vec<ReleaseSource>,
     /// Whether to pull the images that kubeadm needs in addition to those of Kubernetes.
-    // RENAME: pulls_additional_images
-    pub additional: bool,
-    // RENAME: copied_paths
-    pub paths: Vec<CopiedPath>,
+    pub pulls_additional_images: bool,
+    pub copied_paths: Vec<CopiedPath>,
 }
 
 /// A local file or folder that is copied into the image.

@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use super::temporary::{describe_leftover_image, random_id};
-use crate::engine::{Archive, Tar, label};
+use crate::engine::{Tar, TarBuilder, label};
 use crate::image::error::{EngineContext, ImageError, PathContext};
 use crate::image::session::Session;
 
@@ -47,13 +47,13 @@ impl<'a> DockerfileBuild<'a> {
         &self,
         name: &str,
         dockerfile: &str,
-        context: Archive,
+        context: TarBuilder,
     ) -> Result<(), ImageError> {
         let stop = self.session.stop;
         let context = complete_context(context, dockerfile)
             .path_context("pack the build context of", Path::new(name))?;
 
-        let mut build = self.session.engine.build(name, context);
+        let mut build = self.session.engine.build_image(name, context);
         let result = loop {
             tokio::select! {
                 biased;
@@ -91,9 +91,9 @@ impl<'a> DockerfileBuild<'a> {
 
     async fn kill_running_step(&self) {
         let engine = self.session.engine;
-        let containers = engine.containers(&[self.label_filter()]).await;
+        let containers = engine.list_containers(&[self.label_filter()]).await;
         for container in containers.unwrap_or_default() {
-            let _ = engine.remove(&container.name).await;
+            let _ = engine.remove_container(&container.name).await;
         }
     }
 
@@ -107,7 +107,7 @@ impl<'a> DockerfileBuild<'a> {
     /// Removes the images of earlier stages and, after a failure, all images of the build. Returns what could not be removed.
     async fn remove_unneeded_images(&self, has_failed: bool) -> Vec<String> {
         let engine = self.session.engine;
-        let images = engine.images(&[self.label_filter()]).await;
+        let images = engine.list_images(&[self.label_filter()]).await;
 
         let mut leftovers = Vec::new();
         for image in images.unwrap_or_default() {
@@ -124,10 +124,10 @@ fn stopped_error(image: &str) -> ImageError {
     ImageError::stopped(format!("build {image}"))
 }
 
-fn complete_context(mut context: Archive, dockerfile: &str) -> io::Result<Tar> {
-    context.file("/Dockerfile", 0o644, dockerfile.as_bytes())?;
-    context.file("/work/run", 0o755, SCRIPT.as_bytes())?;
-    context.file(
+fn complete_context(mut context: TarBuilder, dockerfile: &str) -> io::Result<Tar> {
+    context.add_file("/Dockerfile", 0o644, dockerfile.as_bytes())?;
+    context.add_file("/work/run", 0o755, SCRIPT.as_bytes())?;
+    context.add_file(
         "/work/containerd.toml",
         0o644,
         CONTAINERD_IMPORT_CONFIG.as_bytes(),

@@ -2,7 +2,7 @@
 
 use futures_util::StreamExt;
 
-use crate::engine::{Runtime, RuntimeError};
+use crate::engine::{ContainerEngine, EngineError};
 
 const UNKNOWN_EXIT_CODE: i64 = -1;
 
@@ -13,10 +13,10 @@ pub(crate) struct ExecResult {
 }
 
 pub(crate) async fn run_in_container(
-    engine: &dyn Runtime,
+    engine: &dyn ContainerEngine,
     container: &str,
     argv: &[&str],
-) -> Result<ExecResult, RuntimeError> {
+) -> Result<ExecResult, EngineError> {
     let argv: Vec<String> = argv.iter().copied().map(str::to_owned).collect();
     let mut exec = engine.exec(container, &argv).await?;
     drop(exec.input);
@@ -28,7 +28,7 @@ pub(crate) async fn run_in_container(
     }
 
     // its output has ended, so the process has too; the code is missing if the engine lost it
-    let exit_code = engine.exec_code(&exec.id).await?;
+    let exit_code = engine.exec_exit_code(&exec.id).await?;
     Ok(ExecResult {
         exit_code: exit_code.unwrap_or(UNKNOWN_EXIT_CODE),
         output: String::from_utf8_lossy(&output).into_owned(),

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use crate::engine::label::{self, Labels, Lifetime};
 use crate::engine::ownership::owner_liveness;
-use crate::engine::{Container, Image, Runtime, RuntimeError};
+use crate::engine::{Container, ContainerEngine, EngineError, Image};
 use crate::image::error::{EngineContext, ImageError, PathContext};
 use crate::sys::owner::Liveness;
 use crate::sys::random;
@@ -15,7 +15,7 @@ const BUILD_ROLE: &str = "build";
 /// The labels by which [`remove_orphans`] finds an object if this process is killed.
 pub(crate) fn temporary_labels() -> Labels {
     let run = format!("build-{}", std::process::id());
-    let labels = label::common(&run, "", Lifetime::Process);
+    let labels = label::for_cluster(&run, "", Lifetime::Process);
     label::with_role(labels, BUILD_ROLE)
 }
 
@@ -24,29 +24,29 @@ pub(crate) fn random_id(length: usize) -> Result<String, ImageError> {
 }
 
 /// Removes the temporary objects of processes that have ended.
-pub(crate) async fn remove_orphans(engine: &dyn Runtime) -> Result<(), ImageError> {
+pub(crate) async fn remove_orphans(engine: &dyn ContainerEngine) -> Result<(), ImageError> {
     try_remove_orphans(engine)
         .await
         .engine_context("remove what a killed build left")
 }
 
-async fn try_remove_orphans(engine: &dyn Runtime) -> Result<(), RuntimeError> {
+async fn try_remove_orphans(engine: &dyn ContainerEngine) -> Result<(), EngineError> {
     let filter = [format!("{}={BUILD_ROLE}", label::ROLE)];
 
-    let containers = engine.containers(&filter).await?;
+    let containers = engine.list_containers(&filter).await?;
     for container in &containers {
         if is_orphan(&container.labels, &containers) {
-            engine.remove(&container.name).await?;
+            engine.remove_container(&container.name).await?;
         }
     }
 
-    for volume in engine.volumes(&filter).await? {
+    for volume in engine.list_volumes(&filter).await? {
         if is_orphan(&volume.labels, &containers) {
             engine.remove_volume(&volume.name).await?;
         }
     }
 
-    for image in engine.images(&filter).await? {
+    for image in engine.list_images(&filter).await? {
         if is_orphan(&image.labels, &containers) {
             remove_by_all_names(engine, &image).await?;
         }
@@ -58,7 +58,10 @@ fn is_orphan(labels: &Labels, containers: &[Container]) -> bool {
     owner_liveness(labels, containers) == Some(Liveness::Ended)
 }
 
-async fn remove_by_all_names(engine: &dyn Runtime, image: &Image) -> Result<(), RuntimeError> {
+async fn remove_by_all_names(
+    engine: &dyn ContainerEngine,
+    image: &Image,
+) -> Result<(), EngineError> {
     if image.tags.is_empty() {
         return engine.remove_image(&image.id).await;
     }
@@ -77,10 +80,10 @@ pub(crate) struct TemporaryObjects {
 
 impl TemporaryObjects {
     /// Returns what could not be removed, each with the command that removes it. Only a hard stop interrupts it.
-    pub(crate) async fn remove_all(self, engine: &dyn Runtime, stop: &Stop) -> Vec<String> {
+    pub(crate) async fn remove_all(self, engine: &dyn ContainerEngine, stop: &Stop) -> Vec<String> {
         let mut leftovers = Vec::new();
         for name in self.containers {
-            if stop.hard.is_cancelled() || engine.remove(&name).await.is_err() {
+            if stop.hard.is_cancelled() || engine.remove_container(&name).await.is_err() {
                 leftovers.push(format!("container {name} (docker rm -f -v {name})"));
             }
         }

@@ -7,7 +7,7 @@ use std::process::Command;
 use thiserror::Error;
 
 use super::elf::Elf;
-use super::platform::{arch, executable};
+use super::platform::{host_arch, is_executable_file};
 use crate::image::checksum::Algorithm;
 use crate::image::error::{ImageError, PathContext};
 use crate::image::version::Version;
@@ -161,7 +161,7 @@ impl BinarySet {
     }
 
     fn binary_problem(&self, name: &'static str, file: &Path) -> Option<String> {
-        if !executable(file) {
+        if !is_executable_file(file) {
             return Some(format!("{name} cannot be run: chmod +x {}", file.display()));
         }
 
@@ -169,11 +169,11 @@ impl BinarySet {
             Ok(elf) => elf,
             Err(error) => return Some(format!("{name} is not a Linux program: {error}")),
         };
-        if elf.arch != arch() {
+        if elf.arch != host_arch() {
             return Some(format!(
                 "{name} is for {}, this machine is {}",
                 elf.arch,
-                arch()
+                host_arch()
             ));
         }
         if elf.is_dynamic && self.statically_linked.contains(&name) {
@@ -289,7 +289,7 @@ mod tests {
     #[test]
     fn a_wrong_architecture_and_a_missing_mode_are_reported() {
         let dir = tempfile::tempdir().unwrap();
-        let other_machine = if arch() == "amd64" { ARM64 } else { AMD64 };
+        let other_machine = if host_arch() == "amd64" { ARM64 } else { AMD64 };
         write_executable(
             &dir.path().join("etcd"),
             program_headers(other_machine, false),

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::platform::is_installed;
 use crate::engine::api::last_lines;
 use crate::image::error::ImageError;
-use crate::sys::process::{self, End, Pipe, Program};
+use crate::sys::process::{self, Pipe, ProcessExit, Program};
 use crate::sys::shell;
 use crate::sys::stop::Stop;
 
@@ -84,10 +84,10 @@ impl HostCommand {
         )
         .await;
 
-        let status = match result.end {
-            End::Exited(0) => return Ok(output.stdout),
-            End::Stopped => return Err(ImageError::stopped(self.action)),
-            End::Exited(code) => format!("exit status: {code}"),
+        let status = match result.exit {
+            ProcessExit::Exited(0) => return Ok(output.stdout),
+            ProcessExit::Stopped => return Err(ImageError::stopped(self.action)),
+            ProcessExit::Exited(code) => format!("exit status: {code}"),
             other => other.to_string(),
         };
         Err(ImageError::Command {
@@ -113,13 +113,13 @@ impl HostCommand {
             args: argv,
             dir: self.working_dir.clone(),
             env: self.env.clone(),
-            joined: false,
+            merge_streams: false,
         }
     }
 
     fn display_command_line(&self) -> String {
         let argv: Vec<String> = self.argv.iter().map(|arg| shorten(arg)).collect();
-        shell::line(&argv)
+        shell::command_line(&argv)
     }
 }
 

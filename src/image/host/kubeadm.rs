@@ -42,5 +42,5 @@ pub(crate) fn etcd_in_image_list(list: &str) -> Option<Version> {
     let (_registry, tag) = list
         .lines()
         .find_map(|line| line.trim().split_once("/etcd:"))?;
-    Version::etcd(tag.strip_suffix("-0")?).ok()
+    Version::parse_etcd(tag.strip_suffix("-0")?).ok()
 }

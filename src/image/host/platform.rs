@@ -6,8 +6,7 @@ use std::path::Path;
 use crate::sys::env;
 
 /// With the names of Go and Debian.
-// RENAME: host_arch
-pub(crate) fn arch() -> &'static str {
+pub(crate) fn host_arch() -> &'static str {
     match std::env::consts::ARCH {
         "x86_64" => "amd64",
         "aarch64" => "arm64",
@@ -15,8 +14,7 @@ pub(crate) fn arch() -> &'static str {
     }
 }
 
-// RENAME: is_executable_file
-pub(crate) fn executable(path: &Path) -> bool {
+pub(crate) fn is_executable_file(path: &Path) -> bool {
     let Ok(metadata) = path.metadata() else {
         return false;
     };
@@ -29,5 +27,5 @@ pub(super) fn is_installed(program: &str) -> bool {
     };
     search_path
         .split(':')
-        .any(|dir| executable(&Path::new(dir).join(program)))
+        .any(|dir| is_executable_file(&Path::new(dir).join(program)))
 }

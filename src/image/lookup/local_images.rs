@@ -2,9 +2,9 @@
 
 use std::cmp::Reverse;
 
-use super::published::{NodeImageName, Published, sort_newest_first};
+use super::published::{NodeImageName, PublishedImages, sort_newest_first};
 use super::pull::{find_image, pull_if_missing};
-use crate::engine::{Image, Runtime, label};
+use crate::engine::{ContainerEngine, Image, label};
 use crate::image::default_versions::{
     self, CLUSTER_API_REPOSITORY, ETCD_IMAGE_KIND, NODE_IMAGE_KIND,
 };
@@ -15,52 +15,47 @@ use crate::image::version::{Version, VersionRequest};
 
 /// The source of a cluster's node image.
 #[derive(Clone, Debug, PartialEq, Eq)]
-// RENAME: NodeImageChoice
-pub enum NodeImage {
+pub enum NodeImageChoice {
     /// joinder has built or pulled it.
-    // RENAME: Present
-    Here(Image),
+    Present(Image),
     /// It has the name of a published image, but not the listed digest: it came by `docker load`, from a mirror, or with an older kind.
-    // RENAME: PresentByName
-    Tagged(Image),
+    PresentByName(Image),
     /// It has to be pulled by this name.
-    // RENAME: ToPull
-    Published(String),
+    ToPull(String),
 }
 
 /// Chooses a node image: one that was built here, else a published one, preferably from the engine. `None` if one has to be made.
 pub(crate) async fn choose_node_image(
-    engine: &dyn Runtime,
-    published: &Published,
+    engine: &dyn ContainerEngine,
+    published: &PublishedImages,
     request: &VersionRequest,
-) -> Result<Option<NodeImage>, ImageError> {
+) -> Result<Option<NodeImageChoice>, ImageError> {
     if let Some(image) = find_built_node_image(engine, request, None).await? {
-        return Ok(Some(NodeImage::Here(image)));
+        return Ok(Some(NodeImageChoice::Present(image)));
     }
 
     let listed = published.find_node_image(request);
     if let Some(listed) = listed
         && let Some(image) = find_image(engine, &listed.name).await?
     {
-        return Ok(Some(NodeImage::Here(image)));
+        return Ok(Some(NodeImageChoice::Present(image)));
     }
 
     for tagged in list_named_like_published(engine, published).await? {
         if request.accepts(&tagged.kubernetes) {
             let image = find_image(engine, &tagged.name).await?;
-            return Ok(image.map(NodeImage::Tagged));
+            return Ok(image.map(NodeImageChoice::PresentByName));
         }
     }
 
-    Ok(listed.map(|listed| NodeImage::Published(listed.name.clone())))
+    Ok(listed.map(|listed| NodeImageChoice::ToPull(listed.name.clone())))
 }
 
 /// The image of a cluster that names no version. If the list lacks the default minor version, it is the newest one in the list.
-// RENAME: choose_default_node_image
-pub async fn default_node_image(
-    engine: &dyn Runtime,
-    published: &Published,
-) -> Result<NodeImage, ImageError> {
+pub async fn choose_default_node_image(
+    engine: &dyn ContainerEngine,
+    published: &PublishedImages,
+) -> Result<NodeImageChoice, ImageError> {
     if let Some(choice) = choose_node_image(engine, published, &VersionRequest::default()).await? {
         return Ok(choice);
     }
@@ -68,12 +63,12 @@ pub async fn default_node_image(
     let newest = &published.node_images()[0];
     let request = VersionRequest::Exact(newest.kubernetes.clone());
     let choice = choose_node_image(engine, published, &request).await?;
-    Ok(choice.unwrap_or_else(|| NodeImage::Published(newest.name.clone())))
+    Ok(choice.unwrap_or_else(|| NodeImageChoice::ToPull(newest.name.clone())))
 }
 
 /// An image of `joinder build node-image`.
 pub(crate) async fn find_built_node_image(
-    engine: &dyn Runtime,
+    engine: &dyn ContainerEngine,
     request: &VersionRequest,
     etcd: Option<&Version>,
 ) -> Result<Option<Image>, ImageError> {
@@ -116,7 +111,7 @@ impl Preference {
 
 /// An image of `joinder build etcd-image`.
 pub(crate) async fn find_built_etcd_image(
-    engine: &dyn Runtime,
+    engine: &dyn ContainerEngine,
     version: &Version,
 ) -> Result<Option<Image>, ImageError> {
     let filters = [kind_filter(ETCD_IMAGE_KIND), etcd_filter(version)];
@@ -126,7 +121,7 @@ pub(crate) async fn find_built_etcd_image(
 
 /// The newest image that joinder has made of a release's files.
 pub(crate) async fn find_derived_node_image(
-    engine: &dyn Runtime,
+    engine: &dyn ContainerEngine,
     request: &VersionRequest,
 ) -> Result<Option<Image>, ImageError> {
     let mut images = list_images(engine, &[label::KUBERNETES.to_owned()]).await?;
@@ -144,14 +139,14 @@ fn is_derived_for(image: &Image, request: &VersionRequest) -> bool {
 
 /// The published and the built node images that the engine has, newest version first.
 pub(crate) async fn list_present_node_images(
-    engine: &dyn Runtime,
-    published: &Published,
+    engine: &dyn ContainerEngine,
+    published: &PublishedImages,
 ) -> Result<Vec<NodeImageName>, ImageError> {
     let mut present = list_named_like_published(engine, published).await?;
 
     for listed in published.node_images() {
         let image = engine
-            .image(&listed.name)
+            .inspect_image(&listed.name)
             .await
             .engine_context("look for an image")?;
         if image.is_some() {
@@ -159,9 +154,9 @@ pub(crate) async fn list_present_node_images(
         }
     }
 
-    for image in node_images(engine).await? {
+    for image in list_built_node_images(engine).await? {
         if let Some(kubernetes) = kubernetes_in_label(&image) {
-            let name = reference(&image).to_owned();
+            let name = image_reference(&image).to_owned();
             present.push(NodeImageName { kubernetes, name });
         }
     }
@@ -172,8 +167,8 @@ pub(crate) async fn list_present_node_images(
 
 /// Images that are called like published ones, in any registry, newest version first.
 async fn list_named_like_published(
-    engine: &dyn Runtime,
-    published: &Published,
+    engine: &dyn ContainerEngine,
+    published: &PublishedImages,
 ) -> Result<Vec<NodeImageName>, ImageError> {
     let images = list_images(engine, &[]).await?;
 
@@ -196,19 +191,20 @@ fn is_in_kinds_repository(name: &str) -> bool {
 }
 
 /// The node image with this version of Cluster API, or with `dev`.
-// RENAME: find_cluster_api_image
-pub async fn cluster_api(engine: &dyn Runtime, version: &str) -> Result<Image, ImageError> {
+pub async fn find_cluster_api_image(
+    engine: &dyn ContainerEngine,
+    version: &str,
+) -> Result<Image, ImageError> {
     let image = find_image(engine, &format!("{CLUSTER_API_REPOSITORY}:{version}")).await?;
     image.ok_or_else(|| ImageError::Missing {
         description: format!("image with Cluster API {version}"),
         reason: None,
-        hint: cluster_api_command(version),
+        hint: cluster_api_build_command(version),
     })
 }
 
 /// The command that builds the image with Cluster API, which nobody publishes.
-// RENAME: cluster_api_build_command
-pub fn cluster_api_command(version: &str) -> String {
+pub fn cluster_api_build_command(version: &str) -> String {
     let source = if version == "dev" { "DIR" } else { version };
     format!("joinder build capi-managers --cluster-api {source}")
 }
@@ -220,8 +216,8 @@ pub(crate) async fn get_named_image(session: Session<'_>, name: &str) -> Result<
         result => return result,
     };
 
-    let built_images = node_images(session.engine).await?;
-    let built_names: Vec<&str> = built_images.iter().map(reference).collect();
+    let built_images = list_built_node_images(session.engine).await?;
+    let built_names: Vec<&str> = built_images.iter().map(image_reference).collect();
     let alternative = if built_names.is_empty() {
         "build an image: joinder build node-image".to_owned()
     } else {
@@ -238,20 +234,20 @@ pub(crate) async fn get_named_image(session: Session<'_>, name: &str) -> Result<
 }
 
 /// All images of `joinder build node-image`, newest first.
-// RENAME: list_built_node_images
-pub async fn node_images(engine: &dyn Runtime) -> Result<Vec<Image>, ImageError> {
+pub async fn list_built_node_images(
+    engine: &dyn ContainerEngine,
+) -> Result<Vec<Image>, ImageError> {
     list_built_images(engine, &[kind_filter(NODE_IMAGE_KIND)]).await
 }
 
 /// The name for creating containers from an image: its first tag, or its id.
-// RENAME: image_reference
-pub fn reference(image: &Image) -> &str {
+pub fn image_reference(image: &Image) -> &str {
     image.tags.first().unwrap_or(&image.id)
 }
 
 /// Images with these labels that joinder has built from a plan, newest first.
 pub(crate) async fn list_built_images(
-    engine: &dyn Runtime,
+    engine: &dyn ContainerEngine,
     filters: &[String],
 ) -> Result<Vec<Image>, ImageError> {
     let mut images = list_images(engine, filters).await?;
@@ -261,9 +257,12 @@ pub(crate) async fn list_built_images(
     Ok(images)
 }
 
-async fn list_images(engine: &dyn Runtime, filters: &[String]) -> Result<Vec<Image>, ImageError> {
+async fn list_images(
+    engine: &dyn ContainerEngine,
+    filters: &[String],
+) -> Result<Vec<Image>, ImageError> {
     engine
-        .images(filters)
+        .list_images(filters)
         .await
         .engine_context("look for images")
 }
@@ -283,13 +282,13 @@ fn is_original(image: &Image) -> bool {
 
 /// The first image, or an error if it is for another processor: lists of images do not say that.
 async fn inspect_first(
-    engine: &dyn Runtime,
+    engine: &dyn ContainerEngine,
     images: Vec<Image>,
 ) -> Result<Option<Image>, ImageError> {
     let Some(first) = images.into_iter().next() else {
         return Ok(None);
     };
-    let inspected = find_image(engine, reference(&first)).await?;
+    let inspected = find_image(engine, image_reference(&first)).await?;
     Ok(Some(inspected.unwrap_or(first)))
 }
 
@@ -324,7 +323,7 @@ mod tests {
     #[test]
     fn an_image_made_of_ours_is_not_ours() {
         let original = Image {
-            labels: label::of([(CREATED, "2026-12-01T13:50:46.243126967Z")]),
+            labels: label::from_pairs([(CREATED, "2026-12-01T13:50:46.243126967Z")]),
             created: 1_796_133_046,
             ..Image::default()
         };
@@ -349,7 +348,7 @@ mod tests {
     fn engine_with_built_images(versions: &[&str]) -> FakeEngine {
         let engine = FakeEngine::new(Arc::new(()));
         for version in versions {
-            let labels = label::of([
+            let labels = label::from_pairs([
                 (IMAGE, NODE_IMAGE_KIND),
                 (KUBERNETES, version),
                 (ETCD, "3.6.16"),
@@ -361,13 +360,15 @@ mod tests {
     }
 
     async fn describe_choice(engine: &FakeEngine, version: &str) -> String {
-        let published = Published::parse(LIST, "list").unwrap();
+        let published = PublishedImages::parse(LIST, "list").unwrap();
         let request = VersionRequest::parse(version).unwrap();
 
         match choose_node_image(engine, &published, &request).await {
-            Ok(Some(NodeImage::Here(image))) => reference(&image).to_owned(),
-            Ok(Some(NodeImage::Tagged(image))) => format!("tagged {}", reference(&image)),
-            Ok(Some(NodeImage::Published(name))) => format!("pull {name}"),
+            Ok(Some(NodeImageChoice::Present(image))) => image_reference(&image).to_owned(),
+            Ok(Some(NodeImageChoice::PresentByName(image))) => {
+                format!("tagged {}", image_reference(&image))
+            }
+            Ok(Some(NodeImageChoice::ToPull(name))) => format!("pull {name}"),
             Ok(None) => "make it".to_owned(),
             Err(error) => error.to_string(),
         }
@@ -434,7 +435,7 @@ mod tests {
         let engine = engine_with_built_images(&[]);
         engine.add_image(
             "joinder/release:v1.36.0",
-            label::of([(KUBERNETES, "v1.36.0")]),
+            label::from_pairs([(KUBERNETES, "v1.36.0")]),
             [],
         );
         assert_eq!(
@@ -445,11 +446,11 @@ mod tests {
 
     #[tokio::test]
     async fn a_list_without_the_default_version_gives_its_newest() {
-        let list = Published::parse("m/node:v1.34.1\nm/node:v1.35.1", "list").expect("valid");
-        let image = default_node_image(&engine_with_built_images(&[]), &list)
+        let list = PublishedImages::parse("m/node:v1.34.1\nm/node:v1.35.1", "list").expect("valid");
+        let image = choose_default_node_image(&engine_with_built_images(&[]), &list)
             .await
             .expect("chosen");
-        assert_eq!(image, NodeImage::Published("m/node:v1.35.1".to_owned()));
+        assert_eq!(image, NodeImageChoice::ToPull("m/node:v1.35.1".to_owned()));
     }
 
     #[tokio::test]
@@ -457,7 +458,7 @@ mod tests {
         let engine = engine_with_built_images(&[]);
         engine.add_image(
             "mine:1",
-            label::of([
+            label::from_pairs([
                 (IMAGE, NODE_IMAGE_KIND),
                 (KUBERNETES, "v1.36.3"),
                 (CREATED, EPOCH),

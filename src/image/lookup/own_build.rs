@@ -1,13 +1,12 @@
 //! Distinguishes the image of a release from one that a user has built. The version in a user's build does not say which bugs it has.
 
-use super::published::Published;
+use super::published::PublishedImages;
 use crate::engine::{Image, label};
 use crate::image::name::without_digest;
 
 /// Whether a user has built this image. That is so unless it has the name that joinder or kind gives to the image of its release, in any
 /// registry.
-// RENAME: is_custom_build
-pub fn is_own_build(image: &Image, requested_name: Option<&str>) -> bool {
+pub fn is_custom_build(image: &Image, requested_name: Option<&str>) -> bool {
     let has_release_tag = image.tags.iter().any(|tag| is_release_name(tag, image));
 
     if let Some(name) = requested_name {
@@ -21,7 +20,7 @@ pub fn is_own_build(image: &Image, requested_name: Option<&str>) -> bool {
 }
 
 fn is_published(name: &str) -> bool {
-    Published::load().is_ok_and(|published| published.contains(name))
+    PublishedImages::load().is_ok_and(|published| published.contains(name))
 }
 
 fn is_release_name(name: &str, image: &Image) -> bool {
@@ -77,7 +76,7 @@ mod tests {
     use super::*;
 
     fn built_by_joinder(tags: &[&str], kubernetes: &str) -> Image {
-        let labels = label::of([
+        let labels = label::from_pairs([
             (label::IMAGE, "node"),
             (label::KUBERNETES, kubernetes),
             (label::ETCD, "3.6.16"),
@@ -119,8 +118,12 @@ mod tests {
             ),
         ] {
             let image = built_by_joinder(tags, kubernetes);
-            assert_eq!(is_own_build(&image, Some(tags[0])), is_custom, "{tags:?}");
-            assert_eq!(is_own_build(&image, None), is_custom, "{tags:?}");
+            assert_eq!(
+                is_custom_build(&image, Some(tags[0])),
+                is_custom,
+                "{tags:?}"
+            );
+            assert_eq!(is_custom_build(&image, None), is_custom, "{tags:?}");
         }
     }
 
@@ -134,7 +137,11 @@ mod tests {
             (Some("kindest/node:latest"), true),
             (Some("kindest/node"), true),
         ] {
-            assert_eq!(is_own_build(&Image::default(), name), is_custom, "{name:?}");
+            assert_eq!(
+                is_custom_build(&Image::default(), name),
+                is_custom,
+                "{name:?}"
+            );
         }
     }
 }

@@ -3,9 +3,9 @@
 
 use std::path::Path;
 
-use super::local_images::reference;
-use crate::engine::archive::only_file;
-use crate::engine::{ContainerSpec, Fault, Image, Runtime, label};
+use super::local_images::image_reference;
+use crate::engine::archive::read_single_file;
+use crate::engine::{ContainerEngine, ContainerSpec, EngineErrorKind, Image, label};
 use crate::image::container::exec::run_in_container;
 use crate::image::container::temporary::{random_id, temporary_labels};
 use crate::image::error::{EngineContext, ImageError, PathContext};
@@ -36,7 +36,7 @@ pub struct NodeVersions {
 /// # Errors
 /// [`ImageError::Unusable`] if nodes cannot be made of it.
 pub async fn node_versions(
-    engine: &dyn Runtime,
+    engine: &dyn ContainerEngine,
     image: &Image,
 ) -> Result<NodeVersions, ImageError> {
     match versions_in_labels(image) {
@@ -56,36 +56,42 @@ fn versions_in_labels(image: &Image) -> Option<NodeVersions> {
 
 /// The image's version of Kubernetes, and the version of etcd that its kubeadm installs by default.
 pub(crate) async fn probe_versions(
-    engine: &dyn Runtime,
+    engine: &dyn ContainerEngine,
     image: &Image,
 ) -> Result<NodeVersions, ImageError> {
     let container = ContainerSpec {
         name: format!("joinder-version-{}", random_id(8)?),
-        image: reference(image).to_owned(),
+        image: image_reference(image).to_owned(),
         labels: temporary_labels(),
         entrypoint: vec!["sleep".to_owned(), "600".to_owned()],
         ..ContainerSpec::default()
     };
 
     let action = "read the versions of an image";
-    engine.create(&container).await.engine_context(action)?;
+    engine
+        .create_container(&container)
+        .await
+        .engine_context(action)?;
     let versions = probe_container(engine, &container).await;
     engine
-        .remove(&container.name)
+        .remove_container(&container.name)
         .await
         .engine_context(action)?;
     versions
 }
 
 async fn probe_container(
-    engine: &dyn Runtime,
+    engine: &dyn ContainerEngine,
     container: &ContainerSpec,
 ) -> Result<NodeVersions, ImageError> {
     // before the start, because an image that is no node image may not even have `sleep`
     let kubernetes = read_version_file(engine, container).await?.tagged();
 
     let action = "ask an image's kubeadm for its images";
-    engine.start(&container.name).await.engine_context(action)?;
+    engine
+        .start_container(&container.name)
+        .await
+        .engine_context(action)?;
     let argv = ["sh", "-c", PROBE_SCRIPT, "sh", &kubernetes];
     let probe = run_in_container(engine, &container.name, &argv)
         .await
@@ -117,12 +123,15 @@ async fn probe_container(
 }
 
 async fn read_version_file(
-    engine: &dyn Runtime,
+    engine: &dyn ContainerEngine,
     container: &ContainerSpec,
 ) -> Result<Version, ImageError> {
     let mut tar = Vec::new();
-    match engine.get(&container.name, VERSION_FILE, &mut tar).await {
-        Err(error) if error.is(Fault::NotFound) => {
+    match engine
+        .download_archive(&container.name, VERSION_FILE, &mut tar)
+        .await
+    {
+        Err(error) if error.has_kind(EngineErrorKind::NotFound) => {
             return Err(ImageError::Unusable {
                 reason: format!(
                     "{} is not a node image: it has no file {VERSION_FILE}",
@@ -135,7 +144,7 @@ async fn read_version_file(
         result => result.engine_context("read the Kubernetes version of an image")?,
     }
 
-    let contents = only_file(&tar).path_context("read", Path::new(VERSION_FILE))?;
+    let contents = read_single_file(&tar).path_context("read", Path::new(VERSION_FILE))?;
     let text = String::from_utf8_lossy(&contents);
     Version::parse(
         "the version in the image's /kind/version,",
@@ -149,7 +158,7 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::engine::fake::{FakeEngine, Prints};
+    use crate::engine::fake::{FakeEngine, FixedOutput};
     use crate::engine::label::Labels;
 
     async fn versions_of_image(
@@ -157,14 +166,17 @@ mod tests {
         version_file: Option<&str>,
         probe_output: &'static str,
     ) -> Result<NodeVersions, ImageError> {
-        let engine = FakeEngine::new(Arc::new(Prints(probe_output)));
+        let engine = FakeEngine::new(Arc::new(FixedOutput(probe_output)));
         let files = version_file.map(|text| (VERSION_FILE.to_owned(), text.into()));
         engine.add_image("a:1", labels, files);
-        let image = engine.image("a:1").await.unwrap().unwrap();
+        let image = engine.inspect_image("a:1").await.unwrap().unwrap();
 
         let versions = node_versions(&engine, &image).await;
 
-        assert!(engine.holds(&[]).is_empty(), "the container is removed");
+        assert!(
+            engine.objects_with_labels(&[]).is_empty(),
+            "the container is removed"
+        );
         versions
     }
 
@@ -176,18 +188,18 @@ mod tests {
 
         let expected = NodeVersions {
             kubernetes: "v1.36.4".into(),
-            etcd: Version::etcd("3.6.8").ok(),
+            etcd: Version::parse_etcd("3.6.8").ok(),
         };
         assert_eq!(versions.unwrap(), expected);
     }
 
     #[tokio::test]
     async fn labels_win_over_kubeadms_choice() {
-        let labels = label::of([(label::KUBERNETES, "v1.36.3"), (label::ETCD, "3.6.16")]);
+        let labels = label::from_pairs([(label::KUBERNETES, "v1.36.3"), (label::ETCD, "3.6.16")]);
 
         let versions = versions_of_image(labels, Some("v1.36.3"), "r.example/etcd:3.6.8-0\n").await;
 
-        assert_eq!(versions.unwrap().etcd, Version::etcd("3.6.16").ok());
+        assert_eq!(versions.unwrap().etcd, Version::parse_etcd("3.6.16").ok());
     }
 
     #[tokio::test]

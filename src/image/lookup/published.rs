@@ -32,14 +32,13 @@ pub(super) fn sort_newest_first(images: &mut [NodeImageName]) {
 
 /// The images that joinder may pull.
 #[derive(Clone, Debug, PartialEq, Eq)]
-// RENAME: PublishedImages
-pub struct Published {
+pub struct PublishedImages {
     /// Newest first; never empty.
     node_images: Vec<NodeImageName>,
     etcd_repository: String,
 }
 
-impl Published {
+impl PublishedImages {
     /// The list in the file that `JOINDER_IMAGES` names. Default: kind's.
     pub fn load() -> Result<Self, ImageError> {
         let Some(file) = env::var(LIST_VARIABLE) else {
@@ -178,7 +177,7 @@ mod tests {
 
     #[test]
     fn the_built_in_list_has_the_default_minor_version_and_pins_each_image() {
-        let list = Published::built_in();
+        let list = PublishedImages::built_in();
         assert!(list.has_node_image(&VersionRequest::default()));
         assert!(
             list.node_images()
@@ -190,7 +189,7 @@ mod tests {
     #[test]
     fn a_mirrors_list_is_read_as_editors_save_it() {
         let text = "\u{feff}# ours\r\n\r\n  mirror:5000/kind/node:v1.35.9  # old\r\nmirror:5000/kind/node:v1.35.10@sha256:00\r\nmirror:5000/etcd";
-        let list = Published::parse(text, "list").expect("valid");
+        let list = PublishedImages::parse(text, "list").expect("valid");
 
         assert_eq!(
             list.find_node_image(&request("1.35")).expect("listed").name,
@@ -207,7 +206,7 @@ mod tests {
             "it replaces kind's list"
         );
         assert_eq!(
-            list.etcd_image_name(&Version::etcd("3.6.8").expect("a version")),
+            list.etcd_image_name(&Version::parse_etcd("3.6.8").expect("a version")),
             "mirror:5000/etcd:v3.6.8"
         );
     }
@@ -242,7 +241,9 @@ mod tests {
             (":v1.36.4", "list:1: this is not the name of an image"),
             ("# nothing\nm/etcd", "list: it names no node image"),
         ] {
-            let error = Published::parse(text, "list").expect_err(text).to_string();
+            let error = PublishedImages::parse(text, "list")
+                .expect_err(text)
+                .to_string();
             assert!(error.contains(message), "{error}");
         }
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::engine::{Fault, Image, Pulling, Runtime, RuntimeError};
+use crate::engine::{ContainerEngine, EngineError, EngineErrorKind, Image, PullProgress};
 use crate::image::error::{EngineContext, ImageError};
 use crate::image::host;
 use crate::image::name::without_digest;
@@ -44,11 +44,11 @@ pub(crate) async fn pull_if_missing(session: Session<'_>, name: &str) -> Result<
 
 /// An image by name or id, if the engine has it. An image that was pulled by digest has no tag, so it gets this name.
 pub(crate) async fn find_image(
-    engine: &dyn Runtime,
+    engine: &dyn ContainerEngine,
     name: &str,
 ) -> Result<Option<Image>, ImageError> {
     let image = engine
-        .image(name)
+        .inspect_image(name)
         .await
         .engine_context("look for an image")?;
     let Some(mut image) = image else {
@@ -64,7 +64,7 @@ pub(crate) async fn find_image(
 
 /// joinder copies itself into nodes, so they need the same architecture.
 fn check_architecture(image: &Image, name: &str) -> Result<(), ImageError> {
-    let local = host::arch();
+    let local = host::host_arch();
     if image.arch.is_empty() || image.arch == local {
         return Ok(());
     }
@@ -102,18 +102,18 @@ async fn pull_with_retries(session: Session<'_>, name: &str) -> Result<(), Image
             _ => {
                 return Err(ImageError::Pull {
                     image: name.to_owned(),
-                    reason: error.said,
+                    reason: error.message,
                 });
             }
         }
     }
 }
 
-async fn pull_with_progress(session: Session<'_>, name: &str) -> Result<(), RuntimeError> {
+async fn pull_with_progress(session: Session<'_>, name: &str) -> Result<(), EngineError> {
     let mut last_report = Instant::now();
     session
         .engine
-        .pull(name, &mut |progress| {
+        .pull_image(name, &mut |progress| {
             if last_report.elapsed() >= PROGRESS_INTERVAL {
                 last_report = Instant::now();
                 session.report(&describe_progress(name, &progress));
@@ -122,19 +122,23 @@ async fn pull_with_progress(session: Session<'_>, name: &str) -> Result<(), Runt
         .await
 }
 
-fn describe_progress(name: &str, progress: &Pulling) -> String {
+fn describe_progress(name: &str, progress: &PullProgress) -> String {
     let name = without_digest(name);
-    let status = progress.doing.to_lowercase();
-    let done = progress.done / BYTES_PER_MEGABYTE;
-    let total = progress.total / BYTES_PER_MEGABYTE;
+    let status = progress.status.to_lowercase();
+    let done = progress.done_bytes / BYTES_PER_MEGABYTE;
+    let total = progress.total_bytes / BYTES_PER_MEGABYTE;
     format!("pulling {name}: {status} {done} of {total} MB")
 }
 
-fn is_transient(error: &RuntimeError) -> bool {
+fn is_transient(error: &EngineError) -> bool {
     let is_permanent_refusal = PERMANENT_REFUSALS
         .iter()
-        .any(|phrase| error.said.contains(phrase));
-    !is_permanent_refusal && !matches!(error.fault, Fault::NotFound | Fault::Late)
+        .any(|phrase| error.message.contains(phrase));
+    !is_permanent_refusal
+        && !matches!(
+            error.kind,
+            EngineErrorKind::NotFound | EngineErrorKind::TimedOut
+        )
 }
 
 #[cfg(test)]
@@ -142,7 +146,7 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::engine::fake::{FakeEngine, Way, When};
+    use crate::engine::fake::{FailingCalls, FailureMode, FakeEngine};
     use crate::engine::label::Labels;
     use crate::sys::stop::Stop;
 
@@ -156,12 +160,15 @@ mod tests {
 
     fn pull_count(engine: &FakeEngine) -> usize {
         let calls = engine.calls();
-        calls.iter().filter(|call| call.op == "pull image").count()
+        calls
+            .iter()
+            .filter(|call| call.action == "pull image")
+            .count()
     }
 
     #[test]
     fn an_image_for_another_processor_is_refused() {
-        assert!(check_architecture(&image_for(host::arch()), "a:1").is_ok());
+        assert!(check_architecture(&image_for(host::host_arch()), "a:1").is_ok());
         assert!(check_architecture(&image_for(""), "a:1").is_ok());
 
         let error = check_architecture(&image_for("s390x"), "a:1")
@@ -190,7 +197,10 @@ mod tests {
         assert_eq!(pull_count(&engine), 1);
 
         for call_number in 4..=6 {
-            engine.disturb(When::Nth(call_number), Way::Refuse(Fault::Other));
+            engine.fail_calls(
+                FailingCalls::Nth(call_number),
+                FailureMode::Refuse(EngineErrorKind::Other),
+            );
         }
         pull_if_missing(session, "r/pause:9").await.unwrap_err();
         assert_eq!(pull_count(&engine), 4, "three more");
@@ -203,7 +213,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_stop_ends_a_pull_that_hangs() {
         let engine = FakeEngine::new(Arc::new(()));
-        engine.disturb(When::Nth(2), Way::Hang);
+        engine.fail_calls(FailingCalls::Nth(2), FailureMode::Hang);
         let session = Session {
             engine: &engine,
             stop: &Stop::new(),

@@ -3,7 +3,7 @@ use std::sync::Arc;
 use tempfile::TempDir;
 
 use super::*;
-use crate::engine::fake::{FakeEngine, Prints};
+use crate::engine::fake::{FakeEngine, FixedOutput};
 use crate::engine::label;
 
 const LIST: &str = "kindest/node:v1.36.4@sha256:00\nmirror/etcd";
@@ -18,9 +18,9 @@ struct NewMachine {
 
 impl NewMachine {
     fn with_registry(names: &[&str]) -> Self {
-        let engine = FakeEngine::new(Arc::new(Prints("r.example/etcd:3.6.8-0\n")));
+        let engine = FakeEngine::new(Arc::new(FixedOutput("r.example/etcd:3.6.8-0\n")));
         for name in names {
-            engine.publish(name, [version_file("v1.36.4")]);
+            engine.add_to_registry(name, [version_file("v1.36.4")]);
         }
         Self {
             engine,
@@ -31,11 +31,11 @@ impl NewMachine {
 
     fn provider(&self) -> ImageProvider<'_> {
         ImageProvider {
-            runtime: &self.engine,
-            published: Published::parse(LIST, "list").unwrap(),
-            cache: self.cache.path().to_owned(),
+            engine: &self.engine,
+            published: PublishedImages::parse(LIST, "list").unwrap(),
+            cache_dir: self.cache.path().to_owned(),
             stop: &self.stop,
-            say: &|_| {},
+            on_progress: &|_| {},
         }
     }
 
@@ -43,8 +43,8 @@ impl NewMachine {
         self.engine
             .calls()
             .into_iter()
-            .filter(|call| matches!(call.op, "pull image" | "build image"))
-            .map(|call| format!("{} {}", call.op, call.target))
+            .filter(|call| matches!(call.action, "pull image" | "build image"))
+            .map(|call| format!("{} {}", call.action, call.target))
             .collect()
     }
 }
@@ -82,7 +82,7 @@ async fn etcd_of_no_particular_version_comes_out_of_the_node_image() {
 
     for version in [None, None, Some("3.6.8")] {
         let image = machine.provider().etcd_image(version).await.unwrap();
-        assert_eq!(reference(&image), "joinder/release-etcd:v3.6.8");
+        assert_eq!(image_reference(&image), "joinder/release-etcd:v3.6.8");
     }
 
     let expected = [
@@ -100,7 +100,7 @@ async fn a_node_image_with_another_etcd_is_made_once() {
         let provider = machine.provider();
         let image = provider.node_image(Some("v1.36"), Some("3.7.4")).await;
         assert_eq!(
-            reference(&image.unwrap()),
+            image_reference(&image.unwrap()),
             "joinder/release:v1.36.4-etcd3.7.4"
         );
     }
@@ -112,7 +112,7 @@ async fn a_node_image_with_another_etcd_is_made_once() {
         "build image joinder/release:v1.36.4-etcd3.7.4",
     ];
     assert_eq!(machine.pulls_and_builds(), expected);
-    assert!(machine.engine.holds(&[]).is_empty());
+    assert!(machine.engine.objects_with_labels(&[]).is_empty());
 }
 
 #[tokio::test]
@@ -121,17 +121,17 @@ async fn a_published_image_that_has_the_requested_etcd_is_used_as_it_is() {
     let provider = machine.provider();
 
     let pulled = provider.node_image(None, Some("3.6.8")).await.unwrap();
-    assert_eq!(reference(&pulled), NODE_IMAGE);
+    assert_eq!(image_reference(&pulled), NODE_IMAGE);
 
     let release = provider.release_image("v1.36.4").await.unwrap();
-    assert_eq!(reference(&release), NODE_IMAGE);
+    assert_eq!(image_reference(&release), NODE_IMAGE);
     assert_eq!(machine.pulls_and_builds().len(), 1);
 }
 
 #[tokio::test]
 async fn the_image_of_a_release_gets_the_etcd_of_its_kubeadm() {
     let machine = NewMachine::with_registry(&["mirror/etcd:v3.6.8"]);
-    let labels = label::of([
+    let labels = label::from_pairs([
         (label::IMAGE, "node"),
         (label::KUBERNETES, "v1.36.3"),
         (label::ETCD, "3.6.16"),
@@ -144,5 +144,5 @@ async fn the_image_of_a_release_gets_the_etcd_of_its_kubeadm() {
 
     let image = machine.provider().release_image("v1.36.3").await.unwrap();
 
-    assert_eq!(reference(&image), "joinder/release:v1.36.3-etcd3.6.8");
+    assert_eq!(image_reference(&image), "joinder/release:v1.36.3-etcd3.6.8");
 }

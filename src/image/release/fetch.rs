@@ -8,8 +8,8 @@ use super::download::{Downloader, RETRY_PAUSES};
 use super::error::ReleaseError;
 use super::from_image::extract_files;
 use super::locate::locate;
-use super::source::{FilePaths, Origin, VERSION_FILE, What};
-use crate::engine::Runtime;
+use super::source::{FilePaths, ReleaseSource, RequestedFiles, VERSION_FILE};
+use crate::engine::ContainerEngine;
 use crate::image::error::{ImageError, PathContext};
 use crate::image::host::binaries::KUBERNETES_BINARIES;
 use crate::image::host::files::create_dirs;
@@ -22,10 +22,10 @@ use crate::sys::stop::Stop;
 /// # Errors
 /// [`ImageError::Release`]; files that were already finished stay.
 pub async fn get_artifacts(
-    source: &Origin,
-    requested: What,
+    source: &ReleaseSource,
+    requested: RequestedFiles,
     dir: &Path,
-    engine: Option<&dyn Runtime>,
+    engine: Option<&dyn ContainerEngine>,
     stop: &Stop,
     on_progress: &OnProgress<'_>,
 ) -> Result<(), ImageError> {
@@ -52,7 +52,7 @@ pub(crate) async fn fetch_programs(
     stop: &Stop,
     on_progress: &OnProgress<'_>,
 ) -> Result<(), ImageError> {
-    let source = Origin::Label(format!("release/{}", version.tagged()));
+    let source = ReleaseSource::Label(format!("release/{}", version.tagged()));
     let fetcher = Fetcher {
         dir,
         local_files: LocalFiles::Copy,
@@ -61,7 +61,7 @@ pub(crate) async fn fetch_programs(
         on_progress,
     };
     fetcher
-        .fetch_files(&source, What::AllPrograms, "bin")
+        .fetch_files(&source, RequestedFiles::AllPrograms, "bin")
         .await?;
 
     let programs = KUBERNETES_BINARIES.check_folder(&dir.join("bin"))?;
@@ -93,7 +93,7 @@ pub(crate) struct Fetcher<'a> {
     pub(crate) dir: &'a Path,
     pub(crate) local_files: LocalFiles,
     /// Only needed if the source is a node image.
-    pub(crate) engine: Option<&'a dyn Runtime>,
+    pub(crate) engine: Option<&'a dyn ContainerEngine>,
     pub(crate) stop: &'a Stop,
     pub(crate) on_progress: &'a OnProgress<'a>,
 }
@@ -101,11 +101,12 @@ pub(crate) struct Fetcher<'a> {
 impl Fetcher<'_> {
     pub(crate) async fn fetch_release(
         &self,
-        source: &Origin,
+        source: &ReleaseSource,
         subfolder: &str,
     ) -> Result<FetchedRelease, ImageError> {
-        let FetchedFiles { version, paths } =
-            self.fetch_files(source, What::All, subfolder).await?;
+        let FetchedFiles { version, paths } = self
+            .fetch_files(source, RequestedFiles::All, subfolder)
+            .await?;
         match version {
             Some(version) => Ok(FetchedRelease { version, paths }),
             None => Err(ImageError::release(source, ReleaseError::NoVersion)),
@@ -114,23 +115,23 @@ impl Fetcher<'_> {
 
     pub(crate) async fn fetch_files(
         &self,
-        source: &Origin,
-        requested: What,
+        source: &ReleaseSource,
+        requested: RequestedFiles,
         subfolder: &str,
     ) -> Result<FetchedFiles, ImageError> {
         let dir = self.dir.join(subfolder);
         create_dirs(&dir)?;
 
         match source {
-            Origin::Image(image) => self.fetch_from_image(image, requested, &dir).await,
+            ReleaseSource::Image(image) => self.fetch_from_image(image, requested, &dir).await,
             _ => self.locate_and_download(source, requested, &dir).await,
         }
     }
 
     async fn locate_and_download(
         &self,
-        source: &Origin,
-        requested: What,
+        source: &ReleaseSource,
+        requested: RequestedFiles,
         dir: &Path,
     ) -> Result<FetchedFiles, ImageError> {
         let result = tokio::select! {
@@ -157,7 +158,7 @@ impl Fetcher<'_> {
     async fn fetch_from_image(
         &self,
         image: &str,
-        requested: What,
+        requested: RequestedFiles,
         dir: &Path,
     ) -> Result<FetchedFiles, ImageError> {
         let Some(engine) = self.engine else {

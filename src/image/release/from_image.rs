@@ -6,20 +6,20 @@ use std::io::{self, Seek};
 use std::path::Path;
 
 use super::download::temporary_file_next_to;
-use super::source::{FilePaths, NODE_BINARIES, What};
-use crate::engine::{Archive, ContainerSpec};
+use super::source::{FilePaths, NODE_BINARIES, RequestedFiles};
+use crate::engine::{ContainerSpec, TarBuilder};
 use crate::image::container::dockerfile::{DockerfileBuild, SCRIPT_DIR};
 use crate::image::container::temporary::{TemporaryObjects, temporary_labels};
 use crate::image::error::{EngineContext, ImageError, PathContext};
 use crate::image::host::files::run_blocking;
-use crate::image::lookup::local_images::{get_named_image, reference};
+use crate::image::lookup::local_images::{get_named_image, image_reference};
 use crate::image::session::Session;
 
 /// Builds a temporary image that has the files in one folder, copies that folder to `dir`, and removes the image.
 pub(super) async fn extract_files(
     session: Session<'_>,
     image_name: &str,
-    requested: What,
+    requested: RequestedFiles,
     dir: &Path,
 ) -> Result<FilePaths, ImageError> {
     session.report(&format!("{image_name}: taking files out of it"));
@@ -27,9 +27,9 @@ pub(super) async fn extract_files(
 
     let build = DockerfileBuild::new(session)?;
     let temporary_image = format!("joinder/build:{}", build.id);
-    let dockerfile = collecting_dockerfile(reference(&image), &build.label(), requested);
+    let dockerfile = collecting_dockerfile(image_reference(&image), &build.label(), requested);
     build
-        .run(&temporary_image, &dockerfile, Archive::default())
+        .run(&temporary_image, &dockerfile, TarBuilder::default())
         .await?;
 
     let container = ContainerSpec {
@@ -55,15 +55,15 @@ pub(super) async fn extract_files(
 }
 
 /// A Dockerfile in which the script collects the requested files in its folder `out`.
-fn collecting_dockerfile(base: &str, build_label: &str, requested: What) -> String {
+fn collecting_dockerfile(base: &str, build_label: &str, requested: RequestedFiles) -> String {
     let mut labels = build_label.to_owned();
     for (key, value) in temporary_labels() {
         let _ = write!(labels, " {key}=\"{value}\"");
     }
 
     let items = match requested {
-        What::All => [&["version", "images"], &NODE_BINARIES[..]].concat(),
-        What::Images | What::AnyImages => vec!["images"],
+        RequestedFiles::All => [&["version", "images"], &NODE_BINARIES[..]].concat(),
+        RequestedFiles::Images | RequestedFiles::AnyImages => vec!["images"],
         _ => requested.file_names(),
     };
     let items = items.join(" ");
@@ -85,7 +85,7 @@ async fn read_collected_files(
 ) -> Result<File, ImageError> {
     let engine = session.engine;
     engine
-        .create(container)
+        .create_container(container)
         .await
         .engine_context("open an image")?;
 
@@ -96,7 +96,7 @@ async fn read_collected_files(
         () = session.stop.soft.cancelled() => {
             return Err(ImageError::stopped(format!("take files out of {image_name}")));
         }
-        result = engine.get(&container.name, &collected_dir, &mut tar) => result,
+        result = engine.download_archive(&container.name, &collected_dir, &mut tar) => result,
     };
 
     result.engine_context("read files of an image")?;
@@ -104,7 +104,7 @@ async fn read_collected_files(
 }
 
 /// Unpacks the files of an archive directly into `dir`, without their folders.
-fn unpack(mut tar: File, requested: What, dir: &Path) -> io::Result<FilePaths> {
+fn unpack(mut tar: File, requested: RequestedFiles, dir: &Path) -> io::Result<FilePaths> {
     tar.rewind()?;
 
     let mut paths = FilePaths::new();
@@ -117,7 +117,7 @@ fn unpack(mut tar: File, requested: What, dir: &Path) -> io::Result<FilePaths> {
             .to_string_lossy()
             .into_owned();
         // a node image also has images that do not belong to the release
-        let is_other_image = requested == What::Images && !name.starts_with("kube-");
+        let is_other_image = requested == RequestedFiles::Images && !name.starts_with("kube-");
         if is_other_image || !entry.header().entry_type().is_file() {
             continue;
         }

@@ -14,7 +14,7 @@ use super::layout::{Location, label_location, mirror_hint};
 use crate::image::error::ImageError;
 use crate::image::version::{MinorVersion, Version};
 use crate::sys::input;
-use crate::sys::wait::{Attempt, Patience, wait};
+use crate::sys::wait::{Attempt, WaitOptions, wait};
 
 const MAX_VERSION_FILE_BYTES: u64 = 1_024;
 /// How much of an invalid label an error shows.
@@ -30,8 +30,7 @@ enum LocalResolution {
 }
 
 /// The version of a label, `v1.36.3`. It blocks during a request; `release/v1.36.3` and `v1.36.3` need none.
-// RENAME: resolve_release_label
-pub fn version_of_label(label: &str) -> Result<String, String> {
+pub fn resolve_release_label(label: &str) -> Result<String, String> {
     match resolve_label_blocking(label) {
         Ok(version) => Ok(version.tagged()),
         Err(error) => Err(error.to_string()),
@@ -128,9 +127,9 @@ pub(super) async fn download_version_file(
     description: &str,
     url: &str,
 ) -> Result<String, ReleaseError> {
-    let patience = Patience {
+    let patience = WaitOptions {
         limit: DOWNLOAD_TIMEOUT,
-        every: RETRY_INTERVAL,
+        interval: RETRY_INTERVAL,
         stop: CancellationToken::new(),
     };
 
@@ -161,7 +160,11 @@ mod tests {
             ("release/v1.36.0", "v1.36.0"),
             ("ci/v1.37.0-a.1+b", "v1.37.0-a.1+b"),
         ] {
-            assert_eq!(version_of_label(label).as_deref(), Ok(expected), "{label}");
+            assert_eq!(
+                resolve_release_label(label).as_deref(),
+                Ok(expected),
+                "{label}"
+            );
         }
     }
 
@@ -177,7 +180,7 @@ mod tests {
             "./dir",
             "https://x/y",
         ] {
-            let error = version_of_label(label).expect_err(label);
+            let error = resolve_release_label(label).expect_err(label);
             assert!(error.contains("is not a label"), "{label}");
         }
     }

@@ -29,7 +29,11 @@ pub(super) fn label_location(channel: &str, label: &str) -> Location {
 /// The location of a program or an image archive for this machine's architecture.
 pub(super) fn artifact_location(channel: &str, version: &Version, name: &str) -> Location {
     let mirror = env::var(MIRROR_VARIABLE);
-    let file = format!("{}/bin/linux/{}/{name}", version.tagged(), host::arch());
+    let file = format!(
+        "{}/bin/linux/{}/{name}",
+        version.tagged(),
+        host::host_arch()
+    );
     file_location(channel, &file, mirror.as_deref())
 }
 

@@ -5,7 +5,9 @@ use std::path::Path;
 use super::error::{ReleaseError, file_error};
 use super::label::{download_version_file, read_version_file, resolve_label};
 use super::layout::{Location, artifact_location};
-use super::source::{IMAGE_ARCHIVES, Origin, VERSION_FILE, What, is_image_archive};
+use super::source::{
+    IMAGE_ARCHIVES, ReleaseSource, RequestedFiles, VERSION_FILE, is_image_archive,
+};
 use crate::image::host::files::list_names;
 use crate::image::version::Version;
 
@@ -30,16 +32,22 @@ impl LocatedFiles {
     }
 }
 
-pub(super) async fn locate(source: &Origin, requested: What) -> Result<LocatedFiles, ReleaseError> {
+pub(super) async fn locate(
+    source: &ReleaseSource,
+    requested: RequestedFiles,
+) -> Result<LocatedFiles, ReleaseError> {
     match source {
-        Origin::Label(label) => locate_by_label(label, requested).await,
-        Origin::Url(url) => locate_on_server(url, requested).await,
-        Origin::Local(path) => locate_on_disk(path, requested),
-        Origin::Image(_) => Err(ReleaseError::InsideImage),
+        ReleaseSource::Label(label) => locate_by_label(label, requested).await,
+        ReleaseSource::Url(url) => locate_on_server(url, requested).await,
+        ReleaseSource::Local(path) => locate_on_disk(path, requested),
+        ReleaseSource::Image(_) => Err(ReleaseError::InsideImage),
     }
 }
 
-async fn locate_by_label(label: &str, requested: What) -> Result<LocatedFiles, ReleaseError> {
+async fn locate_by_label(
+    label: &str,
+    requested: RequestedFiles,
+) -> Result<LocatedFiles, ReleaseError> {
     let version = resolve_label(label).await?;
     let channel = label.split('/').next().unwrap_or_default();
 
@@ -53,7 +61,10 @@ async fn locate_by_label(label: &str, requested: What) -> Result<LocatedFiles, R
     Ok(located)
 }
 
-async fn locate_on_server(folder_url: &str, requested: What) -> Result<LocatedFiles, ReleaseError> {
+async fn locate_on_server(
+    folder_url: &str,
+    requested: RequestedFiles,
+) -> Result<LocatedFiles, ReleaseError> {
     let mut located = LocatedFiles::default();
     for name in requested.file_names() {
         located.add(name, Location::Url(format!("{folder_url}/{name}")));
@@ -67,7 +78,7 @@ async fn locate_on_server(folder_url: &str, requested: What) -> Result<LocatedFi
     Ok(located)
 }
 
-fn locate_on_disk(path: &Path, requested: What) -> Result<LocatedFiles, ReleaseError> {
+fn locate_on_disk(path: &Path, requested: RequestedFiles) -> Result<LocatedFiles, ReleaseError> {
     let metadata = path.metadata().map_err(ReleaseError::UnknownSource)?;
     if metadata.is_dir() {
         locate_in_folder(path, requested)
@@ -77,12 +88,15 @@ fn locate_on_disk(path: &Path, requested: What) -> Result<LocatedFiles, ReleaseE
 }
 
 /// A single file is used for whatever is requested, regardless of its name.
-fn locate_single_file(path: &Path, requested: What) -> Result<LocatedFiles, ReleaseError> {
+fn locate_single_file(
+    path: &Path,
+    requested: RequestedFiles,
+) -> Result<LocatedFiles, ReleaseError> {
     let file_name = path.file_name().unwrap_or_default().to_string_lossy();
     let name: &str = match requested {
-        What::Kubeadm => "kubeadm",
-        What::Kubelet => "kubelet",
-        What::AnyImages => &file_name,
+        RequestedFiles::Kubeadm => "kubeadm",
+        RequestedFiles::Kubelet => "kubelet",
+        RequestedFiles::AnyImages => &file_name,
         _ => return Err(ReleaseError::NotAFolder),
     };
 
@@ -91,12 +105,12 @@ fn locate_single_file(path: &Path, requested: What) -> Result<LocatedFiles, Rele
     Ok(located)
 }
 
-fn locate_in_folder(dir: &Path, requested: What) -> Result<LocatedFiles, ReleaseError> {
+fn locate_in_folder(dir: &Path, requested: RequestedFiles) -> Result<LocatedFiles, ReleaseError> {
     let mut names = required_names(dir, requested)?;
     check_complete(dir, &names, requested)?;
 
     let mut located = LocatedFiles::default();
-    if requested == What::All {
+    if requested == RequestedFiles::All {
         let text = read_version_file(&dir.join(VERSION_FILE))
             .map_err(file_error(Path::new(VERSION_FILE)))?;
         located.version = Some(parse_version_file(&text)?);
@@ -113,8 +127,8 @@ fn locate_in_folder(dir: &Path, requested: What) -> Result<LocatedFiles, Release
     Ok(located)
 }
 
-fn required_names(dir: &Path, requested: What) -> Result<Vec<String>, ReleaseError> {
-    if requested != What::AnyImages {
+fn required_names(dir: &Path, requested: RequestedFiles) -> Result<Vec<String>, ReleaseError> {
+    if requested != RequestedFiles::AnyImages {
         return Ok(requested
             .file_names()
             .into_iter()
@@ -129,7 +143,11 @@ fn required_names(dir: &Path, requested: What) -> Result<Vec<String>, ReleaseErr
     Ok(archives)
 }
 
-fn check_complete(dir: &Path, names: &[String], requested: What) -> Result<(), ReleaseError> {
+fn check_complete(
+    dir: &Path,
+    names: &[String],
+    requested: RequestedFiles,
+) -> Result<(), ReleaseError> {
     let mut missing = names.to_vec();
     if requested.includes_version() {
         missing.push(VERSION_FILE.to_owned());
@@ -175,37 +193,40 @@ mod tests {
         dir
     }
 
-    fn located_names(path: &Path, requested: What) -> Vec<String> {
+    fn located_names(path: &Path, requested: RequestedFiles) -> Vec<String> {
         let located = locate_on_disk(path, requested).unwrap();
         located.files.into_iter().map(|file| file.name).collect()
     }
 
-    fn locate_error(path: &Path, requested: What) -> String {
+    fn locate_error(path: &Path, requested: RequestedFiles) -> String {
         locate_on_disk(path, requested).unwrap_err().to_string()
     }
 
     #[test]
     fn a_complete_folder_gives_the_requested_files() {
-        let mut names = What::All.file_names();
+        let mut names = RequestedFiles::All.file_names();
         names.extend(["version", "other.tar", "README"]);
         let dir = folder_with(&names);
 
-        let release = locate_on_disk(dir.path(), What::All).unwrap();
+        let release = locate_on_disk(dir.path(), RequestedFiles::All).unwrap();
         assert_eq!(release.version.unwrap().tagged(), "v1.37.2");
         assert_eq!(release.files.len(), 8, "the further image too");
 
-        let images = locate_on_disk(dir.path(), What::AnyImages).unwrap();
+        let images = locate_on_disk(dir.path(), RequestedFiles::AnyImages).unwrap();
         assert_eq!(images.version, None);
         assert_eq!(images.files.len(), 5);
         assert_eq!(images.files[4].name, "other.tar");
 
-        assert_eq!(located_names(dir.path(), What::Kubelet), ["kubelet"]);
+        assert_eq!(
+            located_names(dir.path(), RequestedFiles::Kubelet),
+            ["kubelet"]
+        );
     }
 
     #[test]
     fn the_error_names_what_a_folder_lacks() {
         let incomplete = folder_with(&["kubeadm", "kube-proxy.tar"]);
-        let error = locate_error(incomplete.path(), What::All);
+        let error = locate_error(incomplete.path(), RequestedFiles::All);
         assert!(
             error.contains("it has no kubelet, kubectl, kube-apiserver.tar,"),
             "{error}"
@@ -213,10 +234,12 @@ mod tests {
         assert!(error.ends_with("kube-scheduler.tar, version"), "{error}");
 
         let without_images = folder_with(&["version", "x"]);
-        assert!(locate_error(without_images.path(), What::AnyImages).contains("no *.tar"));
+        assert!(
+            locate_error(without_images.path(), RequestedFiles::AnyImages).contains("no *.tar")
+        );
 
         let nowhere = without_images.path().join("nowhere");
-        assert!(locate_error(&nowhere, What::Kubeadm).contains("No such file"));
+        assert!(locate_error(&nowhere, RequestedFiles::Kubeadm).contains("No such file"));
     }
 
     #[test]
@@ -225,21 +248,30 @@ mod tests {
         let program = dir.path().join("mine");
         let archive = dir.path().join("some.tar");
 
-        assert_eq!(located_names(&program, What::Kubeadm), ["kubeadm"]);
-        assert_eq!(located_names(&archive, What::AnyImages), ["some.tar"]);
-        assert!(locate_error(&program, What::All).contains("a folder is needed"));
+        assert_eq!(
+            located_names(&program, RequestedFiles::Kubeadm),
+            ["kubeadm"]
+        );
+        assert_eq!(
+            located_names(&archive, RequestedFiles::AnyImages),
+            ["some.tar"]
+        );
+        assert!(locate_error(&program, RequestedFiles::All).contains("a folder is needed"));
     }
 
     #[tokio::test]
     async fn versions_lead_into_the_layout_of_releases() {
         let source = "v1.38.0-alpha.0+ab".parse().unwrap();
 
-        let located = locate(&source, What::Kubeadm).await.unwrap();
+        let located = locate(&source, RequestedFiles::Kubeadm).await.unwrap();
 
         let Location::Url(url) = &located.files[0].location else {
             panic!("{located:?}");
         };
-        let path = format!("/ci/v1.38.0-alpha.0+ab/bin/linux/{}/kubeadm", host::arch());
+        let path = format!(
+            "/ci/v1.38.0-alpha.0+ab/bin/linux/{}/kubeadm",
+            host::host_arch()
+        );
         assert!(url.ends_with(&path), "{url}");
     }
 }

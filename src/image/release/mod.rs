@@ -13,5 +13,5 @@ pub(super) mod source;
 mod test_server;
 
 pub use fetch::get_artifacts;
-pub use label::version_of_label;
-pub use source::{Origin, What};
+pub use label::resolve_release_label;
+pub use source::{ReleaseSource, RequestedFiles};

@@ -30,8 +30,7 @@ pub(crate) fn is_image_archive(name: &str) -> bool {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-// RENAME: RequestedFiles
-pub enum What {
+pub enum RequestedFiles {
     /// Binaries, images and the version.
     All,
     Kubeadm,
@@ -46,7 +45,7 @@ pub enum What {
     AnyImages,
 }
 
-impl What {
+impl RequestedFiles {
     /// Without the version file.
     pub(super) fn file_names(self) -> Vec<&'static str> {
         match self {
@@ -66,8 +65,7 @@ impl What {
 
 /// The source of Kubernetes' files, with kinder's syntax.
 #[derive(Clone, Debug, PartialEq, Eq)]
-// RENAME: ReleaseSource
-pub enum Origin {
+pub enum ReleaseSource {
     /// A label or a version in the release layout: `release/stable-1.36`, `ci/v1.38.0-alpha.0+ab`.
     Label(String),
     /// A folder of an HTTP server, flat.
@@ -78,7 +76,7 @@ pub enum Origin {
     Image(String),
 }
 
-impl Origin {
+impl ReleaseSource {
     /// The files of a release or, if the version has a `+`, of a CI build.
     pub(crate) fn for_version(version: &Version) -> Self {
         let version = version.tagged();
@@ -99,7 +97,7 @@ impl Origin {
     }
 }
 
-impl FromStr for Origin {
+impl FromStr for ReleaseSource {
     type Err = String;
 
     /// In kinder's order: a text that looks like a version is never a folder.
@@ -128,7 +126,7 @@ impl FromStr for Origin {
     }
 }
 
-impl fmt::Display for Origin {
+impl fmt::Display for ReleaseSource {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Label(label) => f.write_str(label),
@@ -146,34 +144,37 @@ mod tests {
     #[test]
     fn a_source_means_what_it_means_to_kinder() {
         for (text, expected) in [
-            ("v1.37.2", Origin::Label("release/v1.37.2".into())),
-            ("1.37.2", Origin::Label("release/v1.37.2".into())),
+            ("v1.37.2", ReleaseSource::Label("release/v1.37.2".into())),
+            ("1.37.2", ReleaseSource::Label("release/v1.37.2".into())),
             (
                 "v1.38.0-alpha.0+ab",
-                Origin::Label("ci/v1.38.0-alpha.0+ab".into()),
+                ReleaseSource::Label("ci/v1.38.0-alpha.0+ab".into()),
             ),
             (
                 "release/stable-1.36",
-                Origin::Label("release/stable-1.36".into()),
+                ReleaseSource::Label("release/stable-1.36".into()),
             ),
-            ("ci/latest", Origin::Label("ci/latest".into())),
+            ("ci/latest", ReleaseSource::Label("ci/latest".into())),
             (
                 "http://m:8080/k8s/",
-                Origin::Url("http://m:8080/k8s".into()),
+                ReleaseSource::Url("http://m:8080/k8s".into()),
             ),
-            ("file:///srv/ci/x", Origin::Local("/srv/ci/x".into())),
-            ("./bin/kubeadm", Origin::Local("./bin/kubeadm".into())),
-            ("v1.37", Origin::Local("v1.37".into())),
+            ("file:///srv/ci/x", ReleaseSource::Local("/srv/ci/x".into())),
+            (
+                "./bin/kubeadm",
+                ReleaseSource::Local("./bin/kubeadm".into()),
+            ),
+            ("v1.37", ReleaseSource::Local("v1.37".into())),
             (
                 "image:joinder/node:x",
-                Origin::Image("joinder/node:x".into()),
+                ReleaseSource::Image("joinder/node:x".into()),
             ),
         ] {
             assert_eq!(text.parse(), Ok(expected), "{text}");
         }
 
         for text in ["", " ", "image:"] {
-            assert!(text.parse::<Origin>().is_err(), "{text:?}");
+            assert!(text.parse::<ReleaseSource>().is_err(), "{text:?}");
         }
     }
 }

@@ -41,10 +41,10 @@ impl AllowedDifferences {
             return;
         };
 
-        let patches = node.inputs.patches.iter();
+        let patches = node.kubeadm_inputs.patches.iter();
         for patch in patches.filter(|patch| patch.file.starts_with(target)) {
             let fields = patched_fields(patch, document);
-            if other_node.inputs.patches.contains(patch) {
+            if other_node.kubeadm_inputs.patches.contains(patch) {
                 self.shared_fields.extend(fields);
             } else {
                 self.free_fields.extend(fields);

@@ -32,7 +32,10 @@ impl<'a> Comparison<'a> {
 
     /// Do the nodes have different versions of kubeadm, which have different defaults?
     pub(in crate::invariant) fn has_version_skew(self) -> bool {
-        match (&self.first.inputs.version, &self.joined.inputs.version) {
+        match (
+            &self.first.kubeadm_inputs.version,
+            &self.joined.kubeadm_inputs.version,
+        ) {
             (Some(first), Some(joined)) => first != joined,
             _ => false,
         }
@@ -42,8 +45,8 @@ impl<'a> Comparison<'a> {
     pub(in crate::invariant) fn changed_cluster_settings(
         self,
     ) -> Result<Vec<ChangedSetting>, &'a NotCollected> {
-        let before = self.first.inputs.cluster.as_ref()?;
-        let after = self.joined.inputs.cluster.as_ref()?;
+        let before = self.first.kubeadm_inputs.cluster.as_ref()?;
+        let after = self.joined.kubeadm_inputs.cluster.as_ref()?;
         Ok(changed_settings(before, after))
     }
 
@@ -51,22 +54,22 @@ impl<'a> Comparison<'a> {
     pub(in crate::invariant) fn changed_kubelet_settings(
         self,
     ) -> Result<Vec<ChangedSetting>, &'a NotCollected> {
-        let before = self.first.inputs.kubelet.as_ref()?;
-        let after = self.joined.inputs.kubelet.as_ref()?;
+        let before = self.first.kubeadm_inputs.kubelet.as_ref()?;
+        let after = self.joined.kubeadm_inputs.kubelet.as_ref()?;
         Ok(changed_settings(before, after))
     }
 
     /// Has this key at the top of the `ClusterConfiguration` changed since `init`?
     pub(in crate::invariant) fn has_changed(self, key: &str) -> Result<bool, &'a NotCollected> {
-        let before = self.first.inputs.cluster.as_ref()?;
-        let after = self.joined.inputs.cluster.as_ref()?;
+        let before = self.first.kubeadm_inputs.cluster.as_ref()?;
+        let after = self.joined.kubeadm_inputs.cluster.as_ref()?;
         Ok(before[key] != after[key])
     }
 
     /// The phases that either node was configured to skip.
     pub(in crate::invariant) fn skipped_phases(self) -> impl Iterator<Item = &'a str> {
-        let on_first = &self.first.inputs.node.skipped_phases;
-        let on_joined = &self.joined.inputs.node.skipped_phases;
+        let on_first = &self.first.kubeadm_inputs.node.skipped_phases;
+        let on_joined = &self.joined.kubeadm_inputs.node.skipped_phases;
         on_first.iter().chain(on_joined).map(String::as_str)
     }
 
@@ -100,7 +103,7 @@ fn has_new_file(node: &Inspection, path: &str) -> bool {
 
 /// The address that a node advertises, its actual one, and the socket of its container runtime.
 fn addresses_of(node: &Inspection) -> [Option<String>; 3] {
-    let settings = &node.inputs.node;
+    let settings = &node.kubeadm_inputs.node;
     [
         settings.advertise_address.clone(),
         Some(node.address.to_string()),

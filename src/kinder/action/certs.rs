@@ -31,16 +31,16 @@ pub(super) async fn copy_to_other_control_planes(context: &ActionContext) -> Res
 
 /// Copies from the first control plane to these nodes. If one is a worker, they only get the cluster's CA.
 pub(super) async fn copy_authorities(context: &ActionContext, nodes: &[Arc<Node>]) -> Result<()> {
-    let first = context.cluster.first();
+    let first = context.cluster.first_node();
 
     for (file, mode) in files_to_copy(context, nodes) {
-        let path = format!("{}/{file}", path::PKI);
-        let Some(bytes) = first.read_if_there(&path).await? else {
+        let path = format!("{}/{file}", path::PKI_DIR);
+        let Some(bytes) = first.read_file_if_exists(&path).await? else {
             accept_missing_file(context, path)?;
             continue;
         };
         for node in nodes {
-            node.write(&path, mode, &bytes).await?;
+            node.write_file(&path, mode, &bytes).await?;
         }
     }
 
@@ -67,7 +67,7 @@ fn files_to_copy(context: &ActionContext, nodes: &[Arc<Node>]) -> Vec<(&'static 
 
 /// Reports a file that the first control plane lacks, and fails unless there is a good reason for that.
 fn accept_missing_file(context: &ActionContext, path: String) -> Result<()> {
-    let node = context.cluster.first().name.clone();
+    let node = context.cluster.first_node().name.clone();
 
     if path.ends_with("ca.key") {
         // with an external CA, its key is not on the node

@@ -12,8 +12,9 @@ pub(super) async fn write_configs(context: &ActionContext) -> Result<()> {
         }
 
         let config =
-            step::documents(&context.world, &context.cluster, &node, &context.stop).await?;
-        node.write(path::KUBEADM_CONFIG, 0o600, config.as_bytes())
+            step::prepare_kubeadm_config(&context.world, &context.cluster, &node, &context.stop)
+                .await?;
+        node.write_file(path::KUBEADM_CONFIG, 0o600, config.as_bytes())
             .await?;
         if !context.options.dry_run {
             context.note(format!("wrote {} on {}", path::KUBEADM_CONFIG, node.name));

@@ -6,19 +6,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::{ActionError, CommandFailure, Refusal, Result, secrets};
-use crate::agent::{Output, Pipe};
-use crate::cluster::node::{Node, Overrides, Pretend, Role, patches, path};
-use crate::cluster::{self, Cluster, Found, Images, NodePlace, Topology};
-use crate::engine::Runtime;
+use crate::agent::{Pipe, ProcessEvent};
+use crate::cluster::node::{DryRunEngine, FileOverrides, Node, Role, path, slow_machine_patches};
+use crate::cluster::{self, Cluster, ClusterImages, ExistingCluster, PlannedNode, Topology};
+use crate::engine::ContainerEngine;
 use crate::engine::label::{self, Lifetime};
 use crate::event::Event;
-use crate::fault::Faults;
+use crate::fault::FaultManager;
 use crate::kubeadm::overrides::KubeadmOverrides;
 use crate::state::Bus;
-use crate::step::{Order, World};
+use crate::step::{CaseContext, Order};
 use crate::sys::redact::Redactor;
 use crate::sys::stop::Stop;
-use crate::sys::wait::{Attempt, Patience, wait};
+use crate::sys::wait::{Attempt, WaitOptions, wait};
 use crate::sys::{random, shell};
 use crate::workflow::Discovery;
 
@@ -29,10 +29,8 @@ const QUICK_COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 #[derive(Clone, Debug)]
-// RENAME: ActionOptions
-pub struct Options {
-    // RENAME: cluster_name
-    pub name: String,
+pub struct ActionOptions {
+    pub cluster_name: String,
     /// A node's full name.
     pub only_node: Option<String>,
     /// Print what would be done, and do nothing.
@@ -42,8 +40,7 @@ pub struct Options {
     /// The order in which nodes join.
     pub order: Order,
     /// Such as `v1.37.2`.
-    // RENAME: upgrade_version
-    pub upgrade: Option<String>,
+    pub upgrade_version: Option<String>,
     /// Patches for kubeadm: file name and contents.
     pub patches: Vec<(String, Vec<u8>)>,
     /// Other changes to how kubeadm runs.
@@ -51,17 +48,17 @@ pub struct Options {
 }
 
 pub(super) struct ActionContext {
-    pub(super) world: World,
+    pub(super) world: CaseContext,
     pub(super) cluster: Arc<Cluster>,
-    pub(super) options: Options,
+    pub(super) options: ActionOptions,
     pub(super) stop: Stop,
 }
 
 impl ActionContext {
     /// Finds the cluster and connects to its nodes.
     pub(super) async fn connect(
-        mut options: Options,
-        engine: &Arc<dyn Runtime>,
+        mut options: ActionOptions,
+        engine: &Arc<dyn ContainerEngine>,
         events: &Bus,
         stop: &Stop,
     ) -> Result<Self> {
@@ -73,7 +70,7 @@ impl ActionContext {
             options.kubeadm_overrides.allow_no_ca = true;
         }
 
-        let existing = cluster::find(engine.as_ref(), &options.name).await?;
+        let existing = cluster::find_cluster(engine.as_ref(), &options.cluster_name).await?;
         let cluster = Arc::new(attach_cluster(&engine, &options).await?);
         let context = Self {
             world: step_context(&existing, &cluster, &options, engine, events),
@@ -118,7 +115,7 @@ impl ActionContext {
 
     /// Whether it is the control plane that runs `kubeadm init`.
     pub(super) fn is_first(&self, node: &Node) -> bool {
-        node.index == self.cluster.first().index
+        node.index == self.cluster.first_node().index
     }
 
     pub(super) fn has_workers(&self) -> bool {
@@ -129,7 +126,7 @@ impl ActionContext {
     }
 
     pub(super) async fn node_with_ready_api_server(&self) -> Result<Arc<Node>> {
-        match self.cluster.serving().await {
+        match self.cluster.first_ready_control_plane().await {
             Ok(node) => Ok(node.clone()),
             // only `kubeadm init` creates this file
             Err(reason) if reason.contains("admin.conf: No such file") => {
@@ -143,10 +140,10 @@ impl ActionContext {
     }
 
     /// For a wait that is as long as the options say.
-    pub(super) fn wait_options(&self) -> Patience {
-        Patience {
+    pub(super) fn wait_options(&self) -> WaitOptions {
+        WaitOptions {
             limit: self.options.wait,
-            every: POLL_INTERVAL,
+            interval: POLL_INTERVAL,
             stop: self.stop.soft.clone(),
         }
     }
@@ -165,7 +162,7 @@ impl ActionContext {
 
         let subject = format!("{} in cluster {}", node.name, self.cluster.name);
         wait(subject, &self.wait_options(), || async {
-            match self.cluster.settled(node).await {
+            match self.cluster.check_node_settled(node).await {
                 Ok(()) => Attempt::Done(()),
                 Err(reason) => Attempt::NotYet(reason),
             }
@@ -188,9 +185,9 @@ impl ActionContext {
     pub(super) fn print(&self, node: &Node, line: &str) {
         let line = self.world.redactor().apply(line);
         self.world.events.publish(Event::Output {
-            index: 0,
+            task_index: 0,
             node: node.name.clone(),
-            error: false,
+            is_stderr: false,
             line,
         });
     }
@@ -201,27 +198,29 @@ impl ActionContext {
             .map(String::from)
             .to_vec();
         argv.extend(args.iter().copied().map(String::from));
-        let command = self.world.redactor().apply(&shell::line(&argv));
+        let command = self.world.redactor().apply(&shell::command_line(&argv));
         if !self.options.dry_run {
             self.note(format!("{} $ {command}", node.name));
         }
 
-        let mut process = node.command(argv, BTreeMap::new());
+        let mut process = node.spawn(argv, BTreeMap::new());
         let mut stdout = String::new();
         let failure = loop {
             let Some(output) = process.next_or_stop(&self.stop).await else {
                 break CommandFailure::Stopped;
             };
             match output? {
-                Output::Line { pipe, text, .. } => {
+                ProcessEvent::Line { pipe, text, .. } => {
                     self.print(node, &text);
                     if pipe == Pipe::Out {
                         stdout.push_str(&text);
                         stdout.push('\n');
                     }
                 }
-                Output::Exited { .. } if process.is_stopped() => break CommandFailure::Stopped,
-                Output::Exited { code, .. } => match code {
+                ProcessEvent::Exited { .. } if process.is_stopped() => {
+                    break CommandFailure::Stopped;
+                }
+                ProcessEvent::Exited { code, .. } => match code {
                     Some(0) => return Ok(stdout),
                     Some(code) => break CommandFailure::ExitCode(code),
                     None => break CommandFailure::Killed,
@@ -245,7 +244,7 @@ impl ActionContext {
         timeout: Duration,
     ) -> Result<String> {
         tokio::select! {
-            output = node.script(script, args, timeout) => Ok(output?),
+            output = node.run_script(script, args, timeout) => Ok(output?),
             () = self.stop.soft.cancelled() => Err(ActionError::Stopped),
         }
     }
@@ -253,11 +252,11 @@ impl ActionContext {
     /// Copies joinder's and the user's patches for kubeadm to the folder that kubeadm's configuration names.
     pub(super) async fn copy_patches(&self, nodes: &[Arc<Node>]) -> Result<()> {
         for node in nodes {
-            node.run_quietly(&["mkdir", "-p", path::PATCHES], QUICK_COMMAND_TIMEOUT)
+            node.run(&["mkdir", "-p", path::PATCHES_DIR], QUICK_COMMAND_TIMEOUT)
                 .await?;
-            for (name, bytes) in patches().iter().chain(&self.options.patches) {
-                let file = format!("{}/{name}", path::PATCHES);
-                node.write(&file, 0o644, bytes).await?;
+            for (name, bytes) in slow_machine_patches().iter().chain(&self.options.patches) {
+                let file = format!("{}/{name}", path::PATCHES_DIR);
+                node.write_file(&file, 0o644, bytes).await?;
             }
         }
         Ok(())
@@ -265,17 +264,20 @@ impl ActionContext {
 }
 
 /// An engine that publishes what it would do as notes, without secrets.
-fn dry_run_engine(engine: Arc<dyn Runtime>, events: Bus) -> Arc<dyn Runtime> {
+fn dry_run_engine(engine: Arc<dyn ContainerEngine>, events: Bus) -> Arc<dyn ContainerEngine> {
     let redactor = Redactor::new([secrets::TOKEN.to_owned(), secrets::certificate_key()]);
     let sink = Arc::new(move |text: &str| events.note(redactor.apply(text)));
-    Arc::new(Pretend::new(engine, sink))
+    Arc::new(DryRunEngine::new(engine, sink))
 }
 
-async fn attach_cluster(engine: &Arc<dyn Runtime>, options: &Options) -> Result<Cluster> {
-    let mut cluster = cluster::attach(engine, &options.name, ATTACH_TIMEOUT).await?;
-    if cluster.is_etcd_alone() {
+async fn attach_cluster(
+    engine: &Arc<dyn ContainerEngine>,
+    options: &ActionOptions,
+) -> Result<Cluster> {
+    let mut cluster = cluster::attach(engine, &options.cluster_name, ATTACH_TIMEOUT).await?;
+    if cluster.is_etcd_only() {
         return Err(ActionError::Refused(Refusal::EtcdOnly {
-            cluster: options.name.clone(),
+            cluster: options.cluster_name.clone(),
         }));
     }
     cluster.secrets = secrets::kinder_secrets();
@@ -293,62 +295,62 @@ async fn attach_cluster(engine: &Arc<dyn Runtime>, options: &Options) -> Result<
 async fn kubeadm_version(node: &Node, dry_run: bool) -> Result<String> {
     if !dry_run
         && let Ok(output) = node
-            .script("kubeadm version -o short", &[], QUICK_COMMAND_TIMEOUT)
+            .run_script("kubeadm version -o short", &[], QUICK_COMMAND_TIMEOUT)
             .await
         && !output.trim().is_empty()
     {
         return Ok(output.trim().to_owned());
     }
 
-    let version_file = node.read(path::VERSION).await?;
+    let version_file = node.read_file(path::VERSION_FILE).await?;
     Ok(String::from_utf8_lossy(&version_file).trim().to_owned())
 }
 
 /// What the steps of workflows need to run on a cluster that no workflow has made.
 fn step_context(
-    existing: &Found,
+    existing: &ExistingCluster,
     cluster: &Arc<Cluster>,
-    options: &Options,
-    engine: Arc<dyn Runtime>,
+    options: &ActionOptions,
+    engine: Arc<dyn ContainerEngine>,
     events: &Bus,
-) -> World {
+) -> CaseContext {
     let kubeconfig = if options.dry_run {
         None
     } else {
         kubeconfig_on_host(existing)
     };
 
-    World {
+    CaseContext {
         topology: topology(existing, cluster),
-        images: Images {
+        images: ClusterImages {
             kubernetes: Some(cluster.kubernetes.clone()),
-            ..Images::default()
+            ..ClusterImages::default()
         },
-        overrides: Overrides::default(),
-        run: existing.run.clone(),
+        overrides: FileOverrides::default(),
+        run_id: existing.run_id.clone(),
         seed: random::seed().unwrap_or_default(),
-        lifetime: Lifetime::Kept,
-        removal: Duration::ZERO,
-        logs: None,
+        lifetime: Lifetime::UntilDeleted,
+        removal_timeout: Duration::ZERO,
+        node_logs_dir: None,
         kubeconfig,
         env: Vec::new(),
         load: None,
-        runtime: engine,
+        engine,
         events: events.clone(),
         cluster: Some(cluster.clone()),
         management: None,
         observer: None,
         inspects_nodes: false,
-        faults: Faults::default(),
+        faults: FaultManager::default(),
         kubeadm_overrides: options.kubeadm_overrides.clone(),
     }
 }
 
-fn topology(existing: &Found, cluster: &Cluster) -> Topology {
+fn topology(existing: &ExistingCluster, cluster: &Cluster) -> Topology {
     let nodes = cluster
         .nodes
         .iter()
-        .map(|node| NodePlace {
+        .map(|node| PlannedNode {
             name: node.name.clone(),
             role: node.role,
             index: node.index,
@@ -359,13 +361,13 @@ fn topology(existing: &Found, cluster: &Cluster) -> Topology {
     Topology {
         name: existing.name.clone(),
         nodes,
-        load_balancer: existing.load_balancer.is_some(),
+        has_load_balancer: existing.load_balancer.is_some(),
         discovery: Discovery::Token,
         ..Topology::default()
     }
 }
 
-fn kubeconfig_on_host(existing: &Found) -> Option<PathBuf> {
+fn kubeconfig_on_host(existing: &ExistingCluster) -> Option<PathBuf> {
     let path = existing.nodes.first()?.labels.get(label::KUBECONFIG)?;
     Some(PathBuf::from(path))
 }

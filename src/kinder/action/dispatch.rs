@@ -3,17 +3,16 @@
 use std::sync::Arc;
 
 use super::{
-    ActionContext, Options, Result, certs, config, external_ca, info, init, join, load_balancer,
-    reset, smoke, upgrade,
+    ActionContext, ActionOptions, Result, certs, config, external_ca, info, init, join,
+    load_balancer, reset, smoke, upgrade,
 };
-use crate::engine::Runtime;
+use crate::engine::ContainerEngine;
 use crate::state::Bus;
 use crate::sys::stop::Stop;
 
 /// kinder's actions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-// RENAME: KinderAction
-pub enum Action {
+pub enum KinderAction {
     /// Shows nodes, pods, images and etcd's members.
     ClusterInfo,
     /// Copies the first control plane's certificate authorities to the others.
@@ -37,28 +36,27 @@ pub enum Action {
 }
 
 /// Runs the action on the cluster that the options name.
-// RENAME: run_action
-pub async fn act(
-    action: Action,
-    mut options: Options,
-    engine: &Arc<dyn Runtime>,
+pub async fn run_action(
+    action: KinderAction,
+    mut options: ActionOptions,
+    engine: &Arc<dyn ContainerEngine>,
     events: &Bus,
     stop: &Stop,
 ) -> Result<()> {
     // the configuration may be written before `kubeadm init` has run
-    options.kubeadm_overrides.allow_no_ca = action == Action::KubeadmConfig;
+    options.kubeadm_overrides.allow_no_ca = action == KinderAction::KubeadmConfig;
     let mut context = ActionContext::connect(options, engine, events, stop).await?;
 
     match action {
-        Action::ClusterInfo => info::show_cluster(&context).await,
-        Action::CopyCerts => certs::copy_to_other_control_planes(&context).await,
-        Action::KubeadmConfig => config::write_configs(&context).await,
-        Action::KubeadmInit => init::init_cluster(&mut context).await,
-        Action::KubeadmJoin => join::join_nodes(&mut context).await,
-        Action::KubeadmReset => reset::reset_nodes(&context).await,
-        Action::KubeadmUpgrade => upgrade::upgrade_nodes(&context).await,
-        Action::LoadBalancer => load_balancer::update_backends(&context).await,
-        Action::SetupExternalCa => external_ca::set_up_external_ca(&context).await,
-        Action::SmokeTest => smoke::run_smoke_test(&context).await,
+        KinderAction::ClusterInfo => info::show_cluster(&context).await,
+        KinderAction::CopyCerts => certs::copy_to_other_control_planes(&context).await,
+        KinderAction::KubeadmConfig => config::write_configs(&context).await,
+        KinderAction::KubeadmInit => init::init_cluster(&mut context).await,
+        KinderAction::KubeadmJoin => join::join_nodes(&mut context).await,
+        KinderAction::KubeadmReset => reset::reset_nodes(&context).await,
+        KinderAction::KubeadmUpgrade => upgrade::upgrade_nodes(&context).await,
+        KinderAction::LoadBalancer => load_balancer::update_backends(&context).await,
+        KinderAction::SetupExternalCa => external_ca::set_up_external_ca(&context).await,
+        KinderAction::SmokeTest => smoke::run_smoke_test(&context).await,
     }
 }

@@ -4,7 +4,7 @@ use thiserror::Error;
 
 use crate::agent::AgentError;
 use crate::cluster::node::NodeError;
-use crate::cluster::{Absent, InventoryError, PodSubnetError};
+use crate::cluster::{AbsentNode, InventoryError, PodSubnetError};
 use crate::step::StepError;
 use crate::sys::wait::WaitError;
 
@@ -50,8 +50,7 @@ pub enum ActionError {
 
 impl ActionError {
     /// Was the request itself wrong, so that nothing was tried?
-    // RENAME: is_bad_request
-    pub fn is_unusable(&self) -> bool {
+    pub fn is_bad_request(&self) -> bool {
         matches!(
             self,
             Self::Inventory(_) | Self::PodSubnet(_) | Self::Refused(_)
@@ -71,9 +70,9 @@ pub enum Refusal {
         nodes: Vec<String>,
     },
     #[error("{0}")]
-    AbsentNode(Absent),
+    AbsentNode(AbsentNode),
     #[error("{node}, so it cannot get a range of {subnet}; start it first")]
-    AbsentNodeNeedsPodRange { node: Absent, subnet: String },
+    AbsentNodeNeedsPodRange { node: AbsentNode, subnet: String },
     #[error("{node} is created by `kubeadm init` and cannot join")]
     FirstNodeCannotJoin { node: String },
     #[error("{path} is not on {node}: kubeadm init has not run there")]

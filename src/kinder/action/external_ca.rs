@@ -30,7 +30,7 @@ pub(super) async fn set_up_external_ca(context: &ActionContext) -> Result<()> {
         }
     }
 
-    let key = format!("{}/ca.key", path::PKI);
+    let key = format!("{}/ca.key", path::PKI_DIR);
     for node in &context.cluster.nodes {
         remove_file(context, node, &key).await?;
     }
@@ -72,9 +72,9 @@ async fn run_init_phase(context: &ActionContext, node: &Node, phase: &str) -> Re
         ..
     } = context;
 
-    let config = step::init_documents(world, cluster, node, stop)?;
+    let config = step::kubeadm_init_config(world, cluster, node, stop)?;
     let command = format!("init phase {phase}");
-    step::kubeadm(world, cluster, node, &command, (Some(&config), &[]), stop).await?;
+    step::run_kubeadm(world, cluster, node, &command, (Some(&config), &[]), stop).await?;
     Ok(())
 }
 

@@ -24,7 +24,7 @@ pub(super) async fn show_cluster(context: &ActionContext) -> Result<()> {
     }
 
     context.note(format!("etcd members, as seen by {}", node.name));
-    let members = step::members(&node)
+    let members = step::list_members(&node)
         .await
         .map_err(|reason| ActionError::MemberList { reason })?;
     for member in &members {
@@ -35,12 +35,16 @@ pub(super) async fn show_cluster(context: &ActionContext) -> Result<()> {
 
 /// As `etcdctl member list` prints it, with `learner` or `voter` in place of a boolean.
 fn describe_member(member: &Member) -> String {
-    let state = if member.started() {
+    let state = if member.has_started() {
         "started"
     } else {
         "unstarted"
     };
-    let role = if member.learner { "learner" } else { "voter" };
+    let role = if member.is_learner {
+        "learner"
+    } else {
+        "voter"
+    };
     let peer_urls = member.peer_urls.join(" ");
     format!(
         "{}, {state}, {}, {peer_urls}, {role}",
@@ -59,13 +63,13 @@ mod tests {
             id: MemberId(1),
             name: "a".into(),
             peer_urls: vec!["https://10.0.0.1:2380".into()],
-            learner: false,
+            is_learner: false,
         };
         let learner = Member {
             id: MemberId(2),
             name: String::new(),
             peer_urls: Vec::new(),
-            learner: true,
+            is_learner: true,
         };
 
         let lines = [describe_member(&voter), describe_member(&learner)];

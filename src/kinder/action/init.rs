@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::{ActionContext, Result, pod_subnet};
 use crate::cluster::node::{Node, path};
 use crate::step::{Init, RunStep, StepError, TaskContext};
-use crate::sys::wait::{Attempt, Patience, WaitError, wait};
+use crate::sys::wait::{Attempt, WaitError, WaitOptions, wait};
 
 const UNTAINT_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -20,7 +20,7 @@ const CONTROL_PLANE_TAINT: &str = "node-role.kubernetes.io/control-plane";
 
 /// Runs `kubeadm init`, writes the kubeconfig to the host, and waits until the node is ready.
 pub(super) async fn init_cluster(context: &mut ActionContext) -> Result<()> {
-    let first = context.cluster.first().clone();
+    let first = context.cluster.first_node().clone();
     pod_subnet::assign_pod_ranges(context).await?;
     context.copy_patches(std::slice::from_ref(&first)).await?;
 
@@ -61,7 +61,7 @@ async fn wait_for_signed_token(context: &ActionContext) -> Result<()> {
         return Ok(());
     }
 
-    let wait_options = Patience {
+    let wait_options = WaitOptions {
         limit: context.options.wait.min(SIGNATURE_TIMEOUT),
         ..context.wait_options()
     };
@@ -69,7 +69,7 @@ async fn wait_for_signed_token(context: &ActionContext) -> Result<()> {
         "a token's signature in the ConfigMap cluster-info",
         &wait_options,
         || async {
-            match context.cluster.ask_api(CLUSTER_INFO).await {
+            match context.cluster.get_from_api(CLUSTER_INFO).await {
                 Ok(body) if body.contains(SIGNATURE_KEY) => Attempt::Done(()),
                 Ok(_) => Attempt::NotYet("the controller manager has signed none".to_owned()),
                 Err(error) => Attempt::NotYet(error),

@@ -7,7 +7,7 @@ use super::{ActionContext, ActionError, Refusal, Result, certs, secrets};
 use crate::cluster::node::{Node, Role, path};
 use crate::kubeadm::overrides::{CopyCerts, DiscoveryMode};
 use crate::step::{Join, Order, RunStep, TaskContext};
-use crate::workflow::{Pick, Selector};
+use crate::workflow::{Selector, SelectorTerm};
 
 /// kubeadm sends only a few requests to its API server.
 const SCRIPT_TIMEOUT: Duration = Duration::from_mins(1);
@@ -48,7 +48,7 @@ pub(super) async fn join_nodes(context: &mut ActionContext) -> Result<()> {
         Order::Staged => {
             // the next join starts when samples show the promotion of the learner before it
             let cluster = context.cluster.clone();
-            context.world.watch(&cluster);
+            context.world.start_observer(&cluster);
             join_and_wait(context, &nodes).await
         }
     }
@@ -57,7 +57,7 @@ pub(super) async fn join_nodes(context: &mut ActionContext) -> Result<()> {
 async fn join_and_wait(context: &ActionContext, nodes: &[Arc<Node>]) -> Result<()> {
     let names = nodes
         .iter()
-        .map(|node| Pick::Name(node.name.clone()))
+        .map(|node| SelectorTerm::Name(node.name.clone()))
         .collect();
     let join = Join {
         nodes: Some(Selector(names)),

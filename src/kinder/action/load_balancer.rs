@@ -4,7 +4,7 @@ use super::{ActionContext, Result};
 
 /// Uses the control planes that have an API server.
 pub(super) async fn update_backends(context: &ActionContext) -> Result<()> {
-    let message = match context.cluster.balance().await? {
+    let message = match context.cluster.sync_backends().await? {
         None => format!("cluster {:?} has no load balancer", context.cluster.name),
         Some(backends) if backends.is_empty() => {
             "no control plane has an API server: the load balancer has no backends".to_owned()

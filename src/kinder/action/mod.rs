@@ -17,8 +17,8 @@ mod secrets;
 mod smoke;
 mod upgrade;
 
-pub use context::Options;
-pub use dispatch::{Action, act};
+pub use context::ActionOptions;
+pub use dispatch::{KinderAction, run_action};
 pub use error::{ActionError, CommandFailure, Refusal, SmokeFailure};
 
 use context::ActionContext;

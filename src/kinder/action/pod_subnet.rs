@@ -13,7 +13,7 @@ pub(super) async fn assign_pod_ranges(context: &ActionContext) -> Result<()> {
     }
 
     // the pods of an initialized cluster keep their addresses
-    if has_ranges(cluster, &ranges).await? || !cluster.with_api_server().await?.is_empty() {
+    if has_ranges(cluster, &ranges).await? || !cluster.nodes_with_api_server().await?.is_empty() {
         return Ok(());
     }
     if let Some(node) = cluster.absent.first() {

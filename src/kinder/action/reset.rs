@@ -2,14 +2,14 @@
 
 use super::{ActionContext, Result};
 use crate::step::{Reset, RunStep, TaskContext};
-use crate::workflow::{Pick, Selector};
+use crate::workflow::{Selector, SelectorTerm};
 
 /// Runs `kubeadm reset`, and removes each node from the cluster.
 pub(super) async fn reset_nodes(context: &ActionContext) -> Result<()> {
     let names = context
         .selected_nodes()?
         .iter()
-        .map(|node| Pick::Name(node.name.clone()))
+        .map(|node| SelectorTerm::Name(node.name.clone()))
         .collect();
     let reset = Reset {
         nodes: Selector(names),

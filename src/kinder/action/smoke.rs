@@ -4,9 +4,9 @@
 use std::time::Duration;
 
 use super::{ActionContext, Result, SmokeFailure};
-use crate::cluster::deployment::{APPLY, REMOVE};
+use crate::cluster::deployment::{APPLY_SCRIPT, REMOVE_SCRIPT};
 use crate::cluster::node::{Node, path};
-use crate::sys::wait::{Attempt, Patience, wait};
+use crate::sys::wait::{Attempt, WaitOptions, wait};
 
 const SCRIPT_TIMEOUT: Duration = Duration::from_secs(30);
 /// kube-proxy applies the rules of a new Service within seconds.
@@ -34,12 +34,12 @@ pub(super) async fn run_smoke_test(context: &ActionContext) -> Result<()> {
         context,
         node: &node,
     };
-    test.run_app_script(REMOVE).await?;
+    test.run_app_script(REMOVE_SCRIPT).await?;
 
     let test_result = test.deploy_and_check().await;
     // not through the context, so that it also runs after a signal
     let removal_result = node
-        .script(REMOVE, &[path::ADMIN_CONF, APP_NAME], SCRIPT_TIMEOUT)
+        .run_script(REMOVE_SCRIPT, &[path::ADMIN_CONF, APP_NAME], SCRIPT_TIMEOUT)
         .await;
     test_result?;
     removal_result?;
@@ -99,7 +99,7 @@ impl SmokeTest<'_> {
             "{}: a pod and a service {APP_NAME}",
             self.node.name
         ));
-        self.run_app_script(APPLY).await?;
+        self.run_app_script(APPLY_SCRIPT).await?;
         self.run_kubectl(&["rollout", "status", &timeout_flag, "deployment/smoke-test"])
             .await?;
         Ok(())
@@ -108,14 +108,14 @@ impl SmokeTest<'_> {
     async fn check_service_on(&self, node: &Node, port: &str) -> Result<()> {
         let url = format!("http://{}:{port}/health", node.address);
         let curl = ["curl", "-fsS", "--max-time", "5", &url];
-        let wait_options = Patience {
+        let wait_options = WaitOptions {
             limit: SERVICE_TIMEOUT,
             ..self.context.wait_options()
         };
 
         let subject = format!("{} serves {url}", node.name);
         wait(subject, &wait_options, || async {
-            match node.run_quietly(&curl, SCRIPT_TIMEOUT).await {
+            match node.run(&curl, SCRIPT_TIMEOUT).await {
                 Ok(body) if body.trim() == "OK" => Attempt::Done(()),
                 Ok(body) => Attempt::NotYet(format!("it answered {body:?}")),
                 Err(error) => Attempt::NotYet(error.to_string()),

@@ -2,11 +2,17 @@
 
 use super::{ActionContext, Refusal, Result};
 use crate::cluster::node::{Node, path};
-use crate::step::Upgrading;
+use crate::step::UpgradeProcedure;
 
 /// Upgrades from the running version to the one in the nodes' upgrade folder.
 pub(super) async fn upgrade_nodes(context: &ActionContext) -> Result<()> {
-    let version = parse_version(context.options.upgrade.as_deref().unwrap_or_default())?;
+    let version = parse_version(
+        context
+            .options
+            .upgrade_version
+            .as_deref()
+            .unwrap_or_default(),
+    )?;
     let nodes = context.selected_nodes()?;
     // before any node is changed
     for node in &nodes {
@@ -14,13 +20,13 @@ pub(super) async fn upgrade_nodes(context: &ActionContext) -> Result<()> {
     }
 
     context.copy_patches(&nodes).await?;
-    let procedure = Upgrading {
-        world: &context.world,
+    let procedure = UpgradeProcedure {
+        context: &context.world,
         cluster: &context.cluster,
         version: &version,
-        etcd: None,
+        expected_etcd_tag: None,
         drain: false,
-        limit: context.options.wait,
+        effect_timeout: context.options.wait,
         stop: &context.stop,
     };
     procedure.run(&nodes).await?;
@@ -44,8 +50,8 @@ fn parse_version(text: &str) -> Result<String, Refusal> {
 }
 
 async fn check_upgrade_folder(node: &Node, version: &str) -> Result<()> {
-    let file = format!("{}/version", path::UPGRADE);
-    let Some(content) = node.read_if_there(&file).await? else {
+    let file = format!("{}/version", path::UPGRADE_DIR);
+    let Some(content) = node.read_file_if_exists(&file).await? else {
         let refusal = Refusal::NoUpgradeFiles {
             node: node.name.clone(),
             file,

@@ -7,8 +7,11 @@ use thiserror::Error;
 
 use super::duration::{DurationError, parse_nanoseconds};
 use super::tree::scalar_text;
-use crate::workflow::expand::Raw;
-use crate::workflow::file::{Entry, Node, Place, Plain, Problem, Style, Value, plain, suggestion};
+use crate::workflow::expand::RawText;
+use crate::workflow::file::{
+    MapEntry, PlainScalar, Position, Problem, ScalarStyle, YamlNode, YamlValue,
+    classify_plain_scalar, closest_name,
+};
 
 const DEFAULT_TASK_TIMEOUT: Duration = Duration::from_mins(5);
 const TIMEOUT_HELP: &str =
@@ -33,8 +36,8 @@ const KEYS_REFUSED_WITH_IMPORT: [&str; 6] =
 
 pub(super) struct KinderFile {
     pub(super) summary: String,
-    pub(super) vars: BTreeMap<String, Raw>,
-    pub(super) env: BTreeMap<String, Raw>,
+    pub(super) vars: BTreeMap<String, RawText>,
+    pub(super) env: BTreeMap<String, RawText>,
     pub(super) tasks: Vec<KinderTask>,
     pub(super) warnings: Vec<String>,
 }
@@ -42,13 +45,13 @@ pub(super) struct KinderFile {
 /// One task as it is written. A missing key is an empty text without a place.
 #[derive(Clone, Debug)]
 pub(super) struct KinderTask {
-    pub(super) place: Place,
-    pub(super) name: Raw,
+    pub(super) place: Position,
+    pub(super) name: RawText,
     pub(super) description: String,
     pub(super) dir: String,
-    pub(super) cmd: Raw,
-    pub(super) args: Vec<Raw>,
-    pub(super) import: Raw,
+    pub(super) cmd: RawText,
+    pub(super) args: Vec<RawText>,
+    pub(super) import: RawText,
     pub(super) force: bool,
     pub(super) ignore_error: bool,
     pub(super) timeout: Duration,
@@ -61,7 +64,7 @@ impl KinderTask {
 }
 
 /// What is wrong goes to `problems`, and is replaced by a default.
-pub(super) fn decode_file(root: &Node, problems: &mut Vec<Problem>) -> KinderFile {
+pub(super) fn decode_file(root: &YamlNode, problems: &mut Vec<Problem>) -> KinderFile {
     let mut decoder = Decoder { problems };
     let fields = decoder.decode_fields(root, &FILE_KEYS);
     decoder.check_version(root, fields.get("version"));
@@ -77,7 +80,7 @@ pub(super) fn decode_file(root: &Node, problems: &mut Vec<Problem>) -> KinderFil
 }
 
 /// The timeout that this value gives a task; the default if it is not valid.
-pub(in crate::kinder) fn task_timeout(node: &Node) -> Duration {
+pub(in crate::kinder) fn task_timeout(node: &YamlNode) -> Duration {
     let mut decoder = Decoder {
         problems: &mut Vec::new(),
     };
@@ -86,11 +89,11 @@ pub(in crate::kinder) fn task_timeout(node: &Node) -> Duration {
 
 /// The entries of a map, by the spelling of their keys in [`FILE_KEYS`] or [`TASK_KEYS`].
 struct Fields<'a> {
-    entries: BTreeMap<&'static str, &'a Entry>,
+    entries: BTreeMap<&'static str, &'a MapEntry>,
 }
 
 impl<'a> Fields<'a> {
-    fn get(&self, key: &str) -> Option<&'a Node> {
+    fn get(&self, key: &str) -> Option<&'a YamlNode> {
         self.entries.get(key).map(|entry| &entry.node)
     }
 }
@@ -101,17 +104,18 @@ struct Decoder<'a> {
 }
 
 impl Decoder<'_> {
-    fn report(&mut self, place: Place, message: impl Into<String>, help: &str) {
-        self.problems.push(Problem::at(place, message).help(help));
+    fn report(&mut self, place: Position, message: impl Into<String>, help: &str) {
+        self.problems
+            .push(Problem::at(place, message).with_help(help));
     }
 
-    fn decode_fields<'n>(&mut self, map: &'n Node, keys: &[&'static str]) -> Fields<'n> {
-        if !matches!(map.value, Value::Map(_)) && !is_null(map) {
+    fn decode_fields<'n>(&mut self, map: &'n YamlNode, keys: &[&'static str]) -> Fields<'n> {
+        if !matches!(map.value, YamlValue::Map(_)) && !is_null(map) {
             let expected = format!("a map of {}", keys.join(", "));
             self.problems.push(wrong_type(map, &expected));
         }
 
-        let mut entries: BTreeMap<&'static str, &Entry> = BTreeMap::new();
+        let mut entries: BTreeMap<&'static str, &MapEntry> = BTreeMap::new();
         for entry in map.entries() {
             // as Go's decoder does
             let Some(key) = keys.iter().find(|key| key.eq_ignore_ascii_case(&entry.key)) else {
@@ -124,7 +128,7 @@ impl Decoder<'_> {
                     "the key `{key}` already exists, as `{}`: case is ignored",
                     first.key
                 );
-                self.report(entry.at, message, "remove one of them");
+                self.report(entry.key_position, message, "remove one of them");
             } else {
                 entries.insert(key, entry);
             }
@@ -132,18 +136,22 @@ impl Decoder<'_> {
         Fields { entries }
     }
 
-    fn report_unknown_key(&mut self, entry: &Entry, keys: &[&'static str]) {
-        let help = match suggestion(&entry.key, keys.iter().copied()) {
+    fn report_unknown_key(&mut self, entry: &MapEntry, keys: &[&'static str]) {
+        let help = match closest_name(&entry.key, keys.iter().copied()) {
             Some(similar) => format!("did you mean `{similar}`?"),
             None => format!("keys here are: {}", keys.join(", ")),
         };
-        self.report(entry.at, format!("unknown key `{}`", entry.key), &help);
+        self.report(
+            entry.key_position,
+            format!("unknown key `{}`", entry.key),
+            &help,
+        );
     }
 
-    fn check_version(&mut self, root: &Node, version: Option<&Node>) {
+    fn check_version(&mut self, root: &YamlNode, version: Option<&YamlNode>) {
         let Some(version) = version else {
             self.report(
-                root.place,
+                root.position,
                 "the key `version` is missing",
                 "write `version: 1`",
             );
@@ -156,17 +164,17 @@ impl Decoder<'_> {
         match quoted_text(version) {
             Some(text) => {
                 let message = format!("this is the text {text:?}, expected the number 1");
-                self.report(version.place, message, "remove the quotes");
+                self.report(version.position, message, "remove the quotes");
             }
             None => self.problems.push(wrong_type(version, "the number 1")),
         }
     }
 
-    fn decode_tasks(&mut self, root: &Node, list: Option<&Node>) -> Vec<KinderTask> {
+    fn decode_tasks(&mut self, root: &YamlNode, list: Option<&YamlNode>) -> Vec<KinderTask> {
         let problems_before = self.problems.len();
         let tasks = self.decode_list(list);
         if tasks.is_empty() && self.problems.len() == problems_before {
-            let place = list.unwrap_or(root).place;
+            let place = list.unwrap_or(root).position;
             self.problems.push(Problem::at(
                 place,
                 "the workflow has no tasks; add at least one",
@@ -180,12 +188,12 @@ impl Decoder<'_> {
     }
 
     /// `None` if the node is no map.
-    fn decode_task(&mut self, node: &Node) -> Option<KinderTask> {
+    fn decode_task(&mut self, node: &YamlNode) -> Option<KinderTask> {
         let problems_before = self.problems.len();
         let fields = self.decode_fields(node, &TASK_KEYS);
         let args = self.decode_text_list(fields.get("args"));
         let task = KinderTask {
-            place: node.place,
+            place: node.position,
             name: self.decode_text(fields.get("name")),
             description: self.decode_text(fields.get("description")).text,
             dir: self.decode_text(fields.get("dir")).text,
@@ -203,13 +211,13 @@ impl Decoder<'_> {
             self.check_keys_of_import(&fields);
         } else if task.cmd.text.is_empty() && !has_problems {
             self.report(
-                task.cmd.place.unwrap_or(node.place),
+                task.cmd.position.unwrap_or(node.position),
                 "this task has neither `cmd` nor `import`",
                 "say which program it runs, or which file's tasks take its place",
             );
         }
 
-        matches!(node.value, Value::Map(_)).then_some(task)
+        matches!(node.value, YamlValue::Map(_)).then_some(task)
     }
 
     fn check_keys_of_import(&mut self, fields: &Fields<'_>) {
@@ -219,7 +227,7 @@ impl Decoder<'_> {
             {
                 let message = format!("a task with `import` cannot have `{key}`");
                 self.report(
-                    entry.at,
+                    entry.key_position,
                     message,
                     "set it in the tasks of the imported file",
                 );
@@ -228,29 +236,29 @@ impl Decoder<'_> {
     }
 
     /// Numbers, booleans and null are converted.
-    fn decode_text(&mut self, node: Option<&Node>) -> Raw {
+    fn decode_text(&mut self, node: Option<&YamlNode>) -> RawText {
         let Some(node) = node else {
-            return Raw::default();
+            return RawText::default();
         };
 
         let text = match &node.value {
-            Value::Scalar(scalar) => scalar_text(scalar),
-            Value::List(_) | Value::Map(_) => {
+            YamlValue::Scalar(scalar) => scalar_text(scalar),
+            YamlValue::List(_) | YamlValue::Map(_) => {
                 self.problems.push(wrong_type(node, "a text"));
                 String::new()
             }
         };
-        Raw {
+        RawText {
             text,
-            place: Some(node.place),
+            position: Some(node.position),
         }
     }
 
-    fn decode_text_map(&mut self, node: Option<&Node>) -> BTreeMap<String, Raw> {
+    fn decode_text_map(&mut self, node: Option<&YamlNode>) -> BTreeMap<String, RawText> {
         let Some(node) = node else {
             return BTreeMap::new();
         };
-        if !matches!(node.value, Value::Map(_)) && !is_null(node) {
+        if !matches!(node.value, YamlValue::Map(_)) && !is_null(node) {
             self.problems.push(wrong_type(node, "a map of texts"));
         }
 
@@ -260,18 +268,18 @@ impl Decoder<'_> {
             .collect()
     }
 
-    fn decode_text_list(&mut self, node: Option<&Node>) -> Vec<Raw> {
+    fn decode_text_list(&mut self, node: Option<&YamlNode>) -> Vec<RawText> {
         self.decode_list(node)
             .iter()
             .map(|item| self.decode_text(Some(item)))
             .collect()
     }
 
-    fn decode_list<'n>(&mut self, node: Option<&'n Node>) -> &'n [Node] {
+    fn decode_list<'n>(&mut self, node: Option<&'n YamlNode>) -> &'n [YamlNode] {
         let Some(node) = node else { return &[] };
 
         match &node.value {
-            Value::List(items) => items,
+            YamlValue::List(items) => items,
             _ if is_null(node) => &[],
             _ => {
                 self.problems.push(wrong_type(node, "a list"));
@@ -280,16 +288,16 @@ impl Decoder<'_> {
         }
     }
 
-    fn decode_bool(&mut self, node: Option<&Node>) -> bool {
+    fn decode_bool(&mut self, node: Option<&YamlNode>) -> bool {
         let Some(node) = node else { return false };
 
         match typed_value(node) {
-            Plain::Bool(value) => value,
-            Plain::Null => false,
+            PlainScalar::Bool(value) => value,
+            PlainScalar::Null => false,
             _ => {
                 let mut problem = wrong_type(node, "true or false");
                 if quoted_text(node).is_some() {
-                    problem = problem.help("remove the quotes");
+                    problem = problem.with_help("remove the quotes");
                 }
                 self.problems.push(problem);
                 false
@@ -297,19 +305,19 @@ impl Decoder<'_> {
         }
     }
 
-    fn decode_timeout(&mut self, node: Option<&Node>) -> Duration {
+    fn decode_timeout(&mut self, node: Option<&YamlNode>) -> Duration {
         let Some(node) = node else {
             return DEFAULT_TASK_TIMEOUT;
         };
 
         let problem = match &node.value {
-            Value::Scalar(scalar) => match parse_timeout(node, &scalar.text) {
+            YamlValue::Scalar(scalar) => match parse_timeout(node, &scalar.text) {
                 Ok(timeout) => return timeout,
-                Err(error) => Problem::at(node.place, error.to_string()),
+                Err(error) => Problem::at(node.position, error.to_string()),
             },
-            Value::List(_) | Value::Map(_) => wrong_type(node, "a duration"),
+            YamlValue::List(_) | YamlValue::Map(_) => wrong_type(node, "a duration"),
         };
-        self.problems.push(problem.help(TIMEOUT_HELP));
+        self.problems.push(problem.with_help(TIMEOUT_HELP));
         DEFAULT_TASK_TIMEOUT
     }
 }
@@ -325,16 +333,18 @@ enum TimeoutError {
 }
 
 /// 0 means the default.
-fn parse_timeout(node: &Node, text: &str) -> Result<Duration, TimeoutError> {
+fn parse_timeout(node: &YamlNode, text: &str) -> Result<Duration, TimeoutError> {
     let nanoseconds = match typed_value(node) {
-        Plain::Null => 0,
-        Plain::Int(number) => {
+        PlainScalar::Null => 0,
+        PlainScalar::Int(number) => {
             i64::try_from(number).map_err(|_| TimeoutError::OutOfRange(number))?
         }
         #[expect(clippy::cast_possible_truncation, reason = "Go does the same")]
-        Plain::Float(number) if number.is_finite() => number as i64,
-        Plain::Float(_) | Plain::Bool(_) => return Err(DurationError::invalid(text).into()),
-        Plain::Text => parse_nanoseconds(text)?,
+        PlainScalar::Float(number) if number.is_finite() => number as i64,
+        PlainScalar::Float(_) | PlainScalar::Bool(_) => {
+            return Err(DurationError::invalid(text).into());
+        }
+        PlainScalar::Text => parse_nanoseconds(text)?,
     };
 
     match u64::try_from(nanoseconds) {
@@ -347,50 +357,55 @@ fn parse_timeout(node: &Node, text: &str) -> Result<Duration, TimeoutError> {
 }
 
 /// The value of an unquoted scalar; everything else counts as text.
-fn typed_value(node: &Node) -> Plain {
+fn typed_value(node: &YamlNode) -> PlainScalar {
     match &node.value {
-        Value::Scalar(scalar) if scalar.style == Style::Plain => plain(&scalar.text),
-        _ => Plain::Text,
+        YamlValue::Scalar(scalar) if scalar.style == ScalarStyle::Plain => {
+            classify_plain_scalar(&scalar.text)
+        }
+        _ => PlainScalar::Text,
     }
 }
 
-fn quoted_text(node: &Node) -> Option<&str> {
+fn quoted_text(node: &YamlNode) -> Option<&str> {
     match &node.value {
-        Value::Scalar(scalar) if scalar.style != Style::Plain => Some(&scalar.text),
+        YamlValue::Scalar(scalar) if scalar.style != ScalarStyle::Plain => Some(&scalar.text),
         _ => None,
     }
 }
 
-pub(super) fn is_number_one(node: &Node) -> bool {
-    [Plain::Int(1), Plain::Float(1.0)].contains(&typed_value(node))
+pub(super) fn is_number_one(node: &YamlNode) -> bool {
+    [PlainScalar::Int(1), PlainScalar::Float(1.0)].contains(&typed_value(node))
 }
 
-fn is_null(node: &Node) -> bool {
-    typed_value(node) == Plain::Null
+fn is_null(node: &YamlNode) -> bool {
+    typed_value(node) == PlainScalar::Null
 }
 
-fn is_go_zero_value(node: &Node) -> bool {
+fn is_go_zero_value(node: &YamlNode) -> bool {
     match &node.value {
-        Value::Map(_) => false,
-        Value::List(items) => items.is_empty(),
-        Value::Scalar(scalar) => {
+        YamlValue::Map(_) => false,
+        YamlValue::List(items) => items.is_empty(),
+        YamlValue::Scalar(scalar) => {
             scalar.text.is_empty()
                 || matches!(
                     typed_value(node),
-                    Plain::Null | Plain::Bool(false) | Plain::Int(0)
+                    PlainScalar::Null | PlainScalar::Bool(false) | PlainScalar::Int(0)
                 )
         }
     }
 }
 
-fn wrong_type(node: &Node, expected: &str) -> Problem {
+fn wrong_type(node: &YamlNode, expected: &str) -> Problem {
     let actual = match &node.value {
-        Value::Map(_) => "a map".into(),
-        Value::List(_) => "a list".into(),
+        YamlValue::Map(_) => "a map".into(),
+        YamlValue::List(_) => "a list".into(),
         _ if is_null(node) => "nothing".into(),
-        Value::Scalar(scalar) => format!("{:?}", truncate_for_message(&scalar.text)),
+        YamlValue::Scalar(scalar) => format!("{:?}", truncate_for_message(&scalar.text)),
     };
-    Problem::at(node.place, format!("this is {actual}, expected {expected}"))
+    Problem::at(
+        node.position,
+        format!("this is {actual}, expected {expected}"),
+    )
 }
 
 fn truncate_for_message(text: &str) -> String {

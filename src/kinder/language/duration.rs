@@ -33,8 +33,7 @@ impl DurationError {
 }
 
 /// Returns nanoseconds, or why the text is not a duration.
-// RENAME: parse_go_duration
-pub fn go_duration(text: &str) -> Result<i64, String> {
+pub fn parse_go_duration(text: &str) -> Result<i64, String> {
     parse_nanoseconds(text).map_err(|error| error.to_string())
 }
 

@@ -6,12 +6,12 @@ use std::path::{Path, PathBuf};
 use super::decode::{KinderFile, KinderTask, decode_file};
 use super::merge::resolve_merge_keys;
 use super::traps::changed_value_warnings;
-use crate::workflow::expand::Raw;
-use crate::workflow::file::{Dialect, Node, Problem, Sources};
+use crate::workflow::expand::RawText;
+use crate::workflow::file::{Dialect, Problem, Sources, YamlNode};
 
 /// The file, with each task that imports replaced by the imported tasks.
 pub(super) fn decode_with_imports(
-    root: Node,
+    root: YamlNode,
     path: &Path,
     sources: &mut Sources,
     problems: &mut Vec<Problem>,
@@ -32,7 +32,7 @@ struct Importer<'a> {
 }
 
 impl Importer<'_> {
-    fn decode(&mut self, mut root: Node, path: &Path) -> KinderFile {
+    fn decode(&mut self, mut root: YamlNode, path: &Path) -> KinderFile {
         resolve_merge_keys(&mut root, self.problems);
         let mut file = decode_file(&root, self.problems);
         file.warnings = changed_value_warnings(&root, self.sources);
@@ -56,7 +56,7 @@ impl Importer<'_> {
 
     /// `None` if the file cannot be read, which is reported as a problem.
     fn import(&mut self, task: &KinderTask, importing_file: &Path) -> Option<KinderFile> {
-        let place = task.import.place.unwrap_or(task.place);
+        let place = task.import.position.unwrap_or(task.place);
         let (path, root) = self.sources.import(
             &task.import.text,
             place,
@@ -69,7 +69,7 @@ impl Importer<'_> {
     }
 }
 
-fn add_missing(values: &mut BTreeMap<String, Raw>, imported: BTreeMap<String, Raw>) {
+fn add_missing(values: &mut BTreeMap<String, RawText>, imported: BTreeMap<String, RawText>) {
     for (name, value) in imported {
         values.entry(name).or_insert(value);
     }

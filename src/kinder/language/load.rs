@@ -9,11 +9,13 @@ use super::imports::decode_with_imports;
 use super::tree::find_value;
 use crate::cluster::Topology;
 use crate::invariant::Invariants;
-use crate::plan::{self, Artifacts, Language, Loaded, Plan, Request, Step, Task};
+use crate::plan::{self, ArtifactsLocation, Language, Plan, PlanOptions, PlannedFile, Step, Task};
 use crate::step::Cmd;
-use crate::workflow::expand::{Raw, Unknown, Values, resolve, write_out};
-use crate::workflow::file::{Node, Problem, Problems, Sources, Value, yaml11_key};
-use crate::workflow::{ClusterSpec, Load, Span};
+use crate::workflow::expand::{
+    RawText, TemplateValues, UnknownNames, render_template, resolve_values,
+};
+use crate::workflow::file::{Problem, Problems, Sources, YamlNode, YamlValue, yaml11_key};
+use crate::workflow::{ClusterSpec, DurationSpec, Load};
 
 /// A timeout below this was surely meant to have a unit.
 const MIN_PLAUSIBLE_TIMEOUT: Duration = Duration::from_millis(1);
@@ -21,54 +23,57 @@ const MIN_PLAUSIBLE_TIMEOUT: Duration = Duration::from_millis(1);
 const ARTIFACTS_VARIABLE: &str = "ARTIFACTS";
 
 const VERSION_1: plan::OtherLanguage = plan::OtherLanguage {
-    is_in: is_version_1,
-    plans: load_version_1,
+    recognizes: is_version_1,
+    plan_tree: load_version_1,
 };
 
 /// The plans of a file's cases, in joinder's language or in kinder's.
 ///
 /// # Errors
 /// All errors in the file, in any of its cases.
-// RENAME: plan_workflow_file
-pub fn plans(path: &Path, request: &Request) -> Result<Loaded, Problems> {
-    plan::plans(path, request, VERSION_1)
+pub fn plan_workflow_file(path: &Path, request: &PlanOptions) -> Result<PlannedFile, Problems> {
+    plan::plan_file(path, request, VERSION_1)
 }
 
 /// The plans of a text, as if it were in the file `path`.
-// RENAME: plan_workflow_text
-pub fn plans_of_text(path: &Path, text: &str, request: &Request) -> Result<Loaded, Problems> {
-    plan::plans_of_text(path, text, request, Some(VERSION_1))
+pub fn plan_workflow_text(
+    path: &Path,
+    text: &str,
+    request: &PlanOptions,
+) -> Result<PlannedFile, Problems> {
+    plan::plan_text(path, text, request, Some(VERSION_1))
 }
 
 /// A 1 in quotes counts too, so that the decoder can explain that mistake.
-fn is_version_1(root: &Node) -> bool {
+fn is_version_1(root: &YamlNode) -> bool {
     let Some(version) = find_value(root, "version") else {
         return false;
     };
-    is_number_one(version) || matches!(&version.value, Value::Scalar(scalar) if scalar.text == "1")
+    is_number_one(version)
+        || matches!(&version.value, YamlValue::Scalar(scalar) if scalar.text == "1")
 }
 
 /// Errors in the file and in its imports go to `problems`.
 fn load_version_1(
     path: &Path,
-    root: Node,
-    request: &Request,
+    root: YamlNode,
+    request: &PlanOptions,
     sources: &mut Sources,
     problems: &mut Vec<Problem>,
-) -> Loaded {
+) -> PlannedFile {
     let mut file = decode_with_imports(root, path, sources, problems);
     for (name, value) in &request.vars {
         if let Some(var) = file.vars.get_mut(name) {
-            *var = Raw {
+            *var = RawText {
                 text: value.clone(),
-                place: None,
+                position: None,
             };
         }
     }
 
-    let mut loaded = Loaded {
+    let mut loaded = PlannedFile {
         vars: file.vars.keys().cloned().collect(),
-        ..Loaded::default()
+        ..PlannedFile::default()
     };
     let plan = plan_file(path, file, request, sources, problems);
     // version 1 has no matrix, so `--case` selects nothing
@@ -83,13 +88,13 @@ fn load_version_1(
 fn plan_file(
     path: &Path,
     file: KinderFile,
-    request: &Request,
+    request: &PlanOptions,
     sources: &Sources,
     problems: &mut Vec<Problem>,
 ) -> Option<Plan> {
     let first_new_problem = problems.len();
-    let rules = (request.labels.clone(), Unknown::WhereAsked);
-    let mut values = resolve(
+    let rules = (request.labels.clone(), UnknownNames::RejectIfEvaluated);
+    let mut values = resolve_values(
         &file.vars,
         &file.env,
         &request.env,
@@ -121,7 +126,8 @@ fn plan_file(
         explain_changed_key(problem, &file.vars);
     }
 
-    let mut topology = Topology::of(&ClusterSpec::default(), request.name.as_deref()).ok()?;
+    let mut topology =
+        Topology::from_spec(&ClusterSpec::default(), request.cluster_name.as_deref()).ok()?;
     topology.warnings.extend(file.warnings);
     topology
         .warnings
@@ -145,10 +151,10 @@ fn plan_file(
     })
 }
 
-fn artifacts_folder(requested: &Artifacts, values: &Values) -> PathBuf {
+fn artifacts_folder(requested: &ArtifactsLocation, values: &TemplateValues) -> PathBuf {
     let fallback = match requested {
-        Artifacts::Here(dir) => return dir.clone(),
-        Artifacts::Else(dir) => dir,
+        ArtifactsLocation::Fixed(dir) => return dir.clone(),
+        ArtifactsLocation::Fallback(dir) => dir,
     };
 
     match values.env.get(ARTIFACTS_VARIABLE) {
@@ -158,7 +164,7 @@ fn artifacts_folder(requested: &Artifacts, values: &Values) -> PathBuf {
 }
 
 /// What the file adds to the environment that its tasks inherit.
-fn task_environment(file: &KinderFile, values: &Values) -> Vec<(String, String)> {
+fn task_environment(file: &KinderFile, values: &TemplateValues) -> Vec<(String, String)> {
     values
         .env
         .clone()
@@ -168,7 +174,7 @@ fn task_environment(file: &KinderFile, values: &Values) -> Vec<(String, String)>
 }
 
 struct TaskPlanner<'a> {
-    values: &'a Values,
+    values: &'a TemplateValues,
     sources: &'a Sources,
     problems: &'a mut Vec<Problem>,
 }
@@ -186,7 +192,7 @@ impl TaskPlanner<'_> {
         Task {
             index,
             description: task.description,
-            timeout: Span(task.timeout),
+            timeout: DurationSpec(task.timeout),
             force: task.force,
             ignore_error: task.ignore_error,
             ..Task::new(&name, Step::Cmd(command))
@@ -201,7 +207,7 @@ impl TaskPlanner<'_> {
         let has_problems = self.problems.len() > problems_before;
         if program.is_empty() && !task.cmd.text.is_empty() && !has_problems {
             self.problems.push(Problem::at(
-                task.cmd.place.unwrap_or(task.place),
+                task.cmd.position.unwrap_or(task.place),
                 "`cmd` is empty after its templates are expanded",
             ));
         }
@@ -214,12 +220,12 @@ impl TaskPlanner<'_> {
     }
 
     /// Empty if the template is missing or has problems.
-    fn expand(&mut self, template: &Raw) -> String {
-        let Some(place) = template.place else {
+    fn expand(&mut self, template: &RawText) -> String {
+        let Some(place) = template.position else {
             return String::new();
         };
 
-        match write_out(&template.text, place, self.values, self.sources) {
+        match render_template(&template.text, place, self.values, self.sources) {
             Ok(text) => text,
             Err(problems) => {
                 self.problems.extend(problems);
@@ -230,7 +236,7 @@ impl TaskPlanner<'_> {
 }
 
 fn short_timeout_warning(task: &Task) -> Option<String> {
-    let Span(timeout) = task.timeout;
+    let DurationSpec(timeout) = task.timeout;
     if timeout >= MIN_PLAUSIBLE_TIMEOUT {
         return None;
     }
@@ -243,7 +249,7 @@ fn short_timeout_warning(task: &Task) -> Option<String> {
 }
 
 /// Explains why a var is missing if YAML 1.1 reads its key as another value.
-fn explain_changed_key(problem: &mut Problem, vars: &BTreeMap<String, Raw>) {
+fn explain_changed_key(problem: &mut Problem, vars: &BTreeMap<String, RawText>) {
     if let Some(name) = missing_var(problem)
         && let Some(key) = yaml11_key(name)
         && key != name
@@ -257,7 +263,7 @@ fn explain_changed_key(problem: &mut Problem, vars: &BTreeMap<String, Raw>) {
 
 fn missing_var(problem: &Problem) -> Option<&str> {
     problem
-        .what
+        .message
         .strip_prefix("there is no var `")?
         .strip_suffix('`')
 }

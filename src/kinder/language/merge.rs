@@ -1,19 +1,19 @@
 //! Merge keys, `<<: *name`, of YAML 1.1: they add the entries of another map, except for keys that the map has itself.
 
-use crate::workflow::file::{Entry, Node, Problem, Value};
+use crate::workflow::file::{MapEntry, Problem, YamlNode, YamlValue};
 
 const MERGE_KEY: &str = "<<";
 
 /// Replaces merge keys by the entries that they refer to, everywhere in a tree.
-pub(super) fn resolve_merge_keys(node: &mut Node, problems: &mut Vec<Problem>) {
+pub(super) fn resolve_merge_keys(node: &mut YamlNode, problems: &mut Vec<Problem>) {
     match &mut node.value {
-        Value::Scalar(_) => {}
-        Value::List(items) => {
+        YamlValue::Scalar(_) => {}
+        YamlValue::List(items) => {
             for item in items {
                 resolve_merge_keys(item, problems);
             }
         }
-        Value::Map(entries) => {
+        YamlValue::Map(entries) => {
             for entry in entries.iter_mut() {
                 resolve_merge_keys(&mut entry.node, problems);
             }
@@ -26,16 +26,16 @@ pub(super) fn resolve_merge_keys(node: &mut Node, problems: &mut Vec<Problem>) {
 }
 
 /// `source` is a map, or a list of maps of which the first one with a key wins.
-fn merge_into(entries: &mut Vec<Entry>, source: Node, problems: &mut Vec<Problem>) {
+fn merge_into(entries: &mut Vec<MapEntry>, source: YamlNode, problems: &mut Vec<Problem>) {
     let maps = match source.value {
-        Value::List(maps) => maps,
+        YamlValue::List(maps) => maps,
         _ => vec![source],
     };
 
     for map in maps {
-        let Value::Map(new_entries) = map.value else {
+        let YamlValue::Map(new_entries) = map.value else {
             problems.push(Problem::at(
-                map.place,
+                map.position,
                 "only a map can be merged into a map",
             ));
             continue;

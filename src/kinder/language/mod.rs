@@ -10,5 +10,5 @@ mod traps;
 pub(super) mod tree;
 
 pub(super) use decode::task_timeout;
-pub use duration::go_duration;
-pub use load::{plans, plans_of_text};
+pub use duration::parse_go_duration;
+pub use load::{plan_workflow_file, plan_workflow_text};

@@ -1,13 +1,13 @@
 //! Warns of values that kinder's YAML 1.1 reads as something else than what is written.
 
 use super::tree::{find_value, list_items};
-use crate::workflow::file::{Node, Sources, Style, Value, yaml11_text};
+use crate::workflow::file::{ScalarStyle, Sources, YamlNode, YamlValue, yaml11_text};
 
 /// For one file; more would hide what else joinder prints.
 const MAX_WARNINGS: usize = 10;
 
 /// A warning for each value in `vars`, `env` and `args` whose text changes, such as `1.30`, which becomes `1.3`.
-pub(super) fn changed_value_warnings(root: &Node, sources: &Sources) -> Vec<String> {
+pub(super) fn changed_value_warnings(root: &YamlNode, sources: &Sources) -> Vec<String> {
     let mut values = Vec::new();
     for key in ["vars", "env"] {
         if let Some(map) = find_value(root, key) {
@@ -25,11 +25,11 @@ pub(super) fn changed_value_warnings(root: &Node, sources: &Sources) -> Vec<Stri
         .collect()
 }
 
-fn warning_if_changed(node: &Node, sources: &Sources) -> Option<String> {
-    let Value::Scalar(written) = &node.value else {
+fn warning_if_changed(node: &YamlNode, sources: &Sources) -> Option<String> {
+    let YamlValue::Scalar(written) = &node.value else {
         return None;
     };
-    if written.style != Style::Plain || written.is_null() {
+    if written.style != ScalarStyle::Plain || written.is_null() {
         return None;
     }
 
@@ -39,7 +39,7 @@ fn warning_if_changed(node: &Node, sources: &Sources) -> Option<String> {
     }
     Some(format!(
         "{}: {} is read as {read_as}, as kinder does; put it into quotes to keep it",
-        sources.line_of(node.place),
+        sources.format_line(node.position),
         written.text
     ))
 }

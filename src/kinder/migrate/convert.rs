@@ -7,10 +7,10 @@ use super::files::{self, SourceFile};
 use super::layout::Layout;
 use super::steps::{self, Steps};
 use super::writer::write_workflow;
-use crate::kinder::language::plans_of_text;
-use crate::plan::{Artifacts, Language, Loaded, Request};
-use crate::workflow::file::read;
-use crate::workflow::{ARTIFACTS, Labels, Problems};
+use crate::kinder::language::plan_workflow_text;
+use crate::plan::{ArtifactsLocation, Language, PlanOptions, PlannedFile};
+use crate::workflow::file::read_workflow;
+use crate::workflow::{ARTIFACTS_PLACEHOLDER, Problems, ReleaseLabels};
 
 /// A workflow in version 2.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,18 +24,17 @@ pub struct Migration {
 ///
 /// # Errors
 /// What is wrong with the file, or with the text that was made of it.
-// RENAME: migrate_workflow
-pub fn migrate(path: &Path, request: &Request) -> Result<Option<Migration>, Problems> {
+pub fn migrate_workflow(path: &Path, request: &PlanOptions) -> Result<Option<Migration>, Problems> {
     // the text depends neither on what a label stands for, nor on where artifacts go
-    let labels = Labels::new(|_| Ok("v1.0.0".into()));
-    let request = Request {
+    let labels = ReleaseLabels::new(|_| Ok("v1.0.0".into()));
+    let request = PlanOptions {
         labels,
-        artifacts: Artifacts::Here(ARTIFACTS.into()),
+        artifacts: ArtifactsLocation::Fixed(ARTIFACTS_PLACEHOLDER.into()),
         ..request.clone()
     };
 
-    let text = read(path)?;
-    let planned = plans_of_text(path, &text, &request)?;
+    let text = read_workflow(path)?;
+    let planned = plan_workflow_text(path, &text, &request)?;
     let is_version_2 = planned
         .plans
         .iter()
@@ -60,7 +59,7 @@ pub fn migrate(path: &Path, request: &Request) -> Result<Option<Migration>, Prob
     };
     migration.notes.push(format!(
         "its lines could not stay, so all but the comments at its top are lost: {}",
-        problems.first()
+        problems.first_message()
     ));
     Ok(Some(migration))
 }
@@ -69,8 +68,8 @@ pub fn migrate(path: &Path, request: &Request) -> Result<Option<Migration>, Prob
 struct Original<'a> {
     path: &'a Path,
     file: SourceFile,
-    planned: Loaded,
-    request: Request,
+    planned: PlannedFile,
+    request: PlanOptions,
 }
 
 impl Original<'_> {
@@ -80,7 +79,7 @@ impl Original<'_> {
         let reason = match steps::convert_commands(&commands) {
             Ok(steps) => match self.write_checked(steps, layout) {
                 Ok(migration) => return Ok(migration),
-                Err(problems) => problems.first().replace('\n', " "),
+                Err(problems) => problems.first_message().replace('\n', " "),
             },
             Err(obstacle) => obstacle.to_string(),
         };

@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
-use crate::plan::{Loaded, Plan, Request, Step, Task, plans_of_text};
+use crate::plan::{Plan, PlanOptions, PlannedFile, Step, Task, plan_text};
 use crate::step::Cmd;
 use crate::workflow::file::Problem;
-use crate::workflow::{ARTIFACTS, Problems};
+use crate::workflow::{ARTIFACTS_PLACEHOLDER, Problems};
 
 /// The variable that names the artifacts folder.
 const ARTIFACTS_VARIABLE: &str = "ARTIFACTS";
@@ -15,13 +15,13 @@ const ARTIFACTS_VARIABLE: &str = "ARTIFACTS";
 /// # Errors
 /// What is wrong with the text, or the first difference.
 pub(super) fn check_same_meaning(
-    old: &Loaded,
+    old: &PlannedFile,
     text: &str,
     path: &Path,
-    request: &Request,
+    request: &PlanOptions,
 ) -> Result<(), Problems> {
     let name = format!("{} in version 2", path.display());
-    let new = plans_of_text(Path::new(&name), text, request, None)?;
+    let new = plan_text(Path::new(&name), text, request, None)?;
 
     let in_plans = old
         .plans
@@ -33,7 +33,7 @@ pub(super) fn check_same_meaning(
         None if old.vars != new.vars => "its vars".to_owned(),
         None => return Ok(()),
     };
-    Err(Problem::of(format!("{name}: {difference} would change")).into())
+    Err(Problem::without_position(format!("{name}: {difference} would change")).into())
 }
 
 /// Names the first thing that differs, for the user.
@@ -55,7 +55,7 @@ fn plan_difference(old: &Plan, new: &Plan) -> Option<String> {
         .env
         .iter()
         .find(|(name, _)| name == ARTIFACTS_VARIABLE)
-        .map_or(ARTIFACTS, |(_, folder)| folder);
+        .map_or(ARTIFACTS_PLACEHOLDER, |(_, folder)| folder);
     for (old, new) in old.tasks.iter().zip(&new.tasks) {
         if let Some(difference) = task_difference(old, new, artifacts) {
             return Some(format!("task {:?}: {difference}", new.name));
@@ -93,12 +93,12 @@ fn command_difference(old: &Cmd, new: &Cmd, artifacts: &str) -> Option<&'static 
     let old_args: Vec<String> = old
         .args
         .iter()
-        .map(|arg| arg.replace(ARTIFACTS, artifacts))
+        .map(|arg| arg.replace(ARTIFACTS_PLACEHOLDER, artifacts))
         .collect();
     first_difference(&[
         (
             "its command",
-            old.program.replace(ARTIFACTS, artifacts) != new.program,
+            old.program.replace(ARTIFACTS_PLACEHOLDER, artifacts) != new.program,
         ),
         ("its arguments", old_args != new.args),
         ("its folder", old.dir != new.dir),

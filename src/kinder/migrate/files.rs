@@ -3,12 +3,14 @@
 use std::path::{Path, PathBuf};
 
 use crate::kinder::language::tree::{find_value, list_items, scalar_text};
-use crate::workflow::file::{Dialect, Node, Problem, Problems, Sources, Value, read};
+use crate::workflow::file::{
+    Dialect, Problem, Problems, Sources, YamlNode, YamlValue, read_workflow,
+};
 
 pub(super) struct SourceFile {
     path: PathBuf,
     pub(super) text: String,
-    pub(super) root: Node,
+    pub(super) root: YamlNode,
     /// For each task, the file that it imports.
     pub(super) imports: Vec<Option<SourceFile>>,
 }
@@ -44,7 +46,7 @@ impl SourceFile {
     ) -> Result<Self, Problem> {
         let root = sources
             .parse(path, &text)?
-            .read_as(Dialect::Yaml11, &text, problems);
+            .into_tree(Dialect::Yaml11, &text, problems);
         refuse_merge_keys(&root, problems);
 
         let mut imports = Vec::new();
@@ -55,7 +57,7 @@ impl SourceFile {
                 continue;
             }
             let target = path.parent().unwrap_or(Path::new("")).join(import);
-            let imported = Self::parse(&target, read(&target)?, sources, problems)?;
+            let imported = Self::parse(&target, read_workflow(&target)?, sources, problems)?;
             imports.push(Some(imported));
         }
 
@@ -89,7 +91,7 @@ impl SourceFile {
 }
 
 impl Command {
-    fn from_task(task: &Node) -> Self {
+    fn from_task(task: &YamlNode) -> Self {
         let args = list_items(task, "args").iter().map(node_text).collect();
         Self {
             program: text_value(task, "cmd"),
@@ -103,30 +105,31 @@ impl Command {
     }
 }
 
-fn refuse_merge_keys(node: &Node, problems: &mut Vec<Problem>) {
-    if let Value::List(items) = &node.value {
+fn refuse_merge_keys(node: &YamlNode, problems: &mut Vec<Problem>) {
+    if let YamlValue::List(items) = &node.value {
         for item in items {
             refuse_merge_keys(item, problems);
         }
     }
     for entry in node.entries() {
         if entry.key == "<<" {
-            let problem = Problem::at(entry.at, "version 2 has no merge keys");
-            problems
-                .push(problem.help("write out the keys that it brings in, then migrate the file"));
+            let problem = Problem::at(entry.key_position, "version 2 has no merge keys");
+            problems.push(
+                problem.with_help("write out the keys that it brings in, then migrate the file"),
+            );
         }
         refuse_merge_keys(&entry.node, problems);
     }
 }
 
 /// The text of a key; empty if it is missing.
-pub(super) fn text_value(map: &Node, key: &str) -> String {
+pub(super) fn text_value(map: &YamlNode, key: &str) -> String {
     find_value(map, key).map(node_text).unwrap_or_default()
 }
 
-fn node_text(node: &Node) -> String {
+fn node_text(node: &YamlNode) -> String {
     match &node.value {
-        Value::Scalar(scalar) => scalar_text(scalar),
-        Value::List(_) | Value::Map(_) => String::new(),
+        YamlValue::Scalar(scalar) => scalar_text(scalar),
+        YamlValue::List(_) | YamlValue::Map(_) => String::new(),
     }
 }

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use super::comments::{column, comment_lines, comments_above, line_start, split_trailing_comments};
 use super::files::SourceFile;
-use crate::workflow::file::{Entry, Node, Value};
+use crate::workflow::file::{MapEntry, YamlNode, YamlValue};
 
 /// How much of a file's text stays.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,7 +19,7 @@ pub(super) enum Layout {
 pub(super) struct Field<'a> {
     /// The text of the whole file.
     pub(super) source: &'a str,
-    pub(super) entry: &'a Entry,
+    pub(super) entry: &'a MapEntry,
     /// The comment lines above it.
     pub(super) comments: Vec<String>,
     /// From its key to the end of its last line.
@@ -31,7 +31,7 @@ pub(super) struct Field<'a> {
 
 /// An item of a list of maps.
 pub(super) struct Item<'a> {
-    pub(super) node: &'a Node,
+    pub(super) node: &'a YamlNode,
     /// The comment lines above it.
     pub(super) comments: Vec<String>,
     pub(super) fields: Vec<Field<'a>>,
@@ -60,7 +60,7 @@ pub(super) fn top_fields(file: &SourceFile, layout: Layout) -> Vec<Field<'_>> {
 
 impl<'a> Field<'a> {
     /// A field that is written from the tree alone.
-    fn without_lines(source: &'a str, entry: &'a Entry, layout: Layout) -> Self {
+    fn without_lines(source: &'a str, entry: &'a MapEntry, layout: Layout) -> Self {
         Self {
             source,
             entry,
@@ -77,7 +77,7 @@ impl<'a> Field<'a> {
 
     /// The comment after its key, if its value begins on another line.
     pub(super) fn comment_after_key(&self) -> Option<String> {
-        let line = self.text_from(self.entry.at.end).lines().next()?;
+        let line = self.text_from(self.entry.key_position.end).lines().next()?;
         let comment = line.trim_start_matches([':', ' ', '\t']).trim_end();
         if comment.starts_with('#') {
             Some(comment.to_owned())
@@ -88,7 +88,7 @@ impl<'a> Field<'a> {
 
     /// The comment on the line of its scalar value.
     pub(super) fn comment_after_value(&self) -> Option<String> {
-        let rest_of_line = self.text_from(self.entry.node.place.end).lines().take(1);
+        let rest_of_line = self.text_from(self.entry.node.position.end).lines().take(1);
         comment_lines(rest_of_line).pop()
     }
 
@@ -120,10 +120,10 @@ impl<'a> Field<'a> {
 
     /// The items of its value, if that is a list.
     pub(super) fn list(&self) -> List<'a> {
-        let Value::List(nodes) = &self.entry.node.value else {
+        let YamlValue::List(nodes) = &self.entry.node.value else {
             return List::default();
         };
-        let is_in_brackets = self.source[self.entry.node.place.start..].starts_with('[');
+        let is_in_brackets = self.source[self.entry.node.position.start..].starts_with('[');
         if self.layout == Layout::Preserved && !is_in_brackets {
             return block_list(self.source, nodes, self.range.clone());
         }
@@ -144,11 +144,11 @@ impl<'a> Field<'a> {
 /// The keys of a map that is written in `range`.
 fn map_fields<'a>(
     source: &'a str,
-    map: &'a Node,
+    map: &'a YamlNode,
     range: Range<usize>,
     layout: Layout,
 ) -> Vec<Field<'a>> {
-    if layout == Layout::Rewritten || source[map.place.start..].starts_with('{') {
+    if layout == Layout::Rewritten || source[map.position.start..].starts_with('{') {
         return map
             .entries()
             .iter()
@@ -157,20 +157,20 @@ fn map_fields<'a>(
     }
 
     // entries that an alias has copied stand elsewhere
-    let mut entries: Vec<&Entry> = map
+    let mut entries: Vec<&MapEntry> = map
         .entries()
         .iter()
-        .filter(|entry| entry.at.start < range.end)
+        .filter(|entry| entry.key_position.start < range.end)
         .collect();
-    entries.sort_by_key(|entry| entry.at.start);
+    entries.sort_by_key(|entry| entry.key_position.start);
 
     let mut fields = Vec::new();
     let mut comments = comments_above(source, range.start, first_byte(map));
     for (index, entry) in entries.iter().enumerate() {
-        let start = entry.at.start;
+        let start = entry.key_position.start;
         let (end, next_comments) = match entries.get(index + 1) {
             Some(next) => {
-                let next_line = line_start(source, next.at.start).max(start);
+                let next_line = line_start(source, next.key_position.start).max(start);
                 split_trailing_comments(source, start..next_line, column(source, start))
             }
             None => (range.end, Vec::new()),
@@ -190,7 +190,7 @@ fn map_fields<'a>(
 }
 
 /// A list whose items begin with dashes, and that is written in `range`.
-fn block_list<'a>(source: &'a str, nodes: &'a [Node], range: Range<usize>) -> List<'a> {
+fn block_list<'a>(source: &'a str, nodes: &'a [YamlNode], range: Range<usize>) -> List<'a> {
     let mut items = Vec::new();
     let mut comments = nodes
         .first()
@@ -225,16 +225,16 @@ fn block_list<'a>(source: &'a str, nodes: &'a [Node], range: Range<usize>) -> Li
     }
 }
 
-fn dash_before(source: &str, item: &Node) -> usize {
+fn dash_before(source: &str, item: &YamlNode) -> usize {
     let start = first_byte(item);
     source[..start].rfind('-').unwrap_or(start)
 }
 
 /// The first byte of a value; of a map, that of its first key.
-fn first_byte(node: &Node) -> usize {
+fn first_byte(node: &YamlNode) -> usize {
     node.entries()
         .iter()
-        .map(|entry| entry.at.start)
+        .map(|entry| entry.key_position.start)
         .min()
-        .unwrap_or(node.place.start)
+        .unwrap_or(node.position.start)
 }

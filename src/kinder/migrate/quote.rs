@@ -1,6 +1,6 @@
 //! Writes values as YAML 1.2.
 
-use crate::workflow::file::{Plain, plain};
+use crate::workflow::file::{PlainScalar, classify_plain_scalar};
 
 /// A scalar that every reader of YAML takes for this text.
 pub(super) fn quoted(text: &str) -> String {
@@ -20,7 +20,7 @@ fn needs_no_quotes(text: &str) -> bool {
         .chars()
         .all(|c| c.is_ascii_alphanumeric() || "./_-+@:=, ".contains(c));
     let has_separator = text.ends_with([' ', ':']) || text.contains(": ") || text.contains(", ");
-    let is_text = plain(text) == Plain::Text && text.parse::<f64>().is_err();
+    let is_text = classify_plain_scalar(text) == PlainScalar::Text && text.parse::<f64>().is_err();
 
     begins_plainly && has_plain_characters && !has_separator && is_text
 }

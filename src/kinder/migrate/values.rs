@@ -8,8 +8,10 @@ use super::layout::Field;
 use super::quote::{escape_templates, quoted, quoted_in_flow};
 use crate::kinder::language::task_timeout;
 use crate::kinder::language::tree::scalar_text;
-use crate::workflow::Span;
-use crate::workflow::file::{Node, Plain, Style, Text, Value, plain};
+use crate::workflow::DurationSpec;
+use crate::workflow::file::{
+    PlainScalar, ScalarStyle, YamlNode, YamlScalar, YamlValue, classify_plain_scalar,
+};
 
 /// What a value is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,7 +30,7 @@ pub(super) fn write_field(field: &Field<'_>, key: &str, kind: ValueKind) -> Stri
     let entry = field.entry;
     // blank lines at the end of a block scalar would be lost
     let ends_with_blank_line =
-        matches!(&entry.node.value, Value::Scalar(scalar) if scalar.text.ends_with("\n\n"));
+        matches!(&entry.node.value, YamlValue::Scalar(scalar) if scalar.text.ends_with("\n\n"));
     if !field.keeps_lines || ends_with_blank_line {
         return format!(
             "{}: {}\n",
@@ -42,12 +44,12 @@ pub(super) fn write_field(field: &Field<'_>, key: &str, kind: ValueKind) -> Stri
         kind,
         edits: Vec::new(),
     };
-    let key_range = entry.at.start..entry.at.end;
+    let key_range = entry.key_position.start..entry.key_position.end;
     let written_key = field.source[key_range.clone()].trim_matches(['"', '\'']);
     if written_key != key {
         editor.replace(key_range, quoted(key));
     }
-    editor.edit_value(&entry.node, entry.at.end);
+    editor.edit_value(&entry.node, entry.key_position.end);
 
     let edited = editor.apply(field.range.clone());
     dedent(&edited, column(field.source, field.range.start))
@@ -71,30 +73,30 @@ impl Editor<'_> {
     }
 
     /// `key_end`: where the value's key ends, or where its list item begins.
-    fn edit_value(&mut self, node: &Node, key_end: usize) {
+    fn edit_value(&mut self, node: &YamlNode, key_end: usize) {
         match &node.value {
-            Value::Scalar(scalar) => self.edit_scalar(node, scalar, key_end),
-            Value::List(items) => {
+            YamlValue::Scalar(scalar) => self.edit_scalar(node, scalar, key_end),
+            YamlValue::List(items) => {
                 for item in items {
-                    self.edit_value(item, item.place.start);
+                    self.edit_value(item, item.position.start);
                 }
             }
-            Value::Map(_) => {}
+            YamlValue::Map(_) => {}
         }
     }
 
-    fn edit_scalar(&mut self, node: &Node, scalar: &Text, key_end: usize) {
-        let start = node.place.start;
-        let end = node.place.end;
+    fn edit_scalar(&mut self, node: &YamlNode, scalar: &YamlScalar, key_end: usize) {
+        let start = node.position.start;
+        let end = node.position.end;
         let written = &self.source[start..end];
         let is_alias = written.starts_with('*');
         if is_alias {
             return;
         }
 
-        let is_plain = scalar.style == Style::Plain;
+        let is_plain = scalar.style == ScalarStyle::Plain;
         let is_omitted = is_plain
-            && plain(&scalar.text) == Plain::Null
+            && classify_plain_scalar(&scalar.text) == PlainScalar::Null
             && (scalar.text.is_empty() || !written.starts_with(&scalar.text));
         let differs = !means_the_same(node, scalar, self.kind);
         let converted = convert_scalar(node, scalar, self.kind);
@@ -123,7 +125,7 @@ impl Editor<'_> {
         }
     }
 
-    fn escape_templates(&mut self, start: usize, scalar: &Text) {
+    fn escape_templates(&mut self, start: usize, scalar: &YamlScalar) {
         let count = scalar.text.matches("{{").count();
         for (offset, braces) in self.source[start..].match_indices("{{").take(count) {
             self.replace(
@@ -151,11 +153,12 @@ impl Editor<'_> {
 }
 
 /// Does version 2 read the scalar as version 1 does?
-fn means_the_same(node: &Node, scalar: &Text, kind: ValueKind) -> bool {
+fn means_the_same(node: &YamlNode, scalar: &YamlScalar, kind: ValueKind) -> bool {
     match kind {
         ValueKind::Template => {
-            scalar.style != Style::Plain
-                || (scalar_text(scalar) == scalar.text && plain(&scalar.text) != Plain::Null)
+            scalar.style != ScalarStyle::Plain
+                || (scalar_text(scalar) == scalar.text
+                    && classify_plain_scalar(&scalar.text) != PlainScalar::Null)
         }
         ValueKind::Literal => {
             !scalar.text.contains("{{") && means_the_same(node, scalar, ValueKind::Template)
@@ -166,20 +169,20 @@ fn means_the_same(node: &Node, scalar: &Text, kind: ValueKind) -> bool {
         ),
         ValueKind::Timeout => scalar
             .text
-            .parse::<Span>()
+            .parse::<DurationSpec>()
             .is_ok_and(|span| span.0 == task_timeout(node)),
         ValueKind::Version => false,
     }
 }
 
 /// The scalar as version 2 writes it.
-fn convert_scalar(node: &Node, scalar: &Text, kind: ValueKind) -> String {
+fn convert_scalar(node: &YamlNode, scalar: &YamlScalar, kind: ValueKind) -> String {
     match kind {
         ValueKind::Template => quoted(&scalar_text(scalar)),
         ValueKind::Literal => quoted(&escape_templates(&scalar_text(scalar))),
-        ValueKind::Boolean => {
-            (scalar.style == Style::Plain && plain(&scalar.text) == Plain::Bool(true)).to_string()
-        }
+        ValueKind::Boolean => (scalar.style == ScalarStyle::Plain
+            && classify_plain_scalar(&scalar.text) == PlainScalar::Bool(true))
+        .to_string(),
         ValueKind::Timeout => write_duration(task_timeout(node)),
         ValueKind::Version => "2".into(),
     }
@@ -204,29 +207,29 @@ fn write_duration(duration: Duration) -> String {
 }
 
 /// Writes a value from the tree alone.
-fn write_on_one_line(node: &Node, kind: ValueKind) -> String {
+fn write_on_one_line(node: &YamlNode, kind: ValueKind) -> String {
     match &node.value {
-        Value::Scalar(scalar)
-            if scalar.style == Style::Plain && means_the_same(node, scalar, kind) =>
+        YamlValue::Scalar(scalar)
+            if scalar.style == ScalarStyle::Plain && means_the_same(node, scalar, kind) =>
         {
             scalar.text.clone()
         }
-        Value::Scalar(scalar) => convert_scalar(node, scalar, kind),
-        Value::List(items) => {
+        YamlValue::Scalar(scalar) => convert_scalar(node, scalar, kind),
+        YamlValue::List(items) => {
             let items: Vec<String> = items
                 .iter()
                 .map(|item| write_list_item(item, kind))
                 .collect();
             format!("[{}]", items.join(", "))
         }
-        Value::Map(_) => "{}".into(),
+        YamlValue::Map(_) => "{}".into(),
     }
 }
 
-fn write_list_item(node: &Node, kind: ValueKind) -> String {
+fn write_list_item(node: &YamlNode, kind: ValueKind) -> String {
     match &node.value {
-        Value::Scalar(scalar) => quoted_in_flow(&scalar_text(scalar)),
-        Value::List(_) | Value::Map(_) => write_on_one_line(node, kind),
+        YamlValue::Scalar(scalar) => quoted_in_flow(&scalar_text(scalar)),
+        YamlValue::List(_) | YamlValue::Map(_) => write_on_one_line(node, kind),
     }
 }
 

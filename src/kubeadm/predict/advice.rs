@@ -20,8 +20,7 @@ pub enum Answer {
 }
 
 impl Answer {
-    // RENAME: as_str
-    pub fn words(self) -> &'static str {
+    pub fn as_str(self) -> &'static str {
         match self {
             Self::Yes => "yes",
             Self::No => "no",
@@ -38,8 +37,7 @@ pub struct Finding {
     /// May the join start, according to this check?
     pub answer: Answer,
     #[serde(rename = "saw")]
-    // RENAME: observation
-    pub saw: String,
+    pub observation: String,
     /// What to do; `None` if nothing is wrong.
     pub remedy: Option<String>,
     /// The rule, and where it comes from.
@@ -86,7 +84,7 @@ impl Check<'_> {
         Finding {
             rule: self.name,
             answer,
-            saw: observation.into(),
+            observation: observation.into(),
             remedy,
             source: sources.join("; or, by version: "),
         }
@@ -99,25 +97,23 @@ pub struct Advice {
     /// The worst answer of all findings.
     pub answer: Answer,
     #[serde(rename = "rules")]
-    // RENAME: findings
-    pub rules: Vec<Finding>,
+    pub findings: Vec<Finding>,
 }
 
 impl Advice {
     /// The findings that keep the answer from being yes.
     pub fn reasons(&self) -> impl Iterator<Item = &Finding> {
-        self.rules
+        self.findings
             .iter()
             .filter(|finding| finding.answer != Answer::Yes && finding.answer == self.answer)
     }
 
     /// One line: the answer, and what keeps it from being yes.
-    // RENAME: summary
-    pub fn line(&self) -> String {
-        let answer = self.answer.words();
+    pub fn summary(&self) -> String {
+        let answer = self.answer.as_str();
         let reasons: Vec<String> = self
             .reasons()
-            .map(|finding| format!("{}: {}", finding.rule, finding.saw))
+            .map(|finding| format!("{}: {}", finding.rule, finding.observation))
             .collect();
 
         if reasons.is_empty() {

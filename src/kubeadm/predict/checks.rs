@@ -24,7 +24,7 @@ pub fn advise(situation: &Situation) -> Advice {
     let worst_answer = findings.iter().map(|finding| finding.answer).max();
     Advice {
         answer: worst_answer.unwrap_or(Answer::CannotTell),
-        rules: findings,
+        findings,
     }
 }
 
@@ -169,7 +169,7 @@ fn check_alarms(situation: &Situation) -> Finding {
     let unhealthy = situation.answering_voters().count() - healthy;
 
     let observation = format!("{unhealthy} of {started} voters report {first_error}");
-    let remedy = match Alarm::of(first_error) {
+    let remedy = match Alarm::parse(first_error) {
         Some(_) => {
             "check `etcdctl alarm list`; for NOSPACE compact and defragment, then `etcdctl alarm disarm`"
         }
@@ -198,7 +198,7 @@ fn check_learner_limit(situation: &Situation) -> Finding {
     let learners: Vec<LearnerReport> = situation
         .members
         .iter()
-        .filter(|member| member.learner)
+        .filter(|member| member.is_learner)
         .map(|learner| report_learner(situation, learner))
         .collect();
     if learners.is_empty() {
@@ -243,7 +243,7 @@ struct LearnerReport {
 fn report_learner(situation: &Situation, learner: &Member) -> LearnerReport {
     let node = situation.node_of(learner);
     let name = match node {
-        _ if learner.started() => format!("{} (started)", learner.label()),
+        _ if learner.has_started() => format!("{} (started)", learner.label()),
         Some(node) => format!("{} of {} (not started)", learner.id, node.name),
         None => format!("{} (not started)", learner.label()),
     };

@@ -5,8 +5,8 @@ use std::time::Duration;
 use super::advice::{Check, Finding, START_VOTERS_REMEDY};
 use super::rules;
 use super::situation::{AnsweringVoter, Situation};
-use crate::event::upstream::etcd::{self, CONNECTED_FOR};
-use crate::sys::clock::human;
+use crate::event::upstream::etcd::{self, MIN_CONNECTION_AGE};
+use crate::sys::clock::human_duration;
 
 pub(super) fn check_connections(situation: &Situation) -> Finding {
     let check = Check {
@@ -57,7 +57,7 @@ pub(super) fn check_connections(situation: &Situation) -> Finding {
         Some(wait) if !has_unknown => check.no(
             format!(
                 "a voter was promoted or restarted less than 5 s ago: wait for another {}",
-                human(wait)
+                human_duration(wait)
             ),
             "wait; kubeadm retries by itself until etcdAPICall has passed",
         ),
@@ -118,7 +118,7 @@ fn predict_acceptance(situation: &Situation, voter: &AnsweringVoter<'_>) -> Acce
     if voter.node.lacks_peer_metric {
         return Acceptance::NoMetric;
     }
-    let Ok(etcd_rules) = etcd::Rules::of(&voter.status.version) else {
+    let Ok(etcd_rules) = etcd::EtcdRules::for_version(&voter.status.version) else {
         return Acceptance::Unknown;
     };
     let Some(connections) = Connections::to_other_voters(situation, voter) else {
@@ -168,8 +168,8 @@ impl Connections {
                 continue;
             };
 
-            let wait = CONNECTED_FOR.saturating_sub(situation.now.since(since.at));
-            if wait.is_zero() || since.begin_seen {
+            let wait = MIN_CONNECTION_AGE.saturating_sub(situation.now.since(since.time));
+            if wait.is_zero() || since.is_start_observed {
                 connections.waits.push(wait);
             } else {
                 connections.of_unknown_age += 1;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::{Prediction, RULES};
-use crate::event::{Before, Limits, Own};
+use crate::event::{ExistingMembership, JoinPreconditions, JoinTimeouts};
 
 #[derive(Clone, Copy)]
 struct Versions {
@@ -21,36 +21,36 @@ const OLD: Versions = Versions {
 };
 
 /// As the workflows in `workflows/oracle` set them, so that a row takes one or two minutes.
-const SHORT_TIMEOUTS: Limits = Limits {
+const SHORT_TIMEOUTS: JoinTimeouts = JoinTimeouts {
     etcd_api_call: Duration::from_secs(30),
     tls_bootstrap: Duration::from_mins(1),
     discovery: Duration::from_mins(1),
 };
 
-fn cluster(voters: usize, down: usize) -> Before {
-    Before {
-        kubeadm: NEW.kubeadm.into(),
-        etcd: NEW.etcd.into(),
+fn cluster(voters: usize, down: usize) -> JoinPreconditions {
+    JoinPreconditions {
+        kubeadm_version: NEW.kubeadm.into(),
+        etcd_version: NEW.etcd.into(),
         voters,
-        down,
-        stale: 0,
-        limit: 1,
-        own: Own::Nothing,
-        no_space: false,
+        down_voters: down,
+        stale_learners: 0,
+        max_learners: 1,
+        membership: ExistingMembership::Nothing,
+        has_nospace_alarm: false,
         joiners: 1,
-        at_once: true,
-        limits: SHORT_TIMEOUTS,
+        in_parallel: true,
+        timeouts: SHORT_TIMEOUTS,
     }
 }
 
-fn predict(before: &Before) -> Result<Prediction, String> {
+fn predict(before: &JoinPreconditions) -> Result<Prediction, String> {
     super::predict(Vec::new(), before.clone())
 }
 
-fn predict_with(before: &Before, versions: Versions) -> Result<Prediction, String> {
-    predict(&Before {
-        kubeadm: versions.kubeadm.into(),
-        etcd: versions.etcd.into(),
+fn predict_with(before: &JoinPreconditions, versions: Versions) -> Result<Prediction, String> {
+    predict(&JoinPreconditions {
+        kubeadm_version: versions.kubeadm.into(),
+        etcd_version: versions.etcd.into(),
         ..before.clone()
     })
 }
@@ -60,10 +60,10 @@ struct Row {
     name: &'static str,
     /// The workflow in `workflows/oracle` that runs it, with its case.
     workflow: &'static str,
-    before: Before,
+    before: JoinPreconditions,
 }
 
-fn row(name: &'static str, workflow: &'static str, before: Before) -> Row {
+fn row(name: &'static str, workflow: &'static str, before: JoinPreconditions) -> Row {
     Row {
         name,
         workflow,
@@ -72,11 +72,16 @@ fn row(name: &'static str, workflow: &'static str, before: Before) -> Row {
 }
 
 /// The joining node is a member, but has lost its data.
-fn with_wiped_member(before: Before, learner: bool, followed: bool, in_sync: bool) -> Before {
-    Before {
-        own: Own::Wiped {
-            learner,
-            followed: Some(followed),
+fn with_wiped_member(
+    before: JoinPreconditions,
+    learner: bool,
+    followed: bool,
+    in_sync: bool,
+) -> JoinPreconditions {
+    JoinPreconditions {
+        membership: ExistingMembership::Wiped {
+            is_learner: learner,
+            followed_leader: Some(followed),
             in_sync: Some(in_sync),
         },
         ..before
@@ -84,27 +89,27 @@ fn with_wiped_member(before: Before, learner: bool, followed: bool, in_sync: boo
 }
 
 fn rows() -> Vec<Row> {
-    let stale_learner = Before {
-        stale: 1,
+    let stale_learner = JoinPreconditions {
+        stale_learners: 1,
         ..cluster(1, 0)
     };
-    let stale_learner_of_two = Before {
-        limit: 2,
+    let stale_learner_of_two = JoinPreconditions {
+        max_learners: 2,
         ..stale_learner.clone()
     };
-    let unnamed_learner = Before {
-        own: Own::Unstarted,
+    let unnamed_learner = JoinPreconditions {
+        membership: ExistingMembership::Unstarted,
         ..cluster(1, 0)
     };
-    let no_space = Before {
-        no_space: true,
+    let no_space = JoinPreconditions {
+        has_nospace_alarm: true,
         ..cluster(1, 0)
     };
-    let mut queue = Before {
+    let mut queue = JoinPreconditions {
         joiners: 3,
         ..cluster(1, 0)
     };
-    queue.limits.etcd_api_call = Duration::from_secs(7);
+    queue.timeouts.etcd_api_call = Duration::from_secs(7);
 
     vec![
         row("one", "healthy --case voters=1", cluster(1, 0)),
@@ -185,7 +190,7 @@ fn table_of_situations() -> String {
 }
 
 /// The prediction, and the rules that decide it.
-fn describe_prediction(before: &Before, versions: Versions) -> String {
+fn describe_prediction(before: &JoinPreconditions, versions: Versions) -> String {
     let prediction = predict_with(before, versions).expect("a prediction");
     let rules: Vec<&str> = prediction.rules.iter().map(|rule| rule.id).collect();
 
@@ -272,23 +277,23 @@ fn versions_with_unknown_rules_have_no_prediction() {
 
 #[test]
 fn joins_that_no_rule_covers_have_no_prediction() {
-    let no_joiner = Before {
+    let no_joiner = JoinPreconditions {
         joiners: 0,
         ..cluster(3, 0)
     };
     assert!(predict(&no_joiner).is_err());
 
-    let member_among_several = Before {
+    let member_among_several = JoinPreconditions {
         joiners: 2,
-        own: Own::Unstarted,
+        membership: ExistingMembership::Unstarted,
         ..cluster(3, 0)
     };
     assert!(predict(&member_among_several).is_err());
 
-    let unknown_old_member = Before {
-        own: Own::Wiped {
-            learner: false,
-            followed: None,
+    let unknown_old_member = JoinPreconditions {
+        membership: ExistingMembership::Wiped {
+            is_learner: false,
+            followed_leader: None,
             in_sync: None,
         },
         ..cluster(3, 1)
@@ -315,7 +320,7 @@ fn the_rules_follow_the_versions_of_etcd_and_kubeadm() {
         let prediction =
             predict_with(&cluster(5, down), Versions { kubeadm, etcd }).expect("a prediction");
         assert_eq!(
-            prediction.succeed == (1, 1),
+            prediction.successes == (1, 1),
             joins,
             "{kubeadm} {etcd}, {down} down: {prediction}"
         );
@@ -324,30 +329,30 @@ fn the_rules_follow_the_versions_of_etcd_and_kubeadm() {
 
 #[test]
 fn each_join_in_a_row_meets_one_voter_more() {
-    let before = Before {
+    let before = JoinPreconditions {
         joiners: 3,
-        at_once: false,
+        in_parallel: false,
         ..cluster(4, 1)
     };
 
     let prediction = predict(&before).expect("a prediction");
 
-    assert_eq!(prediction.succeed, (3, 3));
-    assert_eq!(prediction.fails, None);
+    assert_eq!(prediction.successes, (3, 3));
+    assert_eq!(prediction.failure, None);
 }
 
 #[test]
 fn with_kubeadms_default_timeouts_nine_can_join_in_parallel() {
-    let mut before = Before {
+    let mut before = JoinPreconditions {
         joiners: 9,
-        limits: Limits::default(),
+        timeouts: JoinTimeouts::default(),
         ..cluster(1, 0)
     };
     let nine = predict(&before).expect("a prediction");
-    assert_eq!(nine.succeed, (9, 9));
-    assert_eq!(nine.fails, None);
+    assert_eq!(nine.successes, (9, 9));
+    assert_eq!(nine.failure, None);
 
     before.joiners = 10;
     let ten = predict(&before).expect("a prediction");
-    assert_eq!(ten.succeed, (9, 10));
+    assert_eq!(ten.successes, (9, 10));
 }

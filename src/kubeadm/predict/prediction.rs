@@ -4,8 +4,8 @@ use std::fmt;
 use std::time::Duration;
 
 use super::rules::Rule;
-use crate::event::Before;
-use crate::sys::clock::human;
+use crate::event::JoinPreconditions;
+use crate::sys::clock::human_duration;
 use crate::workflow::Residue;
 
 /// Extra time that a join may take on a busy machine, in addition to kubeadm's own waits.
@@ -17,15 +17,13 @@ pub struct Prediction {
     /// The control planes that join.
     pub nodes: Vec<String>,
     /// The situation before they join.
-    pub before: Before,
+    pub before: JoinPreconditions,
     /// How many of them succeed, at least and at most.
-    // RENAME: successes
-    pub succeed: (usize, usize),
+    pub successes: (usize, usize),
     /// How long those take.
     pub took: JoinDuration,
     /// How the others fail, if any can.
-    // RENAME: failure
-    pub fails: Option<PredictedFailure>,
+    pub failure: Option<PredictedFailure>,
     /// The rules that this follows from.
     pub rules: Vec<&'static Rule>,
 }
@@ -45,27 +43,25 @@ pub struct PredictedFailure {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct JoinDuration {
     /// By kubeadm's own waits.
-    // RENAME: min
-    pub least: Duration,
+    pub min: Duration,
     /// On a busy machine.
-    // RENAME: max
-    pub most: Duration,
+    pub max: Duration,
 }
 
 impl JoinDuration {
     /// Of a join in which kubeadm waits for this long.
     pub(super) fn with_waits(waits: Duration) -> Self {
         Self {
-            least: waits,
-            most: waits + BUSY_MACHINE_MARGIN,
+            min: waits,
+            max: waits + BUSY_MACHINE_MARGIN,
         }
     }
 
     /// The smallest range that contains both.
     pub(super) fn union(self, other: Self) -> Self {
         Self {
-            least: self.least.min(other.least),
-            most: self.most.max(other.most),
+            min: self.min.min(other.min),
+            max: self.max.max(other.max),
         }
     }
 }
@@ -82,10 +78,15 @@ impl PredictedFailure {
 
 impl fmt::Display for JoinDuration {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.least.is_zero() {
-            return write!(f, "up to {}", human(self.most));
+        if self.min.is_zero() {
+            return write!(f, "up to {}", human_duration(self.max));
         }
-        write!(f, "{} to {}", human(self.least), human(self.most))
+        write!(
+            f,
+            "{} to {}",
+            human_duration(self.min),
+            human_duration(self.max)
+        )
     }
 }
 
@@ -106,10 +107,10 @@ impl fmt::Display for PredictedFailure {
 
 impl fmt::Display for Prediction {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (min, max) = self.succeed;
+        let (min, max) = self.successes;
         let took = self.took;
 
-        match (&self.fails, self.before.joiners) {
+        match (&self.failure, self.before.joiners) {
             (None, 1) => write!(f, "joins in {took}"),
             (None, total) => write!(f, "all {total} join, each in {took}"),
             (Some(failure), 1) => write!(f, "fails with {failure}"),

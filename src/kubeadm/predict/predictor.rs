@@ -5,10 +5,10 @@ use std::time::Duration;
 use super::error::Unpredictable;
 use super::prediction::{JoinDuration, PredictedFailure, Prediction};
 use super::rules::{self, Rule};
-use crate::event::upstream::etcd::{self, CONNECTED_FOR, Refusal};
+use crate::event::upstream::etcd::{self, MIN_CONNECTION_AGE, Refusal};
 use crate::event::upstream::kubeadm;
-use crate::event::{Before, Own};
-use crate::kubeadm::version_rules::{HealthCheck, Policy};
+use crate::event::{ExistingMembership, JoinPreconditions};
+use crate::kubeadm::version_rules::{HealthCheck, VersionRules};
 use crate::workflow::Residue;
 
 /// The longest that a learner holds the slot, etcd's 5 s included: a little more than the waits in docs/results/parallel-joins.md.
@@ -25,25 +25,25 @@ const MEMBER_ADD_ATTEMPT_TIME: Duration = Duration::from_secs(2);
 ///
 /// # Errors
 /// Why that cannot be predicted: versions whose rules are not known, or something that was not seen.
-pub fn predict(nodes: Vec<String>, before: Before) -> Result<Prediction, String> {
+pub fn predict(nodes: Vec<String>, before: JoinPreconditions) -> Result<Prediction, String> {
     predict_joins(nodes, before).map_err(|error| error.to_string())
 }
 
 pub(super) fn predict_joins(
     nodes: Vec<String>,
-    before: Before,
+    before: JoinPreconditions,
 ) -> Result<Prediction, Unpredictable> {
     let mut predictor = Predictor::for_versions(&before)?;
     if before.joiners == 0 {
         return Err(Unpredictable::NoJoiner);
     }
-    if before.joiners > 1 && before.own != Own::Nothing {
+    if before.joiners > 1 && before.membership != ExistingMembership::Nothing {
         return Err(Unpredictable::JoinerIsMember { member: None });
     }
 
     let mut prediction = predictor.predict_in_sequence(nodes, before)?;
-    let compete_for_slot = prediction.before.at_once && prediction.before.joiners > 1;
-    if compete_for_slot && prediction.fails.is_none() {
+    let compete_for_slot = prediction.before.in_parallel && prediction.before.joiners > 1;
+    if compete_for_slot && prediction.failure.is_none() {
         predictor.apply_learner_queue(&mut prediction);
     }
 
@@ -61,20 +61,22 @@ enum Outcome {
 /// Has the behaviour of the versions that run, and notes which rules decide.
 struct Predictor {
     health_check: HealthCheck,
-    etcd: etcd::Rules,
+    etcd: etcd::EtcdRules,
     applied_rules: Vec<&'static Rule>,
 }
 
 impl Predictor {
-    fn for_versions(before: &Before) -> Result<Self, Unpredictable> {
-        let policy = Policy::of(&before.kubeadm).map_err(Unpredictable::InvalidVersion)?;
+    fn for_versions(before: &JoinPreconditions) -> Result<Self, Unpredictable> {
+        let policy = VersionRules::for_version(&before.kubeadm_version)
+            .map_err(Unpredictable::InvalidVersion)?;
         if !policy.has_etcd_join_phase() {
-            return Err(Unpredictable::KubeadmTooOld(before.kubeadm.clone()));
+            return Err(Unpredictable::KubeadmTooOld(before.kubeadm_version.clone()));
         }
 
-        let etcd = etcd::Rules::of(&before.etcd).map_err(Unpredictable::InvalidVersion)?;
+        let etcd = etcd::EtcdRules::for_version(&before.etcd_version)
+            .map_err(Unpredictable::InvalidVersion)?;
         if !etcd.lists_by_quorum() {
-            return Err(Unpredictable::EtcdTooOld(before.etcd.clone()));
+            return Err(Unpredictable::EtcdTooOld(before.etcd_version.clone()));
         }
 
         Ok(Self {
@@ -92,7 +94,7 @@ impl Predictor {
     fn predict_in_sequence(
         &mut self,
         nodes: Vec<String>,
-        before: Before,
+        before: JoinPreconditions,
     ) -> Result<Prediction, Unpredictable> {
         let mut current = before.clone();
         let mut durations = Vec::new();
@@ -112,24 +114,24 @@ impl Predictor {
         Ok(Prediction {
             nodes,
             before,
-            succeed: (successes, successes),
+            successes: (successes, successes),
             took: took.unwrap_or(JoinDuration::with_waits(Duration::ZERO)),
-            fails: failure,
+            failure,
             rules: Vec::new(),
         })
     }
 
-    fn predict_one_join(&mut self, before: &Before) -> Result<Outcome, Unpredictable> {
+    fn predict_one_join(&mut self, before: &JoinPreconditions) -> Result<Outcome, Unpredictable> {
         let health_wait = match self.predict_until_member_added(before) {
             Ok(health_wait) => health_wait,
             Err(failure) => return Ok(Outcome::Fails(failure)),
         };
 
-        let Own::Wiped {
-            learner,
-            followed,
+        let ExistingMembership::Wiped {
+            is_learner: learner,
+            followed_leader: followed,
             in_sync,
-        } = before.own
+        } = before.membership
         else {
             return Ok(self.predict_new_member(before, health_wait));
         };
@@ -152,23 +154,23 @@ impl Predictor {
     /// Discovery, `check-etcd`, and adding the member. Returns how long `check-etcd` waits for voters that are down.
     fn predict_until_member_added(
         &mut self,
-        before: &Before,
+        before: &JoinPreconditions,
     ) -> Result<Duration, PredictedFailure> {
         if voters_up(before) < etcd::quorum(before.voters) {
             self.note(&[rules::QUORUM]);
             return Err(PredictedFailure::new(
                 kubeadm::NO_API_SERVER,
                 None,
-                before.limits.discovery,
+                before.timeouts.discovery,
             ));
         }
 
         let health_wait = self.predict_health_check(before)?;
 
         if let Some(refusal) = self.predict_member_add_refusal(before) {
-            let waits = health_wait + before.limits.etcd_api_call;
+            let waits = health_wait + before.timeouts.etcd_api_call;
             return Err(PredictedFailure::new(
-                refusal.text(),
+                refusal.message_part(),
                 Some(Residue::None),
                 waits,
             ));
@@ -177,13 +179,16 @@ impl Predictor {
     }
 
     /// Returns how long `check-etcd` waits for voters that are down.
-    fn predict_health_check(&mut self, before: &Before) -> Result<Duration, PredictedFailure> {
-        let call_timeout = before.limits.etcd_api_call;
-        let health_wait = call_timeout * u32::try_from(before.down).unwrap_or(u32::MAX);
-        let residue = Some(unchanged_residue(before.own));
+    fn predict_health_check(
+        &mut self,
+        before: &JoinPreconditions,
+    ) -> Result<Duration, PredictedFailure> {
+        let call_timeout = before.timeouts.etcd_api_call;
+        let health_wait = call_timeout * u32::try_from(before.down_voters).unwrap_or(u32::MAX);
+        let residue = Some(unchanged_residue(before.membership));
 
         match self.health_check {
-            HealthCheck::Each if before.down > 0 => {
+            HealthCheck::Each if before.down_voters > 0 => {
                 self.note(&[rules::HEALTH_EACH]);
                 Err(PredictedFailure::new(
                     kubeadm::ETCD_UNHEALTHY,
@@ -191,7 +196,7 @@ impl Predictor {
                     call_timeout,
                 ))
             }
-            HealthCheck::Majority if before.no_space => {
+            HealthCheck::Majority if before.has_nospace_alarm => {
                 self.note(&[rules::HEALTH_MAJORITY, rules::ALARM]);
                 Err(PredictedFailure::new(
                     kubeadm::ETCD_UNHEALTHY,
@@ -199,7 +204,7 @@ impl Predictor {
                     health_wait,
                 ))
             }
-            HealthCheck::Majority if before.down > 0 => {
+            HealthCheck::Majority if before.down_voters > 0 => {
                 self.note(&[rules::HEALTH_MAJORITY, rules::HEALTH_WAITS]);
                 Ok(health_wait)
             }
@@ -207,8 +212,8 @@ impl Predictor {
         }
     }
 
-    fn predict_member_add_refusal(&mut self, before: &Before) -> Option<Refusal> {
-        if before.own != Own::Nothing {
+    fn predict_member_add_refusal(&mut self, before: &JoinPreconditions) -> Option<Refusal> {
+        if before.membership != ExistingMembership::Nothing {
             self.note(&[rules::REUSE]);
             return None;
         }
@@ -216,7 +221,7 @@ impl Predictor {
             self.note(&[rules::CONNECTED]);
             return Some(Refusal::UnhealthyCluster);
         }
-        if before.stale >= before.limit {
+        if before.stale_learners >= before.max_learners {
             self.note(&[rules::LEARNER_LIMIT]);
             return Some(Refusal::TooManyLearners);
         }
@@ -224,13 +229,13 @@ impl Predictor {
     }
 
     /// The node's member starts for the first time.
-    fn predict_new_member(&mut self, before: &Before, health_wait: Duration) -> Outcome {
-        if before.no_space {
+    fn predict_new_member(&mut self, before: &JoinPreconditions, health_wait: Duration) -> Outcome {
+        if before.has_nospace_alarm {
             self.note(&[rules::LOCAL_API_SERVER]);
             return Outcome::Fails(PredictedFailure::new(
                 kubeadm::NO_CERTIFICATE,
                 Some(Residue::Voter),
-                before.limits.tls_bootstrap,
+                before.timeouts.tls_bootstrap,
             ));
         }
 
@@ -241,16 +246,16 @@ impl Predictor {
     /// A learner that ends at each start, because it has lost the log that the leader remembers.
     fn predict_crashing_learner(
         &mut self,
-        before: &Before,
+        before: &JoinPreconditions,
         is_in_sync: bool,
         health_wait: Duration,
     ) -> Outcome {
-        let call_timeout = before.limits.etcd_api_call;
+        let call_timeout = before.timeouts.etcd_api_call;
 
         if !is_in_sync {
             self.note(&[rules::STALE_MATCH, rules::DEAD_PROMOTION]);
             return Outcome::Fails(PredictedFailure::new(
-                Refusal::NotInSync.text(),
+                Refusal::NotInSync.message_part(),
                 Some(Residue::NamedLearner),
                 health_wait + call_timeout,
             ));
@@ -263,14 +268,14 @@ impl Predictor {
         // the leader loses its quorum, steps down, and leads again in a new term, where it sends the whole log
         self.note(&[rules::STALE_MATCH, rules::DEAD_PROMOTION, rules::NEW_LEADER]);
         let mut duration = JoinDuration::with_waits(health_wait);
-        duration.most += (call_timeout + HEALTH_RETRY_INTERVAL) * HEALTH_ATTEMPTS;
+        duration.max += (call_timeout + HEALTH_RETRY_INTERVAL) * HEALTH_ATTEMPTS;
         Outcome::Joins(duration)
     }
 
     /// A voter that ends at each start. kubeadm notices it after the promotion only where it waits for each voter.
     fn predict_crashing_voter(
         &mut self,
-        before: &Before,
+        before: &JoinPreconditions,
         health_wait: Duration,
     ) -> PredictedFailure {
         self.note(&[rules::STALE_MATCH]);
@@ -278,13 +283,13 @@ impl Predictor {
         match self.health_check {
             HealthCheck::Each => {
                 self.note(&[rules::HEALTH_EACH]);
-                let waits = before.limits.etcd_api_call * HEALTH_ATTEMPTS
+                let waits = before.timeouts.etcd_api_call * HEALTH_ATTEMPTS
                     + HEALTH_RETRY_INTERVAL * (HEALTH_ATTEMPTS - 1);
                 PredictedFailure::new(kubeadm::ETCD_UNAVAILABLE, Some(Residue::Voter), waits)
             }
             HealthCheck::Majority => {
                 self.note(&[rules::LOCAL_API_SERVER]);
-                let waits = health_wait + before.limits.tls_bootstrap;
+                let waits = health_wait + before.timeouts.tls_bootstrap;
                 PredictedFailure::new(kubeadm::NO_CERTIFICATE, Some(Residue::Voter), waits)
             }
         }
@@ -292,17 +297,17 @@ impl Predictor {
 
     /// Of several parallel joins, only those succeed that get the learner slot in time.
     fn apply_learner_queue(&mut self, prediction: &mut Prediction) {
-        let call_timeout = prediction.before.limits.etcd_api_call;
+        let call_timeout = prediction.before.timeouts.etcd_api_call;
         let (min_successes, max_successes) = self.count_turns_in_time(&prediction.before);
 
-        prediction.succeed = (min_successes, max_successes);
-        prediction.took.most += call_timeout;
+        prediction.successes = (min_successes, max_successes);
+        prediction.took.max += call_timeout;
         if min_successes < prediction.before.joiners {
             self.note(&[rules::SLOT]);
-            prediction.fails = Some(PredictedFailure {
+            prediction.failure = Some(PredictedFailure {
                 texts: vec![
-                    Refusal::TooManyLearners.text(),
-                    Refusal::UnhealthyCluster.text(),
+                    Refusal::TooManyLearners.message_part(),
+                    Refusal::UnhealthyCluster.message_part(),
                 ],
                 residue: Some(Residue::None),
                 took: JoinDuration::with_waits(call_timeout),
@@ -311,8 +316,8 @@ impl Predictor {
     }
 
     /// How many joins get the learner slot before their timeout, at least and at most. The first one always does.
-    fn count_turns_in_time(&self, before: &Before) -> (usize, usize) {
-        let call_timeout = before.limits.etcd_api_call;
+    fn count_turns_in_time(&self, before: &JoinPreconditions) -> (usize, usize) {
+        let call_timeout = before.timeouts.etcd_api_call;
         let mut earliest_turn = Duration::ZERO;
         let mut latest_turn = Duration::ZERO;
         let mut min = 1;
@@ -335,23 +340,27 @@ impl Predictor {
     /// If etcd needs connections to all voters, that to the newest one must become 5 s old.
     fn min_slot_time(&self, voters: usize) -> Duration {
         if self.etcd.connections_needed(voters) == voters {
-            CONNECTED_FOR
+            MIN_CONNECTION_AGE
         } else {
             MIN_SLOT_TIME
         }
     }
 }
 
-fn voters_up(before: &Before) -> usize {
-    before.voters.saturating_sub(before.down)
+fn voters_up(before: &JoinPreconditions) -> usize {
+    before.voters.saturating_sub(before.down_voters)
 }
 
 /// What is left of the joining node's member in etcd if nothing changes it.
-fn unchanged_residue(membership: Own) -> Residue {
+fn unchanged_residue(membership: ExistingMembership) -> Residue {
     match membership {
-        Own::Nothing => Residue::None,
-        Own::Unstarted => Residue::UnnamedLearner,
-        Own::Wiped { learner: true, .. } => Residue::NamedLearner,
-        Own::Wiped { learner: false, .. } => Residue::Voter,
+        ExistingMembership::Nothing => Residue::None,
+        ExistingMembership::Unstarted => Residue::UnnamedLearner,
+        ExistingMembership::Wiped {
+            is_learner: true, ..
+        } => Residue::NamedLearner,
+        ExistingMembership::Wiped {
+            is_learner: false, ..
+        } => Residue::Voter,
     }
 }

@@ -7,9 +7,11 @@ use super::error::{UnknownLearnerLimit, Unpredictable};
 use super::prediction::Prediction;
 use super::predictor::predict_joins;
 use crate::event::upstream::etcd::{self, Alarm};
-use crate::event::{Before, Limits, Member, MemberId, MemberStatus, Own};
-use crate::kubeadm::version_rules::{HealthCheck, Policy};
-use crate::state::Since;
+use crate::event::{
+    ExistingMembership, JoinPreconditions, JoinTimeouts, Member, MemberId, MemberStatus,
+};
+use crate::kubeadm::version_rules::{HealthCheck, VersionRules};
+use crate::state::ObservedSince;
 use crate::sys::clock::Stamp;
 
 /// What is known of a cluster at one moment.
@@ -38,7 +40,7 @@ pub struct ControlPlaneProbe {
     /// The last answer of its member, however old.
     pub last_status: Option<MemberStatus>,
     /// Since when its member has been connected to each peer; `None` if its metrics were not read.
-    pub connections: Option<BTreeMap<MemberId, Since>>,
+    pub connections: Option<BTreeMap<MemberId, ObservedSince>>,
     /// Does its member lack the metric that shows its connections?
     pub lacks_peer_metric: bool,
 }
@@ -53,11 +55,12 @@ impl ControlPlaneProbe {
     }
 
     fn has_address_of(&self, member: &Member) -> bool {
-        self.address.is_some_and(|address| member.is_at(address))
+        self.address
+            .is_some_and(|address| member.has_address(address))
     }
 
     fn has_name_of(&self, member: &Member) -> bool {
-        member.started() && self.name == member.name
+        member.has_started() && self.name == member.name
     }
 }
 
@@ -79,8 +82,8 @@ pub(super) struct AnsweringVoter<'a> {
 
 impl AnsweringVoter<'_> {
     fn max_learners(&self) -> Result<usize, UnknownLearnerLimit> {
-        match etcd::Rules::of(&self.status.version) {
-            Ok(rules) if !rules.knows_max_learners() => Ok(etcd::MAX_LEARNERS),
+        match etcd::EtcdRules::for_version(&self.status.version) {
+            Ok(rules) if !rules.has_max_learners_flag() => Ok(etcd::DEFAULT_MAX_LEARNERS),
             _ => self.node.max_learners.clone(),
         }
     }
@@ -89,19 +92,19 @@ impl AnsweringVoter<'_> {
 /// What earlier joins have left in the member list.
 struct Leftovers {
     /// Of the joining node.
-    membership: Own,
+    membership: ExistingMembership,
     /// Learners of other nodes, which nobody will promote.
     stale_learners: usize,
 }
 
 impl Situation {
     pub(super) fn voters(&self) -> impl Iterator<Item = &Member> {
-        self.members.iter().filter(|member| !member.learner)
+        self.members.iter().filter(|member| !member.is_learner)
     }
 
     /// kubeadm's client asks only these.
     pub(super) fn started_voters(&self) -> impl Iterator<Item = &Member> {
-        self.voters().filter(|voter| voter.started())
+        self.voters().filter(|voter| voter.has_started())
     }
 
     pub(super) fn answering_voters(&self) -> impl Iterator<Item = AnsweringVoter<'_>> {
@@ -144,7 +147,7 @@ impl Situation {
 
     /// How kubeadm judges etcd's health; both ways if its version is not known.
     pub(super) fn possible_health_checks(&self) -> Vec<HealthCheck> {
-        match Policy::of(&self.kubeadm) {
+        match VersionRules::for_version(&self.kubeadm) {
             Ok(policy) => vec![policy.etcd_health_check()],
             Err(_) => vec![HealthCheck::Each, HealthCheck::Majority],
         }
@@ -167,7 +170,7 @@ impl Situation {
         &self,
         joining: Vec<String>,
         in_parallel: bool,
-        timeouts: Limits,
+        timeouts: JoinTimeouts,
     ) -> Result<Prediction, Unpredictable> {
         let preconditions = self.preconditions(&joining, in_parallel, timeouts)?;
         predict_joins(joining, preconditions)
@@ -178,8 +181,8 @@ impl Situation {
         &self,
         joining: &[String],
         in_parallel: bool,
-        timeouts: Limits,
-    ) -> Result<Before, Unpredictable> {
+        timeouts: JoinTimeouts,
+    ) -> Result<JoinPreconditions, Unpredictable> {
         let voters = self.voters().count();
         let down = self.count_voters_down()?;
         self.check_member_list_fits_quorum(voters, down)?;
@@ -191,22 +194,22 @@ impl Situation {
 
         let leftovers = self.find_leftovers(joining)?;
         let learner_limit = match leftovers.stale_learners {
-            0 => etcd::MAX_LEARNERS,
+            0 => etcd::DEFAULT_MAX_LEARNERS,
             _ => self.max_learners()?,
         };
 
-        Ok(Before {
-            kubeadm: self.kubeadm.clone(),
-            etcd,
+        Ok(JoinPreconditions {
+            kubeadm_version: self.kubeadm.clone(),
+            etcd_version: etcd,
             voters,
-            down,
-            stale: leftovers.stale_learners,
-            limit: learner_limit,
-            own: leftovers.membership,
-            no_space: self.find_alarm(Alarm::NoSpace).is_some(),
+            down_voters: down,
+            stale_learners: leftovers.stale_learners,
+            max_learners: learner_limit,
+            membership: leftovers.membership,
+            has_nospace_alarm: self.find_alarm(Alarm::NoSpace).is_some(),
             joiners: joining.len(),
-            at_once: in_parallel,
-            limits: timeouts,
+            in_parallel,
+            timeouts,
         })
     }
 
@@ -261,12 +264,13 @@ impl Situation {
 
     /// The error with which a voter reports this alarm.
     fn find_alarm(&self, alarm: Alarm) -> Option<&String> {
-        self.errors().find(|error| Alarm::of(error) == Some(alarm))
+        self.errors()
+            .find(|error| Alarm::parse(error) == Some(alarm))
     }
 
     fn find_leftovers(&self, joining: &[String]) -> Result<Leftovers, Unpredictable> {
         let mut leftovers = Leftovers {
-            membership: Own::Nothing,
+            membership: ExistingMembership::Nothing,
             stale_learners: 0,
         };
 
@@ -280,12 +284,12 @@ impl Situation {
                     }
                     leftovers.membership = self.old_membership(member, node);
                 }
-                Some(node) if member.learner && node.kubeadm_runs => {
+                Some(node) if member.is_learner && node.kubeadm_runs => {
                     return Err(Unpredictable::OtherJoinRunning {
                         member: member.label(),
                     });
                 }
-                _ if member.learner => leftovers.stale_learners += 1,
+                _ if member.is_learner => leftovers.stale_learners += 1,
                 _ => {}
             }
         }
@@ -293,18 +297,18 @@ impl Situation {
     }
 
     /// What an earlier join of this node has left in the member list.
-    fn old_membership(&self, member: &Member, node: &ControlPlaneProbe) -> Own {
-        if member.learner && !member.started() {
-            return Own::Unstarted;
+    fn old_membership(&self, member: &Member, node: &ControlPlaneProbe) -> ExistingMembership {
+        if member.is_learner && !member.has_started() {
+            return ExistingMembership::Unstarted;
         }
 
         let last_status = node
             .last_status
             .as_ref()
             .filter(|status| status.id == member.id);
-        Own::Wiped {
-            learner: member.learner,
-            followed: last_status.and_then(|status| self.is_of_current_term(status)),
+        ExistingMembership::Wiped {
+            is_learner: member.is_learner,
+            followed_leader: last_status.and_then(|status| self.is_of_current_term(status)),
             in_sync: last_status.and_then(|status| self.is_in_sync(status)),
         }
     }
@@ -322,14 +326,14 @@ impl Situation {
     fn is_in_sync(&self, status: &MemberStatus) -> Option<bool> {
         let leader_index = self
             .answering_voters()
-            .map(|voter| voter.status.index)
+            .map(|voter| voter.status.raft_index)
             .max()?;
-        if !etcd::is_in_sync(status.index, leader_index) {
+        if !etcd::is_in_sync(status.raft_index, leader_index) {
             return Some(false);
         }
 
         // just above etcd's limit, it depends on what is written until kubeadm asks for the promotion
-        let has_margin = status.index * 100 >= leader_index * 95;
+        let has_margin = status.raft_index * 100 >= leader_index * 95;
         has_margin.then_some(true)
     }
 }

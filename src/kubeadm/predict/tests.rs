@@ -3,20 +3,22 @@
 use std::net::Ipv4Addr;
 
 use super::*;
-use crate::event::{Before, Limits, Member, MemberId, MemberStatus, Own};
-use crate::state::Since;
+use crate::event::{
+    ExistingMembership, JoinPreconditions, JoinTimeouts, Member, MemberId, MemberStatus,
+};
+use crate::state::ObservedSince;
 use crate::sys::clock::Stamp;
 
 /// When the situation was probed, in seconds.
 const NOW: u64 = 100;
 
-fn since(seconds: u64, begin_seen: bool) -> Since {
-    Since {
-        at: Stamp {
+fn since(seconds: u64, begin_seen: bool) -> ObservedSince {
+    ObservedSince {
+        time: Stamp {
             mono: (NOW - seconds) * 1_000_000_000,
             wall: jiff::Timestamp::UNIX_EPOCH,
         },
-        begin_seen,
+        is_start_observed: begin_seen,
     }
 }
 
@@ -48,7 +50,7 @@ fn cluster(voters: u64, kubeadm: &str, etcd: &str) -> Situation {
         members: vec![],
         member_list_error: None,
         nodes: vec![],
-        now: since(0, true).at,
+        now: since(0, true).time,
     };
 
     for id in 1..=voters {
@@ -78,7 +80,7 @@ fn member(id: u64, name: &str, address: Ipv4Addr, learner: bool) -> Member {
         id: MemberId(id),
         name: name.into(),
         peer_urls: vec![format!("https://{address}:2380")],
-        learner,
+        is_learner: learner,
     }
 }
 
@@ -87,7 +89,7 @@ fn status(id: u64, term: u64, index: u64) -> MemberStatus {
         id: MemberId(id),
         leader: MemberId(1),
         term,
-        index,
+        raft_index: index,
         version: "3.6.16".into(),
         ..MemberStatus::default()
     }
@@ -216,14 +218,14 @@ fn voters_that_are_down_count_by_the_versions_of_kubeadm_and_etcd() {
     }
 
     let health = advise(&cluster(5, KUBEADM_1_36, "3.6.16").with_voter_down(5))
-        .rules
+        .findings
         .remove(1);
     assert!(
         health
-            .saw
+            .observation
             .contains("waits etcdAPICall, 2 minutes by default"),
         "{}",
-        health.saw
+        health.observation
     );
 }
 
@@ -251,9 +253,9 @@ fn without_a_quorum_no_member_is_added() {
     let (answer, rules) = advice(&situation);
     assert_eq!((answer, rules[0]), (Answer::No, "quorum"));
 
-    let quorum = &advise(&situation).rules[0];
+    let quorum = &advise(&situation).findings[0];
     assert_eq!(
-        quorum.saw,
+        quorum.observation,
         "no linearizable member list: no answer in time; 1 of 3 voters answer, and none of them knows a leader"
     );
 
@@ -298,12 +300,14 @@ fn who_holds_the_learner_slot_decides_what_to_do() {
         ),
     ] {
         assert_eq!(advice(&situation), (Answer::No, vec!["learner-limit"]));
-        let finding = advise(&situation).rules.remove(3);
+        let finding = advise(&situation).findings.remove(3);
         assert!(
-            finding.saw.contains(observation)
-                && finding.saw.starts_with("1 learners, at most 1 allowed"),
+            finding.observation.contains(observation)
+                && finding
+                    .observation
+                    .starts_with("1 learners, at most 1 allowed"),
             "{}",
-            finding.saw
+            finding.observation
         );
         assert!(
             finding
@@ -347,8 +351,8 @@ fn five_seconds_must_pass_after_a_promotion_or_a_restart() {
         (Answer::No, vec!["connected"])
     );
     assert!(
-        advise(&two_voters_connected_for(2, true)).rules[4]
-            .saw
+        advise(&two_voters_connected_for(2, true)).findings[4]
+            .observation
             .contains("wait for another 3.0s")
     );
     assert_eq!(advice(&two_voters_connected_for(5, true)), yes());
@@ -416,14 +420,14 @@ fn a_node_that_answers_for_another_member_does_not_answer_for_the_one_in_the_lis
 fn without_any_member_advice_cannot_tell() {
     let situation = cluster(0, "nonsense", "");
     assert_eq!(advice(&situation).0, Answer::CannotTell);
-    assert!(advise(&situation).line().starts_with("cannot tell ("));
+    assert!(advise(&situation).summary().starts_with("cannot tell ("));
 }
 
 /// What parallel joins of these nodes meet.
-fn preconditions(situation: &Situation, nodes: &[&str]) -> Result<Before, String> {
+fn preconditions(situation: &Situation, nodes: &[&str]) -> Result<JoinPreconditions, String> {
     let nodes: Vec<String> = nodes.iter().copied().map(str::to_owned).collect();
     situation
-        .preconditions(&nodes, true, Limits::default())
+        .preconditions(&nodes, true, JoinTimeouts::default())
         .map_err(|error| error.to_string())
 }
 
@@ -438,8 +442,13 @@ fn a_voter_that_does_not_answer_is_down_and_one_that_could_not_be_asked_is_unkno
         .with_voter_down(3);
     let before = preconditions(&situation, &["cp-9"]).expect("known");
     assert_eq!(
-        (before.voters, before.down, before.own, before.etcd.as_str()),
-        (3, 1, Own::Nothing, "3.6.16")
+        (
+            before.voters,
+            before.down_voters,
+            before.membership,
+            before.etcd_version.as_str()
+        ),
+        (3, 1, ExistingMembership::Nothing, "3.6.16")
     );
     situation.node_mut(3).reply = MemberReply::NotAsked("lost".into());
     assert!(
@@ -462,13 +471,13 @@ fn what_no_rule_covers_is_not_predicted() {
     assert!(refusal(&corrupt).contains("CORRUPT"));
 
     let full = cluster(1, KUBEADM_1_36, "3.6.16").with_alarm("NOSPACE");
-    assert!(preconditions(&full, &["cp-9"]).is_ok_and(|before| before.no_space));
+    assert!(preconditions(&full, &["cp-9"]).is_ok_and(|before| before.has_nospace_alarm));
 }
 
-fn wiped_learner(followed: Option<bool>, in_sync: Option<bool>) -> Own {
-    Own::Wiped {
-        learner: true,
-        followed,
+fn wiped_learner(followed: Option<bool>, in_sync: Option<bool>) -> ExistingMembership {
+    ExistingMembership::Wiped {
+        is_learner: true,
+        followed_leader: followed,
         in_sync,
     }
 }
@@ -479,12 +488,17 @@ fn a_learner_is_the_joining_nodes_own_or_stale_or_still_joining() {
         .with_new_node(9, false)
         .with_learner("", address(9));
     assert_eq!(
-        preconditions(&situation, &["cp-9"]).map(|before| (before.own, before.stale)),
-        Ok((Own::Unstarted, 0))
+        preconditions(&situation, &["cp-9"])
+            .map(|before| (before.membership, before.stale_learners)),
+        Ok((ExistingMembership::Unstarted, 0))
     );
     assert_eq!(
-        preconditions(&situation, &["cp-8"]).map(|before| (before.own, before.stale, before.limit)),
-        Ok((Own::Nothing, 1, 1))
+        preconditions(&situation, &["cp-8"]).map(|before| (
+            before.membership,
+            before.stale_learners,
+            before.max_learners
+        )),
+        Ok((ExistingMembership::Nothing, 1, 1))
     );
     assert!(preconditions(&situation, &["cp-8", "cp-9"]).is_err());
     situation.node_mut(9).kubeadm_runs = true;
@@ -515,7 +529,7 @@ fn an_old_member_is_known_to_the_leader_of_its_own_term() {
     ] {
         situation.node_mut(9).last_status = last_status.clone();
         assert_eq!(
-            preconditions(&situation, &["cp-9"]).map(|before| before.own),
+            preconditions(&situation, &["cp-9"]).map(|before| before.membership),
             Ok(expected),
             "{last_status:?}"
         );
@@ -533,7 +547,7 @@ fn a_missing_metric_does_not_mean_that_no_peer_is_connected() {
     assert_eq!(advice(&situation), (Answer::CannotTell, vec!["connected"]));
     assert!(
         advise(&situation)
-            .line()
+            .summary()
             .contains("etcd_network_active_peers")
     );
 }

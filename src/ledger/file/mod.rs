@@ -9,8 +9,8 @@ mod table;
 mod tests;
 mod writer;
 
-pub(crate) use reader::{Rounds, read};
-pub use round::Entry;
+pub(crate) use reader::{LedgerContents, read_ledgers};
+pub use round::LedgerEntry;
 pub(crate) use round::Reason;
-pub use table::merge;
-pub(crate) use writer::Ledger;
+pub use table::merge_ledgers;
+pub(crate) use writer::LedgerWriter;

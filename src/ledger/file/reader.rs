@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 use serde::Deserialize;
 
 use super::round::{LEDGER_FORMAT, RowKey};
-use super::{Entry, Reason};
+use super::{LedgerEntry, Reason};
 use crate::ledger::skipped_lines::{SkipReason, SkippedLines};
-use crate::ledger::statistics::Outcome;
+use crate::ledger::statistics::RoundOutcome;
 use crate::record::json_lines::{describe_error, read_line};
 use crate::sys::{input, secret};
 
@@ -21,20 +21,16 @@ const ROUND_START: &[u8] = br#"{"format":"#;
 const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
 #[derive(Debug, Default)]
-// RENAME: LedgerContents
-pub(crate) struct Rounds {
-    // RENAME: entries
-    pub(crate) all: Vec<Entry>,
+pub(crate) struct LedgerContents {
+    pub(crate) entries: Vec<LedgerEntry>,
     /// What was left out, and why.
-    // RENAME: warnings
-    pub(crate) doubts: Vec<String>,
+    pub(crate) warnings: Vec<String>,
     /// Something could not be read, and may have been a failure.
     pub(crate) is_incomplete: bool,
 }
 
 /// The rounds of all ledgers. What is not a valid round is reported and skipped.
-// RENAME: read_ledgers
-pub(crate) fn read(paths: &[PathBuf]) -> io::Result<Rounds> {
+pub(crate) fn read_ledgers(paths: &[PathBuf]) -> io::Result<LedgerContents> {
     let mut reader = LedgerReader::default();
     for path in paths {
         refuse_folder(path)?;
@@ -47,7 +43,7 @@ pub(crate) fn read(paths: &[PathBuf]) -> io::Result<Rounds> {
     }
 
     let mut contents = reader.contents;
-    for round in &mut contents.all {
+    for round in &mut contents.entries {
         mask_secrets(round);
     }
     Ok(contents)
@@ -63,8 +59,8 @@ struct RoundIdentity {
     case_index: Option<usize>,
 }
 
-impl From<&Entry> for RoundIdentity {
-    fn from(entry: &Entry) -> Self {
+impl From<&LedgerEntry> for RoundIdentity {
+    fn from(entry: &LedgerEntry) -> Self {
         Self {
             run_id: entry.run_id.clone(),
             row: entry.row_key(),
@@ -77,7 +73,7 @@ impl From<&Entry> for RoundIdentity {
 
 #[derive(Default)]
 struct LedgerReader {
-    contents: Rounds,
+    contents: LedgerContents,
     entry_indexes: BTreeMap<RoundIdentity, usize>,
 }
 
@@ -107,7 +103,7 @@ impl LedgerReader {
         }
 
         if has_round {
-            self.contents.doubts.extend(skipped.warnings(path));
+            self.contents.warnings.extend(skipped.warnings(path));
         } else {
             self.warn_of_file_without_rounds(path, &skipped);
         }
@@ -115,20 +111,21 @@ impl LedgerReader {
     }
 
     /// Returns why the round does not count, if it is a copy of an earlier one.
-    fn add_round(&mut self, round: Entry) -> Result<(), SkipReason> {
+    fn add_round(&mut self, round: LedgerEntry) -> Result<(), SkipReason> {
         let identity = RoundIdentity::from(&round);
         if let Some(&index) = self.entry_indexes.get(&identity) {
-            return Err(merge_copy(&mut self.contents.all[index], round));
+            return Err(merge_copy(&mut self.contents.entries[index], round));
         }
 
-        self.entry_indexes.insert(identity, self.contents.all.len());
-        self.contents.all.push(round);
+        self.entry_indexes
+            .insert(identity, self.contents.entries.len());
+        self.contents.entries.push(round);
         Ok(())
     }
 
     fn warn_of_file_without_rounds(&mut self, path: &Path, skipped: &SkippedLines) {
         let name = path.display();
-        let warnings = &mut self.contents.doubts;
+        let warnings = &mut self.contents.warnings;
         if skipped.is_empty() {
             warnings.push(format!("{name} is empty"));
             self.contents.is_incomplete = true;
@@ -144,10 +141,10 @@ impl LedgerReader {
 }
 
 /// Adds the failures of another line for the same round, so that the order of ledgers cannot hide one. Returns why that line is skipped.
-fn merge_copy(counted: &mut Entry, mut copy: Entry) -> SkipReason {
+fn merge_copy(counted: &mut LedgerEntry, mut copy: LedgerEntry) -> SkipReason {
     if counted.outcome == copy.outcome
         && counted.reasons == copy.reasons
-        && counted.known == copy.known
+        && counted.known_failures == copy.known_failures
     {
         return SkipReason::Repeated;
     }
@@ -159,7 +156,7 @@ fn merge_copy(counted: &mut Entry, mut copy: Entry) -> SkipReason {
     if copy.outcome == counted.outcome {
         counted.reasons.append(&mut copy.reasons);
     }
-    counted.known.append(&mut copy.known);
+    counted.known_failures.append(&mut copy.known_failures);
     SkipReason::Contradicted
 }
 
@@ -181,13 +178,13 @@ fn refuse_folder(path: &Path) -> io::Result<()> {
 }
 
 /// Ledgers of joinder 0.2.0 may contain secrets.
-fn mask_secrets(round: &mut Entry) {
+fn mask_secrets(round: &mut LedgerEntry) {
     for pair in round.case.split(' ') {
         if let Some((name, value)) = pair.split_once('=') {
             secret::remember_variable(name, value);
         }
     }
-    if let Some(masked) = secret::masked(round) {
+    if let Some(masked) = secret::mask_data(round) {
         *round = masked;
     }
 }
@@ -220,14 +217,14 @@ fn first_part_length(bytes: &[u8]) -> usize {
         .unwrap_or(bytes.len())
 }
 
-fn parse_round(bytes: &[u8], is_line_complete: bool) -> Result<Entry, SkipReason> {
+fn parse_round(bytes: &[u8], is_line_complete: bool) -> Result<LedgerEntry, SkipReason> {
     if let Ok(FormatOnly { format }) = serde_json::from_slice(bytes)
         && format > LEDGER_FORMAT
     {
         return Err(SkipReason::NewerFormat);
     }
 
-    let mut round: Entry = match serde_json::from_slice(bytes) {
+    let mut round: LedgerEntry = match serde_json::from_slice(bytes) {
         Ok(round) => round,
         Err(error) if !is_line_complete && !error.is_data() => return Err(SkipReason::Incomplete),
         Err(error) => {
@@ -237,10 +234,10 @@ fn parse_round(bytes: &[u8], is_line_complete: bool) -> Result<Entry, SkipReason
         }
     };
 
-    if round.outcome == Outcome::Failed && round.reasons.is_empty() {
+    if round.outcome == RoundOutcome::Failed && round.reasons.is_empty() {
         round.reasons.push(Reason {
             check: "unknown".into(),
-            saw: "the ledger has no reason".into(),
+            actual: "the ledger has no reason".into(),
         });
     }
     Ok(round)

@@ -7,12 +7,12 @@ use std::time::Duration;
 use jiff::{Timestamp, Unit};
 use serde::{Deserialize, Serialize};
 
-use crate::event::{INVARIANTS, Judgement, UsedImage, Verdict, Work};
-use crate::ledger::statistics::Outcome;
+use crate::event::{INVARIANTS_TASK, Judgement, Operation, UsedImage, Verdict};
+use crate::ledger::statistics::RoundOutcome;
 use crate::ledger::workflow_name::{path_name, short_name};
-use crate::state::{Case, State};
+use crate::state::{Case, RunState};
 use crate::sys::secret::MASK;
-use crate::text::style::shorten;
+use crate::text::style::shorten_middle;
 
 /// Increase it if an older joinder would misread a line. New keys alone do not need that.
 pub(super) const LEDGER_FORMAT: u32 = 1;
@@ -23,8 +23,7 @@ pub(super) const MAX_REASON_CHARS: usize = 64_000;
 /// A round of a case. The keys are described in `docs/reference/ledgers.md`.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(expecting = "struct Entry")]
-// RENAME: LedgerEntry
-pub struct Entry {
+pub struct LedgerEntry {
     format: u32,
     #[serde(rename = "run")]
     pub(super) run_id: String,
@@ -48,22 +47,18 @@ pub struct Entry {
     custom_image_id: Option<String>,
     /// The image that the last step `upgrade` goes to.
     #[serde(rename = "upgrade", default, skip_serializing_if = "Option::is_none")]
-    // RENAME: upgrade_image
-    pub(crate) upgrade: Option<UsedImage>,
+    pub(crate) upgrade_image: Option<UsedImage>,
     #[serde(rename = "custom")]
-    // RENAME: customizations
-    pub(crate) custom: Vec<String>,
+    pub(crate) customizations: Vec<String>,
     pub(super) round: u32,
     pub(super) seed: u64,
-    pub(crate) outcome: Outcome,
+    pub(crate) outcome: RoundOutcome,
     pub(crate) reasons: Vec<Reason>,
     /// Failures that the workflow names as known for these versions. They do not make the round fail.
     #[serde(rename = "known", default)]
-    // RENAME: known_failures
-    pub(crate) known: Vec<Reason>,
+    pub(crate) known_failures: Vec<Reason>,
     #[serde(rename = "ms")]
-    // RENAME: millis
-    pub(crate) ms: RoundTimes,
+    pub(crate) millis: RoundTimes,
     #[serde(rename = "load")]
     load_average: Option<f64>,
     processors: Option<usize>,
@@ -75,8 +70,7 @@ pub(crate) struct Reason {
     /// The task, and the expectation if one failed.
     pub(crate) check: String,
     #[serde(rename = "saw")]
-    // RENAME: actual
-    pub(crate) saw: String,
+    pub(crate) actual: String,
 }
 
 /// In milliseconds; `None` if there was no such operation.
@@ -101,20 +95,23 @@ pub(super) struct RowKey {
     pub(super) etcd: String,
 }
 
-impl Entry {
+impl LedgerEntry {
     /// The entry of a case that has just ended; `None` if a signal stopped it.
-    pub(super) fn from_case(run: &State, case: &Case) -> Option<Self> {
-        let outcome = Outcome::of(case)?;
-        let (run_id, joinder_version, _engine) = run.about.clone()?;
+    pub(super) fn from_case(run: &RunState, case: &Case) -> Option<Self> {
+        let outcome = RoundOutcome::from_case(case)?;
+        let (run_id, joinder_version, _engine) = run.info.clone()?;
         let reasons = match outcome {
-            Outcome::Passed => Vec::new(),
-            Outcome::Failed => collect_reasons(case, Verdict::Fail),
-            Outcome::Inconclusive => collect_reasons(case, Verdict::Inconclusive),
+            RoundOutcome::Passed => Vec::new(),
+            RoundOutcome::Failed => collect_reasons(case, Verdict::Fail),
+            RoundOutcome::Inconclusive => collect_reasons(case, Verdict::Inconclusive),
         };
 
         let path = Path::new(&case.file);
         let node_image = case.node_image.as_ref();
-        let has_masked_value = case.choice.iter().any(|(_, value)| value.contains(MASK));
+        let has_masked_value = case
+            .matrix_values
+            .iter()
+            .any(|(_, value)| value.contains(MASK));
 
         Some(Self {
             format: LEDGER_FORMAT,
@@ -133,15 +130,15 @@ impl Entry {
             kubernetes: case.kubernetes.clone(),
             etcd: case.etcd.clone(),
             image: node_image.map_or(&case.image, |image| &image.name).clone(),
-            custom_image_id: node_image.and_then(|image| image.own_id.clone()),
-            upgrade: case.upgrade_image.clone(),
-            custom: case.custom.clone(),
+            custom_image_id: node_image.and_then(|image| image.custom_id.clone()),
+            upgrade_image: case.upgrade_image.clone(),
+            customizations: case.customizations.clone(),
             round: case.round,
             seed: case.seed,
             outcome,
             reasons,
-            known: collect_reasons(case, Verdict::Known),
-            ms: RoundTimes::from_case(run, case),
+            known_failures: collect_reasons(case, Verdict::KnownFailure),
+            millis: RoundTimes::from_case(run, case),
             load_average: read_load_average(),
             processors: std::thread::available_parallelism().ok().map(usize::from),
         })
@@ -153,19 +150,19 @@ impl Entry {
             name: self.image.clone(),
             kubernetes: self.kubernetes.clone(),
             etcd: self.etcd.clone(),
-            own_id: self.custom_image_id.clone(),
+            custom_id: self.custom_image_id.clone(),
         }
     }
 
     pub(super) fn row_key(&self) -> RowKey {
         let case = format!("{} {}", self.workflow, self.case);
         let mut parts = vec![case.trim_end().to_owned()];
-        parts.extend_from_slice(&self.custom);
+        parts.extend_from_slice(&self.customizations);
         if let Some(id) = &self.custom_image_id {
             parts.push(format!("image {} ({id})", self.image));
         }
-        if let Some(image) = &self.upgrade
-            && let Some(id) = &image.own_id
+        if let Some(image) = &self.upgrade_image
+            && let Some(id) = &image.custom_id
         {
             parts.push(format!("upgrade image {} ({id})", image.name));
         }
@@ -181,10 +178,10 @@ impl Entry {
 impl Reason {
     /// The cluster's name is left out, since it can differ between runs.
     fn new(case: &Case, check: &str, actual: &str) -> Self {
-        let one_line = case.without_cluster(actual).replace('\n', " ");
+        let one_line = case.strip_cluster_name(actual).replace('\n', " ");
         Self {
-            check: case.without_cluster(check),
-            saw: shorten(&one_line, MAX_REASON_CHARS),
+            check: case.strip_cluster_name(check),
+            actual: shorten_middle(&one_line, MAX_REASON_CHARS),
         }
     }
 
@@ -192,39 +189,42 @@ impl Reason {
         Self::new(
             case,
             &format!("{task} / {}", judgement.name),
-            &judgement.saw,
+            &judgement.actual,
         )
     }
 
-    // RENAME: task_name
-    pub(crate) fn task(&self) -> &str {
+    pub(crate) fn task_name(&self) -> &str {
         self.check.split(" / ").next().unwrap_or_default()
     }
 }
 
 impl RoundTimes {
-    fn from_case(run: &State, case: &Case) -> Self {
+    fn from_case(run: &RunState, case: &Case) -> Self {
         // with Kubernetes, `init` is an operation on a node
-        let init = case.works.get(&Work::Init).copied().or_else(|| {
-            run.cluster
-                .nodes
-                .values()
-                .find_map(|node| node.took(Work::Init))
-        });
+        let init = case
+            .operation_durations
+            .get(&Operation::Init)
+            .copied()
+            .or_else(|| {
+                run.cluster
+                    .nodes
+                    .values()
+                    .find_map(|node| node.total_duration(Operation::Init))
+            });
 
         let mut tasks = BTreeMap::new();
         for task in &case.tasks {
-            if let Some((began, Some(ended))) = task.ran {
+            if let Some((began, Some(ended))) = task.run_time {
                 tasks.insert(task.plan.name.clone(), to_millis(ended.since(began)));
             }
         }
 
         Self {
-            case: to_millis(case.took.unwrap_or_default()),
-            create: operation_millis(case, Work::CreateNodes),
+            case: to_millis(case.duration.unwrap_or_default()),
+            create: operation_millis(case, Operation::CreateNodes),
             init: init.map(to_millis),
-            joins: operation_millis(case, Work::Joins),
-            ready: operation_millis(case, Work::Ready),
+            joins: operation_millis(case, Operation::Joins),
+            ready: operation_millis(case, Operation::Ready),
             tasks,
         }
     }
@@ -237,7 +237,7 @@ pub(super) fn collect_reasons(case: &Case, verdict: Verdict) -> Vec<Reason> {
     if verdict == Verdict::Fail {
         for task in &case.tasks {
             if task.failed()
-                && let Some(error) = task.trouble()
+                && let Some(error) = task.step_error()
             {
                 reasons.push(Reason::new(case, &task.plan.name, &error));
             }
@@ -245,7 +245,7 @@ pub(super) fn collect_reasons(case: &Case, verdict: Verdict) -> Vec<Reason> {
     }
 
     for task in &case.tasks {
-        if verdict == Verdict::Fail && task.forgiven() {
+        if verdict == Verdict::Fail && task.ignores_failures() {
             continue;
         }
         for expectation in &task.verdicts {
@@ -260,11 +260,11 @@ pub(super) fn collect_reasons(case: &Case, verdict: Verdict) -> Vec<Reason> {
     }
 
     // a known violation is part of the known failure of its task
-    if verdict != Verdict::Known {
-        for invariant in case.invariants(verdict) {
+    if verdict != Verdict::KnownFailure {
+        for invariant in case.invariants_with(verdict) {
             reasons.push(Reason::from_judgement(
                 case,
-                INVARIANTS,
+                INVARIANTS_TASK,
                 &invariant.judgement,
             ));
         }
@@ -275,7 +275,7 @@ pub(super) fn collect_reasons(case: &Case, verdict: Verdict) -> Vec<Reason> {
 /// The matrix values and vars of a case, as in `order=serial n=3`. Versions are left out, since they have their own keys.
 fn describe_values(case: &Case) -> String {
     let pairs: Vec<String> = case
-        .choice
+        .matrix_values
         .iter()
         .chain(&case.vars)
         .filter(|(_, value)| *value != case.kubernetes && *value != case.etcd)
@@ -293,8 +293,11 @@ fn version_or_dash(version: &str) -> String {
     }
 }
 
-fn operation_millis(case: &Case, operation: Work) -> Option<u64> {
-    case.works.get(&operation).copied().map(to_millis)
+fn operation_millis(case: &Case, operation: Operation) -> Option<u64> {
+    case.operation_durations
+        .get(&operation)
+        .copied()
+        .map(to_millis)
 }
 
 fn to_millis(duration: Duration) -> u64 {

@@ -6,10 +6,10 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::round::RowKey;
-use super::{Entry, Reason, read};
-use crate::ledger::statistics::{Outcome, Tally};
+use super::{LedgerEntry, Reason, read_ledgers};
+use crate::ledger::statistics::{RoundOutcome, Tally};
 use crate::ledger::workflow_name::{RoundsWorkflow, ambiguous_names};
-use crate::text::markdown::markdown;
+use crate::text::markdown::escape_markdown;
 
 const TABLE_HEAD: &str = "| case | Kubernetes | etcd | conclusive rounds | failures | failure rate, 95 % bound | joins p50 | joins p95 | inconclusive |\n\
                           |---|---|---|---|---|---|---|---|---|\n";
@@ -19,32 +19,30 @@ pub struct LedgerSummary {
     /// A Markdown table, with the reasons below it; empty if there are no rounds.
     pub table: String,
     /// What was left out, and why.
-    // RENAME: warnings
-    pub doubts: Vec<String>,
+    pub warnings: Vec<String>,
 }
 
 /// Merges ledgers into a table.
 ///
 /// # Errors
 /// If a file cannot be read.
-// RENAME: merge_ledgers
-pub fn merge(paths: &[PathBuf]) -> io::Result<LedgerSummary> {
-    let mut contents = read(paths)?;
-    disambiguate_workflows(&mut contents.all);
+pub fn merge_ledgers(paths: &[PathBuf]) -> io::Result<LedgerSummary> {
+    let mut contents = read_ledgers(paths)?;
+    disambiguate_workflows(&mut contents.entries);
 
-    let table = if contents.all.is_empty() {
+    let table = if contents.entries.is_empty() {
         String::new()
     } else {
-        format_table(&contents.all)
+        format_table(&contents.entries)
     };
     Ok(LedgerSummary {
         table,
-        doubts: contents.doubts,
+        warnings: contents.warnings,
     })
 }
 
 /// Names the rounds of different files by their paths, if their short names are the same.
-fn disambiguate_workflows(rounds: &mut [Entry]) {
+fn disambiguate_workflows(rounds: &mut [LedgerEntry]) {
     let workflows = rounds.iter().filter_map(|round| {
         Some(RoundsWorkflow {
             run: &round.run_id,
@@ -81,30 +79,30 @@ impl Section {
     }
 
     /// Known bugs are listed however the round ended.
-    fn includes(self, round: &Entry) -> bool {
+    fn includes(self, round: &LedgerEntry) -> bool {
         match self {
-            Self::Failures => round.outcome == Outcome::Failed,
-            Self::KnownBugs => !round.known.is_empty(),
-            Self::Inconclusive => round.outcome == Outcome::Inconclusive,
+            Self::Failures => round.outcome == RoundOutcome::Failed,
+            Self::KnownBugs => !round.known_failures.is_empty(),
+            Self::Inconclusive => round.outcome == RoundOutcome::Inconclusive,
         }
     }
 
-    fn reasons(self, round: &Entry) -> &[Reason] {
+    fn reasons(self, round: &LedgerEntry) -> &[Reason] {
         match self {
             Self::Failures | Self::Inconclusive => &round.reasons,
-            Self::KnownBugs => &round.known,
+            Self::KnownBugs => &round.known_failures,
         }
     }
 }
 
 /// Rounds whose reasons name the same checks.
 struct SimilarRounds<'a> {
-    first: &'a Entry,
+    first: &'a LedgerEntry,
     count: usize,
 }
 
-fn format_table(rounds: &[Entry]) -> String {
-    let mut rows: BTreeMap<RowKey, Vec<&Entry>> = BTreeMap::new();
+fn format_table(rounds: &[LedgerEntry]) -> String {
+    let mut rows: BTreeMap<RowKey, Vec<&LedgerEntry>> = BTreeMap::new();
     for round in rounds {
         rows.entry(round.row_key()).or_default().push(round);
     }
@@ -119,16 +117,16 @@ fn format_table(rounds: &[Entry]) -> String {
     text
 }
 
-fn format_row(key: &RowKey, rounds: &[&Entry]) -> String {
+fn format_row(key: &RowKey, rounds: &[&LedgerEntry]) -> String {
     let mut tally = Tally::default();
     for round in rounds {
-        tally.add(round.outcome, round.ms.joins.map(Duration::from_millis));
+        tally.add(round.outcome, round.millis.joins.map(Duration::from_millis));
     }
 
     let cells = [
-        markdown(&key.name),
-        markdown(&key.kubernetes),
-        markdown(&key.etcd),
+        escape_markdown(&key.name),
+        escape_markdown(&key.kubernetes),
+        escape_markdown(&key.etcd),
         tally.conclusive().to_string(),
         tally.failed.to_string(),
         or_dash(tally.max_failure_rate().map(|rate| format!("≤ {rate}"))),
@@ -144,7 +142,7 @@ fn or_dash(cell: Option<String>) -> String {
 }
 
 /// Empty if no round belongs to the section.
-fn format_section(section: Section, rows: &BTreeMap<RowKey, Vec<&Entry>>) -> String {
+fn format_section(section: Section, rows: &BTreeMap<RowKey, Vec<&LedgerEntry>>) -> String {
     let mut items = String::new();
     for (key, rounds) in rows {
         for group in group_by_checks(section, rounds) {
@@ -159,7 +157,7 @@ fn format_section(section: Section, rows: &BTreeMap<RowKey, Vec<&Entry>>) -> Str
     }
 }
 
-fn group_by_checks<'a>(section: Section, rounds: &[&'a Entry]) -> Vec<SimilarRounds<'a>> {
+fn group_by_checks<'a>(section: Section, rounds: &[&'a LedgerEntry]) -> Vec<SimilarRounds<'a>> {
     let mut groups: BTreeMap<Vec<&str>, SimilarRounds<'a>> = BTreeMap::new();
     for &round in rounds {
         if section.includes(round) {
@@ -183,7 +181,7 @@ fn format_item(section: Section, key: &RowKey, group: &SimilarRounds<'_>) -> Str
     let reasons: Vec<String> = section
         .reasons(example)
         .iter()
-        .map(|reason| format!("{}: {}", reason.check, reason.saw))
+        .map(|reason| format!("{}: {}", reason.check, reason.actual))
         .collect();
     let rounds = match group.count {
         1 => "1 round".to_owned(),
@@ -201,8 +199,8 @@ fn format_item(section: Section, key: &RowKey, group: &SimilarRounds<'_>) -> Str
     );
     format!(
         "- {} (run {} round {}, seed {})\n",
-        markdown(&description),
-        markdown(&example.run_id),
+        escape_markdown(&description),
+        escape_markdown(&example.run_id),
         example.round,
         example.seed
     )

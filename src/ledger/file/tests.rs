@@ -5,15 +5,15 @@ use super::round::{MAX_REASON_CHARS, collect_reasons};
 use super::table::LedgerSummary;
 use super::*;
 use crate::event::Verdict;
-use crate::state::fixture::{Script, run_of};
+use crate::state::fixture::{RunFixture, final_state};
 
 /// Writes the ledger of a run of ten rounds: eight passed, one failed, one is inconclusive.
 fn write_ledger(dir: &Path) -> PathBuf {
     let path = dir.join("new/rounds.jsonl");
-    let run = run_of(&Script::rounds());
+    let run = final_state(&RunFixture::rounds());
 
-    let mut ledger = Ledger::open(&path).expect("opened");
-    for case in &run.done {
+    let mut ledger = LedgerWriter::open(&path).expect("opened");
+    for case in &run.finished_cases {
         ledger.append(&run, case).expect("appended");
     }
     path
@@ -22,8 +22,8 @@ fn write_ledger(dir: &Path) -> PathBuf {
 #[test]
 fn rounds_become_a_table_with_reasons() {
     let dir = tempfile::tempdir().expect("a folder");
-    let merged = merge(&[write_ledger(dir.path())]).expect("read");
-    assert_eq!(merged.doubts, [""; 0]);
+    let merged = merge_ledgers(&[write_ledger(dir.path())]).expect("read");
+    assert_eq!(merged.warnings, [""; 0]);
     insta::assert_snapshot!("ledger_table", merged.table);
 }
 
@@ -34,16 +34,13 @@ fn merge_with_changed_copy(from: &str, to: &str) -> LedgerSummary {
     let intact = std::fs::read_to_string(&path).expect("text");
     let first = intact.lines().next().expect("a round");
     std::fs::write(&path, format!("{first}\n{}\n", first.replace(from, to))).expect("written");
-    merge(&[path]).expect("read")
+    merge_ledgers(&[path]).expect("read")
 }
 
 #[test]
 fn cases_of_one_run_that_only_differ_in_a_version_are_all_counted() {
     for (from, to) in [("v1.36.3", "v1.37.3"), ("3.6.16", "3.7.3")] {
-        let LedgerSummary {
-            table,
-            doubts: warnings,
-        } = merge_with_changed_copy(from, to);
+        let LedgerSummary { table, warnings } = merge_with_changed_copy(from, to);
         assert!(
             warnings.is_empty() && table.contains(from) && table.contains(to),
             "{warnings:?}\n{table}"
@@ -53,10 +50,8 @@ fn cases_of_one_run_that_only_differ_in_a_version_are_all_counted() {
 
 #[test]
 fn a_custom_image_has_separate_rows() {
-    let LedgerSummary {
-        table,
-        doubts: warnings,
-    } = merge_with_changed_copy(r#""custom":"#, r#""own_id":"0123456789ab","custom":"#);
+    let LedgerSummary { table, warnings } =
+        merge_with_changed_copy(r#""custom":"#, r#""own_id":"0123456789ab","custom":"#);
     assert!(
         warnings.is_empty() && table.matches("0123456789ab").count() == 1,
         "{warnings:?}\n{table}"
@@ -68,7 +63,7 @@ fn a_folder_and_another_kind_of_file_get_advice() {
     let dir = tempfile::tempdir().expect("a folder");
     let path = write_ledger(dir.path());
 
-    let error = read(&[dir.path().join("new")])
+    let error = read_ledgers(&[dir.path().join("new")])
         .expect_err("a folder")
         .to_string();
     assert!(
@@ -79,17 +74,17 @@ fn a_folder_and_another_kind_of_file_get_advice() {
         "{error}"
     );
     assert!(
-        read(&[dir.path().to_owned()])
+        read_ledgers(&[dir.path().to_owned()])
             .expect_err("a folder")
             .to_string()
             .ends_with(NAME_A_LEDGER_ADVICE)
     );
 
     std::fs::write(&path, "# Kubernetes\n\n{\"seq\":1}\n").expect("written");
-    let rounds = read(&[path]).expect("read");
+    let rounds = read_ledgers(&[path]).expect("read");
     assert!(
         rounds.is_incomplete
-            && matches!(&rounds.doubts[..], [warning] if warning.contains("is not a ledger")),
+            && matches!(&rounds.warnings[..], [warning] if warning.contains("is not a ledger")),
         "{rounds:?}"
     );
 }
@@ -109,10 +104,8 @@ fn a_known_bug_is_listed_although_its_round_passed() {
 
 #[test]
 fn a_copy_that_passed_does_not_hide_a_failure() {
-    let LedgerSummary {
-        table,
-        doubts: warnings,
-    } = merge_with_changed_copy(r#""outcome":"passed""#, r#""outcome":"failed""#);
+    let LedgerSummary { table, warnings } =
+        merge_with_changed_copy(r#""outcome":"passed""#, r#""outcome":"failed""#);
     assert!(table.contains("| 1 | 1 | ≤ 100.0 % |"), "{table}");
     assert!(
         matches!(&warnings[..], [warning] if warning.contains("another result")),
@@ -143,9 +136,9 @@ fn a_round_counts_whatever_is_next_to_it_in_its_line() {
         (intact.replace('\n', "\0\0\0"), true),
     ] {
         std::fs::write(&path, &damaged).expect("written");
-        let rounds = read(std::slice::from_ref(&path)).expect("read");
+        let rounds = read_ledgers(std::slice::from_ref(&path)).expect("read");
         assert_eq!(
-            (rounds.all.len(), rounds.is_incomplete),
+            (rounds.entries.len(), rounds.is_incomplete),
             (10, is_incomplete),
             "{damaged}"
         );
@@ -169,9 +162,9 @@ fn a_warning_says_where_a_ledger_is_damaged() {
         ),
     ] {
         std::fs::write(&path, text).expect("written");
-        let rounds = read(std::slice::from_ref(&path)).expect("read");
+        let rounds = read_ledgers(std::slice::from_ref(&path)).expect("read");
         assert!(
-            matches!(&rounds.doubts[..], [warning] if warning.starts_with(&format!("{}{expected}", path.display()))),
+            matches!(&rounds.warnings[..], [warning] if warning.starts_with(&format!("{}{expected}", path.display()))),
             "{rounds:?}"
         );
         assert!(rounds.is_incomplete);
@@ -180,23 +173,23 @@ fn a_warning_says_where_a_ledger_is_damaged() {
 
 #[test]
 fn a_long_reason_still_says_why_the_round_is_inconclusive() {
-    let mut run = run_of(&Script::rounds());
-    let case = &mut run.done[6];
-    case.tasks[0].verdicts[0].judgement.saw = format!(
+    let mut run = final_state(&RunFixture::rounds());
+    let case = &mut run.finished_cases[6];
+    case.tasks[0].verdicts[0].judgement.actual = format!(
         "4.3s{}; but the disk was slow",
         ", reader: 9 failed".repeat(30)
     );
     assert_eq!(
-        collect_reasons(case, Verdict::Inconclusive)[0].saw,
-        case.tasks[0].verdicts[0].judgement.saw,
+        collect_reasons(case, Verdict::Inconclusive)[0].actual,
+        case.tasks[0].verdicts[0].judgement.actual,
         "its middle is kept"
     );
 
     case.tasks[0].verdicts[0]
         .judgement
-        .saw
+        .actual
         .insert_str(4, &" ".repeat(MAX_REASON_CHARS));
-    let actual = &collect_reasons(case, Verdict::Inconclusive)[0].saw;
+    let actual = &collect_reasons(case, Verdict::Inconclusive)[0].actual;
     assert!(
         actual.starts_with("4.3s")
             && actual.ends_with("; but the disk was slow")
@@ -209,10 +202,12 @@ fn a_long_reason_still_says_why_the_round_is_inconclusive() {
 fn a_round_that_was_stopped_is_not_recorded() {
     let dir = tempfile::tempdir().expect("a folder");
     let path = dir.path().join("rounds.jsonl");
-    let run = run_of(&Script::stopped());
+    let run = final_state(&RunFixture::stopped());
 
-    let mut ledger = Ledger::open(&path).expect("opened");
-    ledger.append(&run, &run.done[0]).expect("nothing to do");
+    let mut ledger = LedgerWriter::open(&path).expect("opened");
+    ledger
+        .append(&run, &run.finished_cases[0])
+        .expect("nothing to do");
     assert_eq!(path.metadata().expect("it exists").len(), 0);
 }
 
@@ -230,8 +225,8 @@ fn a_line_that_cannot_be_used_costs_no_other() {
         format!("{intact}{first}\n{newer}\n\nnot a round\n{}", &first[..50]),
     )
     .expect("written");
-    let merged = merge(std::slice::from_ref(&path)).expect("read");
-    assert_eq!(merged.doubts.len(), 4, "{:?}", merged.doubts);
+    let merged = merge_ledgers(std::slice::from_ref(&path)).expect("read");
+    assert_eq!(merged.warnings.len(), 4, "{:?}", merged.warnings);
     assert!(
         merged.table.contains("| 9 | 1 | ≤ 42.9 % |"),
         "{}",
@@ -239,16 +234,16 @@ fn a_line_that_cannot_be_used_costs_no_other() {
     );
 
     // appending after an incomplete line must not lose the new one
-    let run = run_of(&Script::passing());
-    Ledger::open(&path)
+    let run = final_state(&RunFixture::passing());
+    LedgerWriter::open(&path)
         .expect("opened")
-        .append(&run, &run.done[0])
+        .append(&run, &run.finished_cases[0])
         .expect("appended");
     let last = std::fs::read_to_string(&path)
         .expect("text")
         .lines()
         .last()
-        .map(serde_json::from_str::<Entry>);
+        .map(serde_json::from_str::<LedgerEntry>);
     assert!(last.is_some_and(|last| last.is_ok()));
 }
 
@@ -258,19 +253,20 @@ fn a_round_is_read_as_it_was_written_whatever_its_texts() {
     let path = dir.path().join("rounds.jsonl");
 
     crate::sys::arbitrary::check_texts(200, |text| {
-        let mut run = run_of(&Script::passing());
-        run.done[0].choice = vec![("axis".to_owned(), format!(r#"{text}{{"format":1}}"#))];
+        let mut run = final_state(&RunFixture::passing());
+        run.finished_cases[0].matrix_values =
+            vec![("axis".to_owned(), format!(r#"{text}{{"format":1}}"#))];
         std::fs::write(&path, "").expect("emptied");
-        Ledger::open(&path)
+        LedgerWriter::open(&path)
             .expect("opened")
-            .append(&run, &run.done[0])
+            .append(&run, &run.finished_cases[0])
             .expect("appended");
 
-        let rounds = read(std::slice::from_ref(&path)).expect("read");
-        assert_eq!(rounds.doubts, [""; 0]);
+        let rounds = read_ledgers(std::slice::from_ref(&path)).expect("read");
+        assert_eq!(rounds.warnings, [""; 0]);
         let written = std::fs::read_to_string(&path).expect("text");
         assert_eq!(
-            serde_json::to_string(&rounds.all[0]).expect("JSON") + "\n",
+            serde_json::to_string(&rounds.entries[0]).expect("JSON") + "\n",
             written
         );
     });

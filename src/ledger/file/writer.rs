@@ -5,28 +5,27 @@ use std::io::{self, Read, Write};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
-use super::Entry;
-use crate::state::{Case, State};
-use crate::sys::file::replaceable;
+use super::LedgerEntry;
+use crate::state::{Case, RunState};
+use crate::sys::file::check_replaceable;
 use crate::sys::input;
 
 /// How much of an existing file is read to decide whether it is a ledger.
 const MAX_INSPECTED_BYTES: u64 = 1 << 20;
 
 /// A ledger that a run appends to.
-// RENAME: LedgerWriter
-pub(crate) struct Ledger {
+pub(crate) struct LedgerWriter {
     file: File,
 }
 
-impl Ledger {
+impl LedgerWriter {
     pub(crate) fn open(path: &Path) -> io::Result<Self> {
         if path == Path::new("-") {
             return Err(io::Error::other(
                 "a ledger is a file that runs append to; name one",
             ));
         }
-        replaceable(path)?;
+        check_replaceable(path)?;
         if let Some(dir) = path.parent() {
             std::fs::create_dir_all(dir)?;
         }
@@ -50,8 +49,8 @@ impl Ledger {
     }
 
     /// Appends a case that has ended, unless a signal stopped it.
-    pub(crate) fn append(&mut self, run: &State, case: &Case) -> io::Result<()> {
-        let Some(round) = Entry::from_case(run, case) else {
+    pub(crate) fn append(&mut self, run: &RunState, case: &Case) -> io::Result<()> {
+        let Some(round) = LedgerEntry::from_case(run, case) else {
             return Ok(());
         };
 

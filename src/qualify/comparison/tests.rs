@@ -151,7 +151,7 @@ fn own_image(id: &str) -> UsedImage {
         name: OWN_IMAGE_NAME.into(),
         kubernetes: NEW.into(),
         etcd: "3.6.16".into(),
-        own_id: Some(id.into()),
+        custom_id: Some(id.into()),
     }
 }
 

@@ -6,13 +6,13 @@
 
 use std::fmt::Write;
 
-use crate::event::{INVARIANTS, Verdict};
+use crate::event::{INVARIANTS_TASK, Verdict};
 use crate::report::case_queries::{describe_case_counts, explain_with_samples};
 use crate::report::task_names::numbered_name;
-use crate::state::{Case, CaseEnd, Seen, State};
-use crate::sys::clock::human;
-use crate::text::markdown::{code_block, markdown};
-use crate::text::style::{one_line, plain};
+use crate::state::{Case, CaseStatus, ExplainedVerdict, RunState};
+use crate::sys::clock::human_duration;
+use crate::text::markdown::{code_block, escape_markdown};
+use crate::text::style::{make_printable, one_line};
 
 /// GitHub limits a job summary to 1 MiB; runs with thousands of cases are cut before that.
 const MAX_SUMMARY_BYTES: usize = 1_000_000;
@@ -24,11 +24,11 @@ pub(in crate::report) fn start_group(case: &Case) -> String {
 /// Failures are printed after the group, where they are not folded.
 pub(in crate::report) fn end_group(case: &Case) -> String {
     let mut problems = collect_problems(case);
-    if !case.left.is_empty() {
+    if !case.leftovers.is_empty() {
         problems.push(Problem {
             level: Level::Error,
             title: "left behind".into(),
-            message: format!("could not remove: {}", case.left.join("; ")),
+            message: format!("could not remove: {}", case.leftovers.join("; ")),
         });
     }
 
@@ -65,7 +65,7 @@ fn escape_commands_in_line(line: &str) -> String {
 
 /// Escapes a command's text for the runner, and makes terminal control characters visible.
 fn escape_data(text: &str) -> String {
-    plain(text)
+    make_printable(text)
         .replace("##[", "## [")
         .replace('%', "%25")
         .replace('\r', "%0D")
@@ -99,7 +99,7 @@ struct Problem {
 }
 
 impl Problem {
-    fn from_verdict(level: Level, group: &str, verdict: &Seen) -> Self {
+    fn from_verdict(level: Level, group: &str, verdict: &ExplainedVerdict) -> Self {
         Self {
             level,
             title: format!("{group} / {}", verdict.judgement.name),
@@ -112,7 +112,7 @@ impl Problem {
             Level::Error => "error",
             Level::Warning => "warning",
         };
-        let message = match case.repeat() {
+        let message = match case.repeat_command() {
             Some(repeat) => format!("{}\n{repeat}", self.message),
             None => self.message.clone(),
         };
@@ -133,7 +133,7 @@ fn collect_problems(case: &Case) -> Vec<Problem> {
     for task in &case.tasks {
         let task_name = numbered_name(task.plan.index, &task.plan.name);
         if task.failed()
-            && let Some(message) = task.trouble()
+            && let Some(message) = task.step_error()
         {
             problems.push(Problem {
                 level: Level::Error,
@@ -144,7 +144,7 @@ fn collect_problems(case: &Case) -> Vec<Problem> {
 
         for verdict in &task.verdicts {
             let level = match verdict.judgement.verdict {
-                Verdict::Fail if !task.forgiven() => Level::Error,
+                Verdict::Fail if !task.ignores_failures() => Level::Error,
                 Verdict::Inconclusive => Level::Warning,
                 _ => continue,
             };
@@ -152,25 +152,40 @@ fn collect_problems(case: &Case) -> Vec<Problem> {
         }
     }
 
-    for verdict in case.invariants(Verdict::Fail) {
-        problems.push(Problem::from_verdict(Level::Error, INVARIANTS, verdict));
+    for verdict in case.invariants_with(Verdict::Fail) {
+        problems.push(Problem::from_verdict(
+            Level::Error,
+            INVARIANTS_TASK,
+            verdict,
+        ));
     }
-    for verdict in case.invariants(Verdict::Inconclusive) {
-        problems.push(Problem::from_verdict(Level::Warning, INVARIANTS, verdict));
+    for verdict in case.invariants_with(Verdict::Inconclusive) {
+        problems.push(Problem::from_verdict(
+            Level::Warning,
+            INVARIANTS_TASK,
+            verdict,
+        ));
     }
     problems
 }
 
 /// The Markdown for `$GITHUB_STEP_SUMMARY`.
-pub(in crate::report) fn render_step_summary(run: &State) -> String {
-    if run.done.is_empty() {
+pub(in crate::report) fn render_step_summary(run: &RunState) -> String {
+    if run.finished_cases.is_empty() {
         return "### joinder: ended before its first case\n".to_owned();
     }
 
-    let mut text = format!("### joinder: {}\n\n", markdown(&describe_case_counts(run)));
-    write_case_table(&mut text, &run.done);
+    let mut text = format!(
+        "### joinder: {}\n\n",
+        escape_markdown(&describe_case_counts(run))
+    );
+    write_case_table(&mut text, &run.finished_cases);
 
-    for case in run.done.iter().filter(|case| case.end() != CaseEnd::Passed) {
+    for case in run
+        .finished_cases
+        .iter()
+        .filter(|case| case.status() != CaseStatus::Passed)
+    {
         let length_before = text.len();
         write_case_details(&mut text, case);
 
@@ -190,61 +205,61 @@ fn write_case_table(text: &mut String, cases: &[Case]) {
         let _ = writeln!(
             text,
             "| {} | {} | {} | {} |",
-            markdown(case_title(case)),
-            result_label(case.end()),
+            escape_markdown(case_title(case)),
+            result_label(case.status()),
             case.tasks.len(),
-            human(case.took.unwrap_or_default())
+            human_duration(case.duration.unwrap_or_default())
         );
     }
 }
 
 fn write_case_details(text: &mut String, case: &Case) {
-    let _ = write!(text, "\n#### {}\n\n", markdown(case_title(case)));
+    let _ = write!(text, "\n#### {}\n\n", escape_markdown(case_title(case)));
 
     for problem in collect_problems(case) {
         let _ = writeln!(
             text,
             "- **{}** {}",
-            markdown(&problem.title),
-            markdown(&problem.message)
+            escape_markdown(&problem.title),
+            escape_markdown(&problem.message)
         );
     }
-    if !case.left.is_empty() {
+    if !case.leftovers.is_empty() {
         let _ = writeln!(
             text,
             "- **left behind** {}",
-            markdown(&case.left.join("; "))
+            escape_markdown(&case.leftovers.join("; "))
         );
     }
 
-    if let Some(command) = case.repeat() {
+    if let Some(command) = case.repeat_command() {
         let _ = write!(text, "\nRun again:\n\n{}", code_block(command));
     }
 }
 
-fn result_label(end: CaseEnd) -> &'static str {
+fn result_label(end: CaseStatus) -> &'static str {
     match end {
-        CaseEnd::Failed => "❌ failed",
-        CaseEnd::Stopped => "⏹ stopped",
-        CaseEnd::Inconclusive => "❔ inconclusive",
-        CaseEnd::Left => "🧹 not cleaned up",
-        CaseEnd::Passed => "✅ passed",
+        CaseStatus::Failed => "❌ failed",
+        CaseStatus::Stopped => "⏹ stopped",
+        CaseStatus::Inconclusive => "❔ inconclusive",
+        CaseStatus::PassedWithLeftovers => "🧹 not cleaned up",
+        CaseStatus::Passed => "✅ passed",
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::state::fixture::{Script, run_of};
+    use crate::state::fixture::{RunFixture, final_state};
     use crate::sys::arbitrary::check_texts;
 
     fn is_command(line: &str) -> bool {
         line.trim_start().starts_with("::") || line.contains("##[")
     }
 
-    fn group_commands(script: &Script) -> String {
-        let run = run_of(script);
-        start_group(&run.done[0]) + &end_group(&run.done[0])
+    fn group_commands(script: &RunFixture) -> String {
+        let run = final_state(script);
+        start_group(&run.finished_cases[0]) + &end_group(&run.finished_cases[0])
     }
 
     #[test]
@@ -270,7 +285,11 @@ mod tests {
             "::error file=",
             "::warning file=",
         ];
-        for script in [Script::failing(), Script::hostile(), Script::left()] {
+        for script in [
+            RunFixture::failing(),
+            RunFixture::hostile(),
+            RunFixture::with_leftovers(),
+        ] {
             let text = group_commands(&script);
             for line in text.lines() {
                 assert!(
@@ -280,18 +299,18 @@ mod tests {
             }
         }
 
-        insta::assert_snapshot!("github_hostile", group_commands(&Script::hostile()));
+        insta::assert_snapshot!("github_hostile", group_commands(&RunFixture::hostile()));
     }
 
     #[test]
     fn the_summary_is_a_table_and_what_failed() {
         insta::assert_snapshot!(
             "github_summary_matrix",
-            render_step_summary(&run_of(&Script::matrix()))
+            render_step_summary(&final_state(&RunFixture::matrix()))
         );
         insta::assert_snapshot!(
             "github_summary_hostile",
-            render_step_summary(&run_of(&Script::hostile()))
+            render_step_summary(&final_state(&RunFixture::hostile()))
         );
     }
 
@@ -305,7 +324,7 @@ mod tests {
             );
 
             let decoded = escape_data(text).replace("%0A", "\n").replace("%25", "%");
-            assert_eq!(decoded, plain(text).replace("##[", "## ["));
+            assert_eq!(decoded, make_printable(text).replace("##[", "## ["));
             assert!(
                 !escape_data(text).contains(['\n', '\r'])
                     && !escape_property(text).contains(['\n', '\r', ':', ','])

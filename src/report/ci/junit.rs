@@ -19,14 +19,14 @@ use std::time::Duration;
 
 use super::junit_xml::{Dialect, TestSuite, Testcase};
 use super::test_result::{CANCELED, NOT_RUN, STILL_RUNNING, TestResult, timeout_message};
-use crate::event::{Event, INVARIANTS, Outcome, Verdict};
+use crate::event::{Event, INVARIANTS_TASK, Outcome, Verdict};
 use crate::report::case_queries::{
     expected_and_actual, explain_with_samples, is_one_of_several, was_interrupted,
 };
 use crate::report::kinder_format::{self, is_kinder_case};
 use crate::report::task_names::{log_file_name, numbered_name};
-use crate::state::{Case, Seen, Task, TaskState};
-use crate::sys::clock::{Stamp, human};
+use crate::state::{Case, ExplainedVerdict, TaskRecord, TaskState};
+use crate::sys::clock::{Stamp, human_duration};
 use crate::text::style::one_line;
 
 pub(in crate::report) const FILE_NAME: &str = "junit_runner.xml";
@@ -108,7 +108,7 @@ fn joinder_suite(case: &Case, now: Stamp) -> TestSuite<'_> {
         ("etcd", &case.etcd),
         ("image", &case.image),
     ];
-    if let Some(command) = case.repeat() {
+    if let Some(command) = case.repeat_command() {
         properties.push(("repeat", command));
     }
 
@@ -125,7 +125,7 @@ fn joinder_suite(case: &Case, now: Stamp) -> TestSuite<'_> {
 }
 
 fn case_duration(case: &Case, now: Stamp) -> Duration {
-    case.took.unwrap_or_else(|| now.since(case.began))
+    case.duration.unwrap_or_else(|| now.since(case.began))
 }
 
 fn collect_testcases(case: &Case, now: Stamp) -> Vec<Testcase> {
@@ -136,19 +136,24 @@ fn collect_testcases(case: &Case, now: Stamp) -> Vec<Testcase> {
 
         let task_name = numbered_name(task.plan.index, &task.plan.name);
         for verdict in &task.verdicts {
-            testcases.push(verdict_testcase(case, &task_name, verdict, task.forgiven()));
+            testcases.push(verdict_testcase(
+                case,
+                &task_name,
+                verdict,
+                task.ignores_failures(),
+            ));
         }
     }
 
     for verdict in &case.invariants {
-        testcases.push(verdict_testcase(case, INVARIANTS, verdict, false));
+        testcases.push(verdict_testcase(case, INVARIANTS_TASK, verdict, false));
     }
 
-    if !case.left.is_empty() {
+    if !case.leftovers.is_empty() {
         testcases.push(Testcase {
             name: "nothing is left".into(),
             duration: Duration::ZERO,
-            result: TestResult::Error(format!("could not remove: {}", case.left.join("; "))),
+            result: TestResult::Error(format!("could not remove: {}", case.leftovers.join("; "))),
         });
     }
     testcases
@@ -166,11 +171,11 @@ fn make_names_unique(testcases: &mut [Testcase]) {
     }
 }
 
-fn task_testcase(task: &Task, now: Stamp, result: TestResult) -> Testcase {
+fn task_testcase(task: &TaskRecord, now: Stamp, result: TestResult) -> Testcase {
     let duration = match &task.state {
         TaskState::Waiting => Duration::ZERO,
         TaskState::Running { began } => now.since(*began),
-        TaskState::Ended { took, .. } => *took,
+        TaskState::Ended { duration: took, .. } => *took,
     };
     Testcase {
         name: numbered_name(task.plan.index, &task.plan.name),
@@ -180,19 +185,19 @@ fn task_testcase(task: &Task, now: Stamp, result: TestResult) -> Testcase {
 }
 
 /// The result of the task's step, unless its failure is known or ignored.
-fn task_result(task: &Task, case: &Case) -> TestResult {
+fn task_result(task: &TaskRecord, case: &Case) -> TestResult {
     let result = step_result(task, case);
     let TestResult::Failure(message) = &result else {
         return result;
     };
-    if !task.forgiven() {
+    if !task.ignores_failures() {
         return result;
     }
 
     let known = task
         .verdicts
         .iter()
-        .find(|verdict| verdict.judgement.verdict == Verdict::Known);
+        .find(|verdict| verdict.judgement.verdict == Verdict::KnownFailure);
     match known {
         Some(verdict) => known_failure(verdict),
         None if was_interrupted(task) => result,
@@ -200,7 +205,7 @@ fn task_result(task: &Task, case: &Case) -> TestResult {
     }
 }
 
-fn step_result(task: &Task, case: &Case) -> TestResult {
+fn step_result(task: &TaskRecord, case: &Case) -> TestResult {
     let outcome = match &task.state {
         TaskState::Waiting => return TestResult::Skipped(NOT_RUN.into()),
         TaskState::Running { .. } => return TestResult::Error(STILL_RUNNING.into()),
@@ -215,23 +220,25 @@ fn step_result(task: &Task, case: &Case) -> TestResult {
         Outcome::NotStarted { reason } => {
             failure_with_output(task, &format!("could not start: {reason}"))
         }
-        Outcome::TimedOut { limit } => failure_with_output(task, &timeout_message(&human(*limit))),
+        Outcome::TimedOut { timeout: limit } => {
+            failure_with_output(task, &timeout_message(&human_duration(*limit)))
+        }
     }
 }
 
 fn stop_reason(case: &Case) -> String {
-    match case.invariants(Verdict::Fail).next() {
+    match case.invariants_with(Verdict::Fail).next() {
         Some(broken) => format!("stopped: {} does not hold", broken.judgement.name),
         None => CANCELED.into(),
     }
 }
 
-fn failure_with_output(task: &Task, reason: &str) -> TestResult {
+fn failure_with_output(task: &TaskRecord, reason: &str) -> TestResult {
     let mut lines = vec![reason.to_owned()];
-    if !task.tail.is_empty() {
+    if !task.last_lines.is_empty() {
         let log = log_file_name(task.plan.index, &task.plan.name);
         lines.push(format!("\nlast lines of {log}:"));
-        lines.extend(task.tail.iter().cloned());
+        lines.extend(task.last_lines.iter().cloned());
     }
     TestResult::Failure(lines.join("\n"))
 }
@@ -239,14 +246,16 @@ fn failure_with_output(task: &Task, reason: &str) -> TestResult {
 fn verdict_testcase(
     case: &Case,
     group: &str,
-    verdict: &Seen,
+    verdict: &ExplainedVerdict,
     is_failure_ignored: bool,
 ) -> Testcase {
     let judgement = &verdict.judgement;
     let result = match judgement.verdict {
         Verdict::Pass => TestResult::Passed,
-        Verdict::NotApplicable => TestResult::Skipped(format!("not applicable: {}", judgement.saw)),
-        Verdict::Known => known_failure(verdict),
+        Verdict::NotApplicable => {
+            TestResult::Skipped(format!("not applicable: {}", judgement.actual))
+        }
+        Verdict::KnownFailure => known_failure(verdict),
         Verdict::Inconclusive => {
             TestResult::Error(format!("inconclusive: {}", explain_with_samples(verdict)))
         }
@@ -254,7 +263,7 @@ fn verdict_testcase(
         Verdict::Fail => TestResult::Failure(explain_with_samples(verdict)),
     };
 
-    let check = one_line(&case.without_cluster(&judgement.name));
+    let check = one_line(&case.strip_cluster_name(&judgement.name));
     Testcase {
         name: format!("{group} / {check}"),
         duration: Duration::ZERO,
@@ -266,7 +275,7 @@ fn ignored_failure(message: &str) -> TestResult {
     TestResult::PassedWithNote(format!("failed, but ignored: {message}"))
 }
 
-fn known_failure(verdict: &Seen) -> TestResult {
+fn known_failure(verdict: &ExplainedVerdict) -> TestResult {
     TestResult::Skipped(format!(
         "known to fail: {}: {}",
         verdict.judgement.name,
@@ -280,11 +289,11 @@ mod tests {
     use quick_xml::events::{BytesStart, Event as Xml};
 
     use super::*;
-    use crate::state::State;
-    use crate::state::fixture::{Script, judged, run_of};
+    use crate::state::RunState;
+    use crate::state::fixture::{RunFixture, final_state, make_judgement};
 
-    fn xml_of(script: &Script) -> String {
-        let run = run_of(script);
+    fn xml_of(script: &RunFixture) -> String {
+        let run = final_state(script);
         let case = run.cases().next().expect("a case");
         String::from_utf8(render_case(case, script.now()).expect("written")).expect("UTF-8")
     }
@@ -326,7 +335,7 @@ mod tests {
         }
     }
 
-    fn results(script: &Script) -> Vec<(String, String)> {
+    fn results(script: &RunFixture) -> Vec<(String, String)> {
         parse_results(&xml_of(script))
     }
 
@@ -342,26 +351,26 @@ mod tests {
 
     #[test]
     fn each_way_to_end_has_its_element() {
-        let failing = xml_of(&Script::failing());
+        let failing = xml_of(&RunFixture::failing());
         insta::assert_snapshot!("junit_failing", failing);
         parse_results(&failing);
 
-        insta::assert_snapshot!("junit_passing", xml_of(&Script::passing()));
+        insta::assert_snapshot!("junit_passing", xml_of(&RunFixture::passing()));
         assert_eq!(
-            results(&Script::left()).last(),
+            results(&RunFixture::with_leftovers()).last(),
             Some(&result("nothing is left", "error"))
         );
-        assert!(results(&Script::stopped()).contains(&result("task-02-join", "failure")));
+        assert!(results(&RunFixture::stopped()).contains(&result("task-02-join", "failure")));
     }
 
     #[test]
     fn invariants_are_testcases_and_an_inconclusive_one_is_an_error() {
-        insta::assert_snapshot!("junit_broken", xml_of(&Script::broken()));
+        insta::assert_snapshot!("junit_broken", xml_of(&RunFixture::with_broken_invariant()));
     }
 
     #[test]
     fn hostile_names_and_texts_stay_text() {
-        let xml = xml_of(&Script::hostile());
+        let xml = xml_of(&RunFixture::hostile());
         insta::assert_snapshot!("junit_hostile", xml);
 
         let results = parse_results(&xml);
@@ -374,17 +383,17 @@ mod tests {
 
     #[test]
     fn after_every_event_the_file_shows_what_is_known() {
-        let script = Script::failing();
+        let script = RunFixture::failing();
         let final_names: Vec<String> = results(&script).into_iter().map(|(name, _)| name).collect();
 
-        let mut run = State::default();
+        let mut run = RunState::default();
         for entry in &script.entries {
             run.apply(entry);
             let Some(case) = run.cases().next() else {
                 continue;
             };
             let xml =
-                String::from_utf8(render_case(case, entry.at).expect("written")).expect("UTF-8");
+                String::from_utf8(render_case(case, entry.time).expect("written")).expect("UTF-8");
 
             let mut results = parse_results(&xml);
             assert!(
@@ -414,8 +423,8 @@ mod tests {
         }
     }
 
-    fn passing_in_cluster(cluster: &str) -> Script {
-        let mut script = Script::passing();
+    fn passing_in_cluster(cluster: &str) -> RunFixture {
+        let mut script = RunFixture::passing();
         let json = serde_json::to_string(&script.entries)
             .expect("json")
             .replace("joinder-control", &format!("{cluster}-control"))
@@ -440,24 +449,28 @@ mod tests {
 
     #[test]
     fn what_is_ignored_passes_with_a_note_and_what_is_known_is_skipped() {
-        let mut script = Script::new();
+        let mut script = RunFixture::new();
         script.start_case(&[("a", 60), ("b", 60)]);
 
-        script.starts(1, "a");
-        script.judges(1, "a", judged("members", Verdict::Fail, "voters 2", &[]));
-        script.ends(1, "a", failed("exit code 3"), false);
+        script.start_task(1, "a");
+        script.publish_judgement(
+            1,
+            "a",
+            make_judgement("members", Verdict::Fail, "voters 2", &[]),
+        );
+        script.finish_task(1, "a", failed("exit code 3"), false);
 
-        let known = judged(
+        let known = make_judgement(
             "known kubernetes/kubeadm#3317",
-            Verdict::Known,
+            Verdict::KnownFailure,
             "residue: voter",
             &[],
         );
-        script.starts(2, "b");
-        script.judges(2, "b", known);
-        script.judges(2, "b", judged("members", Verdict::Pass, "x", &[]));
-        script.judges(2, "b", judged("members", Verdict::Pass, "y", &[]));
-        script.ends(2, "b", failed("can only promote"), false);
+        script.start_task(2, "b");
+        script.publish_judgement(2, "b", known);
+        script.publish_judgement(2, "b", make_judgement("members", Verdict::Pass, "x", &[]));
+        script.publish_judgement(2, "b", make_judgement("members", Verdict::Pass, "y", &[]));
+        script.finish_task(2, "b", failed("can only promote"), false);
 
         assert_eq!(
             results(&script),
@@ -475,14 +488,14 @@ mod tests {
 
     #[test]
     fn a_verdict_after_its_tasks_end_counts() {
-        let mut script = Script::new();
+        let mut script = RunFixture::new();
         script.start_case(&[("dead", 60)]);
-        script.starts(1, "dead");
-        script.ends(1, "dead", Outcome::Passed, false);
-        script.judges(
+        script.start_task(1, "dead");
+        script.finish_task(1, "dead", Outcome::Passed, false);
+        script.publish_judgement(
             1,
             "dead",
-            judged("fault dead", Verdict::Fail, "it could not be undone", &[]),
+            make_judgement("fault dead", Verdict::Fail, "it could not be undone", &[]),
         );
 
         let results = results(&script);

@@ -7,7 +7,7 @@ use quick_xml::Writer;
 use quick_xml::events::{BytesDecl, BytesText, Event};
 
 use super::test_result::TestResult;
-use crate::text::style::{one_line, plain};
+use crate::text::style::{make_printable, one_line};
 
 type XmlWriter = Writer<Vec<u8>>;
 
@@ -110,7 +110,7 @@ impl TestSuite<'_> {
         element.write_inner_content(|writer| {
             writer
                 .create_element(tag)
-                .write_text_content(BytesText::new(&plain(message)))?;
+                .write_text_content(BytesText::new(&make_printable(message)))?;
             Ok(())
         })?;
         Ok(())

@@ -19,7 +19,7 @@ impl StatusClass {
     pub(super) fn for_verdict(verdict: Verdict) -> Self {
         match verdict {
             Verdict::Pass => Self::Pass,
-            Verdict::Known | Verdict::NotApplicable => Self::Known,
+            Verdict::KnownFailure | Verdict::NotApplicable => Self::Known,
             Verdict::Inconclusive => Self::Inconclusive,
             Verdict::Fail => Self::Fail,
         }

@@ -9,22 +9,22 @@ use super::render::render_template;
 use super::scale::Scale;
 use super::view::PageView;
 use crate::report::node_times::NodeTimes;
-use crate::state::{Case, State};
-use crate::sys::clock::human;
+use crate::state::{Case, RunState};
+use crate::sys::clock::human_duration;
 
 pub(in crate::report) const COMPARISON_FILE: &str = "compare.html";
 
 /// A case with the state of its run at the case's end.
 pub(in crate::report) struct CaseState {
-    pub(in crate::report) run: State,
+    pub(in crate::report) run: RunState,
     pub(in crate::report) case: Case,
 }
 
 impl CaseState {
-    pub(in crate::report) fn new(run: &State, case: &Case) -> Self {
+    pub(in crate::report) fn new(run: &RunState, case: &Case) -> Self {
         let mut run = run.clone();
         // otherwise each case would hold a copy of all cases before it
-        run.done.clear();
+        run.finished_cases.clear();
         Self {
             run,
             case: case.clone(),
@@ -119,7 +119,11 @@ fn verdict_cells(view: &PageView<'_>, case: &Case) -> Vec<Cell> {
     view.all_findings()
         .map(|finding| Cell {
             // the clusters of the two runs may have different names
-            row_name: format!("{} / {}", finding.task, case.without_cluster(&finding.name)),
+            row_name: format!(
+                "{} / {}",
+                finding.task,
+                case.strip_cluster_name(&finding.name)
+            ),
             badge: Some(finding.badge),
             text: finding.actual.clone(),
         })
@@ -144,7 +148,7 @@ fn node_time_cells(state: &CaseState) -> Vec<Cell> {
         .map(|measurement| Cell {
             row_name: format!("{}: {}", measurement.node, measurement.column),
             badge: None,
-            text: human(measurement.time),
+            text: human_duration(measurement.time),
         })
         .collect()
 }

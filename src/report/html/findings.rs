@@ -4,10 +4,10 @@ use serde::Serialize;
 
 use super::badge::{Badge, StatusClass};
 use super::scale::Scale;
-use crate::event::{INVARIANTS, Verdict};
+use crate::event::{INVARIANTS_TASK, Verdict};
 use crate::report::case_queries::{task_verdicts, tasks_in_group};
 use crate::report::periods::task_period;
-use crate::state::{Case, KubeadmRun, Seen, Shown, State, Task};
+use crate::state::{Case, EvidenceLine, ExplainedVerdict, KubeadmRun, RunState, TaskRecord};
 use crate::sys::clock::Stamp;
 
 /// The name of the finding about a task's step. `page.html` has it too.
@@ -54,7 +54,7 @@ enum Severity {
 }
 
 /// Failed steps, and expectations that did not pass; the worst first.
-pub(super) fn problems(run: &State, case: &Case, scale: Scale) -> Vec<Finding> {
+pub(super) fn problems(run: &RunState, case: &Case, scale: Scale) -> Vec<Finding> {
     let mut problems = Vec::new();
     for task in &case.tasks {
         // a group fails because of its tasks, which are listed themselves
@@ -94,7 +94,7 @@ pub(super) fn invariants(case: &Case, scale: Scale) -> Vec<Finding> {
     for verdict in [
         Verdict::Fail,
         Verdict::Inconclusive,
-        Verdict::Known,
+        Verdict::KnownFailure,
         Verdict::Pass,
         Verdict::NotApplicable,
     ] {
@@ -102,46 +102,46 @@ pub(super) fn invariants(case: &Case, scale: Scale) -> Vec<Finding> {
             Verdict::NotApplicable => Badge::new(StatusClass::Known, "NOT APPLICABLE"),
             _ => Badge::for_verdict(verdict),
         };
-        for check in case.invariants(verdict) {
-            findings.push(Finding::for_check(badge, INVARIANTS, check, scale));
+        for check in case.invariants_with(verdict) {
+            findings.push(Finding::for_check(badge, INVARIANTS_TASK, check, scale));
         }
     }
     findings
 }
 
-pub(super) fn has_failed_subtask(case: &Case, group: &Task) -> bool {
-    tasks_in_group(case, group).any(|task| task.trouble().is_some())
+pub(super) fn has_failed_subtask(case: &Case, group: &TaskRecord) -> bool {
+    tasks_in_group(case, group).any(|task| task.step_error().is_some())
 }
 
 /// `None` if it is no problem.
-fn expectation_severity(task: &Task, check: &Seen) -> Option<Severity> {
+fn expectation_severity(task: &TaskRecord, check: &ExplainedVerdict) -> Option<Severity> {
     match check.judgement.verdict {
         Verdict::Pass | Verdict::NotApplicable => None,
-        Verdict::Fail if task.forgiven() => Some(Severity::Ignored),
+        Verdict::Fail if task.ignores_failures() => Some(Severity::Ignored),
         Verdict::Fail => Some(Severity::Failed),
         Verdict::Inconclusive => Some(Severity::Inconclusive),
-        Verdict::Known => Some(Severity::Known),
+        Verdict::KnownFailure => Some(Severity::Known),
     }
 }
 
 impl Finding {
-    fn for_expectation(task: &Task, check: &Seen, scale: Scale) -> Self {
+    fn for_expectation(task: &TaskRecord, check: &ExplainedVerdict, scale: Scale) -> Self {
         let badge = match check.judgement.verdict {
-            Verdict::Fail if task.forgiven() => Badge::IGNORED,
+            Verdict::Fail if task.ignores_failures() => Badge::IGNORED,
             verdict => Badge::for_verdict(verdict),
         };
         Self::for_check(badge, &task.plan.name, check, scale)
     }
 
-    fn for_check(badge: Badge, task_name: &str, check: &Seen, scale: Scale) -> Self {
+    fn for_check(badge: Badge, task_name: &str, check: &ExplainedVerdict, scale: Scale) -> Self {
         Self {
             badge,
             task: task_name.to_owned(),
             name: check.judgement.name.clone(),
-            expected: check.judgement.wanted.clone(),
-            actual: check.judgement.saw.clone(),
+            expected: check.judgement.expected.clone(),
+            actual: check.judgement.actual.clone(),
             evidence: check
-                .shown
+                .evidence
                 .iter()
                 .map(|line| Evidence::new(line, scale))
                 .collect(),
@@ -150,8 +150,13 @@ impl Finding {
     }
 
     /// `None` if the step did not fail.
-    fn for_failed_step(run: &State, case: &Case, task: &Task, scale: Scale) -> Option<Self> {
-        let reason = task.trouble()?;
+    fn for_failed_step(
+        run: &RunState,
+        case: &Case,
+        task: &TaskRecord,
+        scale: Scale,
+    ) -> Option<Self> {
+        let reason = task.step_error()?;
         let badge = if task.failed() {
             Badge::for_verdict(Verdict::Fail)
         } else {
@@ -162,7 +167,7 @@ impl Finding {
             badge,
             task: task.plan.name.clone(),
             name: STEP_FINDING.to_owned(),
-            expected: task.plan.what.clone(),
+            expected: task.plan.summary.clone(),
             actual: reason,
             evidence: Vec::new(),
             tails: log_tails(run, case, task, scale),
@@ -171,8 +176,8 @@ impl Finding {
 }
 
 impl Evidence {
-    fn new(line: &Shown, scale: Scale) -> Self {
-        let (time, text) = match &line.sample {
+    fn new(line: &EvidenceLine, scale: Scale) -> Self {
+        let (time, text) = match &line.description {
             Some((time, text)) => (Some(scale.format_time(*time)), text.to_string()),
             None => (None, String::new()),
         };
@@ -180,18 +185,18 @@ impl Evidence {
             seq: line.seq,
             time,
             text,
-            is_last_sample: line.last,
+            is_last_sample: line.is_fallback,
         }
     }
 }
 
 /// What may explain why a step failed: its output, warnings, and the output of each kubeadm that did not succeed.
-fn log_tails(run: &State, case: &Case, task: &Task, scale: Scale) -> Vec<LogTail> {
+fn log_tails(run: &RunState, case: &Case, task: &TaskRecord, scale: Scale) -> Vec<LogTail> {
     let mut tails = Vec::new();
-    if !task.tail.is_empty() {
+    if !task.last_lines.is_empty() {
         tails.push(LogTail {
             title: "last lines of its output".to_owned(),
-            lines: task.tail.clone().into(),
+            lines: task.last_lines.clone().into(),
         });
     }
 
@@ -203,17 +208,17 @@ fn log_tails(run: &State, case: &Case, task: &Task, scale: Scale) -> Vec<LogTail
         });
     }
 
-    for (name, node) in run.cluster.sorted() {
-        for kubeadm in &node.kubeadm {
+    for (name, node) in run.cluster.sorted_nodes() {
+        for kubeadm in &node.kubeadm_runs {
             if !kubeadm.passed() && is_during(kubeadm.began, task) {
-                tails.push(kubeadm_tail(kubeadm, case.short(name), scale));
+                tails.push(kubeadm_tail(kubeadm, case.short_node_name(name), scale));
             }
         }
     }
     tails
 }
 
-fn warnings_during(run: &State, task: &Task, scale: Scale) -> Vec<String> {
+fn warnings_during(run: &RunState, task: &TaskRecord, scale: Scale) -> Vec<String> {
     run.notes
         .iter()
         .filter(|(time, is_warning, _)| *is_warning && is_during(*time, task))
@@ -231,10 +236,10 @@ fn kubeadm_tail(kubeadm: &KubeadmRun, node: &str, scale: Scale) -> LogTail {
 
     LogTail {
         title: format!("kubeadm {command} on {node} {end}, in phase {phase}; its last lines"),
-        lines: kubeadm.tail.clone().into(),
+        lines: kubeadm.last_lines.clone().into(),
     }
 }
 
-fn is_during(time: Stamp, task: &Task) -> bool {
+fn is_during(time: Stamp, task: &TaskRecord) -> bool {
     task_period(task).is_some_and(|period| period.closed_at(time).contains(time))
 }

@@ -8,8 +8,8 @@ use super::write_gap::{describe_api_gap, describe_longest_gap};
 use crate::event::{SpanKind, Verdict};
 use crate::report::case_queries::all_verdicts;
 use crate::report::periods::{join_spans, learner_period, span_range};
-use crate::state::{Case, ClusterState, Stretch};
-use crate::sys::clock::human;
+use crate::state::{Case, ClusterState, JoinSpan};
+use crate::sys::clock::human_duration;
 use crate::sys::time_range::TimeRange;
 
 /// If the learner slot was free for less than this during a wait, that is not mentioned.
@@ -70,7 +70,11 @@ struct SlotHolder<'a> {
 fn describe_learner_slot(cluster: &ClusterState, case: &Case, scale: Scale) -> Option<String> {
     let holders = slot_holders(cluster, case, scale);
     if let Some((node, wait)) = longest_slot_wait(cluster) {
-        return Some(describe_slot_wait(case.short(node), wait, &holders));
+        return Some(describe_slot_wait(
+            case.short_node_name(node),
+            wait,
+            &holders,
+        ));
     }
 
     let longest = holders
@@ -79,7 +83,7 @@ fn describe_learner_slot(cluster: &ClusterState, case: &Case, scale: Scale) -> O
     let sentence = format!(
         "{} held the learner slot for {}",
         longest.name,
-        human(longest.range.duration())
+        human_duration(longest.range.duration())
     );
 
     // a join whose end was not recorded has no spans, but may have waited
@@ -92,12 +96,12 @@ fn describe_learner_slot(cluster: &ClusterState, case: &Case, scale: Scale) -> O
 /// The earliest first.
 fn slot_holders<'a>(cluster: &'a ClusterState, case: &Case, scale: Scale) -> Vec<SlotHolder<'a>> {
     let mut holders = Vec::new();
-    for member in cluster.lives.values() {
+    for member in cluster.members.values() {
         let Some(period) = learner_period(member) else {
             continue;
         };
         let name = match &member.node {
-            Some(node) => case.short(node),
+            Some(node) => case.short_node_name(node),
             None => "a member without a name",
         };
         holders.push(SlotHolder {
@@ -110,22 +114,26 @@ fn slot_holders<'a>(cluster: &'a ClusterState, case: &Case, scale: Scale) -> Vec
     holders
 }
 
-fn longest_slot_wait(cluster: &ClusterState) -> Option<(&str, &Stretch)> {
+fn longest_slot_wait(cluster: &ClusterState) -> Option<(&str, &JoinSpan)> {
     cluster
         .nodes
         .iter()
         .flat_map(|(name, node)| join_spans(node).map(move |span| (name.as_str(), span)))
         .filter(|(_, span)| span.kind == SpanKind::SlotWait)
-        .max_by_key(|(_, span)| span.took)
+        .max_by_key(|(_, span)| span.duration)
 }
 
-fn describe_slot_wait(waiter: &str, wait: &Stretch, holders: &[SlotHolder<'_>]) -> String {
+fn describe_slot_wait(waiter: &str, wait: &JoinSpan, holders: &[SlotHolder<'_>]) -> String {
     let mut parts = Vec::new();
-    let mut free_time = wait.took;
+    let mut free_time = wait.duration;
     for holder in holders.iter().filter(|holder| holder.name != waiter) {
         let held_time = overlap(holder.range, span_range(wait));
         if !held_time.is_zero() {
-            parts.push(format!("{} held it for {}", holder.name, human(held_time)));
+            parts.push(format!(
+                "{} held it for {}",
+                holder.name,
+                human_duration(held_time)
+            ));
             free_time = free_time.saturating_sub(held_time);
         }
     }
@@ -133,12 +141,12 @@ fn describe_slot_wait(waiter: &str, wait: &Stretch, holders: &[SlotHolder<'_>]) 
     if free_time >= MIN_FREE_SLOT_TIME {
         parts.push(format!(
             "it was free for {}, because etcd refuses new learners for 5s after a promotion and kubeadm has to retry",
-            human(free_time)
+            human_duration(free_time)
         ));
     }
     format!(
         "{waiter} waited {} for the learner slot: {}",
-        human(wait.took),
+        human_duration(wait.duration),
         parts.join(", ")
     )
 }
@@ -150,7 +158,7 @@ fn overlap(first: TimeRange, second: TimeRange) -> Duration {
 fn describe_most_refused_join(cluster: &ClusterState, case: &Case, scale: Scale) -> Option<String> {
     let mut refused_joins = Vec::new();
     for (name, node) in &cluster.nodes {
-        for (first_refusal, count) in node.kubeadm.iter().filter_map(|run| run.refused) {
+        for (first_refusal, count) in node.kubeadm_runs.iter().filter_map(|run| run.slot_refusals) {
             refused_joins.push((name, first_refusal, count));
         }
     }
@@ -160,7 +168,7 @@ fn describe_most_refused_join(cluster: &ClusterState, case: &Case, scale: Scale)
         .max_by_key(|(_, _, count)| *count)?;
     Some(format!(
         "{} was refused {count} times, from {} on",
-        case.short(name),
+        case.short_node_name(name),
         scale.format_time(first_refusal)
     ))
 }
@@ -168,11 +176,11 @@ fn describe_most_refused_join(cluster: &ClusterState, case: &Case, scale: Scale)
 fn describe_publish_timeouts(cluster: &ClusterState, case: &Case, scale: Scale) -> Option<String> {
     let mut timeouts = Vec::new();
     for (name, node) in &cluster.nodes {
-        for (start, end) in node.late(scale.end()) {
+        for (start, end) in node.publish_delays(scale.end()) {
             timeouts.push(format!(
                 "{} for {} from {} on",
-                case.short(name),
-                human(end.since(start)),
+                case.short_node_name(name),
+                human_duration(end.since(start)),
                 scale.format_time(start)
             ));
         }
@@ -190,48 +198,58 @@ fn describe_publish_timeouts(cluster: &ClusterState, case: &Case, scale: Scale) 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::event::{CallEnd, ClientCall, Entry, EtcdWord, Event, MemberId, Moment, Notice, Op};
+    use crate::event::{
+        CallKind, CallOutcome, ClientCall, EtcdLogMessage, Event, EventRecord, MemberId,
+        MemberMilestone, Notice,
+    };
     use crate::report::html::write_gap::find_quorum_loss;
-    use crate::state::fixture::{Script, run_of, stamp};
-    use crate::state::{LeaderTerm, Life, Sight};
+    use crate::state::fixture::{RunFixture, final_state, fixture_time};
+    use crate::state::{LeaderTerm, MemberHistory, Observation};
     use crate::sys::clock::Stamp;
 
-    fn observed(ms: u64) -> Sight {
-        Sight {
-            at: stamp(ms),
-            unsure: Duration::ZERO,
+    fn observed(ms: u64) -> Observation {
+        Observation {
+            time: fixture_time(ms),
+            uncertainty: Duration::ZERO,
             seq: 1,
         }
     }
 
-    fn founder(node: Option<&str>) -> Life {
-        Life {
+    fn founder(node: Option<&str>) -> MemberHistory {
+        MemberHistory {
             node: node.map(str::to_owned),
-            moments: [(Moment::Founded, observed(0))].into(),
-            ..Life::default()
+            milestones: [(MemberMilestone::Founded, observed(0))].into(),
+            ..MemberHistory::default()
         }
     }
 
     /// Adds or replaces the member of cp-2.
     fn set_learner(cluster: &mut ClusterState, announced_ms: u64, promoted_ms: Option<u64>) {
-        let mut member = Life {
+        let mut member = MemberHistory {
             node: Some("cp-2".into()),
-            ..Life::default()
+            ..MemberHistory::default()
         };
         member
-            .moments
-            .insert(Moment::Announced, observed(announced_ms));
+            .milestones
+            .insert(MemberMilestone::Announced, observed(announced_ms));
         if let Some(ms) = promoted_ms {
-            member.moments.insert(Moment::Promoted, observed(ms));
+            member
+                .milestones
+                .insert(MemberMilestone::Promoted, observed(ms));
         }
-        cluster.lives.insert(MemberId(2), member);
+        cluster.members.insert(MemberId(2), member);
     }
 
     fn sentences_starting_with(first: FirstTopic, cluster: &ClusterState) -> Vec<String> {
-        let mut script = Script::new();
+        let mut script = RunFixture::new();
         script.start_case(&[]);
-        let case = run_of(&script).case.expect("a case");
-        sentences(cluster, &case, Scale::new(stamp(0), stamp(60_000)), first)
+        let case = final_state(&script).current_case.expect("a case");
+        sentences(
+            cluster,
+            &case,
+            Scale::new(fixture_time(0), fixture_time(60_000)),
+            first,
+        )
     }
 
     fn describe(cluster: &ClusterState) -> Vec<String> {
@@ -239,40 +257,43 @@ mod tests {
     }
 
     fn apply(cluster: &mut ClusterState, event: Event) {
-        cluster.apply(&Entry {
+        cluster.apply(&EventRecord {
             seq: 1,
-            at: stamp(0),
+            time: fixture_time(0),
             event,
         });
     }
 
-    fn write_call(start_ms: u64, end_ms: u64, end: CallEnd) -> ClientCall {
+    fn write_call(start_ms: u64, end_ms: u64, end: CallOutcome) -> ClientCall {
         ClientCall {
             client: "writer cp-1".into(),
             node: "cp-1".into(),
-            op: Op::Write,
+            kind: CallKind::Write,
             key: "own/1".into(),
             value: Some(1),
-            began: stamp(start_ms),
-            ended: stamp(end_ms),
-            end,
+            began: fixture_time(start_ms),
+            ended: fixture_time(end_ms),
+            outcome: end,
             revision: 1,
         }
     }
 
-    fn add_write(cluster: &mut ClusterState, start_ms: u64, end_ms: u64, end: CallEnd) {
+    fn add_write(cluster: &mut ClusterState, start_ms: u64, end_ms: u64, end: CallOutcome) {
         let call = write_call(start_ms, end_ms, end);
-        apply(cluster, Event::Called { call });
+        apply(cluster, Event::ClientCallFinished { call });
     }
 
-    fn refused() -> CallEnd {
-        CallEnd::Failed {
-            why: "refused".into(),
+    fn refused() -> CallOutcome {
+        CallOutcome::Failed {
+            reason: "refused".into(),
         }
     }
 
     fn quorum_loss(cluster: &ClusterState, start_ms: u64, end_ms: u64) -> Option<(Stamp, String)> {
-        let loss = find_quorum_loss(cluster, TimeRange::new(stamp(start_ms), stamp(end_ms)))?;
+        let loss = find_quorum_loss(
+            cluster,
+            TimeRange::new(fixture_time(start_ms), fixture_time(end_ms)),
+        )?;
         Some((loss.time, loss.describe()))
     }
 
@@ -282,11 +303,11 @@ mod tests {
         set_learner(&mut cluster, 1_000, Some(3_000));
         assert_eq!(describe(&cluster), ["cp-2 held the learner slot for 2.0s."]);
 
-        let wait = Event::Span {
+        let wait = Event::JoinSpan {
             node: "cp-3".into(),
-            span: SpanKind::SlotWait,
-            began: stamp(1_500),
-            took: Duration::from_secs(7),
+            kind: SpanKind::SlotWait,
+            began: fixture_time(1_500),
+            duration: Duration::from_secs(7),
         };
         apply(&mut cluster, wait);
         assert_eq!(
@@ -307,16 +328,18 @@ mod tests {
     #[test]
     fn the_longest_write_gap_is_one_in_which_somebody_wrote() {
         let mut cluster = ClusterState::default();
-        add_write(&mut cluster, 0, 10, CallEnd::Ok);
+        add_write(&mut cluster, 0, 10, CallOutcome::Ok);
         add_write(
             &mut cluster,
             1_000,
             1_010,
-            CallEnd::Unknown { why: "late".into() },
+            CallOutcome::Unknown {
+                reason: "late".into(),
+            },
         );
-        add_write(&mut cluster, 2_500, 4_000, CallEnd::Ok);
+        add_write(&mut cluster, 2_500, 4_000, CallOutcome::Ok);
         // no writes in between
-        add_write(&mut cluster, 30_000, 30_010, CallEnd::Ok);
+        add_write(&mut cluster, 30_000, 30_010, CallOutcome::Ok);
         set_learner(&mut cluster, 900, None);
         assert_eq!(
             describe(&cluster)[1],
@@ -327,14 +350,14 @@ mod tests {
             .nodes
             .entry("cp-2".into())
             .or_default()
-            .silent
+            .outages
             .extend([
-                (stamp(200), Some(stamp(900))),
-                (stamp(950), Some(stamp(3_900))),
-                (stamp(5_000), None),
+                (fixture_time(200), Some(fixture_time(900))),
+                (fixture_time(950), Some(fixture_time(3_900))),
+                (fixture_time(5_000), None),
             ]);
         cluster.terms.push(LeaderTerm {
-            from: stamp(2_000),
+            start: fixture_time(2_000),
             leader: MemberId(0),
             term: 2,
         });
@@ -344,16 +367,16 @@ mod tests {
              there was no leader from 2.0s on."
         );
 
-        cluster.lives.insert(MemberId(1), founder(Some("cp-1")));
+        cluster.members.insert(MemberId(1), founder(Some("cp-1")));
         set_learner(&mut cluster, 100, Some(150));
         let no_quorum = "1 of 2 voters answered, which is no quorum";
         assert_eq!(
             quorum_loss(&cluster, 1_000, 4_000),
-            Some((stamp(1_000), no_quorum.to_owned()))
+            Some((fixture_time(1_000), no_quorum.to_owned()))
         );
         assert_eq!(
             quorum_loss(&cluster, 920, 1_000),
-            Some((stamp(950), no_quorum.to_owned())),
+            Some((fixture_time(950), no_quorum.to_owned())),
             "not at once"
         );
         assert_eq!(
@@ -369,13 +392,17 @@ mod tests {
     #[test]
     fn a_gap_through_the_api_server_has_its_own_sentence() {
         let mut cluster = ClusterState::default();
-        for (start_ms, end) in [(0, CallEnd::Ok), (1_000, refused()), (4_000, CallEnd::Ok)] {
+        for (start_ms, end) in [
+            (0, CallOutcome::Ok),
+            (1_000, refused()),
+            (4_000, CallOutcome::Ok),
+        ] {
             let call = ClientCall {
                 client: "api-writer".into(),
                 node: String::new(),
                 ..write_call(start_ms, start_ms + 10, end)
             };
-            apply(&mut cluster, Event::Called { call });
+            apply(&mut cluster, Event::ClientCallFinished { call });
         }
 
         assert_eq!(
@@ -387,9 +414,9 @@ mod tests {
     #[test]
     fn a_gap_that_lasts_to_the_end_is_reported_and_nobody_added_founders() {
         let mut cluster = ClusterState::default();
-        cluster.lives.insert(MemberId(1), founder(None));
-        cluster.lives.insert(MemberId(2), founder(None));
-        add_write(&mut cluster, 0, 100, CallEnd::Ok);
+        cluster.members.insert(MemberId(1), founder(None));
+        cluster.members.insert(MemberId(2), founder(None));
+        add_write(&mut cluster, 0, 100, CallOutcome::Ok);
         assert_eq!(
             describe(&cluster),
             ["The longest write gap was 100ms, from 0.0s to 0.1s."]
@@ -403,7 +430,7 @@ mod tests {
             ["No write was acknowledged after 1.0s; the last attempt was 39.0s later."]
         );
 
-        add_write(&mut cluster, 41_000, 41_010, CallEnd::Ok);
+        add_write(&mut cluster, 41_000, 41_010, CallOutcome::Ok);
         assert_eq!(
             describe(&cluster),
             ["The longest write gap was 40.0s, from 1.0s to 41.0s."]
@@ -414,17 +441,17 @@ mod tests {
     fn a_publish_timeout_is_found_in_etcds_log() {
         let mut cluster = ClusterState::default();
         for (ms, message) in [
-            (1_000, EtcdWord::Starting),
-            (1_100, EtcdWord::Serving),
-            (2_000, EtcdWord::Starting),
-            (9_000, EtcdWord::PublishFailed),
-            (9_060, EtcdWord::Serving),
+            (1_000, EtcdLogMessage::Starting),
+            (1_100, EtcdLogMessage::Serving),
+            (2_000, EtcdLogMessage::Starting),
+            (9_000, EtcdLogMessage::PublishFailed),
+            (9_060, EtcdLogMessage::Serving),
         ] {
             let event = Event::Noticed {
                 node: "cp-2".into(),
-                seen: stamp(ms),
+                observed_at: fixture_time(ms),
                 notice: Notice::EtcdLog {
-                    word: message,
+                    message,
                     member: None,
                 },
             };

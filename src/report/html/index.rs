@@ -8,8 +8,8 @@ use super::PAGE_FILE;
 use super::outcome::CaseOutcome;
 use super::render::render_template;
 use crate::event::Verdict;
-use crate::state::{Case, State};
-use crate::sys::clock::human;
+use crate::state::{Case, RunState};
+use crate::sys::clock::human_duration;
 
 #[derive(Serialize)]
 struct IndexView<'a> {
@@ -30,14 +30,14 @@ struct CaseRow<'a> {
     took: String,
 }
 
-pub(in crate::report) fn render_index(run: &State) -> io::Result<Vec<u8>> {
+pub(in crate::report) fn render_index(run: &RunState) -> io::Result<Vec<u8>> {
     let mut cases: Vec<&Case> = run.cases().collect();
-    cases.sort_by_key(|case| (case.end(), case.index));
+    cases.sort_by_key(|case| (case.status(), case.index));
 
-    let run_id = run.about.as_ref().map_or("", |(id, ..)| id);
-    let planned = cases.first().map_or(0, |case| case.of);
+    let run_id = run.info.as_ref().map_or("", |(id, ..)| id);
+    let planned = cases.first().map_or(0, |case| case.case_count);
     let end = match run.finished {
-        Some((exit_code, took)) => format!("exit code {exit_code} after {}", human(took)),
+        Some((exit_code, took)) => format!("exit code {exit_code} after {}", human_duration(took)),
         None => "not finished".to_owned(),
     };
 
@@ -56,11 +56,11 @@ impl<'a> CaseRow<'a> {
             // `./` makes any folder name a relative link
             link: format!("./{}/{PAGE_FILE}", case.folder),
             outcome: CaseOutcome::new(case),
-            passed: case.verdicts(Verdict::Pass),
-            failed: case.verdicts(Verdict::Fail),
-            inconclusive: case.verdicts(Verdict::Inconclusive),
-            known: case.verdicts(Verdict::Known),
-            took: case.took.map(human).unwrap_or_default(),
+            passed: case.count_verdicts(Verdict::Pass),
+            failed: case.count_verdicts(Verdict::Fail),
+            inconclusive: case.count_verdicts(Verdict::Inconclusive),
+            known: case.count_verdicts(Verdict::KnownFailure),
+            took: case.duration.map(human_duration).unwrap_or_default(),
         }
     }
 }

@@ -4,7 +4,7 @@
 use serde::Serialize;
 
 use super::scale::Scale;
-use crate::sys::clock::{Stamp, human};
+use crate::sys::clock::{Stamp, human_duration};
 use crate::sys::time_range::TimeRange;
 
 /// The ticks above the lanes, and again below them.
@@ -150,7 +150,7 @@ impl Lanes {
             "{tooltip}\n{} to {} ({})",
             scale.format_time(range.start),
             scale.format_time(range.end),
-            human(range.duration())
+            human_duration(range.duration())
         );
 
         self.bars.push(Bar {

@@ -6,7 +6,7 @@ use super::badge::{Badge, StatusClass};
 use super::findings::has_failed_subtask;
 use crate::event::Verdict;
 use crate::report::case_queries::{join_task_names, task_verdicts, was_interrupted};
-use crate::state::{Case, CaseEnd, Task};
+use crate::state::{Case, CaseStatus, TaskRecord};
 use crate::text::style::surround_nonempty;
 
 const MAX_NAMED_FAILURES: usize = 3;
@@ -20,15 +20,17 @@ pub(super) struct CaseOutcome {
 
 impl CaseOutcome {
     pub(super) fn new(case: &Case) -> Self {
-        let badge = match case.end() {
-            CaseEnd::Failed => Badge::new(StatusClass::Fail, "Failed"),
-            CaseEnd::Stopped => Badge::new(StatusClass::Inconclusive, "Stopped"),
-            CaseEnd::Inconclusive => Badge::new(StatusClass::Inconclusive, "Inconclusive"),
-            CaseEnd::Left => Badge::new(StatusClass::Fail, "Passed, not cleaned up"),
-            CaseEnd::Passed => Badge::new(StatusClass::Pass, "Passed"),
+        let badge = match case.status() {
+            CaseStatus::Failed => Badge::new(StatusClass::Fail, "Failed"),
+            CaseStatus::Stopped => Badge::new(StatusClass::Inconclusive, "Stopped"),
+            CaseStatus::Inconclusive => Badge::new(StatusClass::Inconclusive, "Inconclusive"),
+            CaseStatus::PassedWithLeftovers => {
+                Badge::new(StatusClass::Fail, "Passed, not cleaned up")
+            }
+            CaseStatus::Passed => Badge::new(StatusClass::Pass, "Passed"),
         };
 
-        let sentence = match case.verdicts(Verdict::Known) {
+        let sentence = match case.count_verdicts(Verdict::KnownFailure) {
             0 => describe_result(case),
             known => format!("{} {known} failed as known.", describe_result(case)),
         };
@@ -38,19 +40,21 @@ impl CaseOutcome {
 
 fn describe_result(case: &Case) -> String {
     let total = count_applicable_expectations(case);
-    match case.end() {
-        CaseEnd::Failed => describe_failure(case),
-        CaseEnd::Stopped => {
-            let unfinished = join_task_names(case, Task::stopped);
+    match case.status() {
+        CaseStatus::Failed => describe_failure(case),
+        CaseStatus::Stopped => {
+            let unfinished = join_task_names(case, TaskRecord::is_unfinished);
             format!("Stopped before the end of: {unfinished}. The rest of the run is unknown.")
         }
-        CaseEnd::Inconclusive => describe_inconclusive(case),
-        CaseEnd::Left => format!(
+        CaseStatus::Inconclusive => describe_inconclusive(case),
+        CaseStatus::PassedWithLeftovers => format!(
             "All {total} expectations passed; objects that could not be removed are listed below."
         ),
-        CaseEnd::Passed if total == 0 => "All steps succeeded; there were no expectations.".into(),
-        CaseEnd::Passed => {
-            let passed = total - case.verdicts(Verdict::Known);
+        CaseStatus::Passed if total == 0 => {
+            "All steps succeeded; there were no expectations.".into()
+        }
+        CaseStatus::Passed => {
+            let passed = total - case.count_verdicts(Verdict::KnownFailure);
             format!("{passed} of {total} expectations passed.")
         }
     }
@@ -60,7 +64,7 @@ fn describe_failure(case: &Case) -> String {
     let steps = describe_steps(case);
 
     let total = count_applicable_expectations(case);
-    let expectations = match case.verdicts(Verdict::Fail) {
+    let expectations = match case.count_verdicts(Verdict::Fail) {
         _ if total == 0 => String::new(),
         0 => "; no expectation failed".to_owned(),
         failed => format!(
@@ -76,7 +80,7 @@ fn describe_failure(case: &Case) -> String {
 
 fn describe_steps(case: &Case) -> String {
     let failed = join_task_names(case, |task| {
-        task.failed() && task.trouble().is_some() && !has_failed_subtask(case, task)
+        task.failed() && task.step_error().is_some() && !has_failed_subtask(case, task)
     });
     if !failed.is_empty() {
         return format!("What failed: {failed}");
@@ -91,7 +95,7 @@ fn describe_steps(case: &Case) -> String {
 }
 
 fn describe_inconclusive(case: &Case) -> String {
-    let inconclusive = case.verdicts(Verdict::Inconclusive);
+    let inconclusive = case.count_verdicts(Verdict::Inconclusive);
     let invariants = invariant_names(case, Verdict::Inconclusive);
     if inconclusive == 0 && !invariants.is_empty() {
         return format!(
@@ -119,7 +123,7 @@ fn name_failed_expectations(case: &Case) -> String {
 }
 
 fn invariant_names(case: &Case, verdict: Verdict) -> Vec<&str> {
-    case.invariants(verdict)
+    case.invariants_with(verdict)
         .map(|check| check.judgement.name.as_str())
         .collect()
 }

@@ -63,8 +63,8 @@ struct NodeSeries<'a> {
 pub(super) fn plots(cluster: &ClusterState, case: &Case, scale: Scale) -> Vec<Plot> {
     let mut series_by_plot: BTreeMap<_, Vec<NodeSeries<'_>>> = BTreeMap::new();
     // nodes have the same order and colours as in the timeline
-    for (node_index, (node, _)) in cluster.sorted().into_iter().enumerate() {
-        for (component, measure, values) in cluster.measures.over_time(node) {
+    for (node_index, (node, _)) in cluster.sorted_nodes().into_iter().enumerate() {
+        for (component, measure, values) in cluster.measurements.over_time(node) {
             if !is_plotted(cluster, node, component, measure) {
                 continue;
             }
@@ -78,7 +78,7 @@ pub(super) fn plots(cluster: &ClusterState, case: &Case, scale: Scale) -> Vec<Pl
                 .collect();
             let series = NodeSeries {
                 node_index,
-                node_name: case.short(node),
+                node_name: case.short_node_name(node),
                 points,
             };
             series_by_plot
@@ -96,7 +96,7 @@ pub(super) fn plots(cluster: &ClusterState, case: &Case, scale: Scale) -> Vec<Pl
 
 fn is_plotted(cluster: &ClusterState, node: &str, component: &str, measure: Measure) -> bool {
     match measure {
-        Measure::Peak => false,
+        Measure::PeakMemory => false,
         // the kubelet evicts by the working set; resident memory is only shown if the kernel does not report it
         Measure::Rss => !has_working_set(cluster, node, component),
         _ => true,
@@ -105,7 +105,7 @@ fn is_plotted(cluster: &ClusterState, node: &str, component: &str, measure: Meas
 
 fn has_working_set(cluster: &ClusterState, node: &str, component: &str) -> bool {
     cluster
-        .measures
+        .measurements
         .over_time(node)
         .any(|(name, measure, _)| name == component && measure == Measure::WorkingSet)
 }
@@ -218,7 +218,7 @@ fn measure_title(measure: Measure) -> &'static str {
     match measure {
         Measure::Cpu => "CPUs in use",
         Measure::WorkingSet => "memory (working set)",
-        Measure::Rss | Measure::Peak => "memory (resident)",
+        Measure::Rss | Measure::PeakMemory => "memory (resident)",
         Measure::PeerBytes => "peer traffic, sent and received",
         Measure::DbSize => "database size",
         Measure::FsyncP99 => "WAL fsync, 99th percentile",
@@ -251,17 +251,22 @@ fn format_bytes(bytes: f64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::state::fixture::stamp;
+    use crate::state::fixture::fixture_time;
 
     fn count_segments(seconds: &[u64]) -> usize {
         let points: Vec<Point> = seconds
             .iter()
             .map(|second| Point {
-                time: stamp(second * 1_000),
+                time: fixture_time(second * 1_000),
                 value: 1.0,
             })
             .collect();
-        line_segments(&points, 1.0, Scale::new(stamp(0), stamp(100_000))).len()
+        line_segments(
+            &points,
+            1.0,
+            Scale::new(fixture_time(0), fixture_time(100_000)),
+        )
+        .len()
     }
 
     #[test]

@@ -6,7 +6,7 @@ use minijinja::value::{Serde, Value};
 use minijinja::{AutoEscape, Environment, UndefinedBehavior};
 use serde::Serialize;
 
-use crate::text::style::plain;
+use crate::text::style::make_printable;
 
 const TEMPLATES: [(&str, &str); 7] = [
     ("page.html", include_str!("page.html")),
@@ -43,7 +43,7 @@ fn template_environment() -> Result<Environment<'static>, minijinja::Error> {
     // Control characters and invisible characters are made visible before escaping.
     environment.set_formatter(|output, state, value| match value.as_str() {
         Some(text) if !value.is_safe() => {
-            minijinja::escape_formatter(output, state, &Value::from(plain(text)))
+            minijinja::escape_formatter(output, state, &Value::from(make_printable(text)))
         }
         _ => minijinja::escape_formatter(output, state, value),
     });

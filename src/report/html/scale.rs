@@ -1,6 +1,6 @@
 //! Converts times to positions on an axis. Positions are percentages, so that zooming does not stretch the text.
 
-use crate::state::{Case, State};
+use crate::state::{Case, RunState};
 use crate::sys::clock::Stamp;
 use crate::sys::time_range::TimeRange;
 
@@ -31,9 +31,9 @@ impl Scale {
         }
     }
 
-    pub(super) fn for_case(run: &State, case: &Case) -> Self {
-        let start = run.zero.unwrap_or(case.began);
-        let end = match case.took {
+    pub(super) fn for_case(run: &RunState, case: &Case) -> Self {
+        let start = run.time_origin.unwrap_or(case.began);
+        let end = match case.duration {
             Some(took) => case.began.after(took),
             None => run.cluster.now,
         };
@@ -151,12 +151,12 @@ fn format_percent(fraction: f64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::state::fixture::stamp;
+    use crate::state::fixture::fixture_time;
 
     #[test]
     fn an_axis_has_about_ten_marks_for_each_zoom_level() {
         for ms in [900, 7_000, 66_000, 180_000, 3_600_000, 40_000_000] {
-            let scale = Scale::new(stamp(0), stamp(ms));
+            let scale = Scale::new(fixture_time(0), fixture_time(ms));
             for zoom in ZOOM_LEVELS {
                 let count = scale.ticks(zoom).len();
                 assert!(
@@ -168,22 +168,22 @@ mod tests {
     }
 
     fn range(start_ms: u64, end_ms: u64) -> TimeRange {
-        TimeRange::new(stamp(start_ms), stamp(end_ms))
+        TimeRange::new(fixture_time(start_ms), fixture_time(end_ms))
     }
 
     #[test]
     fn what_lies_outside_is_at_the_edge_and_nothing_is_without_width() {
-        let scale = Scale::new(stamp(1_000), stamp(11_000));
+        let scale = Scale::new(fixture_time(1_000), fixture_time(11_000));
 
-        assert_eq!(scale.x_percent(stamp(0)), "0.000");
+        assert_eq!(scale.x_percent(fixture_time(0)), "0.000");
         assert_eq!(scale.width_percent(range(0, 6_000)), "50.000");
-        assert_eq!(scale.x_percent(stamp(20_000)), "100.000");
+        assert_eq!(scale.x_percent(fixture_time(20_000)), "100.000");
         assert_eq!(scale.width_percent(range(20_000, 20_000)), "0.040");
     }
 
     #[test]
     fn text_in_a_shorter_range_needs_more_zoom() {
-        let scale = Scale::new(stamp(1_000), stamp(11_000));
+        let scale = Scale::new(fixture_time(1_000), fixture_time(11_000));
 
         assert_eq!(scale.zoom_to_fit("a word", range(1_000, 11_000)), Some(1));
         assert_eq!(scale.zoom_to_fit("a word", range(1_000, 1_200)), Some(4));

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use crate::event::SpanKind;
 use crate::report::periods::{join_spans, span_range};
-use crate::state::{Case, ClusterState, NodeState, Stretch};
-use crate::sys::clock::human;
+use crate::state::{Case, ClusterState, JoinSpan, NodeState};
+use crate::sys::clock::human_duration;
 
 /// A learner serves clients a moment after its start. If it takes longer than this, it hit etcd's publish timeout of 7 s.
 const MAX_NORMAL_PUBLISH_TIME: Duration = Duration::from_secs(5);
@@ -37,8 +37,8 @@ pub(super) fn describe_span_kind(kind: SpanKind) -> &'static str {
     }
 }
 
-pub(super) fn is_publish_timeout(span: &Stretch) -> bool {
-    span.kind == SpanKind::EtcdPublish && span.took >= MAX_NORMAL_PUBLISH_TIME
+pub(super) fn is_publish_timeout(span: &JoinSpan) -> bool {
+    span.kind == SpanKind::EtcdPublish && span.duration >= MAX_NORMAL_PUBLISH_TIME
 }
 
 /// Who was Ready last, and where the time of its join went, longest part first.
@@ -55,7 +55,7 @@ pub(super) fn describe_last_join(cluster: &ClusterState, case: &Case) -> Option<
 
     let parts: Vec<String> = longest_parts(node, join)
         .iter()
-        .map(|span| format!("{} {}", span.kind.as_str(), human(span.took)))
+        .map(|span| format!("{} {}", span.kind.as_str(), human_duration(span.duration)))
         .collect();
     if parts.is_empty() {
         return None;
@@ -63,27 +63,27 @@ pub(super) fn describe_last_join(cluster: &ClusterState, case: &Case) -> Option<
 
     Some(format!(
         "{} was the last node to become Ready, after {}: {}",
-        case.short(name),
-        human(join.took),
+        case.short_node_name(name),
+        human_duration(join.duration),
         parts.join(", ")
     ))
 }
 
-fn latest_join(node: &NodeState) -> Option<&Stretch> {
+fn latest_join(node: &NodeState) -> Option<&JoinSpan> {
     join_spans(node).rfind(|span| span.kind == SpanKind::Join)
 }
 
 fn has_failed_join(node: &NodeState) -> bool {
-    node.kubeadm
+    node.kubeadm_runs
         .iter()
         .any(|run| run.join_ended().is_some() && !run.passed())
 }
 
-fn longest_parts<'a>(node: &'a NodeState, join: &Stretch) -> Vec<&'a Stretch> {
-    let mut parts: Vec<&Stretch> = join_spans(node)
+fn longest_parts<'a>(node: &'a NodeState, join: &JoinSpan) -> Vec<&'a JoinSpan> {
+    let mut parts: Vec<&JoinSpan> = join_spans(node)
         .filter(|span| span.kind != SpanKind::Join && span_range(join).contains(span.began))
         .collect();
-    parts.sort_by_key(|span| Reverse(span.took));
+    parts.sort_by_key(|span| Reverse(span.duration));
     parts.truncate(MAX_NAMED_SPANS);
     parts
 }
@@ -92,18 +92,18 @@ fn longest_parts<'a>(node: &'a NodeState, join: &Stretch) -> Vec<&'a Stretch> {
 mod tests {
     use super::*;
     use crate::event::Event;
-    use crate::state::fixture::{Script, run_of, stamp};
+    use crate::state::fixture::{RunFixture, final_state, fixture_time};
 
     fn span_event(node: &str, span: SpanKind, start_ms: u64, duration_ms: u64) -> Event {
-        Event::Span {
+        Event::JoinSpan {
             node: node.into(),
-            span,
-            began: stamp(start_ms),
-            took: Duration::from_millis(duration_ms),
+            kind: span,
+            began: fixture_time(start_ms),
+            duration: Duration::from_millis(duration_ms),
         }
     }
 
-    fn publish_join(script: &mut Script, node: &str, start_ms: u64, parts_ms: [u64; 3]) {
+    fn publish_join(script: &mut RunFixture, node: &str, start_ms: u64, parts_ms: [u64; 3]) {
         let kinds = [SpanKind::Prepare, SpanKind::SlotWait, SpanKind::Rest];
         let mut now_ms = start_ms;
         for (kind, duration_ms) in kinds.into_iter().zip(parts_ms) {
@@ -120,13 +120,13 @@ mod tests {
 
     #[test]
     fn the_last_join_is_explained_by_its_longest_parts() {
-        let mut script = Script::new();
+        let mut script = RunFixture::new();
         script.start_case(&[("join", 300)]);
         publish_join(&mut script, "cp-2", 0, [9_000, 1, 2]);
         publish_join(&mut script, "cp-3", 100, [1_000, 7_500, 2_000]);
-        let run = run_of(&script);
+        let run = final_state(&script);
 
-        let sentence = describe_last_join(&run.cluster, run.case.as_ref().expect("a case"));
+        let sentence = describe_last_join(&run.cluster, run.current_case.as_ref().expect("a case"));
 
         assert_eq!(
             sentence.as_deref(),

@@ -6,54 +6,54 @@ use fastrand::Rng;
 
 use super::render_page;
 use crate::event::{
-    Entry, EtcdMetrics, EtcdSample, Event, Member, MemberId, MemberStatus, Moment, SpanKind, Usage,
-    Work,
+    EtcdMetrics, EtcdSample, Event, EventRecord, Member, MemberId, MemberMilestone, MemberStatus,
+    Operation, ResourceUsage, SpanKind,
 };
 use crate::report::trace::{self, render_trace};
-use crate::state::fixture::{Script, name, run_of, stamp};
+use crate::state::fixture::{RunFixture, final_state, fixture_time, node_name};
 use crate::sys::clock::Stamp;
 
 const CONTROL_PLANES: u64 = 5;
 
 /// What one control plane publishes in one second.
 fn node_events(number: u64, second: u64) -> Vec<Event> {
-    let time = stamp(second * 1_000);
+    let time = fixture_time(second * 1_000);
     let mut events = Vec::new();
 
     for component in ["node", "etcd", "kube-apiserver", "kubelet"] {
-        let usage = Usage {
+        let usage = ResourceUsage {
             cpu_us: second * 12_345,
             rss: (second % 777) << 16,
             io_write: second,
             net_sent: second,
-            ..Usage::default()
+            ..ResourceUsage::default()
         };
-        events.push(Event::Used {
-            node: name(number),
+        events.push(Event::UsageSampled {
+            node: node_name(number),
             component: component.into(),
-            seen: time,
+            observed_at: time,
             usage,
         });
     }
-    events.push(Event::Etcd {
-        node: name(number),
+    events.push(Event::EtcdSampled {
+        node: node_name(number),
         sample: etcd_sample(number, second),
     });
 
     let metrics = EtcdMetrics {
-        peer_sent: second * 999,
+        peer_sent_bytes: second * 999,
         db_size: second << 12,
         fsync_p99: Some(0.004),
         ..Default::default()
     };
-    events.push(Event::Metrics {
-        node: name(number),
-        seen: time,
+    events.push(Event::MetricsSampled {
+        node: node_name(number),
+        observed_at: time,
         metrics,
     });
     events.push(Event::KubeadmLine {
-        node: name(number),
-        seen: time,
+        node: node_name(number),
+        observed_at: time,
         line: format!("line {second}"),
     });
     events
@@ -63,7 +63,7 @@ fn etcd_sample(number: u64, second: u64) -> EtcdSample {
     let members = (1..=CONTROL_PLANES)
         .map(|id| Member {
             id: MemberId(id),
-            name: name(id),
+            name: node_name(id),
             ..Member::default()
         })
         .collect();
@@ -71,34 +71,34 @@ fn etcd_sample(number: u64, second: u64) -> EtcdSample {
         id: MemberId(number),
         leader: MemberId(1),
         term: 2,
-        index: second * 20,
+        raft_index: second * 20,
         ..Default::default()
     };
 
     EtcdSample {
-        seen: stamp(second * 1_000),
+        observed_at: fixture_time(second * 1_000),
         members: Some(members),
         status: Some(status),
         error: None,
-        gap_ms: Some(100),
-        looks: 10,
-        missed: 0,
+        ms_since_last_list: Some(100),
+        samples_taken: 10,
+        samples_missed: 0,
     }
 }
 
 #[test]
 fn the_state_after_an_hour_is_hardly_larger_than_after_half_an_hour() {
-    let script = Script::grown(CONTROL_PLANES - 1);
-    let mut run = run_of(&script);
+    let script = RunFixture::after_init(CONTROL_PLANES - 1);
+    let mut run = final_state(&script);
     let mut seq = script.entries.len() as u64;
 
     let mut sizes = Vec::new();
     for second in 60..3_660 {
         for event in (1..=CONTROL_PLANES).flat_map(|number| node_events(number, second)) {
             seq += 1;
-            run.apply(&Entry {
+            run.apply(&EventRecord {
                 seq,
-                at: stamp(second * 1_000),
+                time: fixture_time(second * 1_000),
                 event,
             });
         }
@@ -138,51 +138,51 @@ fn random_time(random: &mut Rng, seq: u64) -> Stamp {
 
 fn random_event(random: &mut Rng, time: Stamp) -> Event {
     let took = Duration::from_millis(random.u64(..1 << 40));
-    let node = name(random.u64(1..4));
+    let node = node_name(random.u64(1..4));
 
     match random.u8(..8) {
-        0 => Event::Span {
+        0 => Event::JoinSpan {
             node,
-            span: SpanKind::SlotWait,
+            kind: SpanKind::SlotWait,
             began: time,
-            took,
+            duration: took,
         },
-        1 => Event::Worked {
-            work: Work::Join,
-            on: node,
+        1 => Event::OperationFinished {
+            operation: Operation::Join,
+            target: node,
             began: time,
-            took,
+            duration: took,
         },
-        2 => Event::Used {
+        2 => Event::UsageSampled {
             node,
             component: "etcd".into(),
-            seen: time,
-            usage: Usage {
+            observed_at: time,
+            usage: ResourceUsage {
                 cpu_us: random.u64(..),
                 rss: random.u64(..),
-                ..Usage::default()
+                ..ResourceUsage::default()
             },
         },
-        3 => Event::Metrics {
+        3 => Event::MetricsSampled {
             node,
-            seen: time,
+            observed_at: time,
             metrics: EtcdMetrics {
-                peer_sent: random.u64(..),
-                peer_received: random.u64(..),
+                peer_sent_bytes: random.u64(..),
+                peer_received_bytes: random.u64(..),
                 fsync_p99: Some(f64::MAX),
                 ..Default::default()
             },
         },
         4 => Event::KubeadmPhase {
             node,
-            seen: time,
+            observed_at: time,
             phase: "etcd".into(),
         },
-        5 => Event::Member {
+        5 => Event::MemberMilestone {
             id: MemberId(random.u64(..3)),
             name: node,
-            moment: Moment::Promoted,
-            seen: time,
+            milestone: MemberMilestone::Promoted,
+            observed_at: time,
         },
         6 => Event::KubeadmStarted {
             node,
@@ -195,16 +195,16 @@ fn random_event(random: &mut Rng, time: Stamp) -> Event {
                 term: random.u64(..),
                 ..Default::default()
             });
-            Event::Etcd {
+            Event::EtcdSampled {
                 node,
                 sample: EtcdSample {
-                    seen: time,
+                    observed_at: time,
                     members: None,
                     status,
                     error: None,
-                    gap_ms: None,
-                    looks: 1,
-                    missed: 0,
+                    ms_since_last_list: None,
+                    samples_taken: 1,
+                    samples_missed: 0,
                 },
             }
         }
@@ -214,7 +214,7 @@ fn random_event(random: &mut Rng, time: Stamp) -> Event {
 #[test]
 fn times_that_jump_give_a_page_and_a_trace_all_the_same() {
     let mut random = Rng::with_seed(11);
-    let mut script = Script::joining();
+    let mut script = RunFixture::joining();
     for seq in 0..400 {
         let time = random_time(&mut random, seq);
         let event = random_event(&mut random, time);
@@ -224,14 +224,14 @@ fn times_that_jump_give_a_page_and_a_trace_all_the_same() {
         } else {
             script.now()
         };
-        script.entries.push(Entry {
+        script.entries.push(EventRecord {
             seq,
-            at: published,
+            time: published,
             event,
         });
     }
 
-    let run = run_of(&script);
+    let run = final_state(&script);
     let case = run.cases().last().expect("a case");
     let html = render_page(&run, case).expect("rendered");
 

@@ -10,17 +10,18 @@ use super::scale::Scale;
 use super::view::PageView;
 use super::{render_index, render_page};
 use crate::event::{
-    CallEnd, ClientCall, Entry, EtcdCall, EtcdMetrics, EtcdSample, Event, FaultMoment, MemberId,
-    MemberStatus, Moment, Op, Outcome, SpanKind, Usage, Verdict,
+    CallKind, CallOutcome, ClientCall, EtcdCall, EtcdMetrics, EtcdSample, Event, EventRecord,
+    FaultStatus, MemberId, MemberMilestone, MemberStatus, Outcome, ResourceUsage, SpanKind,
+    Verdict,
 };
-use crate::state::fixture::{Script, judged, name, run_of, stamp};
+use crate::state::fixture::{RunFixture, final_state, fixture_time, make_judgement, node_name};
 use crate::sys::clock::Stamp;
 
 const COMPONENTS: [&str; 4] = ["node", "etcd", "kube-apiserver", "kubelet"];
 const CALL_DURATION: Duration = Duration::from_millis(20);
 
-fn page_of(script: &Script) -> String {
-    let run = run_of(script);
+fn page_of(script: &RunFixture) -> String {
+    let run = final_state(script);
     let case = run.cases().last().expect("a case");
     String::from_utf8(render_page(&run, case).expect("rendered")).expect("UTF-8")
 }
@@ -36,8 +37,8 @@ fn escaped(text: &str) -> String {
 }
 
 /// A run with every kind of event, some of them failures.
-fn measured() -> Script {
-    let mut script = Script::joining();
+fn measured() -> RunFixture {
+    let mut script = RunFixture::joining();
     for second in 0..30 {
         publish_measurements(&mut script, second);
         publish_write(&mut script, second);
@@ -49,54 +50,54 @@ fn measured() -> Script {
     script.publish(Event::Warning {
         text: "a late answer".into(),
     });
-    script.member(2, &name(2), Moment::Removed);
+    script.publish_milestone(2, &node_name(2), MemberMilestone::Removed);
 
     let limit = Duration::from_mins(5);
-    script.ends(2, "join", Outcome::TimedOut { limit }, true);
-    script.case_finishes(1, Some("join"));
+    script.finish_task(2, "join", Outcome::TimedOut { timeout: limit }, true);
+    script.finish_case(1, Some("join"));
     script.finish(100)
 }
 
-fn publish_measurements(script: &mut Script, second: u64) {
+fn publish_measurements(script: &mut RunFixture, second: u64) {
     for number in 1..=3 {
         for component in COMPONENTS {
-            let usage = Usage {
+            let usage = ResourceUsage {
                 cpu_us: second * 100_000 * number,
                 memory: (100 + second) << 20,
                 net_sent: second * 1_000,
-                ..Usage::default()
+                ..ResourceUsage::default()
             };
-            script.publish(Event::Used {
-                node: name(number),
+            script.publish(Event::UsageSampled {
+                node: node_name(number),
                 component: component.into(),
-                seen: script.now(),
+                observed_at: script.now(),
                 usage,
             });
         }
 
         let metrics = EtcdMetrics {
-            peer_sent: second * 5_000,
+            peer_sent_bytes: second * 5_000,
             fsync_p99: Some(0.008),
             db_size: second << 16,
             ..EtcdMetrics::default()
         };
-        script.publish(Event::Metrics {
-            node: name(number),
-            seen: script.now(),
+        script.publish(Event::MetricsSampled {
+            node: node_name(number),
+            observed_at: script.now(),
             metrics,
         });
     }
 }
 
-fn publish_write(script: &mut Script, second: u64) {
+fn publish_write(script: &mut RunFixture, second: u64) {
     let end = match second {
-        10 => CallEnd::Unknown {
-            why: "no answer".into(),
+        10 => CallOutcome::Unknown {
+            reason: "no answer".into(),
         },
-        11 => CallEnd::Failed {
-            why: "leader changed".into(),
+        11 => CallOutcome::Failed {
+            reason: "leader changed".into(),
         },
-        _ => CallEnd::Ok,
+        _ => CallOutcome::Ok,
     };
     let call = ClientCall {
         key: "k".into(),
@@ -104,49 +105,49 @@ fn publish_write(script: &mut Script, second: u64) {
         revision: second + 1,
         ..write_call(script.now(), end)
     };
-    script.publish(Event::Called { call });
+    script.publish(Event::ClientCallFinished { call });
 }
 
-fn write_call(began: Stamp, end: CallEnd) -> ClientCall {
+fn write_call(began: Stamp, end: CallOutcome) -> ClientCall {
     ClientCall {
-        client: format!("writer {}", name(1)),
-        node: name(1),
-        op: Op::Write,
+        client: format!("writer {}", node_name(1)),
+        node: node_name(1),
+        kind: CallKind::Write,
         key: "own/1".into(),
         value: Some(1),
         began,
         ended: began.after(CALL_DURATION),
-        end,
+        outcome: end,
         revision: 0,
     }
 }
 
-fn publish_fault(script: &mut Script) {
-    script.publish(fault_event(FaultMoment::Armed));
-    script.publish(fault_event(FaultMoment::Done {
-        by: "a call".into(),
+fn publish_fault(script: &mut RunFixture) {
+    script.publish(fault_event(FaultStatus::Armed));
+    script.publish(fault_event(FaultStatus::Triggered {
+        trigger: "a call".into(),
         began: script.now(),
-        down: vec![name(2)],
-        lasts: true,
+        down_nodes: vec![node_name(2)],
+        lasts_until_healed: true,
         interrupts: true,
     }));
-    script.publish(fault_event(FaultMoment::Injected {
+    script.publish(fault_event(FaultStatus::Confirmed {
         proof: "12 packets dropped".into(),
     }));
-    script.publish(fault_event(FaultMoment::Healed));
+    script.publish(fault_event(FaultStatus::Healed));
 }
 
-fn fault_event(moment: FaultMoment) -> Event {
-    Event::Fault {
-        index: 2,
+fn fault_event(moment: FaultStatus) -> Event {
+    Event::FaultChanged {
+        task_index: 2,
         id: "cut".into(),
         node: String::new(),
-        what: "cp2 cut off from <first>".into(),
-        moment,
+        description: "cp2 cut off from <first>".into(),
+        status: moment,
     }
 }
 
-fn publish_proxied_calls(script: &mut Script) {
+fn publish_proxied_calls(script: &mut RunFixture) {
     for (method, status_code, fault) in [
         ("MemberAdd", Some(9), None),
         ("MemberAdd", Some(0), None),
@@ -157,29 +158,29 @@ fn publish_proxied_calls(script: &mut Script) {
             endpoint: "10.0.0.1:2379".into(),
             began: script.now(),
             ended: script.now().after(CALL_DURATION),
-            answered: status_code,
-            said: String::new(),
-            disturbed: fault.map(str::to_owned),
+            status_code,
+            message: String::new(),
+            disturbance: fault.map(str::to_owned),
         };
-        script.publish(Event::Proxied {
-            node: name(2),
+        script.publish(Event::EtcdCallProxied {
+            node: node_name(2),
             call,
         });
     }
 }
 
-fn publish_spans(script: &mut Script) {
+fn publish_spans(script: &mut RunFixture) {
     for (span, ms) in [
         (SpanKind::Join, 9_000),
         (SpanKind::Preflight, 500),
         (SpanKind::SlotWait, 4_000),
         (SpanKind::Promotion, 900),
     ] {
-        script.publish(Event::Span {
-            node: name(3),
-            span,
+        script.publish(Event::JoinSpan {
+            node: node_name(3),
+            kind: span,
             began: script.now(),
-            took: Duration::from_millis(ms),
+            duration: Duration::from_millis(ms),
         });
     }
 }
@@ -187,14 +188,14 @@ fn publish_spans(script: &mut Script) {
 #[test]
 fn the_data_of_pages() {
     for (name, script) in [
-        ("passing", Script::passing()),
-        ("failing", Script::failing()),
-        ("stopped", Script::stopped()),
-        ("inconclusive", Script::inconclusive()),
-        ("left", Script::left()),
+        ("passing", RunFixture::passing()),
+        ("failing", RunFixture::failing()),
+        ("stopped", RunFixture::stopped()),
+        ("inconclusive", RunFixture::inconclusive()),
+        ("left", RunFixture::with_leftovers()),
         ("measured", measured()),
     ] {
-        let run = run_of(&script);
+        let run = final_state(&script);
         let case = run.cases().last().expect("a case");
         let view = PageView::new(&run, case, Scale::for_case(&run, case));
 
@@ -239,7 +240,7 @@ fn items_mut(list: &mut Value) -> &mut [Value] {
 
 #[test]
 fn a_step_that_a_broken_invariant_ended_is_reported_as_stopped() {
-    let run = run_of(&Script::broken());
+    let run = final_state(&RunFixture::with_broken_invariant());
     let sentence = CaseOutcome::new(run.cases().next().expect("a case")).sentence;
     assert!(
         sentence.starts_with("Stopped before it finished: join"),
@@ -250,13 +251,13 @@ fn a_step_that_a_broken_invariant_ended_is_reported_as_stopped() {
 #[test]
 fn a_page_is_well_formed_and_holds_every_verdict() {
     for script in [
-        Script::passing(),
-        Script::failing(),
-        Script::broken(),
-        Script::stopped(),
-        Script::inconclusive(),
-        Script::left(),
-        Script::grouped(),
+        RunFixture::passing(),
+        RunFixture::failing(),
+        RunFixture::with_broken_invariant(),
+        RunFixture::stopped(),
+        RunFixture::inconclusive(),
+        RunFixture::with_leftovers(),
+        RunFixture::grouped(),
         measured(),
     ] {
         let html = page_of(&script);
@@ -266,7 +267,7 @@ fn a_page_is_well_formed_and_holds_every_verdict() {
             let Event::Judged { judgement, .. } = &entry.event else {
                 continue;
             };
-            for text in [&judgement.name, &judgement.wanted, &judgement.saw] {
+            for text in [&judgement.name, &judgement.expected, &judgement.actual] {
                 assert!(html.contains(&escaped(text)), "{text}");
             }
         }
@@ -275,12 +276,12 @@ fn a_page_is_well_formed_and_holds_every_verdict() {
 
 #[test]
 fn the_seed_is_on_the_page() {
-    assert!(page_of(&Script::passing()).contains("<dt>seed</dt>"));
+    assert!(page_of(&RunFixture::passing()).contains("<dt>seed</dt>"));
 }
 
 #[test]
 fn the_page_names_what_was_not_recorded() {
-    let without_measurements = page_of(&Script::passing());
+    let without_measurements = page_of(&RunFixture::passing());
     let with_measurements = page_of(&measured());
 
     for hint in [
@@ -323,7 +324,11 @@ fn append_to_texts(value: &mut Value, suffix: &str) {
 fn hostile_text_is_text_wherever_it_comes_from() {
     let hostile = "</script></style><img src=x onerror=alert(1)>\"' onload=x {{ 1 }} {% endif %} <!-- \u{1b}[2J\0\u{202e}";
     let mut script = measured();
-    script.judges(2, "join", judged("members", Verdict::Fail, "x", &[]));
+    script.publish_judgement(
+        2,
+        "join",
+        make_judgement("members", Verdict::Fail, "x", &[]),
+    );
     let mut entries = serde_json::to_value(&script.entries).expect("JSON");
     append_to_texts(&mut entries, hostile);
     script.entries = serde_json::from_value(entries).expect("events");
@@ -335,57 +340,57 @@ fn hostile_text_is_text_wherever_it_comes_from() {
         html.matches("&lt;img src=x onerror=alert(1)&gt;").count() > 20,
         "it is shown"
     );
-    assert_safe_page(&page_of(&Script::hostile()));
+    assert_safe_page(&page_of(&RunFixture::hostile()));
 }
 
 #[test]
 fn several_cases_have_a_list_the_worst_first() {
-    let run = run_of(&Script::matrix());
+    let run = final_state(&RunFixture::matrix());
 
     let html = String::from_utf8(render_index(&run).expect("rendered")).expect("UTF-8");
 
     assert_safe_page(&html);
     let positions = ["02-case", "03-case", "01-case"].map(|case| html.find(case).expect("listed"));
     assert!(positions.is_sorted(), "{positions:?}");
-    assert_safe_page(&page_of(&Script::matrix()));
+    assert_safe_page(&page_of(&RunFixture::matrix()));
 }
 
-fn push_event(script: &mut Script, ms: u64, event: Event) {
-    script.entries.push(Entry {
+fn push_event(script: &mut RunFixture, ms: u64, event: Event) {
+    script.entries.push(EventRecord {
         seq: 0,
-        at: stamp(ms),
+        time: fixture_time(ms),
         event,
     });
 }
 
-fn hundred_nodes_over_an_hour() -> Script {
+fn hundred_nodes_over_an_hour() -> RunFixture {
     const HOUR_MS: u64 = 3_600_000;
     const SAMPLE_INTERVAL_MS: u64 = 10_000;
 
-    let mut script = Script::grown(99);
+    let mut script = RunFixture::after_init(99);
     for sample in 0..HOUR_MS / SAMPLE_INTERVAL_MS {
         let ms = sample * SAMPLE_INTERVAL_MS;
         for number in 1..=100 {
             for component in COMPONENTS {
-                let usage = Usage {
+                let usage = ResourceUsage {
                     cpu_us: ms * number,
                     memory: (sample % 37) << 20,
                     io_write: ms,
                     net_sent: ms,
-                    ..Usage::default()
+                    ..ResourceUsage::default()
                 };
-                let event = Event::Used {
-                    node: name(number),
+                let event = Event::UsageSampled {
+                    node: node_name(number),
                     component: component.into(),
-                    seen: stamp(ms),
+                    observed_at: fixture_time(ms),
                     usage,
                 };
                 push_event(&mut script, ms, event);
             }
             if sample.is_multiple_of(20) {
                 let event = Event::KubeadmPhase {
-                    node: name(number),
-                    seen: stamp(ms),
+                    node: node_name(number),
+                    observed_at: fixture_time(ms),
                     phase: "etcd".into(),
                 };
                 push_event(&mut script, ms, event);
@@ -395,7 +400,7 @@ fn hundred_nodes_over_an_hour() -> Script {
 
     for number in 2..=100 {
         let event = Event::KubeadmStarted {
-            node: name(number),
+            node: node_name(number),
             argv: vec![],
         };
         push_event(&mut script, HOUR_MS, event);
@@ -420,44 +425,44 @@ fn a_hundred_nodes_over_an_hour_are_no_more_than_five_megabytes() {
     assert!(took < Duration::from_mins(1), "{took:?}");
 }
 
-fn publish_leader(script: &mut Script, leader: MemberId) {
+fn publish_leader(script: &mut RunFixture, leader: MemberId) {
     let status = MemberStatus {
         id: MemberId(1),
         leader,
         term: 2,
-        index: 9,
+        raft_index: 9,
         ..MemberStatus::default()
     };
     let sample = EtcdSample {
-        seen: script.now(),
+        observed_at: script.now(),
         members: None,
         status: Some(status),
         error: None,
-        gap_ms: None,
-        looks: 1,
-        missed: 0,
+        ms_since_last_list: None,
+        samples_taken: 1,
+        samples_missed: 0,
     };
-    script.publish(Event::Etcd {
-        node: name(1),
+    script.publish(Event::EtcdSampled {
+        node: node_name(1),
         sample,
     });
 }
 
 #[test]
 fn after_a_lost_quorum_the_bars_of_leader_and_client_end() {
-    let mut script = Script::joining();
+    let mut script = RunFixture::joining();
     publish_leader(&mut script, MemberId(1));
     publish_leader(&mut script, MemberId(0));
 
-    let failure = CallEnd::Failed {
-        why: "no leader".into(),
+    let failure = CallOutcome::Failed {
+        reason: "no leader".into(),
     };
-    for (revision, end) in [(0, CallEnd::Ok), (1, failure)] {
+    for (revision, end) in [(0, CallOutcome::Ok), (1, failure)] {
         let call = ClientCall {
             revision,
             ..write_call(script.now(), end)
         };
-        script.publish(Event::Called { call });
+        script.publish(Event::ClientCallFinished { call });
     }
 
     let page = page_of(&script);

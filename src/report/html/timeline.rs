@@ -10,7 +10,7 @@ use super::badge::StatusClass;
 use super::lanes::{LANE_GAP, LOW_LANE, LabelStyle, Lanes, TALL_LANE, assign_rows};
 use super::scale::{Scale, ZOOM_LEVELS};
 use super::spans::{describe_span_kind, is_publish_timeout};
-use crate::event::{FaultMoment, MemberId, Moment, SpanKind, Work};
+use crate::event::{FaultStatus, MemberId, MemberMilestone, Operation, SpanKind};
 use crate::report::case_queries::all_verdicts;
 use crate::report::periods::{
     has_leader, join_spans, kubeadm_phases, leader_node, leader_terms, learner_period,
@@ -18,9 +18,10 @@ use crate::report::periods::{
 };
 use crate::report::terminal::event_text::fault_change_line;
 use crate::state::{
-    Case, Client, ClusterState, KubeadmRun, Life, NodeState, State, Task, TaskState,
+    Case, ClientStats, ClusterState, KubeadmRun, MemberHistory, NodeState, RunState, TaskRecord,
+    TaskState,
 };
-use crate::sys::clock::{Stamp, human};
+use crate::sys::clock::{Stamp, human_duration};
 use crate::sys::time_range::TimeRange;
 
 /// In pixels.
@@ -82,7 +83,7 @@ pub(super) struct Timeline {
 }
 
 impl Timeline {
-    pub(super) fn new(run: &State, case: &Case, scale: Scale) -> Self {
+    pub(super) fn new(run: &RunState, case: &Case, scale: Scale) -> Self {
         let mut lanes = Lanes::new(scale);
         draw_tasks(&mut lanes, case, scale);
 
@@ -129,7 +130,7 @@ pub(super) fn task_bands(case: &Case, scale: Scale) -> Vec<(String, String)> {
         .collect()
 }
 
-fn started_tasks(case: &Case, scale: Scale) -> impl Iterator<Item = (&Task, TimeRange)> {
+fn started_tasks(case: &Case, scale: Scale) -> impl Iterator<Item = (&TaskRecord, TimeRange)> {
     case.tasks
         .iter()
         .filter_map(move |task| Some((task, task_period(task)?.closed_at(scale.end()))))
@@ -137,7 +138,10 @@ fn started_tasks(case: &Case, scale: Scale) -> impl Iterator<Item = (&Task, Time
 
 fn list_not_recorded(cluster: &ClusterState) -> Vec<&'static str> {
     let has_spans = cluster.nodes.values().any(|node| !node.spans.is_empty());
-    let has_run_kubeadm = cluster.nodes.values().any(|node| !node.kubeadm.is_empty());
+    let has_run_kubeadm = cluster
+        .nodes
+        .values()
+        .any(|node| !node.kubeadm_runs.is_empty());
 
     let mut missing = Vec::new();
     // clusters with only etcd have no joins
@@ -163,7 +167,7 @@ fn draw_tasks(lanes: &mut Lanes, case: &Case, scale: Scale) {
             TaskState::Ended { outcome, .. } if outcome.passed() => "t-pass",
             _ => "t-other",
         };
-        let tooltip = format!("task {}: {}", task.plan.name, task.plan.what);
+        let tooltip = format!("task {}: {}", task.plan.name, task.plan.summary);
 
         lanes.select_row(row);
         lanes.add_bar(range, class, &task.plan.name, &tooltip);
@@ -187,8 +191,8 @@ struct EvidenceMark {
 fn evidence_marks(case: &Case, scale: Scale) -> Vec<EvidenceMark> {
     let mut samples = BTreeMap::new();
     for check in all_verdicts(case) {
-        for evidence in &check.shown {
-            if let Some((time, text)) = &evidence.sample {
+        for evidence in &check.evidence {
+            if let Some((time, text)) = &evidence.description {
                 samples
                     .entry((*time, evidence.seq))
                     .or_insert((text, &check.judgement));
@@ -238,9 +242,9 @@ struct SlotWait {
 impl<'a> ClusterPainter<'a> {
     fn new(lanes: &'a mut Lanes, cluster: &'a ClusterState, case: &'a Case, scale: Scale) -> Self {
         let deletion = cluster
-            .works
+            .operations
             .iter()
-            .filter(|(work, ..)| *work == Work::Delete)
+            .filter(|(work, ..)| *work == Operation::Delete)
             .map(|(_, start, _)| *start)
             .max();
         Self {
@@ -259,16 +263,16 @@ impl<'a> ClusterPainter<'a> {
         for (name, client) in &self.cluster.clients {
             self.draw_client(name, client);
         }
-        for (name, node) in self.cluster.sorted() {
+        for (name, node) in self.cluster.sorted_nodes() {
             self.draw_node(name, node);
         }
     }
 
     /// Each fault has a lane, on which it waits for its trigger and then is active.
     fn draw_faults(&mut self) {
-        for fault in &self.cluster.faults.all {
+        for fault in &self.cluster.faults.histories {
             let label = format!("fault {}", fault.id);
-            let changes = self.describe_fault_changes(&fault.what, &fault.moments);
+            let changes = self.describe_fault_changes(&fault.description, &fault.status_changes);
             let tooltip = format!("{label}\n{changes}");
             self.lanes.start_lane(&label, LabelStyle::Head, LOW_LANE);
 
@@ -282,7 +286,7 @@ impl<'a> ClusterPainter<'a> {
         }
     }
 
-    fn describe_fault_changes(&self, fault: &str, changes: &[(Stamp, FaultMoment)]) -> String {
+    fn describe_fault_changes(&self, fault: &str, changes: &[(Stamp, FaultStatus)]) -> String {
         let mut lines = Vec::new();
         for (time, change) in changes {
             let text = fault_change_line(fault, change).text;
@@ -330,7 +334,7 @@ impl<'a> ClusterPainter<'a> {
     fn draw_learner_slot(&mut self) {
         let learners: Vec<_> = self
             .cluster
-            .lives
+            .members
             .values()
             .filter_map(|member| Some((member, learner_period(member)?)))
             .collect();
@@ -386,15 +390,15 @@ impl<'a> ClusterPainter<'a> {
     /// A wait lasts from etcd's first refusal until the node's member is added, or else until kubeadm ends.
     fn slot_waits(&self, name: &str, node: &NodeState) -> Vec<SlotWait> {
         let mut waits = Vec::new();
-        for run in &node.kubeadm {
-            let Some((first_refusal, refusals)) = run.refused else {
+        for run in &node.kubeadm_runs {
+            let Some((first_refusal, refusals)) = run.slot_refusals else {
                 continue;
             };
 
             let added = self
                 .members_on(name)
                 .into_iter()
-                .filter_map(|member| milestone_time(member, Moment::Announced))
+                .filter_map(|member| milestone_time(member, MemberMilestone::Announced))
                 .filter(|time| *time >= first_refusal)
                 .min();
             let end = added.or(run.ended).unwrap_or(self.scale.end());
@@ -407,16 +411,17 @@ impl<'a> ClusterPainter<'a> {
         waits
     }
 
-    fn draw_client(&mut self, name: &str, client: &Client) {
-        let (Some(first_call), Some(end)) = (client.calls.first(), client.ended) else {
+    fn draw_client(&mut self, name: &str, client: &ClientStats) {
+        let (Some(first_call), Some(end)) = (client.first_calls.first(), client.last_call_ended)
+        else {
             return;
         };
-        let operations = if client.writes { "writes" } else { "reads" };
+        let operations = if client.is_writer { "writes" } else { "reads" };
         self.lanes
             .start_lane(&self.abbreviate(name), LabelStyle::Sub, LOW_LANE);
 
         // after the last success no bar is green, whether calls failed or none was made
-        let last_success = client.succeeded.unwrap_or(first_call.began);
+        let last_success = client.last_success.unwrap_or(first_call.began);
         let successful = TimeRange::new(first_call.began, last_success);
         self.lanes.add_bar(
             successful,
@@ -442,13 +447,17 @@ impl<'a> ClusterPainter<'a> {
 
     fn draw_gap(&mut self, gap: TimeRange, tooltip: &str) {
         self.lanes
-            .add_bar(gap, "w-gap", &human(gap.duration()), tooltip);
+            .add_bar(gap, "w-gap", &human_duration(gap.duration()), tooltip);
     }
 
-    fn draw_failed_calls(&mut self, name: &str, client: &Client) {
+    fn draw_failed_calls(&mut self, name: &str, client: &ClientStats) {
         for (call, count) in &client.failures {
-            let class = if call.unknown { "w-unknown" } else { "w-fail" };
-            let error = call.why.as_deref().unwrap_or_default();
+            let class = if call.is_result_unknown {
+                "w-unknown"
+            } else {
+                "w-fail"
+            };
+            let error = call.failure_reason.as_deref().unwrap_or_default();
             let tooltip = if *count > 1 {
                 format!("{name}: {count} calls, the first: {error}")
             } else {
@@ -462,9 +471,9 @@ impl<'a> ClusterPainter<'a> {
     fn draw_node(&mut self, name: &str, node: &NodeState) {
         self.lanes.add_space(SPACE_ABOVE_NODE);
         self.lanes
-            .start_lane(self.case.short(name), LabelStyle::Node, TALL_LANE);
+            .start_lane(self.case.short_node_name(name), LabelStyle::Node, TALL_LANE);
         self.draw_node_start(node);
-        for run in &node.kubeadm {
+        for run in &node.kubeadm_runs {
             self.draw_kubeadm_run(run);
         }
 
@@ -473,10 +482,10 @@ impl<'a> ClusterPainter<'a> {
     }
 
     fn draw_node_start(&mut self, node: &NodeState) {
-        for &(work, start, took) in &node.works {
+        for &(work, start, took) in &node.operations {
             let (text, tooltip) = match work {
-                Work::CreateNode => ("create", "creating the container"),
-                Work::Boot => ("boot", "boots, up to containerd's socket"),
+                Operation::CreateNode => ("create", "creating the container"),
+                Operation::Boot => ("boot", "boots, up to containerd's socket"),
                 // their phases are shown instead
                 _ => continue,
             };
@@ -507,7 +516,7 @@ impl<'a> ClusterPainter<'a> {
         if let Some(error) = run.failure()
             && let Some(time) = run.ended
         {
-            let text = if run.code.is_none() {
+            let text = if run.exit_code.is_none() {
                 "killed"
             } else {
                 "failed"
@@ -538,8 +547,8 @@ impl<'a> ClusterPainter<'a> {
         self.draw_member_outages(node);
     }
 
-    fn draw_member_states(&mut self, member: &Life) {
-        let end = milestone_time(member, Moment::Removed).unwrap_or(self.end);
+    fn draw_member_states(&mut self, member: &MemberHistory) {
+        let end = milestone_time(member, MemberMilestone::Removed).unwrap_or(self.end);
         let changes = state_changes(member);
 
         for (index, &(start, state)) in changes.iter().enumerate() {
@@ -558,7 +567,7 @@ impl<'a> ClusterPainter<'a> {
     }
 
     fn draw_member_outages(&mut self, node: &NodeState) {
-        for (start, end) in node.late(self.end) {
+        for (start, end) in node.publish_delays(self.end) {
             self.lanes.add_bar(
                 TimeRange::new(start, end),
                 "m-silent late",
@@ -600,18 +609,18 @@ impl<'a> ClusterPainter<'a> {
     }
 
     /// A node has several if it has joined again.
-    fn members_on(&self, node: &str) -> Vec<&'a Life> {
+    fn members_on(&self, node: &str) -> Vec<&'a MemberHistory> {
         self.cluster
-            .lives
+            .members
             .values()
-            .filter(|member| member.is_on(node))
+            .filter(|member| member.is_on_node(node))
             .collect()
     }
 
     /// `cp2` for `control-plane-2`, as in selectors.
     fn abbreviate(&self, name: &str) -> String {
         self.case
-            .without_cluster(name)
+            .strip_cluster_name(name)
             .replace("control-plane-", "cp")
     }
 }
@@ -634,14 +643,14 @@ impl MemberState {
     }
 }
 
-fn state_changes(member: &Life) -> Vec<(Stamp, MemberState)> {
+fn state_changes(member: &MemberHistory) -> Vec<(Stamp, MemberState)> {
     let mut changes = Vec::new();
     for (time, milestone) in milestones_by_time(member) {
         let is_voter = matches!(changes.last(), Some((_, MemberState::Voter)));
         let state = match milestone {
-            Moment::Announced => MemberState::Announced,
-            Moment::Started if !is_voter => MemberState::Learner,
-            Moment::Founded | Moment::Promoted => MemberState::Voter,
+            MemberMilestone::Announced => MemberState::Announced,
+            MemberMilestone::Started if !is_voter => MemberState::Learner,
+            MemberMilestone::Founded | MemberMilestone::Promoted => MemberState::Voter,
             _ => continue,
         };
         changes.push((time, state));
@@ -649,11 +658,11 @@ fn state_changes(member: &Life) -> Vec<(Stamp, MemberState)> {
     changes
 }
 
-fn describe_client(name: &str, client: &Client, operations: &str) -> String {
-    let longest_gap = human(Duration::from_nanos(client.longest_ns));
+fn describe_client(name: &str, client: &ClientStats, operations: &str) -> String {
+    let longest_gap = human_duration(Duration::from_nanos(client.longest_gap_ns));
     format!(
         "{name}: {} {operations}, {} failed, {} with unknown result; longest gap {longest_gap}",
-        client.total, client.failed, client.unknown
+        client.call_count, client.failed_count, client.unknown_count
     )
 }
 

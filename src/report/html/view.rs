@@ -15,8 +15,8 @@ use super::timeline::{Timeline, task_bands};
 use crate::event::{Outcome, Verdict};
 use crate::report::case_queries::{is_one_of_several, task_timeout};
 use crate::report::node_times::NodeTimes;
-use crate::state::{Calls, Case, ClusterState, State, Task, TaskState};
-use crate::sys::clock::human;
+use crate::state::{Case, ClusterState, ProxiedCallStats, RunState, TaskRecord, TaskState};
+use crate::sys::clock::human_duration;
 use crate::text::style::join_counts;
 
 const CALL_HEADERS: [&str; 8] = [
@@ -35,7 +35,7 @@ const NO_CALLS: &str = "–";
 type Table = Vec<Vec<String>>;
 
 /// The page of a case that has ended or was interrupted.
-pub(in crate::report) fn render_page(run: &State, case: &Case) -> io::Result<Vec<u8>> {
+pub(in crate::report) fn render_page(run: &RunState, case: &Case) -> io::Result<Vec<u8>> {
     let view = PageView::new(run, case, Scale::for_case(run, case));
     render_template("page.html", &view)
 }
@@ -85,7 +85,7 @@ pub(super) struct PageView<'a> {
 }
 
 impl<'a> PageView<'a> {
-    pub(super) fn new(run: &'a State, case: &'a Case, scale: Scale) -> Self {
+    pub(super) fn new(run: &'a RunState, case: &'a Case, scale: Scale) -> Self {
         let mut warnings = Vec::new();
         let mut notes = Vec::new();
         for (time, is_warning, text) in &run.notes {
@@ -104,10 +104,10 @@ impl<'a> PageView<'a> {
             summary: &case.summary,
             highlights: highlights(&run.cluster, case, scale),
             facts: facts(run, case),
-            repeat: case.repeat(),
+            repeat: case.repeat_command(),
 
             problems: findings::problems(run, case, scale),
-            leftovers: &case.left,
+            leftovers: &case.leftovers,
             passed: findings::passed_expectations(case, scale),
             invariants: findings::invariants(case, scale),
             invariant_counts: describe_invariant_counts(case),
@@ -127,7 +127,7 @@ impl<'a> PageView<'a> {
 
             warnings,
             notes,
-            omitted_notes: run.more_notes,
+            omitted_notes: run.dropped_notes,
         }
     }
 
@@ -140,15 +140,15 @@ impl<'a> PageView<'a> {
 }
 
 /// What is not known is left out.
-fn facts(run: &State, case: &Case) -> Vec<(&'static str, String)> {
-    let (run_id, joinder_version, engine) = run.about.clone().unwrap_or_default();
+fn facts(run: &RunState, case: &Case) -> Vec<(&'static str, String)> {
+    let (run_id, joinder_version, engine) = run.info.clone().unwrap_or_default();
     let position = if is_one_of_several(case) {
-        format!("{} of {}", case.index, case.of)
+        format!("{} of {}", case.index, case.case_count)
     } else {
         String::new()
     };
     let matrix_values: Vec<String> = case
-        .choice
+        .matrix_values
         .iter()
         .map(|(name, value)| format!("{name}={value}"))
         .collect();
@@ -156,7 +156,7 @@ fn facts(run: &State, case: &Case) -> Vec<(&'static str, String)> {
         .replace('T', " ")
         .replace('Z', " UTC");
     let exit_code = match run.finished {
-        Some((code, _)) if case.of == 1 => code.to_string(),
+        Some((code, _)) if case.case_count == 1 => code.to_string(),
         _ => String::new(),
     };
 
@@ -172,7 +172,10 @@ fn facts(run: &State, case: &Case) -> Vec<(&'static str, String)> {
         ("run", run_id),
         ("seed", case.seed.to_string()),
         ("began", start),
-        ("took", case.took.map(human).unwrap_or_default()),
+        (
+            "took",
+            case.duration.map(human_duration).unwrap_or_default(),
+        ),
         ("exit code", exit_code),
     ];
     facts.retain(|(_, value)| !value.is_empty());
@@ -182,15 +185,15 @@ fn facts(run: &State, case: &Case) -> Vec<(&'static str, String)> {
 /// `12 held, 1 broken, 2 inconclusive, 1 not applicable`.
 fn describe_invariant_counts(case: &Case) -> String {
     join_counts(&[
-        (case.invariants(Verdict::Pass).count(), "held"),
-        (case.invariants(Verdict::Fail).count(), "broken"),
-        (case.invariants(Verdict::Known).count(), "known"),
+        (case.invariants_with(Verdict::Pass).count(), "held"),
+        (case.invariants_with(Verdict::Fail).count(), "broken"),
+        (case.invariants_with(Verdict::KnownFailure).count(), "known"),
         (
-            case.invariants(Verdict::Inconclusive).count(),
+            case.invariants_with(Verdict::Inconclusive).count(),
             "inconclusive",
         ),
         (
-            case.invariants(Verdict::NotApplicable).count(),
+            case.invariants_with(Verdict::NotApplicable).count(),
             "not applicable",
         ),
     ])
@@ -198,21 +201,21 @@ fn describe_invariant_counts(case: &Case) -> String {
 
 /// kubeadm's calls to etcd, as far as a proxy has recorded them: a row for each node and method.
 fn etcd_calls_table(cluster: &ClusterState, case: &Case) -> Table {
-    if cluster.faults.calls.is_empty() {
+    if cluster.faults.call_stats.is_empty() {
         return Table::new();
     }
 
     let mut table = vec![CALL_HEADERS.map(str::to_owned).to_vec()];
-    for ((node, method), calls) in &cluster.faults.calls {
+    for ((node, method), calls) in &cluster.faults.call_stats {
         table.push(vec![
-            case.short(node).to_owned(),
+            case.short_node_name(node).to_owned(),
             method.clone(),
-            calls.all.to_string(),
-            format_call_count(calls.ok),
+            calls.total.to_string(),
+            format_call_count(calls.succeeded),
             describe_refusals(calls),
-            format_call_count(calls.silent),
+            format_call_count(calls.unanswered),
             format_call_count(calls.disturbed),
-            human(calls.longest),
+            human_duration(calls.longest),
         ]);
     }
     table
@@ -226,7 +229,7 @@ fn format_call_count(count: u64) -> String {
     }
 }
 
-fn describe_refusals(calls: &Calls) -> String {
+fn describe_refusals(calls: &ProxiedCallStats) -> String {
     if calls.refused.is_empty() {
         return NO_CALLS.to_owned();
     }
@@ -255,7 +258,7 @@ pub(super) struct TaskRow<'a> {
 }
 
 impl<'a> TaskRow<'a> {
-    fn new(task: &'a Task) -> Self {
+    fn new(task: &'a TaskRecord) -> Self {
         let class = match &task.state {
             _ if task.failed() => StatusClass::Fail,
             TaskState::Ended {
@@ -265,7 +268,7 @@ impl<'a> TaskRow<'a> {
             _ => StatusClass::Inconclusive,
         };
         let took = match task.state {
-            TaskState::Ended { took, .. } => human(took),
+            TaskState::Ended { duration: took, .. } => human_duration(took),
             TaskState::Waiting | TaskState::Running { .. } => String::new(),
         };
 
@@ -273,8 +276,8 @@ impl<'a> TaskRow<'a> {
             index: task.plan.index,
             is_in_group: task.plan.group.is_some(),
             name: &task.plan.name,
-            step: &task.plan.what,
-            timeout: task_timeout(task).map(human).unwrap_or_default(),
+            step: &task.plan.summary,
+            timeout: task_timeout(task).map(human_duration).unwrap_or_default(),
             class,
             outcome: describe_task_state(task),
             took,
@@ -282,7 +285,7 @@ impl<'a> TaskRow<'a> {
     }
 }
 
-fn describe_task_state(task: &Task) -> String {
+fn describe_task_state(task: &TaskRecord) -> String {
     let outcome = match &task.state {
         TaskState::Waiting => return "did not run".into(),
         TaskState::Running { .. } => return "was running when this page was written".into(),

@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use super::scale::Scale;
-use crate::event::Moment;
+use crate::event::MemberMilestone;
 use crate::report::periods::{
     Period, has_leader, leader_terms, milestone_time, unanswered_periods,
 };
-use crate::state::{Case, ClusterState, Life};
-use crate::sys::clock::{Stamp, human};
+use crate::state::{Case, ClusterState, MemberHistory};
+use crate::sys::clock::{Stamp, human_duration};
 use crate::sys::time_range::TimeRange;
 use crate::text::style::surround_nonempty;
 
@@ -44,7 +44,7 @@ pub(super) fn describe_longest_gap(
     };
     let incidents = surround_nonempty("; ", &search.describe_first_incidents(), "");
 
-    let duration = human(range.duration());
+    let duration = human_duration(range.duration());
     let start = scale.format_time(range.start);
     let end = scale.format_time(range.end);
     Some(match gap {
@@ -58,7 +58,7 @@ pub(super) fn describe_longest_gap(
 }
 
 pub(super) fn describe_api_gap(cluster: &ClusterState, scale: Scale) -> Option<String> {
-    let (start, end) = cluster.api_silence.longest?;
+    let (start, end) = cluster.api_write_gap.longest?;
     let duration = end.since(start);
     if duration < MIN_API_GAP {
         return None;
@@ -66,7 +66,7 @@ pub(super) fn describe_api_gap(cluster: &ClusterState, scale: Scale) -> Option<S
 
     Some(format!(
         "Through the API server, no write succeeded for {}, from {} to {}",
-        human(duration),
+        human_duration(duration),
         scale.format_time(start),
         scale.format_time(end)
     ))
@@ -74,12 +74,12 @@ pub(super) fn describe_api_gap(cluster: &ClusterState, scale: Scale) -> Option<S
 
 fn longest_gap(cluster: &ClusterState) -> Option<Gap> {
     let ended = cluster
-        .silence
+        .etcd_write_gap
         .longest
         .map(|(start, end)| TimeRange::new(start, end));
     let ended_duration = ended.map_or(Duration::ZERO, TimeRange::duration);
 
-    if let Some((start, last_attempt)) = cluster.silence.open() {
+    if let Some((start, last_attempt)) = cluster.etcd_write_gap.ongoing() {
         let open = TimeRange::new(start, last_attempt);
         if open.duration() >= MIN_OPEN_GAP && open.duration() > ended_duration {
             return Some(Gap::Open(open));
@@ -131,14 +131,14 @@ impl IncidentSearch<'_> {
 
     fn membership_changes(&self) -> Vec<Incident> {
         let mut incidents = Vec::new();
-        for member in self.cluster.lives.values() {
+        for member in self.cluster.members.values() {
             let name = member
                 .node
                 .as_deref()
-                .map_or("a member", |node| self.case.short(node));
+                .map_or("a member", |node| self.case.short_node_name(node));
 
-            for (milestone, observation) in &member.moments {
-                let time = observation.at;
+            for (milestone, observation) in &member.milestones {
+                let time = observation.time;
                 if self.may_have_caused_gap(time)
                     && let Some(change) = self.describe_change(*milestone, time)
                 {
@@ -150,13 +150,15 @@ impl IncidentSearch<'_> {
         incidents
     }
 
-    fn describe_change(&self, milestone: Moment, time: Stamp) -> Option<&'static str> {
+    fn describe_change(&self, milestone: MemberMilestone, time: Stamp) -> Option<&'static str> {
         match milestone {
-            Moment::Announced => Some("was added as a learner"),
+            MemberMilestone::Announced => Some("was added as a learner"),
             // nobody adds the founding members
-            Moment::Founded if self.is_after_founding(time) => Some("was added as a voter"),
-            Moment::Promoted => Some("was promoted"),
-            Moment::Removed => Some("was removed"),
+            MemberMilestone::Founded if self.is_after_founding(time) => {
+                Some("was added as a voter")
+            }
+            MemberMilestone::Promoted => Some("was promoted"),
+            MemberMilestone::Removed => Some("was removed"),
             _ => None,
         }
     }
@@ -164,16 +166,16 @@ impl IncidentSearch<'_> {
     fn is_after_founding(&self, time: Stamp) -> bool {
         let founding = self
             .cluster
-            .lives
+            .members
             .values()
-            .filter_map(|member| milestone_time(member, Moment::Founded))
+            .filter_map(|member| milestone_time(member, MemberMilestone::Founded))
             .min();
         founding.is_some_and(|founding| time.since(founding) > FOUNDING_WINDOW)
     }
 
     fn faults(&self) -> Vec<Incident> {
         let mut incidents = Vec::new();
-        for fault in &self.cluster.faults.all {
+        for fault in &self.cluster.faults.histories {
             if let Some(time) = fault.began
                 && self.may_have_caused_gap(time)
             {
@@ -192,7 +194,8 @@ impl IncidentSearch<'_> {
         let mut incidents = Vec::new();
         for (name, node) in &self.cluster.nodes {
             for period in unanswered_periods(node).filter(|period| period.overlaps(self.gap)) {
-                let condition = format!("etcd on {} gave no answer", self.case.short(name));
+                let condition =
+                    format!("etcd on {} gave no answer", self.case.short_node_name(name));
                 incidents.push(self.lasting_incident(&condition, period));
             }
         }
@@ -241,7 +244,7 @@ impl VoterCount {
             answering: 0,
             total: 0,
         };
-        for member in cluster.lives.values() {
+        for member in cluster.members.values() {
             if !is_voter_at(member, time) {
                 continue;
             }
@@ -285,14 +288,15 @@ pub(super) fn find_quorum_loss(cluster: &ClusterState, range: TimeRange) -> Opti
         .find(VoterCount::lacks_quorum)
 }
 
-fn is_voter_at(member: &Life, time: Stamp) -> bool {
-    let has_vote = member.vote().is_some_and(|vote| vote.at <= time);
-    let is_removed = milestone_time(member, Moment::Removed).is_some_and(|removal| removal <= time);
+fn is_voter_at(member: &MemberHistory, time: Stamp) -> bool {
+    let has_vote = member.voter_since().is_some_and(|vote| vote.time <= time);
+    let is_removed =
+        milestone_time(member, MemberMilestone::Removed).is_some_and(|removal| removal <= time);
     has_vote && !is_removed
 }
 
 /// A member without a known node counts as answering.
-fn is_answering_at(cluster: &ClusterState, member: &Life, time: Stamp) -> bool {
+fn is_answering_at(cluster: &ClusterState, member: &MemberHistory, time: Stamp) -> bool {
     let Some(node) = member
         .node
         .as_ref()

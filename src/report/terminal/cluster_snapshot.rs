@@ -6,11 +6,9 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
-// RENAME: ClusterSnapshot
-pub struct Board {
+pub struct ClusterSnapshot {
     #[serde(rename = "at")]
-    // RENAME: time
-    pub at: Timestamp,
+    pub time: Timestamp,
     /// The cluster's name.
     pub cluster: String,
     /// Kubernetes version; empty until a node has reported it.
@@ -24,53 +22,44 @@ pub struct Board {
     /// The highest term of all members; `None` if none answers.
     pub term: Option<u64>,
     #[serde(rename = "slot")]
-    // RENAME: learner_slot
-    pub slot: Option<Slot>,
+    pub learner_slot: Option<SlotSnapshot>,
     /// Alarms and errors that members report.
     pub alarms: Vec<String>,
     /// More than one if the members belong to different clusters.
     #[serde(rename = "clusters")]
-    // RENAME: cluster_ids
-    pub clusters: Vec<String>,
+    pub cluster_ids: Vec<String>,
     /// Control planes first.
-    pub nodes: Vec<Row>,
+    pub nodes: Vec<NodeSnapshot>,
     #[serde(rename = "strangers")]
-    // RENAME: members_without_node
-    pub strangers: Vec<Member>,
+    pub members_without_node: Vec<MemberSnapshot>,
 }
 
 /// The member that holds the learner slot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-// RENAME: SlotSnapshot
-pub struct Slot {
+pub struct SlotSnapshot {
     /// Its name, or its ID if it has no name yet.
     pub holder: String,
     pub started: bool,
     /// How long it has been a learner, as far as observed.
     #[serde(rename = "seen_ms")]
-    // RENAME: observed_ms
-    pub seen_ms: u64,
+    pub observed_ms: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
-// RENAME: NodeSnapshot
-pub struct Row {
+pub struct NodeSnapshot {
     #[serde(rename = "node")]
-    // RENAME: name
-    pub node: String,
+    pub name: String,
     /// `control-plane` or `worker`.
     pub role: String,
     /// `running`, `not answering`, or the container's state.
     pub state: String,
     /// Why it does not answer, or why its member does not.
     #[serde(rename = "why")]
-    // RENAME: error
-    pub why: Option<String>,
-    pub member: Option<Member>,
+    pub error: Option<String>,
+    pub member: Option<MemberSnapshot>,
     /// By the name of the component.
     #[serde(rename = "used")]
-    // RENAME: usage
-    pub used: BTreeMap<String, Use>,
+    pub usage: BTreeMap<String, ComponentUsage>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -78,8 +67,7 @@ pub struct Row {
     clippy::struct_excessive_bools,
     reason = "each is a fact that a reader asks for by name"
 )]
-// RENAME: MemberSnapshot
-pub struct Member {
+pub struct MemberSnapshot {
     /// In hexadecimal.
     pub id: String,
     /// Empty until it has started.
@@ -88,11 +76,9 @@ pub struct Member {
     /// Whether it has published its name.
     pub started: bool,
     #[serde(rename = "leads")]
-    // RENAME: is_leader
-    pub leads: bool,
+    pub is_leader: bool,
     #[serde(rename = "answers")]
-    // RENAME: is_answering
-    pub answers: bool,
+    pub is_answering: bool,
     /// Its raft index.
     pub index: Option<u64>,
     /// Number of entries behind the leader.
@@ -106,8 +92,7 @@ pub struct Member {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
-// RENAME: ComponentUsage
-pub struct Use {
+pub struct ComponentUsage {
     /// CPU time per second of wall time: 1 is one core.
     pub cores: Option<f64>,
     /// Bytes of resident anonymous memory; 0 if the kernel does not report it.
@@ -116,15 +101,19 @@ pub struct Use {
     pub working_set: u64,
 }
 
-impl Board {
+impl ClusterSnapshot {
     /// Compares what counts as a change for a reader: indexes, sizes, times and resource use do not.
     pub(super) fn has_same_status(&self, other: &Self) -> bool {
         self.leader == other.leader
             && self.term == other.term
             && self.alarms == other.alarms
-            && self.clusters == other.clusters
-            && all_pairs_match(&self.nodes, &other.nodes, Row::has_same_status)
-            && all_pairs_match(&self.strangers, &other.strangers, Member::has_same_status)
+            && self.cluster_ids == other.cluster_ids
+            && all_pairs_match(&self.nodes, &other.nodes, NodeSnapshot::has_same_status)
+            && all_pairs_match(
+                &self.members_without_node,
+                &other.members_without_node,
+                MemberSnapshot::has_same_status,
+            )
     }
 
     pub(super) fn has_answering_member(&self) -> bool {
@@ -138,23 +127,23 @@ impl Board {
     }
 }
 
-impl Row {
+impl NodeSnapshot {
     pub(super) fn is_running(&self) -> bool {
         self.state == "running"
     }
 
     fn has_same_status(&self, other: &Self) -> bool {
-        self.node == other.node
+        self.name == other.name
             && self.state == other.state
             && all_pairs_match(
                 self.member.as_slice(),
                 other.member.as_slice(),
-                Member::has_same_status,
+                MemberSnapshot::has_same_status,
             )
     }
 }
 
-impl Member {
+impl MemberSnapshot {
     pub(super) fn name_or_id(&self) -> &str {
         if self.name.is_empty() {
             &self.id
@@ -168,8 +157,8 @@ impl Member {
             && self.name == other.name
             && self.learner == other.learner
             && self.started == other.started
-            && self.leads == other.leads
-            && self.answers == other.answers
+            && self.is_leader == other.is_leader
+            && self.is_answering == other.is_answering
     }
 }
 

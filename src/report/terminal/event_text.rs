@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
-use crate::event::upstream::kubeadm::{failed_phase, in_phase};
+use crate::event::upstream::kubeadm::{describe_phase, failed_phase};
 use crate::event::{
-    Entry, Event, FaultMoment, INVARIANTS, Judgement, Moment, Outcome, Verdict, Work,
+    Event, EventRecord, FaultStatus, INVARIANTS_TASK, Judgement, MemberMilestone, Operation,
+    Outcome, Verdict,
 };
 use crate::report::case_queries::join_task_names;
-use crate::state::{Case, CaseEnd, Task};
-use crate::sys::clock::human;
+use crate::state::{Case, CaseStatus, TaskRecord};
+use crate::sys::clock::human_duration;
 use crate::text::style::{StyledLine, Tone, surround_nonempty, truncate_to_width, verdict_label};
 
 /// 120 columns, less those of the time.
@@ -17,21 +18,20 @@ const MAX_VERDICT_WIDTH: usize = 111;
 const LINE_BREAK: &str = "\n         ";
 
 /// The verbose line for an event, without its time and colour.
-// RENAME: verbose_event_text
-pub fn words(entry: &Entry) -> Option<String> {
+pub fn verbose_event_text(entry: &EventRecord) -> Option<String> {
     Some(event_line(entry, true)?.text)
 }
 
 /// The line for an event, without its time. `verbose` adds phases, nodes and their times.
-pub(super) fn event_line(entry: &Entry, verbose: bool) -> Option<StyledLine> {
+pub(super) fn event_line(entry: &EventRecord, verbose: bool) -> Option<StyledLine> {
     if verbose && let Some(detail) = describe_detail(entry) {
         return Some(StyledLine::faint(detail));
     }
 
     let line = match &entry.event {
         Event::RunStarted {
-            run,
-            joinder,
+            run_id: run,
+            joinder_version: joinder,
             engine,
             ..
         } => StyledLine::faint(format!("joinder {joinder}, run {run}, {engine}")),
@@ -40,11 +40,16 @@ pub(super) fn event_line(entry: &Entry, verbose: bool) -> Option<StyledLine> {
         Event::TaskFinished {
             name,
             outcome,
-            counts,
-            took,
+            counts_as_failure: counts,
+            duration: took,
             ..
         } => task_end_line(name, outcome, *counts, *took),
-        Event::Worked { work, on, took, .. } => StyledLine::plain(describe_work(*work, on, *took)?),
+        Event::OperationFinished {
+            operation: work,
+            target: on,
+            duration: took,
+            ..
+        } => StyledLine::plain(describe_work(*work, on, *took)?),
         Event::KubeadmFinished {
             node,
             error: Some(error),
@@ -52,21 +57,24 @@ pub(super) fn event_line(entry: &Entry, verbose: bool) -> Option<StyledLine> {
             ..
         } => {
             // older records have the last announced phase in `phase`
-            let phase = in_phase(failed_phase(error).or(phase.as_deref()));
+            let phase = describe_phase(failed_phase(error).or(phase.as_deref()));
             StyledLine::bad(format!("  {node}: kubeadm failed {phase}: {error}"))
         }
-        Event::Member {
-            id, name, moment, ..
+        Event::MemberMilestone {
+            id,
+            name,
+            milestone: moment,
+            ..
         } => {
             let name = surround_nonempty(" (", name, ")");
             let milestone = describe_milestone(*moment);
             StyledLine::plain(format!("  etcd: member {id}{name} {milestone}"))
         }
-        Event::Fault {
+        Event::FaultChanged {
             id,
             node,
-            what,
-            moment,
+            description: what,
+            status: moment,
             ..
         } => {
             let on_node = surround_nonempty(" on ", node, "");
@@ -78,14 +86,17 @@ pub(super) fn event_line(entry: &Entry, verbose: bool) -> Option<StyledLine> {
         }
         // long lists of invariants are printed by the summary
         Event::Judged {
-            index: 0,
-            task,
+            task_index: 0,
+            task_name: task,
             judgement,
-        } if task == INVARIANTS && judgement.verdict < Verdict::Inconclusive && !verbose => {
+        } if task == INVARIANTS_TASK && judgement.verdict < Verdict::Inconclusive && !verbose => {
             return None;
         }
         Event::Judged { judgement, .. } => verdict_line(judgement, verbose),
-        Event::Cleaned { removed, left } => cleanup_line(removed.len(), left),
+        Event::Cleaned {
+            removed,
+            leftovers: left,
+        } => cleanup_line(removed.len(), left),
         Event::Note { text } => StyledLine::faint(format!("  {text}")),
         Event::Warning { text } => StyledLine::warning(format!("  warning: {text}")),
         _ => return None,
@@ -94,22 +105,25 @@ pub(super) fn event_line(entry: &Entry, verbose: bool) -> Option<StyledLine> {
 }
 
 /// The events that only have a line in verbose output.
-fn describe_detail(entry: &Entry) -> Option<String> {
+fn describe_detail(entry: &EventRecord) -> Option<String> {
     let text = match &entry.event {
-        Event::Worked {
-            work: Work::CreateNode,
-            on,
-            took,
+        Event::OperationFinished {
+            operation: Operation::CreateNode,
+            target: on,
+            duration: took,
             ..
-        } => format!("  {on}: CreateNode in {}", human(*took)),
-        Event::Worked {
-            work: Work::Boot,
-            on,
-            took,
+        } => format!("  {on}: CreateNode in {}", human_duration(*took)),
+        Event::OperationFinished {
+            operation: Operation::Boot,
+            target: on,
+            duration: took,
             ..
-        } => format!("  {on}: Boot in {}", human(*took)),
+        } => format!("  {on}: Boot in {}", human_duration(*took)),
         Event::Inspected { node, began, .. } => {
-            format!("  {node}: inspected in {}", human(entry.at.since(*began)))
+            format!(
+                "  {node}: inspected in {}",
+                human_duration(entry.time.since(*began))
+            )
         }
         Event::NodeUp { node, address, .. } => format!("  {node} is up at {address}"),
         Event::KubeadmStarted { node, argv } => format!("  {node}: {}", argv.join(" ")),
@@ -126,9 +140,9 @@ fn describe_detail(entry: &Entry) -> Option<String> {
 fn describe_case_start(event: &Event) -> Option<String> {
     let Event::CaseStarted {
         index,
-        of: total,
+        case_count: total,
         case,
-        choice,
+        matrix_values: choice,
         file,
         summary,
         image,
@@ -166,33 +180,33 @@ fn describe_case_start(event: &Event) -> Option<String> {
 }
 
 /// `subject` is a node or a cluster.
-fn describe_work(work: Work, subject: &str, took: Duration) -> Option<String> {
-    let took = human(took);
+fn describe_work(work: Operation, subject: &str, took: Duration) -> Option<String> {
+    let took = human_duration(took);
     match work {
-        Work::CreateNodes => Some(format!("  nodes of {subject} up in {took}")),
-        Work::Init => Some(format!("  {subject}: init in {took}")),
-        Work::Join => Some(format!("  {subject}: kubeadm join in {took}")),
-        Work::Ready => Some(format!("  all nodes of {subject} Ready after {took}")),
-        Work::Backup => Some(format!("  etcd's data saved in {took}")),
-        Work::CreateNode | Work::Boot | Work::Joins | Work::Delete => None,
+        Operation::CreateNodes => Some(format!("  nodes of {subject} up in {took}")),
+        Operation::Init => Some(format!("  {subject}: init in {took}")),
+        Operation::Join => Some(format!("  {subject}: kubeadm join in {took}")),
+        Operation::Ready => Some(format!("  all nodes of {subject} Ready after {took}")),
+        Operation::Backup => Some(format!("  etcd's data saved in {took}")),
+        Operation::CreateNode | Operation::Boot | Operation::Joins | Operation::Delete => None,
     }
 }
 
-fn describe_milestone(milestone: Moment) -> &'static str {
+fn describe_milestone(milestone: MemberMilestone) -> &'static str {
     match milestone {
-        Moment::Announced => "added as a learner",
-        Moment::Founded => "is a voter",
-        Moment::Started => "has started",
-        Moment::Promoted => "promoted to voter",
-        Moment::CaughtUp => "has caught up",
-        Moment::PeerActive => "is connected to each voter",
-        Moment::GatePassed => "has been connected to each voter for 5 s",
-        Moment::Removed => "removed",
+        MemberMilestone::Announced => "added as a learner",
+        MemberMilestone::Founded => "is a voter",
+        MemberMilestone::Started => "has started",
+        MemberMilestone::Promoted => "promoted to voter",
+        MemberMilestone::CaughtUp => "has caught up",
+        MemberMilestone::PeerActive => "is connected to each voter",
+        MemberMilestone::GatePassed => "has been connected to each voter for 5 s",
+        MemberMilestone::Removed => "removed",
     }
 }
 
 fn task_end_line(name: &str, outcome: &Outcome, fails_case: bool, took: Duration) -> StyledLine {
-    let took = human(took);
+    let took = human_duration(took);
     let ignored = if fails_case { "" } else { " (ignored)" };
 
     match outcome {
@@ -207,9 +221,9 @@ fn task_end_line(name: &str, outcome: &Outcome, fails_case: bool, took: Duration
         Outcome::NotStarted { reason } => {
             StyledLine::bad(format!("✘ {name} could not be started{ignored}: {reason}"))
         }
-        Outcome::TimedOut { limit } => StyledLine::bad(format!(
+        Outcome::TimedOut { timeout: limit } => StyledLine::bad(format!(
             "✘ {name} timed out after {}{ignored}",
-            human(*limit)
+            human_duration(*limit)
         )),
         Outcome::Stopped => StyledLine::warning(format!("◼ {name} stopped after {took}")),
         Outcome::Skipped { reason } => StyledLine::faint(format!("- {name} skipped: {reason}")),
@@ -221,8 +235,8 @@ fn verdict_line(judgement: &Judgement, verbose: bool) -> StyledLine {
         "  {} {}: wanted {}; saw {}",
         verdict_label(judgement.verdict),
         judgement.name,
-        judgement.wanted,
-        judgement.saw
+        judgement.expected,
+        judgement.actual
     );
     // the summary and the report page contain the full text
     if !verbose {
@@ -241,17 +255,17 @@ fn cleanup_line(removed_count: usize, leftovers: &[String]) -> StyledLine {
     ))
 }
 
-pub(in crate::report) fn fault_change_line(description: &str, change: &FaultMoment) -> StyledLine {
+pub(in crate::report) fn fault_change_line(description: &str, change: &FaultStatus) -> StyledLine {
     match change {
-        FaultMoment::Armed => StyledLine::faint(format!("armed: {description}")),
-        FaultMoment::Done { by: trigger, .. } => {
+        FaultStatus::Armed => StyledLine::faint(format!("armed: {description}")),
+        FaultStatus::Triggered { trigger, .. } => {
             StyledLine::warning(format!("{description}, triggered by {trigger}"))
         }
-        FaultMoment::Injected { proof } => StyledLine::warning(format!("took effect: {proof}")),
-        FaultMoment::Healed => StyledLine::faint("undone"),
-        FaultMoment::NeverTriggered => StyledLine::bad("never triggered"),
-        FaultMoment::Failed { why: reason } => StyledLine::bad(format!("failed: {reason}")),
-        FaultMoment::NotApplicable { why: reason } => {
+        FaultStatus::Confirmed { proof } => StyledLine::warning(format!("took effect: {proof}")),
+        FaultStatus::Healed => StyledLine::faint("undone"),
+        FaultStatus::NeverTriggered => StyledLine::bad("never triggered"),
+        FaultStatus::Failed { reason } => StyledLine::bad(format!("failed: {reason}")),
+        FaultStatus::NotApplicable { reason } => {
             StyledLine::warning(format!("does not apply: {reason}"))
         }
     }
@@ -259,19 +273,19 @@ pub(in crate::report) fn fault_change_line(description: &str, change: &FaultMome
 
 /// How a case ended, printed if a run has several.
 pub(super) fn case_end_line(case: &Case) -> StyledLine {
-    let (tone, result) = match case.end() {
-        CaseEnd::Failed => (Tone::Bad, "failed"),
-        CaseEnd::Stopped => (Tone::Warning, "stopped"),
-        CaseEnd::Inconclusive => (Tone::Warning, "inconclusive"),
-        CaseEnd::Left => (Tone::Bad, "passed, but not cleaned up"),
-        CaseEnd::Passed => (Tone::Good, "passed"),
+    let (tone, result) = match case.status() {
+        CaseStatus::Failed => (Tone::Bad, "failed"),
+        CaseStatus::Stopped => (Tone::Warning, "stopped"),
+        CaseStatus::Inconclusive => (Tone::Warning, "inconclusive"),
+        CaseStatus::PassedWithLeftovers => (Tone::Bad, "passed, but not cleaned up"),
+        CaseStatus::Passed => (Tone::Good, "passed"),
     };
-    let took = human(case.took.unwrap_or_default());
-    let failed_tasks = surround_nonempty(": ", &join_task_names(case, Task::failed), "");
+    let took = human_duration(case.duration.unwrap_or_default());
+    let failed_tasks = surround_nonempty(": ", &join_task_names(case, TaskRecord::failed), "");
 
     let text = format!(
         "case {} of {}, {}: {result} in {took}{failed_tasks}",
-        case.index, case.of, case.name
+        case.index, case.case_count, case.name
     );
     StyledLine::new(tone, text)
 }

@@ -3,7 +3,7 @@
 use crate::event::{Event, Outcome, TaskPlan};
 use crate::report::kinder_format::{KINDER_LANGUAGE, outcome_result};
 use crate::report::task_names::numbered_name;
-use crate::text::style::plain;
+use crate::text::style::make_printable;
 
 #[derive(Debug, Default)]
 pub struct KinderLines {
@@ -25,11 +25,11 @@ impl KinderLines {
                 };
                 None
             }
-            Event::TaskStarted { index, .. } => self.find_task(*index).map(Self::begin),
+            Event::TaskStarted { index, .. } => self.find_task(*index).map(Self::task_header),
             Event::TaskFinished {
                 index,
                 outcome,
-                counts,
+                counts_as_failure: counts,
                 ..
             } => self
                 .find_task(*index)
@@ -40,25 +40,24 @@ impl KinderLines {
     }
 
     /// Printed before a task, and all that a dry run prints.
-    // RENAME: task_header
-    pub fn begin(task: &TaskPlan) -> String {
+    pub fn task_header(task: &TaskPlan) -> String {
         format!(
             "# {}\n{}\n\n",
             numbered_name(task.index, &task.name),
-            plain(&task.what)
+            make_printable(&task.summary)
         )
     }
 
     fn task_end(task: &TaskPlan, outcome: &Outcome, fails_case: bool) -> String {
         // a skipped task never started, so its header is still missing
         let header = match outcome {
-            Outcome::Skipped { .. } => Self::begin(task),
+            Outcome::Skipped { .. } => Self::task_header(task),
             _ => String::new(),
         };
 
         let result = outcome_result(outcome, fails_case);
         let message = result.message().unwrap_or("completed!");
-        format!("{header} {}\n\n", plain(message))
+        format!("{header} {}\n\n", make_printable(message))
     }
 
     fn find_task(&self, index: usize) -> Option<&TaskPlan> {
@@ -73,9 +72,9 @@ mod tests {
     use super::*;
     use crate::report::ci::junit;
     use crate::report::task_logs::{LogFormat, render_header};
-    use crate::state::fixture::{Script, run_of};
+    use crate::state::fixture::{RunFixture, final_state};
 
-    fn in_kinder_language(mut script: Script) -> Script {
+    fn in_kinder_language(mut script: RunFixture) -> RunFixture {
         for entry in &mut script.entries {
             if let Event::CaseStarted { language, .. } = &mut entry.event {
                 *language = KINDER_LANGUAGE;
@@ -96,7 +95,7 @@ mod tests {
         }
     }
 
-    fn printed(script: &Script) -> String {
+    fn printed(script: &RunFixture) -> String {
         let mut lines = KinderLines::default();
         script
             .entries
@@ -108,7 +107,7 @@ mod tests {
     #[test]
     fn the_junit_file_has_kinders_shape_and_nothing_else() {
         let limit = Duration::from_mins(5);
-        let mut script = Script::new();
+        let mut script = RunFixture::new();
         script.start_case(&[
             ("pass", 300),
             ("fail", 300),
@@ -117,16 +116,16 @@ mod tests {
             ("task-05", 300),
             ("skipped", 300),
         ]);
-        script.starts(1, "pass");
-        script.ends(1, "pass", Outcome::Passed, false);
-        script.ends(2, "fail", failed("exit status 3"), true);
-        script.ends(3, "late", Outcome::TimedOut { limit }, true);
-        script.ends(4, "ignored", failed("exit status 4"), false);
-        script.ends(5, "task-05", Outcome::Stopped, true);
-        script.ends(6, "skipped", skipped(), false);
+        script.start_task(1, "pass");
+        script.finish_task(1, "pass", Outcome::Passed, false);
+        script.finish_task(2, "fail", failed("exit status 3"), true);
+        script.finish_task(3, "late", Outcome::TimedOut { timeout: limit }, true);
+        script.finish_task(4, "ignored", failed("exit status 4"), false);
+        script.finish_task(5, "task-05", Outcome::Stopped, true);
+        script.finish_task(6, "skipped", skipped(), false);
         let script = in_kinder_language(script);
 
-        let run = run_of(&script);
+        let run = final_state(&script);
         let case = run.cases().next().expect("a case");
         let xml = junit::render_case(case, script.now()).expect("written");
 
@@ -135,13 +134,13 @@ mod tests {
 
     #[test]
     fn lines_are_kinders() {
-        let mut script = Script::new();
+        let mut script = RunFixture::new();
         script.start_case(&[("pass", 300), ("fail", 300), ("skipped", 300)]);
-        script.starts(1, "pass");
-        script.ends(1, "pass", Outcome::Passed, false);
-        script.starts(2, "fail");
-        script.ends(2, "fail", failed("exit status 3"), true);
-        script.ends(3, "skipped", skipped(), false);
+        script.start_task(1, "pass");
+        script.finish_task(1, "pass", Outcome::Passed, false);
+        script.start_task(2, "fail");
+        script.finish_task(2, "fail", failed("exit status 3"), true);
+        script.finish_task(3, "skipped", skipped(), false);
 
         assert_eq!(printed(&script), "", "of version 2 kinder says nothing");
         insta::assert_snapshot!("kinders_lines", printed(&in_kinder_language(script)));
@@ -149,7 +148,7 @@ mod tests {
 
     #[test]
     fn a_log_begins_with_kinders_header() {
-        let run = run_of(&in_kinder_language(Script::failing()));
+        let run = final_state(&in_kinder_language(RunFixture::failing()));
         let case = run.cases().next().expect("a case");
 
         let header = render_header(&case.tasks[1].plan, LogFormat::Kinder);

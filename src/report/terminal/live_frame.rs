@@ -3,11 +3,13 @@
 use std::cmp::Reverse;
 
 use super::live_view::TerminalSize;
-use crate::event::{Moment, Verdict};
+use crate::event::{MemberMilestone, Verdict};
 use crate::report::case_queries::{describe_case_counts, is_one_of_several, task_timeout};
-use crate::state::{Activity, Case, ClusterState, State, Task, TaskState};
-use crate::sys::clock::{Stamp, human};
-use crate::text::style::{StyledLine, Tone, display_width, fit_to_width, plain, truncate_to_width};
+use crate::state::{Activity, Case, ClusterState, RunState, TaskRecord, TaskState};
+use crate::sys::clock::{Stamp, human_duration};
+use crate::text::style::{
+    StyledLine, Tone, display_width, fit_to_width, make_printable, truncate_to_width,
+};
 
 const MEMBER_WIDTH: usize = "not started".len();
 const TIME_WIDTH: usize = "12m03s".len();
@@ -18,12 +20,12 @@ const MIN_ACTIVITY_WIDTH: usize = 14;
 const MAX_ACTIVITY_WIDTH: usize = 36;
 
 pub(in crate::report) fn render_frame(
-    run: &State,
+    run: &RunState,
     now: Stamp,
     size: TerminalSize,
 ) -> Vec<StyledLine> {
     let mut lines = Vec::new();
-    if let Some(case) = &run.case {
+    if let Some(case) = &run.current_case {
         let task_lines: Vec<StyledLine> = case
             .tasks
             .iter()
@@ -42,7 +44,10 @@ pub(in crate::report) fn render_frame(
     lines.push(StyledLine::faint(describe_totals(run, now)));
 
     for line in &mut lines {
-        line.text = truncate_to_width(&plain(&line.text).replace('\n', " "), size.usable_columns());
+        line.text = truncate_to_width(
+            &make_printable(&line.text).replace('\n', " "),
+            size.usable_columns(),
+        );
     }
     lines
 }
@@ -84,12 +89,12 @@ fn node_lines(
 
 fn node_rows<'a>(cluster: &'a ClusterState, case: &Case) -> Vec<NodeRow<'a>> {
     let mut rows = Vec::new();
-    for (name, node) in cluster.sorted() {
-        if !node.gone
+    for (name, node) in cluster.sorted_nodes() {
+        if !node.is_removed
             && let Some((activity, since)) = node.activity()
         {
             rows.push(NodeRow {
-                name: plain(case.short(name)),
+                name: make_printable(case.short_node_name(name)),
                 activity,
                 since,
                 member_state: member_state(cluster, name),
@@ -100,17 +105,17 @@ fn node_rows<'a>(cluster: &'a ClusterState, case: &Case) -> Vec<NodeRow<'a>> {
 }
 
 fn member_state(cluster: &ClusterState, node: &str) -> &'static str {
-    let Some(milestones) = cluster.moments(node) else {
+    let Some(milestones) = cluster.milestones_on_node(node) else {
         return "-";
     };
 
-    if milestones.contains_key(&Moment::Removed) {
+    if milestones.contains_key(&MemberMilestone::Removed) {
         "removed"
-    } else if milestones.contains_key(&Moment::Promoted)
-        || milestones.contains_key(&Moment::Founded)
+    } else if milestones.contains_key(&MemberMilestone::Promoted)
+        || milestones.contains_key(&MemberMilestone::Founded)
     {
         "voter"
-    } else if milestones.contains_key(&Moment::Started) {
+    } else if milestones.contains_key(&MemberMilestone::Started) {
         "learner"
     } else {
         "not started"
@@ -162,9 +167,9 @@ impl NodeRow<'_> {
         let text = format!(
             "  {} {} {} {:>TIME_WIDTH$}",
             fit_keeping_end(&self.name, widths.name),
-            fit_to_width(&plain(&self.activity.to_string()), widths.activity),
+            fit_to_width(&make_printable(&self.activity.to_string()), widths.activity),
             fit_to_width(self.member_state, MEMBER_WIDTH),
-            human(now.since(self.since))
+            human_duration(now.since(self.since))
         );
         StyledLine::new(tone, text)
     }
@@ -187,15 +192,15 @@ fn fit_keeping_end(name: &str, columns: usize) -> String {
     fit_to_width(&format!("…{end}"), columns)
 }
 
-fn running_task_line(task: &Task, now: Stamp) -> Option<StyledLine> {
+fn running_task_line(task: &TaskRecord, now: Stamp) -> Option<StyledLine> {
     let TaskState::Running { began } = task.state else {
         return None;
     };
 
     let indent = if task.plan.group.is_some() { "  " } else { "" };
-    let elapsed = human(now.since(began));
+    let elapsed = human_duration(now.since(began));
     let time = match task_timeout(task) {
-        Some(timeout) => format!("{elapsed} of {}", human(timeout)),
+        Some(timeout) => format!("{elapsed} of {}", human_duration(timeout)),
         None => elapsed,
     };
     Some(StyledLine::plain(format!(
@@ -204,9 +209,9 @@ fn running_task_line(task: &Task, now: Stamp) -> Option<StyledLine> {
     )))
 }
 
-fn describe_totals(run: &State, now: Stamp) -> String {
+fn describe_totals(run: &RunState, now: Stamp) -> String {
     let mut parts = Vec::new();
-    if let Some(case) = &run.case {
+    if let Some(case) = &run.current_case {
         parts.extend(describe_case_progress(case, now));
     }
     if run.cases().any(is_one_of_several) {
@@ -214,14 +219,14 @@ fn describe_totals(run: &State, now: Stamp) -> String {
     }
 
     let elapsed = run.began.map(|start| now.since(start)).unwrap_or_default();
-    parts.push(format!("{} in all", human(elapsed)));
+    parts.push(format!("{} in all", human_duration(elapsed)));
     parts.join(" · ")
 }
 
 fn describe_case_progress(case: &Case, now: Stamp) -> Vec<String> {
     let mut parts = Vec::new();
     if is_one_of_several(case) {
-        parts.push(format!("case {} of {}", case.index, case.of));
+        parts.push(format!("case {} of {}", case.index, case.case_count));
     }
 
     let ended = case
@@ -234,17 +239,20 @@ fn describe_case_progress(case: &Case, now: Stamp) -> Vec<String> {
     for (verdict, label) in [
         (Verdict::Fail, "failed"),
         (Verdict::Inconclusive, "inconclusive"),
-        (Verdict::Known, "known"),
+        (Verdict::KnownFailure, "known"),
         (Verdict::Pass, "passed"),
     ] {
-        let count = case.verdicts(verdict);
+        let count = case.count_verdicts(verdict);
         if count > 0 {
             parts.push(format!("{count} {label}"));
         }
     }
 
     if is_one_of_several(case) {
-        parts.push(format!("this case {}", human(now.since(case.began))));
+        parts.push(format!(
+            "this case {}",
+            human_duration(now.since(case.began))
+        ));
     }
     parts
 }
@@ -253,11 +261,11 @@ fn describe_case_progress(case: &Case, now: Stamp) -> Vec<String> {
 mod tests {
     use super::*;
     use crate::event::Outcome;
-    use crate::state::fixture::{Script, name, run_of};
+    use crate::state::fixture::{RunFixture, final_state, node_name};
 
-    fn frame_text(script: &Script, columns: usize, rows: usize) -> String {
+    fn frame_text(script: &RunFixture, columns: usize, rows: usize) -> String {
         let lines = render_frame(
-            &run_of(script),
+            &final_state(script),
             script.now(),
             TerminalSize { columns, rows },
         );
@@ -277,16 +285,16 @@ mod tests {
         for columns in [40, 80, 200] {
             insta::assert_snapshot!(
                 format!("live_{columns}"),
-                frame_text(&Script::joining(), columns, 24)
+                frame_text(&RunFixture::joining(), columns, 24)
             );
         }
     }
 
     #[test]
     fn of_a_hundred_nodes_the_busy_ones_are_shown() {
-        let mut script = Script::grown(99);
+        let mut script = RunFixture::after_init(99);
         for number in [7, 64, 100] {
-            script.kubeadm(&name(number), "join");
+            script.start_kubeadm(&node_name(number), "join");
         }
         let text = frame_text(&script, 80, 24);
         insta::assert_snapshot!("live_100_nodes", text);
@@ -300,19 +308,19 @@ mod tests {
 
     #[test]
     fn a_run_of_many_cases_shows_both_totals() {
-        let mut script = Script::new();
-        script.case((1, 3), "a", &[], &[("init", 300)]);
-        script.starts(1, "init");
-        script.ends(1, "init", Outcome::Passed, false);
-        script.case_finishes(1, None);
-        script.case((2, 3), "b", &[], &[("init", 300)]);
-        script.starts(1, "init");
+        let mut script = RunFixture::new();
+        script.start_matrix_case((1, 3), "a", &[], &[("init", 300)]);
+        script.start_task(1, "init");
+        script.finish_task(1, "init", Outcome::Passed, false);
+        script.finish_case(1, None);
+        script.start_matrix_case((2, 3), "b", &[], &[("init", 300)]);
+        script.start_task(1, "init");
         insta::assert_snapshot!("live_many_cases", frame_text(&script, 100, 24));
     }
 
     #[test]
     fn tasks_of_a_group_stand_below_it() {
-        let text = frame_text(&Script::grouped(), 60, 24);
+        let text = frame_text(&RunFixture::grouped(), 60, 24);
         assert!(
             text.starts_with("▶ together ")
                 && text.contains("\n  ▶ join others ")
@@ -323,13 +331,13 @@ mod tests {
 
     #[test]
     fn the_smallest_terminals_and_hostile_names_break_nothing() {
-        let mut script = Script::hostile();
+        let mut script = RunFixture::hostile();
         script.entries.truncate(5);
         for (columns, rows) in [(1, 4), (2, 5), (20, 5), (80, 24)] {
             let text = frame_text(&script, columns, rows);
             assert!(!text.contains('\x1b') && !text.contains('\0'), "{text:?}");
         }
-        frame_text(&Script::joining(), 1, 4);
-        frame_text(&Script::joining(), 12, 6);
+        frame_text(&RunFixture::joining(), 1, 4);
+        frame_text(&RunFixture::joining(), 12, 6);
     }
 }

@@ -5,7 +5,7 @@ use std::io::IsTerminal;
 use crate::report::ci::github;
 use crate::sys::env;
 use crate::sys::secret::mask;
-use crate::sys::terminal::plain;
+use crate::sys::terminal::make_printable;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::report) struct OutputMode {
@@ -104,21 +104,18 @@ fn is_variable_true(name: &str) -> bool {
 }
 
 /// `text` for either output stream, changed so that a CI system finds no command in it.
-// RENAME: escape_ci_commands
-pub fn harmless(text: &str) -> String {
+pub fn escape_ci_commands(text: &str) -> String {
     LogReader::detect().escape_commands(text)
 }
 
 /// JSON in which GitHub finds no command, with the same values. `##[` can only be in a string, and no line begins with `::`.
-// RENAME: escape_ci_commands_in_json
-pub fn harmless_json(json: &str) -> String {
+pub fn escape_ci_commands_in_json(json: &str) -> String {
     json.replace("##[", r"##\u005b")
 }
 
 /// Text from anywhere, for either output stream: without secrets, and without commands for a terminal or a CI system.
-// RENAME: sanitize_for_output
-pub fn printable(text: &str) -> String {
-    harmless(&plain(&mask(text)))
+pub fn sanitize_for_output(text: &str) -> String {
+    escape_ci_commands(&make_printable(&mask(text)))
 }
 
 #[cfg(test)]

@@ -2,22 +2,26 @@
 
 use super::event_text::{case_end_line, event_line};
 use super::mode::{LogReader, OutputMode, View};
-use crate::event::{Entry, Event};
+use crate::event::{Event, EventRecord};
 use crate::report::case_queries::{find_task, is_one_of_several};
 use crate::report::ci::github;
 use crate::report::ci::gitlab::Section;
-use crate::state::{Case, State, Task};
+use crate::state::{Case, RunState, TaskRecord};
 use crate::sys::clock::Stamp;
-use crate::text::style::{StyledLine, paint, plain};
+use crate::text::style::{StyledLine, make_printable, paint};
 
 /// The output for an event that `run` already includes.
-pub(in crate::report) fn render_event(entry: &Entry, run: &State, mode: OutputMode) -> String {
+pub(in crate::report) fn render_event(
+    entry: &EventRecord,
+    run: &RunState,
+    mode: OutputMode,
+) -> String {
     let verbose = mode.view == View::Verbose;
-    let time = time_prefix(entry.at, run);
+    let time = time_prefix(entry.time, run);
     let mut text = String::new();
 
     if let Some(case) = run.just_ended() {
-        text += &ci_case_end(case, entry.at, mode.reader);
+        text += &ci_case_end(case, entry.time, mode.reader);
         if is_one_of_several(case) {
             text += &render_line(&time, &case_end_line(case), mode);
         }
@@ -33,7 +37,7 @@ pub(in crate::report) fn render_event(entry: &Entry, run: &State, mode: OutputMo
     // Verbose output has already shown these lines.
     if !verbose && let Some(task) = task_that_just_failed(entry, run) {
         let indent = " ".repeat(time.len());
-        for output in &task.tail {
+        for output in &task.last_lines {
             let line = StyledLine::faint(format!("    | {}", output.replace('\n', " ")));
             text += &render_line(&indent, &line, mode);
         }
@@ -45,7 +49,7 @@ pub(in crate::report) fn render_event(entry: &Entry, run: &State, mode: OutputMo
 pub(in crate::report) fn render_notice(
     text: &str,
     now: Stamp,
-    run: &State,
+    run: &RunState,
     mode: OutputMode,
 ) -> String {
     let line = StyledLine::warning(format!("  {text}"));
@@ -61,67 +65,67 @@ fn ci_case_end(case: &Case, time: Stamp, reader: LogReader) -> String {
 }
 
 /// What a CI system gets before the event's line.
-fn ci_command(entry: &Entry, run: &State, reader: LogReader) -> Option<String> {
+fn ci_command(entry: &EventRecord, run: &RunState, reader: LogReader) -> Option<String> {
     match reader {
         LogReader::Person => None,
         LogReader::GitHub => github_command(&entry.event, run),
-        LogReader::GitLab => gitlab_command(entry, run.case.as_ref()?),
+        LogReader::GitLab => gitlab_command(entry, run.current_case.as_ref()?),
     }
 }
 
-fn github_command(event: &Event, run: &State) -> Option<String> {
+fn github_command(event: &Event, run: &RunState) -> Option<String> {
     match event {
-        Event::CaseStarted { .. } => run.case.as_ref().map(github::start_group),
-        Event::RunFinished { exit, .. } if run.done.is_empty() => {
-            Some(github::annotate_run_without_case(*exit))
-        }
+        Event::CaseStarted { .. } => run.current_case.as_ref().map(github::start_group),
+        Event::RunFinished {
+            exit_code: exit, ..
+        } if run.finished_cases.is_empty() => Some(github::annotate_run_without_case(*exit)),
         _ => None,
     }
 }
 
-fn gitlab_command(entry: &Entry, case: &Case) -> Option<String> {
+fn gitlab_command(entry: &EventRecord, case: &Case) -> Option<String> {
     match entry.event {
-        Event::CaseStarted { .. } => Some(Section::Case.start(case, entry.at)),
+        Event::CaseStarted { .. } => Some(Section::Case.start(case, entry.time)),
         Event::TaskStarted { index, .. } if has_gitlab_section(find_task(case, index)?) => {
-            Some(Section::Task { index }.start(case, entry.at))
+            Some(Section::Task { index }.start(case, entry.time))
         }
         // The result is printed after the section, where it is not folded.
         Event::TaskFinished { index, .. } if has_gitlab_section(find_task(case, index)?) => {
-            Some(Section::Task { index }.end(case, entry.at))
+            Some(Section::Task { index }.end(case, entry.time))
         }
         _ => None,
     }
 }
 
 /// A task gets its section when it starts. Tasks of a group get none, because sections must not overlap.
-fn has_gitlab_section(task: &Task) -> bool {
-    task.ran.is_some() && task.plan.group.is_none()
+fn has_gitlab_section(task: &TaskRecord) -> bool {
+    task.run_time.is_some() && task.plan.group.is_none()
 }
 
-fn task_that_just_failed<'a>(entry: &Entry, run: &'a State) -> Option<&'a Task> {
+fn task_that_just_failed<'a>(entry: &EventRecord, run: &'a RunState) -> Option<&'a TaskRecord> {
     let Event::TaskFinished { index, .. } = entry.event else {
         return None;
     };
-    find_task(run.case.as_ref()?, index).filter(|task| task.trouble().is_some())
+    find_task(run.current_case.as_ref()?, index).filter(|task| task.step_error().is_some())
 }
 
-fn time_prefix(now: Stamp, run: &State) -> String {
+fn time_prefix(now: Stamp, run: &RunState) -> String {
     let elapsed = run.began.map(|start| now.since(start)).unwrap_or_default();
     format!("{:7.1}s ", elapsed.as_secs_f64())
 }
 
 fn render_line(prefix: &str, line: &StyledLine, mode: OutputMode) -> String {
-    let text = mode.reader.escape_commands(&plain(&line.text));
+    let text = mode.reader.escape_commands(&make_printable(&line.text));
     format!("{prefix}{}\n", paint(line.tone, &text, mode.use_colour))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::state::fixture::{Script, run_of, stamp};
+    use crate::state::fixture::{RunFixture, final_state, fixture_time};
 
-    fn printed(script: &Script, mode: OutputMode) -> String {
-        let mut run = State::default();
+    fn printed(script: &RunFixture, mode: OutputMode) -> String {
+        let mut run = RunState::default();
         let mut text = String::new();
         for entry in &script.entries {
             run.apply(entry);
@@ -140,7 +144,7 @@ mod tests {
 
     #[test]
     fn plain_lines_show_output_only_below_what_failed() {
-        let text = printed(&Script::failing(), mode(View::Plain, LogReader::Person));
+        let text = printed(&RunFixture::failing(), mode(View::Plain, LogReader::Person));
         insta::assert_snapshot!("plain_failing", text);
         assert!(
             !text.contains("| joinder-control-plane-3: line 5 of"),
@@ -150,14 +154,17 @@ mod tests {
             use_colour: true,
             ..mode(View::Plain, LogReader::Person)
         };
-        insta::assert_snapshot!("plain_colour", printed(&Script::passing(), colour));
+        insta::assert_snapshot!("plain_colour", printed(&RunFixture::passing(), colour));
     }
 
     #[test]
     fn verbose_lines_show_phases_and_output_as_they_come() {
         insta::assert_snapshot!(
             "verbose_failing",
-            printed(&Script::failing(), mode(View::Verbose, LogReader::Person))
+            printed(
+                &RunFixture::failing(),
+                mode(View::Verbose, LogReader::Person)
+            )
         );
     }
 
@@ -165,7 +172,7 @@ mod tests {
     fn each_case_of_a_matrix_has_its_line() {
         insta::assert_snapshot!(
             "plain_matrix",
-            printed(&Script::matrix(), mode(View::Plain, LogReader::Person))
+            printed(&RunFixture::matrix(), mode(View::Plain, LogReader::Person))
         );
     }
 
@@ -173,10 +180,10 @@ mod tests {
     fn github_reads_our_commands_and_nobody_elses() {
         insta::assert_snapshot!(
             "github_failing",
-            printed(&Script::failing(), mode(View::Plain, LogReader::GitHub))
+            printed(&RunFixture::failing(), mode(View::Plain, LogReader::GitHub))
         );
         for view in [View::Plain, View::Verbose] {
-            let text = printed(&Script::hostile(), mode(view, LogReader::GitHub));
+            let text = printed(&RunFixture::hostile(), mode(view, LogReader::GitHub));
             let commands: Vec<&str> = text
                 .lines()
                 .filter(|line| line.trim_start().starts_with("::") || line.contains("##["))
@@ -198,10 +205,16 @@ mod tests {
     fn a_broken_invariant_is_printed_at_once_and_annotated() {
         insta::assert_snapshot!(
             "github_broken",
-            printed(&Script::broken(), mode(View::Plain, LogReader::GitHub))
+            printed(
+                &RunFixture::with_broken_invariant(),
+                mode(View::Plain, LogReader::GitHub)
+            )
         );
 
-        let text = printed(&Script::broken(), mode(View::Plain, LogReader::Person));
+        let text = printed(
+            &RunFixture::with_broken_invariant(),
+            mode(View::Plain, LogReader::Person),
+        );
         assert!(
             text.contains("FAIL I2 same-list") && !text.contains("I1 one-cluster"),
             "{text}"
@@ -211,7 +224,7 @@ mod tests {
     #[test]
     fn github_gets_an_error_for_a_run_that_never_had_a_case() {
         let text = printed(
-            &Script::new().finish(4),
+            &RunFixture::new().finish(4),
             mode(View::Plain, LogReader::GitHub),
         );
         let annotation =
@@ -221,16 +234,16 @@ mod tests {
 
     #[test]
     fn gitlab_sections_open_and_close_in_pairs() {
-        let text = printed(&Script::failing(), mode(View::Plain, LogReader::GitLab));
+        let text = printed(&RunFixture::failing(), mode(View::Plain, LogReader::GitLab));
         insta::assert_snapshot!(
             "gitlab_failing",
             text.replace('\r', "\\r").replace('\x1b', "\\e")
         );
         for script in [
-            Script::failing(),
-            Script::matrix(),
-            Script::hostile(),
-            Script::stopped(),
+            RunFixture::failing(),
+            RunFixture::matrix(),
+            RunFixture::hostile(),
+            RunFixture::stopped(),
         ] {
             assert_sections_are_nested(&printed(&script, mode(View::Verbose, LogReader::GitLab)));
         }
@@ -256,10 +269,10 @@ mod tests {
 
     #[test]
     fn a_notice_has_its_time() {
-        let run = run_of(&Script::joining());
+        let run = final_state(&RunFixture::joining());
         let line = render_notice(
             "slow: join runs",
-            stamp(61_000),
+            fixture_time(61_000),
             &run,
             mode(View::Plain, LogReader::Person),
         );

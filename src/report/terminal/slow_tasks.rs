@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use crate::report::case_queries::is_group;
-use crate::state::{Case, ClusterState, State, TaskState};
-use crate::sys::clock::{Stamp, human};
+use crate::state::{Case, ClusterState, RunState, TaskState};
+use crate::sys::clock::{Stamp, human_duration};
 use crate::text::style::surround_nonempty;
 
 /// A task is slow after half of its timeout, and at the latest after this time.
@@ -25,8 +25,8 @@ struct TaskId {
 
 impl SlowTasks {
     /// Tasks that have become slow since the last call, with the current work of the nodes.
-    pub(in crate::report) fn new_notices(&mut self, run: &State, now: Stamp) -> Vec<String> {
-        let Some(case) = &run.case else {
+    pub(in crate::report) fn new_notices(&mut self, run: &RunState, now: Stamp) -> Vec<String> {
+        let Some(case) = &run.current_case else {
             return Vec::new();
         };
 
@@ -36,7 +36,7 @@ impl SlowTasks {
                 continue;
             };
             let elapsed = now.since(began);
-            let is_slow = elapsed >= (task.plan.limit / 2).min(ALWAYS_SLOW_AFTER);
+            let is_slow = elapsed >= (task.plan.timeout / 2).min(ALWAYS_SLOW_AFTER);
             // a group is only slow because of its tasks, which are reported themselves
             if !is_slow || is_group(case, task) {
                 continue;
@@ -51,8 +51,8 @@ impl SlowTasks {
                 notices.push(format!(
                     "slow: {} has been running for {} (limit {}){}",
                     task.plan.name,
-                    human(elapsed),
-                    human(task.plan.limit),
+                    human_duration(elapsed),
+                    human_duration(task.plan.timeout),
                     surround_nonempty("; ", &busy_nodes, "")
                 ));
             }
@@ -63,15 +63,15 @@ impl SlowTasks {
 
 fn describe_busy_nodes(cluster: &ClusterState, case: &Case, now: Stamp) -> String {
     let mut nodes = Vec::new();
-    for (name, node) in cluster.sorted() {
-        if !node.gone
+    for (name, node) in cluster.sorted_nodes() {
+        if !node.is_removed
             && let Some((activity, since)) = node.activity()
             && activity.is_busy()
         {
             nodes.push(format!(
                 "{} in {activity} for {}",
-                case.short(name),
-                human(now.since(since))
+                case.short_node_name(name),
+                human_duration(now.since(since))
             ));
         }
     }
@@ -88,19 +88,19 @@ fn describe_busy_nodes(cluster: &ClusterState, case: &Case, now: Stamp) -> Strin
 mod tests {
     use super::*;
     use crate::event::Outcome;
-    use crate::state::fixture::{Script, run_of, stamp};
+    use crate::state::fixture::{RunFixture, final_state, fixture_time};
 
     #[test]
     fn a_slow_task_is_reported_once_at_half_its_limit_or_a_minute() {
         for (limit, slow_at) in [(20_u64, 10_u64), (300, 60)] {
-            let mut script = Script::new();
+            let mut script = RunFixture::new();
             script.start_case(&[("join", limit)]);
-            let started = script.starts(1, "join");
-            script.kubeadm("joinder-control-plane-2", "join");
-            let run = run_of(&script);
+            let started = script.start_task(1, "join");
+            script.start_kubeadm("joinder-control-plane-2", "join");
+            let run = final_state(&script);
             let mut slow_tasks = SlowTasks::default();
             let [just_before, when_slow, just_after] = [slow_at - 1, slow_at, slow_at + 1]
-                .map(|seconds| started.at.after(Duration::from_secs(seconds)));
+                .map(|seconds| started.time.after(Duration::from_secs(seconds)));
 
             assert!(slow_tasks.new_notices(&run, just_before).is_empty());
 
@@ -117,9 +117,10 @@ mod tests {
 
     #[test]
     fn a_group_leaves_it_to_its_tasks_to_be_slow() {
-        let mut script = Script::grouped();
-        script.ends(3, "exec in all", Outcome::Passed, false);
-        let notices = SlowTasks::default().new_notices(&run_of(&script), stamp(120_000));
+        let mut script = RunFixture::grouped();
+        script.finish_task(3, "exec in all", Outcome::Passed, false);
+        let notices =
+            SlowTasks::default().new_notices(&final_state(&script), fixture_time(120_000));
         assert_eq!(notices.len(), 1, "{notices:?}");
         assert!(
             notices[0].starts_with("slow: join others has been running for"),

@@ -10,8 +10,10 @@ use crate::report::case_queries::{
     describe_case_counts, expected_and_actual, is_one_of_several, task_verdicts,
 };
 use crate::report::node_times::NodeTimes;
-use crate::state::{Case, CaseEnd, ClusterState, Seen, State, Task, TaskState};
-use crate::sys::clock::human;
+use crate::state::{
+    Case, CaseStatus, ClusterState, ExplainedVerdict, RunState, TaskRecord, TaskState,
+};
+use crate::sys::clock::human_duration;
 use crate::text::style::{
     StyledLine, Tone, display_width, fit_to_width, join_counts, paint_lines, surround_nonempty,
     verdict_label,
@@ -24,7 +26,7 @@ const MAX_LISTED_REASONS: usize = 4;
 
 /// The closing lines; empty if the run has not ended.
 pub(in crate::report) fn render_summary(
-    run: &State,
+    run: &RunState,
     artifacts: Option<&Result<PathBuf, String>>,
     use_colour: bool,
 ) -> String {
@@ -33,7 +35,7 @@ pub(in crate::report) fn render_summary(
     };
     let mut summary = Summary {
         run,
-        has_several_cases: run.done.iter().any(is_one_of_several),
+        has_several_cases: run.finished_cases.iter().any(is_one_of_several),
         lines: Vec::new(),
     };
 
@@ -49,7 +51,7 @@ pub(in crate::report) fn render_summary(
 }
 
 struct Summary<'a> {
-    run: &'a State,
+    run: &'a RunState,
     /// Then only problems are listed, because there may be hundreds of cases.
     has_several_cases: bool,
     lines: Vec<StyledLine>,
@@ -68,7 +70,7 @@ impl Summary<'_> {
             return;
         }
 
-        for case in &self.run.done {
+        for case in &self.run.finished_cases {
             let table = NodeTimes::new(&self.run.cluster, case).to_cells();
             if !table.is_empty() {
                 self.lines
@@ -80,23 +82,23 @@ impl Summary<'_> {
 
     /// The worst first.
     fn add_cases(&mut self) {
-        let mut cases: Vec<&Case> = self.run.done.iter().collect();
-        cases.sort_by_key(|case| case.end());
+        let mut cases: Vec<&Case> = self.run.finished_cases.iter().collect();
+        cases.sort_by_key(|case| case.status());
 
         for case in cases {
-            if self.has_several_cases && case.end() != CaseEnd::Passed {
+            if self.has_several_cases && case.status() != CaseStatus::Passed {
                 self.lines.push(case_end_line(case));
             }
             self.add_problems(case);
             if !self.has_several_cases {
                 self.add_expectations(case, Verdict::Pass);
                 self.add_invariant_names(case, Verdict::Pass, "held");
-                self.add_invariant_names(case, Verdict::Known, "known");
+                self.add_invariant_names(case, Verdict::KnownFailure, "known");
                 self.add_invariant_names(case, Verdict::NotApplicable, "n/a");
                 self.add_write_gaps(&self.run.cluster);
             }
-            if !case.left.is_empty() {
-                self.add_line(Tone::Bad, "LEFT", &case.left.join("; "));
+            if !case.leftovers.is_empty() {
+                self.add_line(Tone::Bad, "LEFT", &case.leftovers.join("; "));
             }
         }
     }
@@ -111,31 +113,31 @@ impl Summary<'_> {
         self.add_expectations(case, Verdict::Inconclusive);
         self.add_invariants(case, Verdict::Inconclusive);
 
-        if matches!(case.end(), CaseEnd::Failed | CaseEnd::Inconclusive)
-            && let Some(command) = case.repeat()
+        if matches!(case.status(), CaseStatus::Failed | CaseStatus::Inconclusive)
+            && let Some(command) = case.repeat_command()
         {
             self.add_line(Tone::Plain, "again", command);
         }
-        self.add_expectations(case, Verdict::Known);
+        self.add_expectations(case, Verdict::KnownFailure);
     }
 
     /// Adds a line if the task's step failed, or a signal interrupted it.
-    fn add_unsuccessful_step(&mut self, task: &Task) {
+    fn add_unsuccessful_step(&mut self, task: &TaskRecord) {
         let name = &task.plan.name;
         if let TaskState::Ended {
             outcome: Outcome::Stopped,
-            took,
+            duration: took,
             ..
         } = task.state
         {
             self.add_line(
                 Tone::Bad,
                 "STOPPED",
-                &format!("{name}: after {}", human(took)),
+                &format!("{name}: after {}", human_duration(took)),
             );
             return;
         }
-        let Some(reason) = task.trouble() else {
+        let Some(reason) = task.step_error() else {
             return;
         };
 
@@ -155,7 +157,7 @@ impl Summary<'_> {
             }
 
             let text = format!("{} / {}", task.plan.name, describe_check(check));
-            if verdict == Verdict::Fail && task.forgiven() {
+            if verdict == Verdict::Fail && task.ignores_failures() {
                 self.add_line(Tone::Warning, "IGNORED", &text);
             } else {
                 self.add_line(Tone::for_verdict(verdict), verdict_label(verdict), &text);
@@ -168,7 +170,7 @@ impl Summary<'_> {
     }
 
     fn add_invariants(&mut self, case: &Case, verdict: Verdict) {
-        for check in case.invariants(verdict) {
+        for check in case.invariants_with(verdict) {
             self.add_line(
                 Tone::for_verdict(verdict),
                 verdict_label(verdict),
@@ -178,8 +180,8 @@ impl Summary<'_> {
         }
     }
 
-    fn add_samples(&mut self, check: &Seen) {
-        for sample in check.lines() {
+    fn add_samples(&mut self, check: &ExplainedVerdict) {
+        for sample in check.evidence_lines() {
             self.add_line(Tone::Faint, "", &sample);
         }
     }
@@ -187,12 +189,12 @@ impl Summary<'_> {
     /// One line for all invariants with this verdict.
     fn add_invariant_names(&mut self, case: &Case, verdict: Verdict, label: &str) {
         let with_reasons = verdict == Verdict::NotApplicable
-            && case.invariants(verdict).count() <= MAX_LISTED_REASONS;
+            && case.invariants_with(verdict).count() <= MAX_LISTED_REASONS;
 
         let mut names = Vec::new();
-        for Seen { judgement, .. } in case.invariants(verdict) {
+        for ExplainedVerdict { judgement, .. } in case.invariants_with(verdict) {
             if with_reasons {
-                names.push(format!("{} ({})", judgement.name, judgement.saw));
+                names.push(format!("{} ({})", judgement.name, judgement.actual));
             } else {
                 names.push(judgement.name.clone());
             }
@@ -204,15 +206,15 @@ impl Summary<'_> {
     }
 
     fn add_write_gaps(&mut self, cluster: &ClusterState) {
-        let Some((start, end)) = cluster.silence.longest else {
+        let Some((start, end)) = cluster.etcd_write_gap.longest else {
             return;
         };
 
-        let mut gaps = vec![format!("longest gap {}", human(end.since(start)))];
-        if let Some((start, end)) = cluster.api_silence.longest {
+        let mut gaps = vec![format!("longest gap {}", human_duration(end.since(start)))];
+        if let Some((start, end)) = cluster.api_write_gap.longest {
             gaps.push(format!(
                 "through the API server {}",
-                human(end.since(start))
+                human_duration(end.since(start))
             ));
         }
         self.add_line(Tone::Faint, "writes", &gaps.join(", "));
@@ -229,7 +231,7 @@ impl Summary<'_> {
         if self.has_several_cases {
             self.add_line(Tone::Plain, "cases", &describe_case_counts(self.run));
         }
-        for line in statistics::lines(self.run) {
+        for line in statistics::summarize_rounds(self.run) {
             self.add_line(Tone::Plain, "rounds", &line);
         }
     }
@@ -240,7 +242,7 @@ impl Summary<'_> {
         let exit = match exit_code {
             // a pass cannot be verified if its record is incomplete, so the program will fail
             0 if is_record_incomplete => "not counted as passed: its record is incomplete".into(),
-            0 if count_verdicts(self.run, Verdict::Known) > 0 => {
+            0 if count_verdicts(self.run, Verdict::KnownFailure) > 0 => {
                 "exit code 0: only known failures".into()
             }
             // docs/reference/exit-codes.md
@@ -257,13 +259,13 @@ impl Summary<'_> {
         self.add_line(
             tone,
             "result",
-            &format!("{tasks}{verdicts}{}, {exit}", human(took)),
+            &format!("{tasks}{verdicts}{}, {exit}", human_duration(took)),
         );
     }
 }
 
 /// A check that passed only gets the numbers of its samples.
-fn describe_check(check: &Seen) -> String {
+fn describe_check(check: &ExplainedVerdict) -> String {
     let judgement = &check.judgement;
     let text = format!("{}: {}", judgement.name, expected_and_actual(check));
     if judgement.verdict != Verdict::Pass || judgement.evidence.is_empty() {
@@ -283,12 +285,12 @@ struct TaskCounts {
     stopped: usize,
 }
 
-fn describe_task_counts(run: &State) -> String {
+fn describe_task_counts(run: &RunState) -> String {
     let mut counts = TaskCounts::default();
-    for task in run.done.iter().flat_map(|case| &case.tasks) {
+    for task in run.finished_cases.iter().flat_map(|case| &case.tasks) {
         match &task.state {
             _ if task.failed() => counts.failed += 1,
-            _ if task.stopped() => counts.stopped += 1,
+            _ if task.is_unfinished() => counts.stopped += 1,
             TaskState::Ended {
                 outcome: Outcome::Skipped { .. },
                 ..
@@ -310,22 +312,22 @@ fn describe_task_counts(run: &State) -> String {
     ])
 }
 
-fn describe_verdict_counts(run: &State) -> String {
+fn describe_verdict_counts(run: &RunState) -> String {
     join_counts(&[
         (count_verdicts(run, Verdict::Pass), "passed"),
         (count_verdicts(run, Verdict::Fail), "failed"),
         (count_verdicts(run, Verdict::Inconclusive), "inconclusive"),
-        (count_verdicts(run, Verdict::Known), "known"),
+        (count_verdicts(run, Verdict::KnownFailure), "known"),
     ])
 }
 
 /// Ignored failures are not counted.
-fn count_verdicts(run: &State, verdict: Verdict) -> usize {
-    run.done
+fn count_verdicts(run: &RunState, verdict: Verdict) -> usize {
+    run.finished_cases
         .iter()
         .flat_map(task_verdicts)
         .filter(|(_, check)| check.judgement.verdict == verdict)
-        .filter(|(task, _)| verdict != Verdict::Fail || !task.forgiven())
+        .filter(|(task, _)| verdict != Verdict::Fail || !task.ignores_failures())
         .count()
 }
 
@@ -358,11 +360,11 @@ fn column_width(table: &[Vec<String>], column: usize) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::state::fixture::{Script, run_of, stamp};
+    use crate::state::fixture::{RunFixture, final_state, fixture_time};
 
-    fn summary_of(script: &Script) -> String {
+    fn summary_of(script: &RunFixture) -> String {
         render_summary(
-            &run_of(script),
+            &final_state(script),
             Some(&Ok("_artifacts/k3v9x2ab".into())),
             false,
         )
@@ -370,15 +372,15 @@ mod tests {
 
     #[test]
     fn the_table_and_the_verdicts_are_shown_failures_first() {
-        insta::assert_snapshot!("summary_passing", summary_of(&Script::passing()));
-        insta::assert_snapshot!("summary_failing", summary_of(&Script::failing()));
+        insta::assert_snapshot!("summary_passing", summary_of(&RunFixture::passing()));
+        insta::assert_snapshot!("summary_failing", summary_of(&RunFixture::failing()));
     }
 
     #[test]
     fn the_longest_times_without_a_write_are_named() {
-        let mut run = run_of(&Script::passing());
-        run.cluster.silence.longest = Some((stamp(0), stamp(1_500)));
-        run.cluster.api_silence.longest = Some((stamp(0), stamp(3_000)));
+        let mut run = final_state(&RunFixture::passing());
+        run.cluster.etcd_write_gap.longest = Some((fixture_time(0), fixture_time(1_500)));
+        run.cluster.api_write_gap.longest = Some((fixture_time(0), fixture_time(3_000)));
         assert!(
             render_summary(&run, None, false)
                 .contains("\nwrites       longest gap 1.5s, through the API server 3.0s\n")
@@ -387,28 +389,31 @@ mod tests {
 
     #[test]
     fn invariants_have_a_line_or_two_and_broken_ones_their_samples() {
-        insta::assert_snapshot!("summary_broken", summary_of(&Script::broken()));
+        insta::assert_snapshot!(
+            "summary_broken",
+            summary_of(&RunFixture::with_broken_invariant())
+        );
     }
 
     #[test]
     fn of_several_cases_only_what_failed_has_lines() {
-        insta::assert_snapshot!("summary_matrix", summary_of(&Script::matrix()));
+        insta::assert_snapshot!("summary_matrix", summary_of(&RunFixture::matrix()));
     }
 
     #[test]
     fn many_rounds_of_a_case_get_statistics() {
-        insta::assert_snapshot!("summary_rounds", summary_of(&Script::rounds()));
+        insta::assert_snapshot!("summary_rounds", summary_of(&RunFixture::rounds()));
     }
 
     #[test]
     fn leftovers_and_hostile_names_are_shown_as_plain_text() {
         assert!(
-            summary_of(&Script::left())
+            summary_of(&RunFixture::with_leftovers())
                 .contains("\nLEFT         network joinder: it has endpoints\n")
         );
 
         let hostile = render_summary(
-            &run_of(&Script::hostile()),
+            &final_state(&RunFixture::hostile()),
             Some(&Err("disk full".into())),
             false,
         );
@@ -418,7 +423,7 @@ mod tests {
         );
         assert!(hostile.contains("artifacts    incomplete: disk full"));
         assert_eq!(
-            render_summary(&State::default(), None, false),
+            render_summary(&RunState::default(), None, false),
             "",
             "a run that did not finish has no summary"
         );

@@ -7,9 +7,9 @@ use std::os::fd::AsFd;
 use tokio::io::Interest;
 use tokio::net::unix::pipe::Sender;
 
-use super::cluster_snapshot::Board;
+use super::cluster_snapshot::ClusterSnapshot;
 use super::live_view::{LiveView, TerminalSize};
-use super::mode::{OutputMode, View, harmless, harmless_json};
+use super::mode::{OutputMode, View, escape_ci_commands, escape_ci_commands_in_json};
 use super::watch_table::render_table;
 use crate::text::style::paint_lines;
 
@@ -19,22 +19,22 @@ const BLOCK_SIZE: TerminalSize = TerminalSize {
     rows: 200,
 };
 
-// RENAME: WatchDisplay
-pub struct Screen {
+pub struct WatchDisplay {
     format: Format,
     use_colour: bool,
 }
 
 enum Format {
     Live(LiveView),
-    Blocks { last_printed: Option<Box<Board>> },
+    Blocks {
+        last_printed: Option<Box<ClusterSnapshot>>,
+    },
     Json,
 }
 
-impl Screen {
+impl WatchDisplay {
     /// With `json` or `once`, nothing is updated in place.
-    // RENAME: detect
-    pub fn look(json: bool, once: bool) -> Self {
+    pub fn detect(json: bool, once: bool) -> Self {
         let mode = OutputMode::detect(false);
         let is_stdout_terminal = io::stdout().is_terminal();
 
@@ -55,7 +55,7 @@ impl Screen {
     ///
     /// # Errors
     /// If standard output fails, for example because its reader is gone.
-    pub fn show(&mut self, snapshot: &Board) -> io::Result<()> {
+    pub fn show(&mut self, snapshot: &ClusterSnapshot) -> io::Result<()> {
         match &mut self.format {
             Format::Live(view) => {
                 let table = render_table(snapshot, view.size());
@@ -63,7 +63,7 @@ impl Screen {
             }
             Format::Json => {
                 let line = serde_json::to_string(snapshot)?;
-                write_stdout(&format!("{}\n", harmless_json(&line)))?;
+                write_stdout(&format!("{}\n", escape_ci_commands_in_json(&line)))?;
             }
             Format::Blocks {
                 last_printed: Some(last),
@@ -71,7 +71,7 @@ impl Screen {
             Format::Blocks { last_printed } => {
                 let separator = if last_printed.is_some() { "\n" } else { "" };
                 let table = paint_lines(&render_table(snapshot, BLOCK_SIZE), self.use_colour);
-                write_stdout(&format!("{separator}{}\n", harmless(&table)))?;
+                write_stdout(&format!("{separator}{}\n", escape_ci_commands(&table)))?;
                 *last_printed = Some(Box::new(snapshot.clone()));
             }
         }
@@ -87,8 +87,7 @@ impl Screen {
 }
 
 /// Ends when the reader of standard output is gone; never if that cannot be detected, as with a file.
-// RENAME: wait_for_closed_stdout
-pub async fn reader_gone() {
+pub async fn wait_for_closed_stdout() {
     wait_for_closed_pipe(io::stdout()).await;
 }
 

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use super::cluster_snapshot::{Board, Member, Row, Use};
+use super::cluster_snapshot::{ClusterSnapshot, ComponentUsage, MemberSnapshot, NodeSnapshot};
 use super::live_view::TerminalSize;
-use crate::sys::clock::human;
+use crate::sys::clock::human_duration;
 use crate::text::style::{
     StyledLine, Tone, display_width, fit_to_width, one_line, surround_nonempty, truncate_to_width,
 };
@@ -51,18 +51,23 @@ const COMPONENTS: &[Component] = &[
     },
 ];
 
-pub(super) fn render_table(snapshot: &Board, size: TerminalSize) -> Vec<StyledLine> {
+pub(super) fn render_table(snapshot: &ClusterSnapshot, size: TerminalSize) -> Vec<StyledLine> {
     let mut lines = vec![StyledLine::plain(describe_cluster(snapshot))];
     lines.extend(node_lines(snapshot, size));
-    lines.extend(snapshot.strangers.iter().map(member_without_node_line));
+    lines.extend(
+        snapshot
+            .members_without_node
+            .iter()
+            .map(member_without_node_line),
+    );
 
     lines.push(learner_slot_line(snapshot));
     lines.push(alarms_line(snapshot));
-    if snapshot.clusters.len() > 1 {
+    if snapshot.cluster_ids.len() > 1 {
         lines.push(StyledLine::bad(format!(
             "members belong to {} different clusters: {}",
-            snapshot.clusters.len(),
-            snapshot.clusters.join(", ")
+            snapshot.cluster_ids.len(),
+            snapshot.cluster_ids.join(", ")
         )));
     }
     lines.extend(node_error_lines(snapshot));
@@ -74,7 +79,7 @@ pub(super) fn render_table(snapshot: &Board, size: TerminalSize) -> Vec<StyledLi
     lines
 }
 
-fn describe_cluster(snapshot: &Board) -> String {
+fn describe_cluster(snapshot: &ClusterSnapshot) -> String {
     let kubernetes = surround_nonempty(" · Kubernetes ", &snapshot.kubernetes, "");
     let voters = pluralize(snapshot.voters, "voter");
     let learners = pluralize(snapshot.learners, "learner");
@@ -85,7 +90,7 @@ fn describe_cluster(snapshot: &Board) -> String {
         (None, Some(term)) => format!("no leader in term {term}"),
         (_, None) => "no etcd member answers".to_owned(),
     };
-    let time = snapshot.at.strftime("%H:%M:%S");
+    let time = snapshot.time.strftime("%H:%M:%S");
 
     format!(
         "{}{kubernetes} · {voters}, {learners} · {leader} · {time}",
@@ -102,16 +107,16 @@ fn pluralize(count: usize, noun: &str) -> String {
 }
 
 /// The titles of the columns, and as many nodes as fit.
-fn node_lines(snapshot: &Board, size: TerminalSize) -> Vec<StyledLine> {
+fn node_lines(snapshot: &ClusterSnapshot, size: TerminalSize) -> Vec<StyledLine> {
     let layout = Layout::fitting(snapshot, size);
     let max_nodes = size
         .rows
-        .saturating_sub(RESERVED_ROWS + snapshot.strangers.len())
+        .saturating_sub(RESERVED_ROWS + snapshot.members_without_node.len())
         .max(1);
 
     let mut lines = vec![layout.titles_line()];
     for node in snapshot.nodes.iter().take(max_nodes) {
-        lines.push(layout.node_line(snapshot.short_name(&node.node), node));
+        lines.push(layout.node_line(snapshot.short_name(&node.name), node));
     }
 
     let hidden = snapshot.nodes.len().saturating_sub(max_nodes);
@@ -137,11 +142,11 @@ struct Cells<'a> {
 }
 
 impl Layout {
-    fn fitting(snapshot: &Board, size: TerminalSize) -> Self {
+    fn fitting(snapshot: &ClusterSnapshot, size: TerminalSize) -> Self {
         let longest_name = snapshot
             .nodes
             .iter()
-            .map(|node| display_width(snapshot.short_name(&node.node)))
+            .map(|node| display_width(snapshot.short_name(&node.name)))
             .max()
             .unwrap_or_default();
         let name_width = longest_name.clamp(MIN_NAME_WIDTH, MAX_NAME_WIDTH);
@@ -173,7 +178,7 @@ impl Layout {
         StyledLine::faint(self.align(&titles))
     }
 
-    fn node_line(&self, name: &str, node: &Row) -> StyledLine {
+    fn node_line(&self, name: &str, node: &NodeSnapshot) -> StyledLine {
         let state = node_state(node);
         let member = node.member.as_ref();
         let lag = member.and_then(|member| member.lag);
@@ -182,7 +187,7 @@ impl Layout {
         let usage = self
             .components
             .iter()
-            .map(|component| format_optional(node.used.get(component.name), format_usage))
+            .map(|component| format_optional(node.usage.get(component.name), format_usage))
             .collect();
 
         let cells = Cells {
@@ -214,7 +219,7 @@ impl Layout {
 }
 
 /// The state of the node's member, or of the node itself if it does not run.
-fn node_state(node: &Row) -> StyledLine {
+fn node_state(node: &NodeSnapshot) -> StyledLine {
     if !node.is_running() {
         return StyledLine::bad(&node.state);
     }
@@ -222,7 +227,7 @@ fn node_state(node: &Row) -> StyledLine {
         return StyledLine::faint(NO_VALUE);
     };
 
-    let tone = if !member.answers {
+    let tone = if !member.is_answering {
         Tone::Bad
     } else if member.learner {
         Tone::Warning
@@ -232,20 +237,20 @@ fn node_state(node: &Row) -> StyledLine {
     StyledLine::new(tone, describe_member(member))
 }
 
-fn describe_member(member: &Member) -> String {
+fn describe_member(member: &MemberSnapshot) -> String {
     let role = if member.learner { "learner" } else { "voter" };
-    if member.leads {
+    if member.is_leader {
         format!("{role}, leads")
     } else if !member.started {
         format!("{role}, not started")
-    } else if !member.answers {
+    } else if !member.is_answering {
         format!("{role}, silent")
     } else {
         role.to_owned()
     }
 }
 
-fn member_without_node_line(member: &Member) -> StyledLine {
+fn member_without_node_line(member: &MemberSnapshot) -> StyledLine {
     StyledLine::warning(format!(
         "  {} belongs to no node: {}",
         member.name_or_id(),
@@ -253,12 +258,12 @@ fn member_without_node_line(member: &Member) -> StyledLine {
     ))
 }
 
-fn learner_slot_line(snapshot: &Board) -> StyledLine {
-    match &snapshot.slot {
+fn learner_slot_line(snapshot: &ClusterSnapshot) -> StyledLine {
+    match &snapshot.learner_slot {
         Some(slot) => {
             let holder = snapshot.short_name(&slot.holder);
             let not_started = if slot.started { "" } else { ", not started" };
-            let duration = human(Duration::from_millis(slot.seen_ms));
+            let duration = human_duration(Duration::from_millis(slot.observed_ms));
             StyledLine::warning(format!(
                 "learner slot: held by {holder}{not_started}, for {duration}"
             ))
@@ -268,7 +273,7 @@ fn learner_slot_line(snapshot: &Board) -> StyledLine {
     }
 }
 
-fn alarms_line(snapshot: &Board) -> StyledLine {
+fn alarms_line(snapshot: &ClusterSnapshot) -> StyledLine {
     if !snapshot.alarms.is_empty() {
         StyledLine::bad(format!("alarms: {}", snapshot.alarms.join("; ")))
     } else if snapshot.has_answering_member() {
@@ -278,17 +283,17 @@ fn alarms_line(snapshot: &Board) -> StyledLine {
     }
 }
 
-fn node_error_lines(snapshot: &Board) -> Vec<StyledLine> {
+fn node_error_lines(snapshot: &ClusterSnapshot) -> Vec<StyledLine> {
     let mut lines = Vec::new();
     for node in &snapshot.nodes {
         // On a node that has no member yet, etcd is not expected to answer.
         if node.is_running() && node.member.is_none() {
             continue;
         }
-        if let Some(error) = &node.why {
+        if let Some(error) = &node.error {
             lines.push(StyledLine::warning(format!(
                 "{}: {error}",
-                snapshot.short_name(&node.node)
+                snapshot.short_name(&node.name)
             )));
         }
     }
@@ -300,7 +305,7 @@ fn format_optional<T>(value: Option<T>, format: impl FnOnce(T) -> String) -> Str
     value.map_or_else(|| NO_VALUE.to_owned(), format)
 }
 
-fn format_usage(usage: &Use) -> String {
+fn format_usage(usage: &ComponentUsage) -> String {
     let cores = format_optional(usage.cores, |cores| format!("{cores:.2}"));
     let memory = if usage.working_set > 0 {
         usage.working_set
@@ -333,16 +338,16 @@ mod tests {
     use serde_json::Value;
 
     use super::*;
-    use crate::report::terminal::cluster_snapshot::Slot;
+    use crate::report::terminal::cluster_snapshot::SlotSnapshot;
 
-    fn member(id: &str, name: &str, learner: bool, index: u64) -> Member {
-        Member {
+    fn member(id: &str, name: &str, learner: bool, index: u64) -> MemberSnapshot {
+        MemberSnapshot {
             id: id.into(),
             name: name.into(),
             learner,
             started: !name.is_empty(),
-            leads: id == "a1",
-            answers: true,
+            is_leader: id == "a1",
+            is_answering: true,
             index: Some(index),
             lag: Some(1_000 - index),
             in_sync: Some(f64::from(u32::try_from(index).expect("small")) / 10.0),
@@ -355,22 +360,22 @@ mod tests {
         format!("demo-control-plane-{number}")
     }
 
-    fn usage(cores: Option<f64>, mib: u64) -> Use {
-        Use {
+    fn usage(cores: Option<f64>, mib: u64) -> ComponentUsage {
+        ComponentUsage {
             cores,
             rss: mib << 19,
             working_set: mib << 20,
         }
     }
 
-    fn node(number: usize, member: Option<Member>) -> Row {
-        Row {
-            node: node_name(number),
+    fn node(number: usize, member: Option<MemberSnapshot>) -> NodeSnapshot {
+        NodeSnapshot {
+            name: node_name(number),
             role: "control-plane".into(),
             state: "running".into(),
-            why: None,
+            error: None,
             member,
-            used: [
+            usage: [
                 ("etcd".into(), usage(Some(0.031), 60)),
                 ("kube-apiserver".into(), usage(Some(0.12), 400)),
                 ("kubelet".into(), usage(None, 50)),
@@ -380,27 +385,27 @@ mod tests {
         }
     }
 
-    fn nodes_in_every_state() -> Vec<Row> {
-        let silent_member = Member {
-            answers: false,
+    fn nodes_in_every_state() -> Vec<NodeSnapshot> {
+        let silent_member = MemberSnapshot {
+            is_answering: false,
             index: None,
             lag: None,
             in_sync: None,
             db_size: None,
             ..member("a3", &node_name(3), false, 0)
         };
-        let etcd_down = Row {
-            why: Some("127.0.0.1:2379: Connection refused".into()),
+        let etcd_down = NodeSnapshot {
+            error: Some("127.0.0.1:2379: Connection refused".into()),
             ..node(3, Some(silent_member))
         };
-        let agent_lost = Row {
+        let agent_lost = NodeSnapshot {
             state: "not answering".into(),
-            why: Some("lost the agent in demo-control-plane-5".into()),
-            used: [].into(),
+            error: Some("lost the agent in demo-control-plane-5".into()),
+            usage: [].into(),
             ..node(5, None)
         };
-        let worker = Row {
-            node: "demo-worker-1".into(),
+        let worker = NodeSnapshot {
+            name: "demo-worker-1".into(),
             role: "worker".into(),
             ..node(1, None)
         };
@@ -415,28 +420,28 @@ mod tests {
         ]
     }
 
-    fn example_snapshot() -> Board {
-        Board {
-            at: "2026-12-01T15:03:21Z".parse().expect("a time"),
+    fn example_snapshot() -> ClusterSnapshot {
+        ClusterSnapshot {
+            time: "2026-12-01T15:03:21Z".parse().expect("a time"),
             cluster: "demo".into(),
             kubernetes: "v1.36.3".into(),
             voters: 3,
             learners: 1,
             leader: Some(node_name(1)),
             term: Some(2),
-            slot: Some(Slot {
+            learner_slot: Some(SlotSnapshot {
                 holder: node_name(4),
                 started: true,
-                seen_ms: 12_300,
+                observed_ms: 12_300,
             }),
             alarms: vec![],
-            clusters: vec!["c1".into()],
+            cluster_ids: vec!["c1".into()],
             nodes: nodes_in_every_state(),
-            strangers: vec![],
+            members_without_node: vec![],
         }
     }
 
-    fn table_text(snapshot: &Board, columns: usize, rows: usize) -> String {
+    fn table_text(snapshot: &ClusterSnapshot, columns: usize, rows: usize) -> String {
         let lines = render_table(snapshot, TerminalSize { columns, rows });
         assert!(
             lines
@@ -459,17 +464,17 @@ mod tests {
 
     #[test]
     fn problems_are_shown_and_hostile_names_command_nothing() {
-        let hostile_member = Member {
+        let hostile_member = MemberSnapshot {
             started: false,
-            answers: false,
+            is_answering: false,
             ..member("dead", "\x1b[2J", true, 0)
         };
-        let mut snapshot = Board {
+        let mut snapshot = ClusterSnapshot {
             alarms: vec!["memberID:1 alarm:NOSPACE".into()],
-            clusters: vec!["c1".into(), "c2".into()],
+            cluster_ids: vec!["c1".into(), "c2".into()],
             leader: None,
-            slot: None,
-            strangers: vec![hostile_member],
+            learner_slot: None,
+            members_without_node: vec![hostile_member],
             ..example_snapshot()
         };
         insta::assert_snapshot!("board_problems", table_text(&snapshot, 100, 40));
@@ -503,19 +508,19 @@ mod tests {
         );
     }
 
-    fn is_change(edit: fn(&mut Board)) -> bool {
+    fn is_change(edit: fn(&mut ClusterSnapshot)) -> bool {
         let mut edited = example_snapshot();
         edit(&mut edited);
         !edited.has_same_status(&example_snapshot())
     }
 
-    fn member_mut(snapshot: &mut Board, index: usize) -> &mut Member {
+    fn member_mut(snapshot: &mut ClusterSnapshot, index: usize) -> &mut MemberSnapshot {
         snapshot.nodes[index].member.as_mut().expect("a member")
     }
 
     #[test]
     fn indexes_and_usage_are_no_change_and_all_else_is() {
-        assert!(!is_change(|snapshot| snapshot.nodes[1].used.clear()));
+        assert!(!is_change(|snapshot| snapshot.nodes[1].usage.clear()));
         assert!(!is_change(
             |snapshot| member_mut(snapshot, 1).index = Some(7)
         ));
@@ -551,7 +556,7 @@ mod tests {
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference/watch.md");
         let page = std::fs::read_to_string(path).expect("there");
         let mut snapshot = example_snapshot();
-        snapshot.strangers = vec![member("dead", "", true, 0)];
+        snapshot.members_without_node = vec![member("dead", "", true, 0)];
 
         let mut keys = Vec::new();
         collect_keys(&serde_json::to_value(&snapshot).expect("JSON"), &mut keys);

@@ -9,11 +9,11 @@ use serde::Deserialize;
 
 use crate::cluster::Cluster;
 use crate::cluster::node::Node;
-use crate::event::Work;
+use crate::event::Operation;
 use crate::kubeadm::Kubeadm;
 use crate::step::{Result, StepError};
 use crate::sys::clock::Stamp;
-use crate::sys::wait::{FOREVER, Patience};
+use crate::sys::wait::{FOREVER, WaitOptions};
 
 /// For a command that is not kubeadm.
 const COMMAND_TIMEOUT: Duration = Duration::from_mins(2);
@@ -59,19 +59,19 @@ pub(super) async fn bootstrap(
     }
 
     // If a command fails, the API server is not waited for.
-    let admission_stop = kubeadm.stop.part();
+    let admission_stop = kubeadm.stop.child();
     let commands = async {
         let result = run_commands(node, &kubeadm, &config.runcmd).await;
         result.inspect_err(|_| admission_stop.soft.cancel())
     };
-    let patience = Patience {
+    let patience = WaitOptions {
         limit: FOREVER,
-        every: API_SERVER_POLL_INTERVAL,
+        interval: API_SERVER_POLL_INTERVAL,
         stop: admission_stop.soft.clone(),
     };
 
     let (commands_result, admission_result) =
-        tokio::join!(commands, cluster.admit(node, &patience));
+        tokio::join!(commands, cluster.add_backend_when_ready(node, &patience));
     commands_result?;
     Ok(admission_result?)
 }
@@ -95,7 +95,7 @@ async fn write_file(node: &Node, file: &CloudConfigFile) -> Result<()> {
 
     let mode = file.permissions.as_deref().unwrap_or("0644");
     let contents = STANDARD.encode(&file.content);
-    node.script(WRITE_FILE, &[&file.path, mode, &contents], COMMAND_TIMEOUT)
+    node.run_script(WRITE_FILE, &[&file.path, mode, &contents], COMMAND_TIMEOUT)
         .await?;
     Ok(())
 }
@@ -104,14 +104,19 @@ async fn write_file(node: &Node, file: &CloudConfigFile) -> Result<()> {
 async fn run_commands(node: &Node, kubeadm: &Kubeadm, commands: &[String]) -> Result<()> {
     for command in commands {
         let Some(call) = KubeadmCall::parse(command) else {
-            node.script(command, &[], COMMAND_TIMEOUT).await?;
+            node.run_script(command, &[], COMMAND_TIMEOUT).await?;
             continue;
         };
 
         let began = Stamp::now();
-        kubeadm.plain(node, call.subcommand, &call.args).await?;
-        kubeadm.events.worked(call.work, &node.name, began);
-        node.script(call.on_success, &[], COMMAND_TIMEOUT).await?;
+        kubeadm
+            .run_without_config(node, call.subcommand, &call.args)
+            .await?;
+        kubeadm
+            .events
+            .publish_operation(call.work, &node.name, began);
+        node.run_script(call.on_success, &[], COMMAND_TIMEOUT)
+            .await?;
     }
     Ok(())
 }
@@ -119,14 +124,14 @@ async fn run_commands(node: &Node, kubeadm: &Kubeadm, commands: &[String]) -> Re
 /// A line of the form `kubeadm SUBCOMMAND ARGS && ON_SUCCESS`.
 struct KubeadmCall<'a> {
     subcommand: &'static str,
-    work: Work,
+    work: Operation,
     args: Vec<&'a str>,
     on_success: &'a str,
 }
 
 impl<'a> KubeadmCall<'a> {
     fn parse(command: &'a str) -> Option<Self> {
-        for (subcommand, work) in [("init", Work::Init), ("join", Work::Join)] {
+        for (subcommand, work) in [("init", Operation::Init), ("join", Operation::Join)] {
             if let Some(rest) = command.strip_prefix(&format!("kubeadm {subcommand} ")) {
                 let (args, on_success) = rest.split_once("&&").unwrap_or((rest, "true"));
                 return Some(Self {

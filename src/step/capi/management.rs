@@ -11,20 +11,20 @@ use serde_json::{Value, json};
 use thiserror::Error;
 
 use super::objects::{CONTROL_PLANE_API, CORE_API, INFRASTRUCTURE_API, copy_machine};
-use crate::cluster::node::{Node, NodeError, Overrides, path};
-use crate::cluster::{Cluster, Creation, Images, Settings};
+use crate::cluster::node::{FileOverrides, Node, NodeError, path};
+use crate::cluster::{Cluster, ClusterImages, CreateOptions, KubeadmSettings};
 use crate::image::{CLUSTER_API_HOME, CLUSTER_API_MANAGERS};
 use crate::kubeadm::Kubeadm;
-use crate::kubeadm::config::{self, Shared};
+use crate::kubeadm::config::{self, ClusterSettings};
 use crate::kubeadm::overrides::KubeadmOverrides;
-use crate::kubeadm::version_rules::Policy;
+use crate::kubeadm::version_rules::VersionRules;
 use crate::state::Bus;
 use crate::step::kubeadm_context::config_error;
-use crate::step::{Result, StepError, World};
-use crate::sys::clock::{Stamp, human};
+use crate::step::{CaseContext, Result, StepError};
+use crate::sys::clock::{Stamp, human_duration};
 use crate::sys::file::write_atomic;
 use crate::sys::stop::Stop;
-use crate::sys::wait::patience;
+use crate::sys::wait::patience_factor;
 
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
 const MANAGERS_READY_TIMEOUT: Duration = Duration::from_mins(3);
@@ -90,7 +90,7 @@ pub(super) struct ManagementCluster {
 impl ManagementCluster {
     /// A run has only one, which the first call creates.
     pub(super) async fn get_or_create(
-        context: &mut World,
+        context: &mut CaseContext,
         version: &str,
         stop: &Stop,
     ) -> Result<Self> {
@@ -112,7 +112,7 @@ impl ManagementCluster {
             .map(|file| file.with_file_name("management.kubeconfig"));
         let management = Self::create(context, images, kubeconfig.as_deref(), stop).await?;
 
-        let elapsed = human(Stamp::now().since(began));
+        let elapsed = human_duration(Stamp::now().since(began));
         context.events.note(format!(
             "Cluster API {version} is ready after {elapsed}, in {}",
             management.node().name
@@ -120,7 +120,7 @@ impl ManagementCluster {
         if let Some(file) = &kubeconfig {
             management
                 .cluster
-                .keep_kubeconfig(&context.run, file)
+                .write_kubeconfig(&context.run_id, file)
                 .await?;
             context.events.note(format!(
                 "its objects: kubectl --kubeconfig {} get cluster-api",
@@ -134,21 +134,21 @@ impl ManagementCluster {
 
     /// Creates the node, and starts Kubernetes and the managers in it.
     async fn create(
-        context: &World,
-        images: &Images,
+        context: &CaseContext,
+        images: &ClusterImages,
         kubeconfig: Option<&Path>,
         stop: &Stop,
     ) -> Result<Self> {
         // not a part of the cluster that is tested, so nothing is reported about it
         let discarded_events = Bus::new();
-        let options = Creation {
+        let options = CreateOptions {
             images,
-            overrides: &Overrides::default(),
+            overrides: &FileOverrides::default(),
             kubeconfig,
             events: &discarded_events,
             ..context.create_options(&context.topology, stop)
         };
-        let cluster = context.cluster()?.neighbour(&options, ROLE).await?;
+        let cluster = context.cluster()?.create_neighbour(&options, ROLE).await?;
         let management = Self {
             cluster: Arc::new(cluster),
         };
@@ -157,7 +157,7 @@ impl ManagementCluster {
         let start_script = format!("{CLUSTER_API_HOME}/start");
         management
             .node()
-            .run_quietly(&["bash", &start_script], MANAGERS_READY_TIMEOUT)
+            .run(&["bash", &start_script], MANAGERS_READY_TIMEOUT)
             .await?;
         Ok(management)
     }
@@ -166,41 +166,44 @@ impl ManagementCluster {
         let cluster = &self.cluster;
         let node = self.node();
 
-        let settings = Shared {
+        let settings = ClusterSettings {
             kubernetes: cluster.kubernetes.clone(),
             etcd_tag: cluster.etcd_tag.clone(),
-            settings: Settings::default(),
+            settings: KubeadmSettings::default(),
             name: cluster.name.clone(),
             endpoint: cluster.endpoint.clone(),
             secrets: cluster.secrets.clone(),
             external_etcd: None,
-            patience: patience(),
+            patience: patience_factor(),
             kubeadm_overrides: KubeadmOverrides::default(),
         };
-        let config = Policy::of(&cluster.kubernetes)
-            .and_then(|rules| config::init(&settings, &rules, &node.name, node.address))
+        let config = VersionRules::for_version(&cluster.kubernetes)
+            .and_then(|rules| config::init_documents(&settings, &rules, &node.name, node.address))
             .map_err(|reason| config_error(&node.name, reason))?;
 
         let kubeadm = Kubeadm {
             events,
-            redact: cluster.redactor(),
+            redactor: cluster.redactor(),
             stop: stop.clone(),
-            level: 1,
+            log_level: 1,
         };
         kubeadm
-            .run(node, "init", &config, &["--skip-phases=addon"])
+            .run_with_config(node, "init", &config, &["--skip-phases=addon"])
             .await?;
         Ok(())
     }
 
     fn node(&self) -> &Arc<Node> {
-        self.cluster.first()
+        self.cluster.first_node()
     }
 
     /// Runs kubectl as the administrator; returns its output.
     pub(super) async fn kubectl(&self, args: &[&str]) -> Result<String> {
         let argv = [&["kubectl", "--kubeconfig", path::ADMIN_CONF], args].concat();
-        Ok(self.node().said(&argv, "", COMMAND_TIMEOUT).await?)
+        Ok(self
+            .node()
+            .run_with_error_prefix(&argv, "", COMMAND_TIMEOUT)
+            .await?)
     }
 
     /// Reads a Machine's cloud-config from the Secret with this name.
@@ -226,7 +229,7 @@ impl ManagementCluster {
     pub(super) async fn apply(&self, objects: &Value) -> Result<()> {
         let json = objects.to_string();
         self.node()
-            .script(APPLY, &[&json, path::ADMIN_CONF], COMMAND_TIMEOUT)
+            .run_script(APPLY, &[&json, path::ADMIN_CONF], COMMAND_TIMEOUT)
             .await?;
         Ok(())
     }
@@ -274,7 +277,7 @@ impl ManagementCluster {
         args.extend(CLUSTER_API_MANAGERS.map(|(name, _)| name));
 
         self.node()
-            .script(CHECK_MANAGERS, &args, COMMAND_TIMEOUT)
+            .run_script(CHECK_MANAGERS, &args, COMMAND_TIMEOUT)
             .await?;
         Ok(())
     }
@@ -282,7 +285,7 @@ impl ManagementCluster {
     pub(super) async fn list(&self, kind: ObjectKind) -> Result<Vec<Value>, ListError> {
         let reply = self
             .cluster
-            .ask_api(&kind.api_path())
+            .get_from_api(&kind.api_path())
             .await
             .map_err(|reason| ListError::NoAnswer { reason })?;
         let list: Value = serde_json::from_str(&reply)?;
@@ -297,8 +300,8 @@ impl ManagementCluster {
     }
 
     /// Saves the managers' logs in the artifacts.
-    pub(super) async fn save_logs(&self, context: &World) {
-        let Some(artifacts) = context.artifacts() else {
+    pub(super) async fn save_logs(&self, context: &CaseContext) {
+        let Some(artifacts) = context.artifacts_dir() else {
             return;
         };
 
@@ -315,7 +318,7 @@ impl ManagementCluster {
     async fn save_log(&self, manager: &str, dir: &Path) -> Result<(), SaveLogError> {
         let log = self
             .node()
-            .read(&format!("{CLUSTER_API_HOME}/log/{manager}.log"))
+            .read_file(&format!("{CLUSTER_API_HOME}/log/{manager}.log"))
             .await?;
         let redacted = self
             .cluster

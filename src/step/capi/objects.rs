@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::{Map, Value, json};
 
 use crate::cluster::{Cluster, PodSubnet};
-use crate::step::{Result, StepError, World, init_documents};
+use crate::step::{CaseContext, Result, StepError, kubeadm_init_config};
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
 
@@ -28,12 +28,12 @@ pub(super) struct ControlPlaneSettings {
 
 /// All objects of the cluster, as a `List`. kubeadm is configured as in joinder's other clusters.
 pub(super) fn cluster_objects(
-    context: &World,
+    context: &CaseContext,
     cluster: &Cluster,
     settings: &ControlPlaneSettings,
     stop: &Stop,
 ) -> Result<Value> {
-    let documents = init_documents(context, cluster, cluster.first(), stop)?;
+    let documents = kubeadm_init_config(context, cluster, cluster.first_node(), stop)?;
     let control_plane = control_plane_spec(cluster, settings, &kubeadm_config_spec(&documents)?);
 
     let name = &cluster.name;

@@ -15,7 +15,7 @@ use crate::cluster::node::{Node, Role};
 use crate::kubeadm::Kubeadm;
 use crate::step::init::finish_init;
 use crate::step::scale::{add_nodes, delete_container};
-use crate::step::{Result, StepError, World};
+use crate::step::{CaseContext, Result, StepError};
 use crate::sys::stop::Stop;
 
 /// What a `providerID` begins with; the node's name follows.
@@ -26,7 +26,7 @@ const FINALIZER: &str = "infrastructure.cluster.x-k8s.io/joindermachine";
 
 /// Makes and removes nodes as Cluster API's objects ask for it.
 pub(super) struct Provider<'a> {
-    context: &'a mut World,
+    context: &'a mut CaseContext,
     management: &'a ManagementCluster,
     provisioning_delay: Duration,
     stop: &'a Stop,
@@ -122,7 +122,7 @@ impl Objects {
 
 impl<'a> Provider<'a> {
     pub(super) fn new(
-        context: &'a mut World,
+        context: &'a mut CaseContext,
         management: &'a ManagementCluster,
         provisioning_delay: Duration,
         stop: &'a Stop,
@@ -224,7 +224,7 @@ impl<'a> Provider<'a> {
         // Kubernetes notices only after 40 s that a node is gone
         if let Some(cluster) = &self.context.cluster {
             for node in &cluster.nodes {
-                if let Some(state) = node.trouble().await? {
+                if let Some(state) = node.container_problem().await? {
                     let reason = format!("{} {state}, and its Machine exists", node.name);
                     return Ok(Progress::Pending { reason });
                 }
@@ -307,9 +307,9 @@ impl<'a> Provider<'a> {
 
         let kubeadm = Kubeadm {
             events: events.clone(),
-            redact: cluster.redactor(),
+            redactor: cluster.redactor(),
             stop: self.stop.clone(),
-            level: self.context.kubeadm_overrides.level(),
+            log_level: self.context.kubeadm_overrides.log_level(),
         };
         let machine_name = machine.to_owned();
         let task = self.running_bootstraps.spawn(async move {
@@ -339,8 +339,8 @@ impl<'a> Provider<'a> {
         let topology = &self.context.topology;
         let (grown, new_nodes) = topology
             .resized(
-                topology.count(Role::ControlPlane) + 1,
-                topology.count(Role::Worker),
+                topology.count_nodes(Role::ControlPlane) + 1,
+                topology.count_nodes(Role::Worker),
             )
             .map_err(|error| StepError::Failed(error.to_string()))?;
         let nodes = add_nodes(self.context, grown, &new_nodes, self.stop).await?;
@@ -372,7 +372,7 @@ impl<'a> Provider<'a> {
             && let Some(name) = node_name(joinder_machine)
             && let Some(node) = cluster.nodes.iter().find(|node| node.name == name)
         {
-            cluster.dismiss(node).await?;
+            cluster.remove_backend(node).await?;
             delete_container(self.context, node).await?;
             self.context
                 .events

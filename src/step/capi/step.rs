@@ -17,11 +17,12 @@ use crate::fault::FaultPoints;
 use crate::image::default_versions::CLUSTER_API;
 use crate::step::planned_cluster::Stage;
 use crate::step::{
-    ImageNeed, PlannedCluster, Result, RunStep, StepError, TaskContext, World, create, with_prefix,
+    CaseContext, ImageNeed, PlannedCluster, Result, RunStep, StepError, TaskContext,
+    create_cluster, with_prefix,
 };
 use crate::sys::stop::Stop;
-use crate::sys::wait::{Patience, last_seen};
-use crate::workflow::{Findings, Path, Span};
+use crate::sys::wait::{WaitOptions, sample_until};
+use crate::workflow::{DurationSpec, Findings, KeyPath};
 
 const RECONCILE_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -56,9 +57,9 @@ pub struct Capi {
     /// How many Machines a rollout may create before it deletes others: 0 or 1. Default: 1.
     pub max_surge: Option<u8>,
     /// From now on, replace Machines whose Node has not been Ready for this time. Default: unchanged, at first never.
-    pub remediate_after: Option<Span>,
+    pub remediate_after: Option<DurationSpec>,
     /// Each new machine takes this long to be provisioned.
-    pub delay: Option<Span>,
+    pub delay: Option<DurationSpec>,
     /// Delete the Cluster object, and with it all Machines.
     #[serde(default)]
     pub delete: bool,
@@ -115,9 +116,9 @@ impl RunStep for Capi {
         self.provisioning_delay()
     }
 
-    fn check(&self, path: &Path, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
-        if cluster.topology.is_etcd_alone() {
-            findings.wrong(
+    fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
+        if cluster.topology.is_etcd_only() {
+            findings.report(
                 path,
                 "`capi` needs Kubernetes, but this cluster has only etcd",
             );
@@ -133,8 +134,8 @@ impl RunStep for Capi {
         }
 
         cluster.advance_to(Stage::ManagedByClusterApi);
-        if cluster.topology.count(Role::Worker) > 0 {
-            findings.wrong_with(
+        if cluster.topology.count_nodes(Role::Worker) > 0 {
+            findings.report_with_help(
                 path,
                 "joinder cannot create workers for Cluster API",
                 "remove `workers` from `cluster`",
@@ -143,28 +144,28 @@ impl RunStep for Capi {
         let replicas = self.planned_replicas(cluster);
         self.check_replicas(replicas, path, findings);
         if let Err(error) = self.plan_machines(replicas, cluster) {
-            findings.wrong(&path.key("replicas"), error.to_string());
+            findings.report(&path.key("replicas"), error.to_string());
         }
     }
 
-    async fn run_alone(&self, context: &mut World, task: &TaskContext<'_>) -> Result<()> {
+    async fn run_alone(&self, context: &mut CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let began = Instant::now();
-        let cluster = create(context, task.stop).await?;
-        context.watch(&cluster);
+        let cluster = create_cluster(context, task.stop).await?;
+        context.start_observer(&cluster);
         let management =
             ManagementCluster::get_or_create(context, self.version(), task.stop).await?;
         self.write_objects(context, &cluster, &management, task.stop)
             .await?;
 
         // The task's timeout also stops this step, a moment later. Ending here first allows to report what is pending.
-        let patience = Patience {
+        let patience = WaitOptions {
             limit: task.timeout.saturating_sub(began.elapsed() + WRAP_UP_TIME),
-            every: RECONCILE_INTERVAL,
+            interval: RECONCILE_INTERVAL,
             stop: task.stop.soft.clone(),
         };
         let mut provider =
             Provider::new(context, &management, self.provisioning_delay(), task.stop);
-        let progress = last_seen(
+        let progress = sample_until(
             &patience,
             async || provider.reconcile().await,
             |progress| !matches!(progress, Ok(Progress::Pending { .. })),
@@ -204,9 +205,14 @@ impl Capi {
         self.delay.map_or(Duration::ZERO, |delay| delay.0)
     }
 
-    fn check_settings(&self, path: &Path, cluster: &PlannedCluster, findings: &mut Findings<'_>) {
-        if !cluster.topology.load_balancer {
-            findings.wrong_with(
+    fn check_settings(
+        &self,
+        path: &KeyPath,
+        cluster: &PlannedCluster,
+        findings: &mut Findings<'_>,
+    ) {
+        if !cluster.topology.has_load_balancer {
+            findings.report_with_help(
                 path,
                 "Cluster API needs an address that no control plane owns",
                 "set `loadBalancer: true` in `cluster`",
@@ -215,14 +221,14 @@ impl Capi {
 
         let is_managed = cluster.is_managed_by_cluster_api();
         if cluster.is_initialized() && !is_managed {
-            findings.wrong_with(
+            findings.report_with_help(
                 path,
                 "the cluster is initialized already",
                 "remove `init`: Cluster API does it",
             );
         }
         if self.parallel && (!is_managed || self.replicas.is_none()) {
-            findings.wrong_with(
+            findings.report_with_help(
                 &path.key("parallel"),
                 "joinder can only add Machines to one that Cluster API has created",
                 "let an earlier task with `capi` create the first Machine, and set `replicas` here",
@@ -230,7 +236,7 @@ impl Capi {
         }
 
         if self.max_surge() > 1 {
-            findings.wrong(
+            findings.report(
                 &path.key("maxSurge"),
                 "KubeadmControlPlane only accepts 0 and 1",
             );
@@ -239,7 +245,7 @@ impl Capi {
 
     fn check_version(
         &self,
-        path: &Path,
+        path: &KeyPath,
         cluster: &mut PlannedCluster,
         findings: &mut Findings<'_>,
     ) {
@@ -248,7 +254,7 @@ impl Capi {
             .cluster_api_version
             .get_or_insert_with(|| version.to_owned());
         if self.version.is_some() && version != running {
-            findings.wrong_with(
+            findings.report_with_help(
                 path,
                 format!("the managers of this run are {running}"),
                 "use another version in a run of its own",
@@ -256,7 +262,7 @@ impl Capi {
         }
 
         if version != "dev" && Version::parse(version.trim_start_matches('v')).is_err() {
-            findings.wrong_with(
+            findings.report_with_help(
                 path,
                 format!("{version:?} is not a version of Cluster API"),
                 format!("write it as in {CLUSTER_API}, or `dev` for a build from a folder"),
@@ -264,9 +270,9 @@ impl Capi {
         }
     }
 
-    fn check_delete(&self, path: &Path, cluster: &PlannedCluster, findings: &mut Findings<'_>) {
+    fn check_delete(&self, path: &KeyPath, cluster: &PlannedCluster, findings: &mut Findings<'_>) {
         if !cluster.is_managed_by_cluster_api() {
-            findings.wrong_with(
+            findings.report_with_help(
                 &path.key("delete"),
                 "there is no Cluster object at this point",
                 "remove this task",
@@ -279,7 +285,7 @@ impl Capi {
             ("parallel", self.parallel),
         ] {
             if is_set {
-                findings.wrong(
+                findings.report(
                     &path.key(key),
                     format!("`{key}` cannot be combined with `delete`"),
                 );
@@ -290,24 +296,24 @@ impl Capi {
     fn planned_replicas(&self, cluster: &PlannedCluster) -> u8 {
         match self.replicas {
             Some(replicas) => replicas,
-            None if cluster.joined.is_empty() => cluster.topology.count(Role::ControlPlane),
+            None if cluster.joined.is_empty() => cluster.topology.count_nodes(Role::ControlPlane),
             None => machine_count(cluster),
         }
     }
 
-    fn check_replicas(&self, replicas: u8, path: &Path, findings: &mut Findings<'_>) {
+    fn check_replicas(&self, replicas: u8, path: &KeyPath, findings: &mut Findings<'_>) {
         if replicas.is_multiple_of(2) {
             let message = format!(
                 "KubeadmControlPlane refuses {replicas} replicas: with etcd in the control planes, their number must be odd"
             );
-            findings.wrong_with(
+            findings.report_with_help(
                 &path.key("replicas"),
                 message,
                 "set `replicas` here, or `controlPlanes` in `cluster`",
             );
         }
         if self.max_surge == Some(0) && replicas < 3 {
-            findings.wrong(
+            findings.report(
                 &path.key("maxSurge"),
                 "KubeadmControlPlane only accepts 0 with three or more replicas",
             );
@@ -332,12 +338,12 @@ impl Capi {
         // nodes that no Machine has are used first
         let control_planes = cluster
             .topology
-            .count(Role::ControlPlane)
+            .count_nodes(Role::ControlPlane)
             .max(existing.saturating_add(added));
         (cluster.topology, _) = cluster
             .topology
-            .resized(control_planes, cluster.topology.count(Role::Worker))?;
-        let all_nodes = cluster.topology.numbered();
+            .resized(control_planes, cluster.topology.count_nodes(Role::Worker))?;
+        let all_nodes = cluster.topology.numbered_nodes();
         let free_control_planes = all_nodes
             .difference(&cluster.joined)
             .filter(|(role, _)| *role == Role::ControlPlane);
@@ -364,7 +370,7 @@ impl Capi {
     /// Tells Cluster API what the step asks for.
     async fn write_objects(
         &self,
-        context: &World,
+        context: &CaseContext,
         cluster: &Cluster,
         management: &ManagementCluster,
         stop: &Stop,
@@ -374,7 +380,7 @@ impl Capi {
             None => management
                 .replicas()
                 .await
-                .unwrap_or(context.topology.count(Role::ControlPlane)),
+                .unwrap_or(context.topology.count_nodes(Role::ControlPlane)),
         };
 
         if self.delete {

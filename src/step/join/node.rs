@@ -8,8 +8,8 @@ use tokio_util::sync::CancellationToken;
 
 use crate::cluster::Cluster;
 use crate::cluster::node::{Node, NodeError, Role, path};
-use crate::event::Work;
-use crate::kubeadm::discovery::{Discovery, Known};
+use crate::event::Operation;
+use crate::kubeadm::discovery::{Discovery, DiscoveryInput};
 use crate::kubeadm::overrides::DiscoveryMode;
 use crate::kubeadm::{config, phases};
 use crate::step::kubeadm_context::config_error;
@@ -39,22 +39,25 @@ impl Joiner {
         });
 
         // the first one may have been replaced, and joins itself
-        let source = cluster.serving().await.unwrap_or(cluster.first());
-        let ca = read_file(source, path::CA, overrides.allow_no_ca).await?;
-        let admin_conf = if mode.wants_admin() {
+        let source = cluster
+            .first_ready_control_plane()
+            .await
+            .unwrap_or(cluster.first_node());
+        let ca = read_file(source, path::CLUSTER_CA, overrides.allow_no_ca).await?;
+        let admin_conf = if mode.needs_admin_kubeconfig() {
             read_file(source, path::ADMIN_CONF, overrides.allow_no_ca).await?
         } else {
             Bytes::new()
         };
 
-        let input = Known {
+        let input = DiscoveryInput {
             endpoint: &cluster.endpoint,
             token: &kubeadm.settings.secrets.token,
             ca: &ca,
-            admin: &String::from_utf8_lossy(&admin_conf),
+            admin_kubeconfig: &String::from_utf8_lossy(&admin_conf),
         };
         let discovery =
-            Discovery::of(mode, &input).map_err(|reason| config_error(&source.name, reason))?;
+            Discovery::new(mode, &input).map_err(|reason| config_error(&source.name, reason))?;
         Ok(Self {
             cluster,
             kubeadm,
@@ -83,8 +86,8 @@ impl Joiner {
         let settings = &self.kubeadm.settings;
         let is_control_plane = node.role == Role::ControlPlane;
         let has_stacked_etcd = settings.external_etcd.is_none();
-        let commands = phases::join(
-            settings.kubeadm_overrides.phases,
+        let commands = phases::join_commands(
+            settings.kubeadm_overrides.run_phases_separately,
             is_control_plane,
             self.kubeadm.version_rules(node),
             has_stacked_etcd,
@@ -100,7 +103,7 @@ impl Joiner {
     pub(super) fn check_supports_stages(&self, node: &Node) -> Result<()> {
         let rules = self.kubeadm.version_rules(node);
         rules
-            .stages()
+            .check_can_join_in_stages()
             .map_err(|reason| StepError::failed("order staged", reason))
     }
 
@@ -112,14 +115,17 @@ impl Joiner {
         config: &str,
         args: &[&str],
     ) -> Result<()> {
-        self.kubeadm.runner.run(node, command, config, args).await?;
+        self.kubeadm
+            .runner
+            .run_with_config(node, command, config, args)
+            .await?;
         Ok(())
     }
 
     /// Writes the files that the node needs to find the cluster; returns kubeadm's configuration.
     pub(in crate::step) async fn prepare_node(&self, node: &Node) -> Result<String> {
         let is_control_plane = node.role == Role::ControlPlane;
-        let config = config::join(
+        let config = config::join_document(
             &self.kubeadm.settings,
             self.kubeadm.version_rules(node),
             &node.name,
@@ -130,7 +136,7 @@ impl Joiner {
         .map_err(|reason| config_error(&node.name, reason))?;
 
         for (path, contents) in &self.discovery.files {
-            node.write(path, 0o600, contents).await?;
+            node.write_file(path, 0o600, contents).await?;
         }
         Ok(config)
     }
@@ -138,14 +144,17 @@ impl Joiner {
     /// Publishes the successful join, adds a control plane to the load balancer, and inspects it.
     pub(super) async fn finish_join(&self, node: &Node, began: Stamp) -> Result<()> {
         let kubeadm = &self.kubeadm;
-        kubeadm.runner.events.worked(Work::Join, &node.name, began);
+        kubeadm
+            .runner
+            .events
+            .publish_operation(Operation::Join, &node.name, began);
 
         if node.role == Role::ControlPlane {
             self.cluster
-                .admit(node, &kubeadm.api_server_wait_options())
+                .add_backend_when_ready(node, &kubeadm.api_server_wait_options())
                 .await?;
             kubeadm
-                .inspect_control_plane(&self.cluster, node, Work::Join, began)
+                .inspect_control_plane(&self.cluster, node, Operation::Join, began)
                 .await;
         }
         kubeadm.wait_for_pod_cidr(node).await;
@@ -156,8 +165,8 @@ impl Joiner {
 /// If `may_be_missing`, a missing file counts as empty.
 async fn read_file(node: &Node, path: &str, may_be_missing: bool) -> Result<Bytes, NodeError> {
     if may_be_missing {
-        Ok(node.read_if_there(path).await?.unwrap_or_default())
+        Ok(node.read_file_if_exists(path).await?.unwrap_or_default())
     } else {
-        node.read(path).await
+        node.read_file(path).await
     }
 }

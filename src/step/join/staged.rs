@@ -13,7 +13,7 @@ use crate::cluster::observe::Observer;
 use crate::kubeadm::version_rules::{SKIPPED_AFTER_ETCD, SKIPPED_BEFORE_ETCD};
 use crate::step::{Result, StepError};
 use crate::sys::clock::Stamp;
-use crate::sys::wait::{FOREVER, Patience, last_seen};
+use crate::sys::wait::{FOREVER, WaitOptions, sample_until};
 
 /// etcd is sampled at the same rate while there is a learner.
 const PROMOTION_POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -96,14 +96,14 @@ async fn wait_for_promotion(observer: Option<&Observer>, node: &str, since: Stam
         return std::future::pending().await;
     };
 
-    let patience = Patience {
+    let patience = WaitOptions {
         limit: FOREVER,
-        every: PROMOTION_POLL_INTERVAL,
+        interval: PROMOTION_POLL_INTERVAL,
         stop: CancellationToken::new(),
     };
-    last_seen(
+    sample_until(
         &patience,
-        async || observer.promoted(node, since),
+        async || observer.was_promoted_since(node, since),
         |is_promoted| *is_promoted,
     )
     .await;

@@ -9,19 +9,22 @@ use serde::Deserialize;
 use super::parallel::{self, Jitter};
 use super::{Joiner, serial, staged};
 use crate::cluster::node::Node;
-use crate::cluster::{Cluster, Empty, FIRST, Topology, look_up, select, short};
-use crate::event::Work;
+use crate::cluster::{
+    Cluster, EmptySelection, FIRST_CONTROL_PLANE, Topology, check_selector, select_nodes,
+    selector_name,
+};
+use crate::event::Operation;
 use crate::fault::EtcdMethod::{MemberAdd, MemberList, MemberPromote, Status};
 use crate::fault::FaultPoints;
 use crate::step::{
-    KubeadmContext, PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext, World,
-    with_prefix,
+    CaseContext, KubeadmContext, PlannedCluster, Prerequisite, Result, RunStep, StepError,
+    TaskContext, with_prefix,
 };
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
+use crate::sys::string_enum;
 use crate::sys::wait::pause;
-use crate::sys::words;
-use crate::workflow::{Findings, Path, Selector, Span};
+use crate::workflow::{DurationSpec, Findings, KeyPath, Selector};
 
 /// Runs `kubeadm join` on nodes that have not joined yet.
 ///
@@ -42,7 +45,7 @@ pub struct Join {
     /// With `parallel`: how many join at the same time. Default: all.
     pub in_flight: Option<usize>,
     /// With `parallel`: each node starts after a random time up to this. Default: none.
-    pub jitter: Option<Span>,
+    pub jitter: Option<DurationSpec>,
     /// The seed of `jitter`. Default: that of the round, see `joinder run --seed`.
     pub seed: Option<u64>,
     /// Let the nodes arrive late, as machines do in a cloud or a rack. Default: no delay.
@@ -60,13 +63,13 @@ pub struct Join {
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Provision {
     /// The time from the request for a machine until it can run `kubeadm join`.
-    pub delay: Span,
+    pub delay: DurationSpec,
     /// Request all machines when the step begins. Otherwise each is requested when it is its turn to join, as Cluster API does it.
     #[serde(default)]
     pub up_front: bool,
 }
 
-words! {
+string_enum! {
     /// The order in which nodes join.
     #[derive(Default)]
     Order {
@@ -109,8 +112,12 @@ impl RunStep for Join {
     }
 
     fn min_duration(&self, cluster: &PlannedCluster) -> Duration {
-        let selected = cluster.topology.selected(&self.selector());
-        let node_count = selected.nodes.iter().filter(|node| **node != FIRST).count();
+        let selected = cluster.topology.select(&self.selector());
+        let node_count = selected
+            .nodes
+            .iter()
+            .filter(|node| **node != FIRST_CONTROL_PLANE)
+            .count();
         let in_flight = match self.order {
             Order::Serial => 1,
             Order::Parallel | Order::Staged => self.in_flight.unwrap_or(node_count).max(1),
@@ -122,13 +129,13 @@ impl RunStep for Join {
     }
 
     fn fault_points(&self, topology: &Topology) -> Option<FaultPoints> {
-        let mut selected = topology.selected(&self.selector());
-        selected.nodes.remove(&FIRST);
+        let mut selected = topology.select(&self.selector());
+        selected.nodes.remove(&FIRST_CONTROL_PLANE);
 
         Some(FaultPoints {
             calls: &[MemberAdd, MemberList, MemberPromote, Status],
             phases: true,
-            kubeadm_on: if selected.unknown {
+            kubeadm_on: if selected.depends_on_etcd {
                 None
             } else {
                 Some(selected.nodes)
@@ -136,7 +143,7 @@ impl RunStep for Join {
         })
     }
 
-    fn check(&self, path: &Path, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
+    fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
         self.check_nodes(&path.key("nodes"), cluster, findings);
 
         if self.order != Order::Parallel {
@@ -146,16 +153,16 @@ impl RunStep for Join {
                 ("seed", self.seed.is_some()),
             ] {
                 if is_set {
-                    findings.wrong(&path.key(key), format!("`{key}` needs `order: parallel`"));
+                    findings.report(&path.key(key), format!("`{key}` needs `order: parallel`"));
                 }
             }
         }
     }
 
-    async fn run(&self, context: &World, task: &TaskContext<'_>) -> Result<()> {
+    async fn run(&self, context: &CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let cluster = context.cluster()?;
-        let first = cluster.first();
-        let mut nodes = select(&cluster, &self.selector(), self.allow_empty).await?;
+        let first = cluster.first_node();
+        let mut nodes = select_nodes(&cluster, &self.selector(), self.allow_empty).await?;
         nodes.retain(|node| node.index != first.index);
 
         if nodes.is_empty() && !self.allow_empty {
@@ -204,28 +211,33 @@ impl Join {
     }
 
     /// Reports selected nodes that cannot join, and records that the others do.
-    fn check_nodes(&self, path: &Path, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
+    fn check_nodes(
+        &self,
+        path: &KeyPath,
+        cluster: &mut PlannedCluster,
+        findings: &mut Findings<'_>,
+    ) {
         let mut selected = match &self.nodes {
-            Some(selector) => look_up(
+            Some(selector) => check_selector(
                 selector,
                 &cluster.topology,
-                Empty::Allowed(self.allow_empty),
+                EmptySelection::AllowedIf(self.allow_empty),
                 path,
                 findings,
             ),
-            None => cluster.topology.selected(&Selector::all()),
+            None => cluster.topology.select(&Selector::all()),
         };
-        if selected.unknown {
-            findings.wrong(
+        if selected.depends_on_etcd {
+            findings.report(
                 path,
                 "leader, followers and learner are members of etcd already and cannot join",
             );
         }
 
-        let selects_first = selected.nodes.remove(&FIRST);
+        let selects_first = selected.nodes.remove(&FIRST_CONTROL_PLANE);
         if selects_first && selected.nodes.is_empty() && !self.allow_empty {
             let help = "select others, or raise `controlPlanes` or `workers` of the cluster";
-            findings.wrong_with(
+            findings.report_with_help(
                 path,
                 "there is no node that could join: cp1 is created by `init`",
                 help,
@@ -236,12 +248,12 @@ impl Join {
             .nodes
             .intersection(&cluster.joined)
             .copied()
-            .map(short)
+            .map(selector_name)
             .collect();
         if !already_joined.is_empty() {
             let message = format!("{} joined in an earlier task", already_joined.join(", "));
             let help = "select nodes that have not joined, or `reset` these before";
-            findings.wrong_with(path, message, help);
+            findings.report_with_help(path, message, help);
         }
 
         cluster.record_joins(&selected.nodes);
@@ -250,7 +262,7 @@ impl Join {
     /// Joins exactly these nodes, whatever the step selects.
     pub(in crate::step) async fn join_nodes(
         &self,
-        context: &World,
+        context: &CaseContext,
         cluster: &Arc<Cluster>,
         nodes: &[Arc<Node>],
         stop: &Stop,
@@ -274,7 +286,9 @@ impl Join {
             }
             Order::Staged => staged::join_nodes(&joiner, nodes, context.observer.as_ref()).await?,
         };
-        context.events.worked(Work::Joins, &cluster.name, began);
+        context
+            .events
+            .publish_operation(Operation::Joins, &cluster.name, began);
 
         if failures.is_empty() {
             Ok(())
@@ -287,7 +301,7 @@ impl Join {
     }
 
     /// Also publishes the seed, so that the run can be repeated.
-    fn seed_jitter(&self, context: &World) -> Option<Jitter> {
+    fn seed_jitter(&self, context: &CaseContext) -> Option<Jitter> {
         let max = self.jitter?;
         let seed = self.seed.unwrap_or(context.seed);
 

@@ -5,14 +5,14 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::request::{ChangeRequest, choose_node_to_ask, members};
+use super::request::{ChangeRequest, choose_node_to_ask, list_members};
 use crate::agent::MemberChange;
-use crate::cluster::{only, peer_url};
+use crate::cluster::{peer_url, select_one_node};
 use crate::event::Member;
-use crate::step::{Result, World, with_prefix};
+use crate::step::{CaseContext, Result, with_prefix};
 use crate::sys::stop::Stop;
-use crate::sys::words;
-use crate::workflow::{Selector, Span};
+use crate::sys::string_enum;
+use crate::workflow::{DurationSpec, Selector};
 
 /// A node that is added to the member list.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
@@ -26,10 +26,10 @@ pub struct AddMember {
     /// The node whose member receives the request. Default: the first voter that answers.
     pub via: Option<Selector>,
     /// How long to retry if etcd refuses for a temporary reason, such as a learner that is not in sync. Default: no retries.
-    pub within: Option<Span>,
+    pub within: Option<DurationSpec>,
 }
 
-words! {
+string_enum! {
     /// Learner or voter.
     #[derive(Default)]
     MemberKind {
@@ -48,15 +48,15 @@ impl AddMember {
     }
 
     /// Adds the node, and keeps the returned member list, because its etcd needs that to start.
-    pub(super) async fn run(&self, context: &World, stop: &Stop) -> Result<()> {
+    pub(super) async fn run(&self, context: &CaseContext, stop: &Stop) -> Result<()> {
         let cluster = context.cluster()?;
-        let node = only(&cluster, &self.node).await?;
+        let node = select_one_node(&cluster, &self.node).await?;
         let via = choose_node_to_ask(&cluster, self.via.as_ref(), None).await?;
 
-        let members_before = match members(&via).await {
+        let members_before = match list_members(&via).await {
             Ok(members) => Some(members),
             // one more attempt: without the list, a lost answer cannot be told from a refusal
-            Err(_) => members(&via).await.ok(),
+            Err(_) => list_members(&via).await.ok(),
         };
 
         let url = peer_url(node.address);
@@ -74,7 +74,7 @@ impl AddMember {
         let members_after = request.send(stop).await?;
 
         let initial_cluster = initial_cluster(&members_after, &node.name, &url);
-        cluster.begin_member(&node.name, initial_cluster, false);
+        cluster.begin_membership(&node.name, initial_cluster, false);
         context.events.note(format!("added {addition}"));
         Ok(())
     }
@@ -86,7 +86,7 @@ fn initial_cluster(members: &[Member], new_name: &str, new_url: &str) -> Vec<Str
     for member in members {
         let name = if member.peer_urls.iter().any(|url| url == new_url) {
             new_name.to_owned()
-        } else if member.started() {
+        } else if member.has_started() {
             member.name.clone()
         } else {
             // Other members without a name may keep it empty, but must be in the list (kubernetes/kubeadm#2005).

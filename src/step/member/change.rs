@@ -6,16 +6,16 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::request::{ChangeRequest, choose_node_to_ask, members};
+use super::request::{ChangeRequest, choose_node_to_ask, list_members};
 use crate::agent::MemberChange;
 use crate::cluster::node::Node;
-use crate::cluster::{only, peer_url};
+use crate::cluster::{peer_url, select_one_node};
 use crate::event::MemberId;
-use crate::step::{Result, StepError, World, with_prefix};
-use crate::sys::clock::{Stamp, human};
+use crate::step::{CaseContext, Result, StepError, with_prefix};
+use crate::sys::clock::{Stamp, human_duration};
 use crate::sys::stop::Stop;
-use crate::sys::wait::{Patience, last_seen};
-use crate::workflow::{Selector, Span};
+use crate::sys::wait::{WaitOptions, sample_until};
+use crate::workflow::{DurationSpec, Selector};
 
 /// While there is a learner, members are sampled every 50 ms, but less often on a busy machine.
 const PROMOTION_SAMPLE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -30,7 +30,7 @@ pub struct ChangeMember {
     /// The node whose member receives the request. Default: the first voter that answers.
     pub via: Option<Selector>,
     /// How long to retry if etcd refuses for a temporary reason, such as a learner that is not in sync. Default: no retries.
-    pub within: Option<Span>,
+    pub within: Option<DurationSpec>,
 }
 
 /// A member whose peer URL is changed.
@@ -83,7 +83,7 @@ impl Operation<'_> {
 }
 
 impl UpdateMember {
-    pub(super) async fn run(&self, context: &World, stop: &Stop) -> Result<()> {
+    pub(super) async fn run(&self, context: &CaseContext, stop: &Stop) -> Result<()> {
         let member = ChangeMember {
             node: self.node.clone(),
             via: self.via.clone(),
@@ -104,20 +104,20 @@ impl ChangeMember {
         format!("{}{}", self.node, with_prefix(", within ", self.within))
     }
 
-    pub(super) async fn promote(&self, context: &World, stop: &Stop) -> Result<()> {
+    pub(super) async fn promote(&self, context: &CaseContext, stop: &Stop) -> Result<()> {
         let began = Stamp::now();
         let node = self.apply(Operation::Promote, context, stop).await?;
 
         // expectations use samples, so wait until one shows the promotion
         if let Some(observer) = &context.observer {
-            let patience = Patience {
+            let patience = WaitOptions {
                 limit: PROMOTION_SAMPLE_TIMEOUT,
-                every: PROMOTION_POLL_INTERVAL,
+                interval: PROMOTION_POLL_INTERVAL,
                 stop: stop.soft.clone(),
             };
-            last_seen(
+            sample_until(
                 &patience,
-                async || observer.promoted(&node.name, began),
+                async || observer.was_promoted_since(&node.name, began),
                 |is_promoted| *is_promoted,
             )
             .await;
@@ -125,7 +125,7 @@ impl ChangeMember {
         Ok(())
     }
 
-    pub(super) async fn remove(&self, context: &World, stop: &Stop) -> Result<()> {
+    pub(super) async fn remove(&self, context: &CaseContext, stop: &Stop) -> Result<()> {
         self.apply(Operation::Remove, context, stop).await?;
         Ok(())
     }
@@ -134,15 +134,15 @@ impl ChangeMember {
     async fn apply(
         &self,
         operation: Operation<'_>,
-        context: &World,
+        context: &CaseContext,
         stop: &Stop,
     ) -> Result<Arc<Node>> {
         let cluster = context.cluster()?;
-        let node = only(&cluster, &self.node).await?;
+        let node = select_one_node(&cluster, &self.node).await?;
         let via = choose_node_to_ask(&cluster, self.via.as_ref(), Some(&node)).await?;
         let description = format!("{} {} via {}", operation.verb(), node.name, via.name);
 
-        let members = members(&via)
+        let members = list_members(&via)
             .await
             .map_err(|error| StepError::failed(&description, error))?;
         // also by URL, because a member that has not started has no name
@@ -162,7 +162,7 @@ impl ChangeMember {
         };
         request.send(stop).await?;
 
-        let elapsed = human(Stamp::now().since(began));
+        let elapsed = human_duration(Stamp::now().since(began));
         context.events.note(format!(
             "{} {} via {} in {elapsed}",
             node.name,

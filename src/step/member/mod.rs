@@ -10,7 +10,7 @@ mod step;
 mod stop;
 
 pub(super) use etcd_binary::replace_etcd_binary;
-pub use request::members;
+pub use request::list_members;
 pub(super) use request::{ChangeRequest, choose_node_to_ask};
 pub(super) use start::{start_etcd_again, start_founding_members};
 pub use step::Member;

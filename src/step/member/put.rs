@@ -7,8 +7,8 @@ use serde::Deserialize;
 
 use super::request::{choose_node_to_ask, send_request};
 use crate::agent::Call;
-use crate::step::{Result, World};
-use crate::sys::clock::{Stamp, human};
+use crate::step::{CaseContext, Result};
+use crate::sys::clock::{Stamp, human_duration};
 use crate::workflow::{Selector, Size};
 
 /// Slow disks take a few hundred entries per second. The task's own limit applies as well.
@@ -32,14 +32,14 @@ fn default_size() -> Size {
 }
 
 impl PutEntries {
-    pub(super) async fn run(&self, context: &World) -> Result<()> {
+    pub(super) async fn run(&self, context: &CaseContext) -> Result<()> {
         let cluster = context.cluster()?;
         let via = choose_node_to_ask(&cluster, self.via.as_ref(), None).await?;
         let entries_via = format!("{} entries via {}", self.entries, via.name);
 
         let began = Stamp::now();
-        let request = Call::Put {
-            etcd: via.etcd(),
+        let request = Call::Fill {
+            etcd: via.etcd_access(),
             entries: self.entries,
             size: usize::try_from(self.size.0).unwrap_or(usize::MAX),
         };
@@ -47,7 +47,7 @@ impl PutEntries {
             .await
             .map_err(|failure| failure.error)?;
 
-        let elapsed = human(Stamp::now().since(began));
+        let elapsed = human_duration(Stamp::now().since(began));
         context
             .events
             .note(format!("wrote {entries_via} in {elapsed}"));

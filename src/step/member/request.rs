@@ -7,12 +7,12 @@ use tokio::time::{Instant, sleep};
 
 use crate::agent::{Call, CallResult, MemberChange};
 use crate::cluster::node::Node;
-use crate::cluster::{Cluster, SelectError, member_list, only};
+use crate::cluster::{Cluster, SelectError, member_list, select_one_node};
 use crate::event::Member;
-use crate::event::upstream::etcd::{Failure, REQUEST_TIMEOUT};
+use crate::event::upstream::etcd::{CallFailure, REQUEST_TIMEOUT};
 use crate::step::{Result, StepError};
 use crate::sys::stop::Stop;
-use crate::sys::wait::extended;
+use crate::sys::wait::extend_by_patience;
 use crate::workflow::Selector;
 
 /// Longer than the time limits of the agent and of etcd, so that their errors arrive first.
@@ -27,10 +27,10 @@ pub(in crate::step) async fn choose_node_to_ask(
     changed: Option<&Node>,
 ) -> Result<Arc<Node>> {
     if let Some(selector) = named {
-        return Ok(only(cluster, selector).await?);
+        return Ok(select_one_node(cluster, selector).await?);
     }
 
-    let mut candidates: Vec<&Arc<Node>> = cluster.with_member().collect();
+    let mut candidates: Vec<&Arc<Node>> = cluster.member_nodes().collect();
     if let Some(changed) = changed {
         // false comes before true
         candidates.sort_by_key(|node| node.name == changed.name);
@@ -38,20 +38,19 @@ pub(in crate::step) async fn choose_node_to_ask(
 
     let mut errors = Vec::new();
     for node in candidates {
-        match members(node).await {
+        match list_members(node).await {
             Ok(_) => return Ok(node.clone()),
             Err(error) => errors.push(error),
         }
     }
-    Err(SelectError::unseen("a member with a vote", &errors).into())
+    Err(SelectError::no_etcd_answer("a member with a vote", &errors).into())
 }
 
 /// The member list from a node's own member; linearizable.
 ///
 /// # Errors
 /// Why there is no list.
-// RENAME: list_members
-pub async fn members(node: &Node) -> Result<Vec<Member>, String> {
+pub async fn list_members(node: &Node) -> Result<Vec<Member>, String> {
     member_list(node, REPLY_TIMEOUT).await
 }
 
@@ -68,19 +67,21 @@ pub(super) async fn send_request(
     request: Call,
     limit: Duration,
 ) -> Result<Vec<Member>, RequestFailure> {
-    match via.agent().ask(request, limit).await {
+    match via.agent().request(request, limit).await {
         Ok(CallResult::Members { members }) => Ok(members),
         Ok(CallResult::Refused {
-            why: message,
+            reason: message,
             failure,
         }) => {
             let reason = format!("{}: {message}", via.name);
             let error = match failure {
-                Failure::Refused { .. } => StepError::EtcdRefused {
+                CallFailure::Refused { .. } => StepError::EtcdRefused {
                     request: description.to_owned(),
                     reason,
                 },
-                Failure::NotSent | Failure::NoAnswer => StepError::failed(description, reason),
+                CallFailure::NotSent | CallFailure::NoAnswer => {
+                    StepError::failed(description, reason)
+                }
             };
             Err(RequestFailure {
                 error,
@@ -113,8 +114,8 @@ impl ChangeRequest<'_> {
     pub(in crate::step) async fn send(&self, stop: &Stop) -> Result<Vec<Member>> {
         let mut deadline = None;
         loop {
-            let request = Call::Change {
-                etcd: self.via.etcd(),
+            let request = Call::ChangeMembers {
+                etcd: self.via.etcd_access(),
                 change: self.change.clone(),
             };
             let failure =
@@ -123,11 +124,11 @@ impl ChangeRequest<'_> {
                     Err(failure) => failure,
                 };
             // on a slow machine, the first answer alone may take longer than the limit
-            let deadline =
-                *deadline.get_or_insert_with(|| Instant::now() + extended(self.retry_for));
+            let deadline = *deadline
+                .get_or_insert_with(|| Instant::now() + extend_by_patience(self.retry_for));
 
             // the change may have been made although the answer was lost
-            if let Ok(members) = members(self.via).await
+            if let Ok(members) = list_members(self.via).await
                 && was_made(&self.change, self.members_before, &members)
             {
                 return Ok(members);
@@ -156,7 +157,7 @@ fn shows_change(members: &[Member], change: &MemberChange) -> bool {
             .any(|member| member.peer_urls.contains(peer_url)),
         MemberChange::Promote { id } => members
             .iter()
-            .any(|member| member.id == *id && !member.learner),
+            .any(|member| member.id == *id && !member.is_learner),
         MemberChange::Remove { id } => !members.iter().any(|member| member.id == *id),
         MemberChange::Update { id, peer_url } => members
             .iter()

@@ -8,18 +8,18 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::etcd_binary::replace_etcd_binary;
-use super::request::members;
+use super::request::list_members;
 use crate::agent::{AgentError, Call};
 use crate::cluster::node::{Node, path};
-use crate::cluster::{Cluster, only, peer_url, status};
-use crate::event::{Member, NodeChange, Work};
+use crate::cluster::{Cluster, member_status, peer_url, select_one_node};
+use crate::event::{Member, NodeChange, Operation};
 use crate::step::condition::{check_knows_leader, to_attempt};
-use crate::step::{NotYet, Result, StepError, World, with_prefix};
-use crate::sys::clock::{Stamp, human};
+use crate::step::{CaseContext, NotYet, Result, StepError, with_prefix};
+use crate::sys::clock::{Stamp, human_duration};
 use crate::sys::stop::Stop;
-use crate::sys::wait::{Attempt, Patience, pause, wait};
-use crate::sys::words;
-use crate::workflow::{Selector, Span};
+use crate::sys::string_enum;
+use crate::sys::wait::{Attempt, WaitOptions, pause, wait};
+use crate::workflow::{DurationSpec, Selector};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -47,14 +47,14 @@ pub struct StartMember {
     #[serde(default)]
     pub until: Running,
     /// How long that may take. Default: the task's `timeout`.
-    pub within: Option<Span>,
+    pub within: Option<DurationSpec>,
     /// How long to wait before the start. Default: not at all.
-    pub delay: Option<Span>,
+    pub delay: Option<DurationSpec>,
     /// Switch to this version of etcd, as in `3.6.16`. Default: keep the version.
     pub version: Option<String>,
 }
 
-words! {
+string_enum! {
     /// The state to wait for.
     #[derive(Default)]
     #[allow(clippy::enum_variant_names, reason = "the words in workflows")]
@@ -85,12 +85,12 @@ impl StartMember {
 
     pub(super) async fn run(
         &self,
-        context: &World,
+        context: &CaseContext,
         task_timeout: Duration,
         stop: &Stop,
     ) -> Result<()> {
         let cluster = context.cluster()?;
-        let node = only(&cluster, &self.node).await?;
+        let node = select_one_node(&cluster, &self.node).await?;
         if let Some(delay) = self.delay {
             pause(format!("delay of {delay}"), delay.0, &stop.soft).await?;
         }
@@ -103,7 +103,7 @@ impl StartMember {
         spawn_etcd(context, &cluster, &node).await?;
         wait_for_state(&cluster, &node, self.until, limit, stop).await?;
 
-        let elapsed = human(Stamp::now().since(began));
+        let elapsed = human_duration(Stamp::now().since(began));
         context.events.note(format!(
             "etcd of {} is {} {elapsed} after its start",
             node.name,
@@ -115,24 +115,24 @@ impl StartMember {
 
 /// Starts the founding members in parallel, and waits until each knows a leader.
 pub(in crate::step) async fn start_founding_members(
-    context: &World,
+    context: &CaseContext,
     cluster: &Cluster,
     stop: &Stop,
 ) -> Result<()> {
     let began = Stamp::now();
     let count = context
         .topology
-        .etcd
+        .etcd_only
         .as_ref()
         .map_or(0, |etcd| usize::from(etcd.members));
-    let founders: Vec<&Arc<Node>> = cluster.with_member().take(count).collect();
+    let founders: Vec<&Arc<Node>> = cluster.member_nodes().take(count).collect();
 
     let initial_cluster: Vec<String> = founders
         .iter()
         .map(|node| format!("{}={}", node.name, peer_url(node.address)))
         .collect();
     for node in &founders {
-        cluster.begin_member(&node.name, initial_cluster.clone(), true);
+        cluster.begin_membership(&node.name, initial_cluster.clone(), true);
     }
 
     try_join_all(
@@ -146,13 +146,15 @@ pub(in crate::step) async fn start_founding_members(
         .map(|node| wait_for_state(cluster, node, Running::Serving, START_TIMEOUT, stop));
     try_join_all(waits).await?;
 
-    context.events.worked(Work::Init, &cluster.name, began);
+    context
+        .events
+        .publish_operation(Operation::Init, &cluster.name, began);
     Ok(())
 }
 
 /// Starts a node's stopped etcd with the same settings, and waits until it serves clients.
 pub(in crate::step) async fn start_etcd_again(
-    context: &World,
+    context: &CaseContext,
     node: &Node,
     stop: &Stop,
 ) -> Result<()> {
@@ -161,12 +163,12 @@ pub(in crate::step) async fn start_etcd_again(
     wait_for_state(&cluster, node, Running::Serving, START_TIMEOUT, stop).await
 }
 
-async fn spawn_etcd(context: &World, cluster: &Cluster, node: &Node) -> Result<()> {
+async fn spawn_etcd(context: &CaseContext, cluster: &Cluster, node: &Node) -> Result<()> {
     let action = format!("start etcd of {}", node.name);
-    let Some(settings) = &context.topology.etcd else {
+    let Some(settings) = &context.topology.etcd_only else {
         return Err(StepError::failed(action, "this cluster has Kubernetes"));
     };
-    let Some(initial_members) = cluster.start_of(&node.name) else {
+    let Some(initial_members) = cluster.etcd_start(&node.name) else {
         return Err(StepError::failed(
             action,
             "it was never added to the member list",
@@ -176,13 +178,13 @@ async fn spawn_etcd(context: &World, cluster: &Cluster, node: &Node) -> Result<(
         return Err(StepError::failed(action, "it is already running"));
     }
 
-    let request = Call::Spawn {
-        argv: settings.argv(&node.name, node.address, &initial_members),
+    let request = Call::StartDaemon {
+        argv: settings.command_line(&node.name, node.address, &initial_members),
         env: settings.env.clone(),
         log: path::ETCD_LOG.into(),
     };
     node.agent()
-        .ask(request, REQUEST_TIMEOUT)
+        .request(request, REQUEST_TIMEOUT)
         .await
         .map_err(|error| StepError::failed(action, error))?;
 
@@ -191,10 +193,10 @@ async fn spawn_etcd(context: &World, cluster: &Cluster, node: &Node) -> Result<(
 }
 
 async fn check_etcd_runs(node: &Node) -> Result<(), AgentError> {
-    let request = Call::Runs {
+    let request = Call::CheckDaemon {
         program: "etcd".into(),
     };
-    node.agent().ask(request, REQUEST_TIMEOUT).await?;
+    node.agent().request(request, REQUEST_TIMEOUT).await?;
     Ok(())
 }
 
@@ -207,9 +209,9 @@ async fn wait_for_state(
     stop: &Stop,
 ) -> Result<()> {
     let condition = format!("etcd of {} {}", node.name, state.as_str());
-    let patience = Patience {
+    let patience = WaitOptions {
         limit,
-        every: POLL_INTERVAL,
+        interval: POLL_INTERVAL,
         stop: stop.soft.clone(),
     };
 
@@ -221,7 +223,7 @@ async fn sample_state(cluster: &Cluster, node: &Node, state: Running) -> Attempt
     match check_etcd_runs(node).await {
         Ok(()) => {}
         // the machine may just be busy
-        Err(error @ AgentError::Late { .. }) => return Attempt::NotYet(error.to_string()),
+        Err(error @ AgentError::TimedOut { .. }) => return Attempt::NotYet(error.to_string()),
         Err(error @ (AgentError::Lost { .. } | AgentError::Refused { .. })) => {
             return Attempt::Never(format!("{error}; {}", explain_exit(node).await));
         }
@@ -237,8 +239,8 @@ async fn sample_state(cluster: &Cluster, node: &Node, state: Running) -> Attempt
 /// Checks that the node's name is in the list of the first voter that answers.
 async fn check_started(cluster: &Cluster, node: &Node) -> Result<(), NotYet> {
     let mut errors = Vec::new();
-    for voter in cluster.with_member() {
-        let members = match members(voter).await {
+    for voter in cluster.member_nodes() {
+        let members = match list_members(voter).await {
             Ok(members) => members,
             Err(error) => {
                 errors.push(error);
@@ -246,7 +248,9 @@ async fn check_started(cluster: &Cluster, node: &Node) -> Result<(), NotYet> {
             }
         };
 
-        if Member::of_node(&members, &node.name, node.address).is_some_and(Member::started) {
+        if Member::find_for_node(&members, &node.name, node.address)
+            .is_some_and(Member::has_started)
+        {
             return Ok(());
         }
         return Err(format!(
@@ -259,12 +263,12 @@ async fn check_started(cluster: &Cluster, node: &Node) -> Result<(), NotYet> {
 }
 
 async fn check_serving(node: &Node) -> Result<(), NotYet> {
-    check_knows_leader(&status(node).await?)
+    check_knows_leader(&member_status(node).await?)
 }
 
 /// Why a node's etcd ended, according to its log.
 async fn explain_exit(node: &Node) -> String {
-    let log = match node.read(path::ETCD_LOG).await {
+    let log = match node.read_file(path::ETCD_LOG).await {
         Ok(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
         Err(error) => return format!("its log cannot be read: {error}"),
     };

@@ -13,7 +13,7 @@ use super::stop::StopMember;
 use crate::cluster::Topology;
 use crate::step::describe::describe_expected_failure;
 use crate::step::{
-    ImageNeed, PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext, World,
+    CaseContext, ImageNeed, PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext,
 };
 
 /// Changes the members of a cluster with only etcd, without Kubernetes.
@@ -108,7 +108,7 @@ impl RunStep for Member {
         }
     }
 
-    async fn run(&self, context: &World, task: &TaskContext<'_>) -> Result<()> {
+    async fn run(&self, context: &CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let result = match &self.change {
             Change::Add(add) => add.run(context, task.stop).await,
             Change::Start(start) => start.run(context, task.timeout, task.stop).await,

@@ -7,11 +7,11 @@ use serde::Deserialize;
 
 use crate::agent::Call;
 use crate::cluster::node::Node;
-use crate::cluster::only;
+use crate::cluster::select_one_node;
 use crate::event::NodeChange;
-use crate::step::{Result, StepError, World};
+use crate::step::{CaseContext, Result, StepError};
 use crate::sys::clock::Stamp;
-use crate::sys::words;
+use crate::sys::string_enum;
 use crate::workflow::Selector;
 
 /// etcd transfers its leadership before it ends; the agent waits for 20 s.
@@ -28,7 +28,7 @@ pub struct StopMember {
     pub how: Ending,
 }
 
-words! {
+string_enum! {
     /// How a process or node is stopped.
     #[derive(Default)]
     Ending {
@@ -42,9 +42,9 @@ words! {
 
 impl StopMember {
     /// Stops the node's etcd, and waits until it has ended.
-    pub(super) async fn run(&self, context: &World) -> Result<()> {
+    pub(super) async fn run(&self, context: &CaseContext) -> Result<()> {
         let cluster = context.cluster()?;
-        let node = only(&cluster, &self.node).await?;
+        let node = select_one_node(&cluster, &self.node).await?;
 
         // published first, so that invariants do not blame etcd for the outage
         let began = Stamp::now();
@@ -63,12 +63,12 @@ impl StopMember {
 
 /// Stops etcd in a node without systemd. Fails if it is not running or does not end.
 pub(in crate::step) async fn stop_etcd(node: &Node, method: Ending) -> Result<()> {
-    let request = Call::End {
+    let request = Call::StopDaemon {
         program: "etcd".into(),
         kill: method == Ending::Kill,
     };
 
-    match node.agent().ask(request, STOP_TIMEOUT).await {
+    match node.agent().request(request, STOP_TIMEOUT).await {
         Ok(_) => Ok(()),
         Err(error) => Err(StepError::Failed(format!(
             "{} etcd of {}: {error}",

@@ -4,5 +4,5 @@ mod procedure;
 mod release;
 mod step;
 
-pub use procedure::Upgrading;
+pub use procedure::UpgradeProcedure;
 pub use step::Upgrade;

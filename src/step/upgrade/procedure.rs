@@ -7,7 +7,7 @@ use crate::cluster::Cluster;
 use crate::cluster::node::{Node, Role, path};
 use crate::step::kubeadm_config::kubeadm_upgrade_config;
 use crate::step::{
-    Concurrency, NotYet, Result, StepError, World, for_each_node, kubeadm, with_prefix,
+    CaseContext, Concurrency, NotYet, Result, StepError, for_each_node, run_kubeadm, with_prefix,
 };
 use crate::sys::stop::Stop;
 
@@ -40,25 +40,21 @@ const DRAIN: &str = r#"kubectl --kubeconfig "$1" drain "$2" --ignore-daemonsets 
 const UNCORDON: &str = r#"kubectl --kubeconfig "$1" uncordon "$2" 2>&1"#;
 
 /// An upgrade of nodes that have the new release in their folder for upgrades; `kinder do kubeadm-upgrade` is one too.
-// RENAME: UpgradeProcedure
-pub struct Upgrading<'a> {
-    // RENAME: context
-    pub world: &'a World,
+pub struct UpgradeProcedure<'a> {
+    pub context: &'a CaseContext,
     pub cluster: &'a Cluster,
     /// The new version, `v1.37.3`.
     pub version: &'a str,
     /// Tag of the etcd image that must run afterwards; `None` for any.
-    // RENAME: expected_etcd_tag
-    pub etcd: Option<&'a str>,
+    pub expected_etcd_tag: Option<&'a str>,
     /// Evict each node's pods.
     pub drain: bool,
     /// Limit for the effects of kubeadm; zero: do not wait for them.
-    // RENAME: effect_timeout
-    pub limit: Duration,
+    pub effect_timeout: Duration,
     pub stop: &'a Stop,
 }
 
-impl Upgrading<'_> {
+impl UpgradeProcedure<'_> {
     /// Upgrades these nodes, in this order.
     ///
     /// # Errors
@@ -92,11 +88,11 @@ impl Upgrading<'_> {
     }
 
     fn waits_for_effects(&self) -> bool {
-        !self.limit.is_zero()
+        !self.effect_timeout.is_zero()
     }
 
     fn release_dir(&self) -> String {
-        format!("{}/{}", path::UPGRADE, self.version)
+        format!("{}/{}", path::UPGRADE_DIR, self.version)
     }
 
     /// An upgrade that does not wait for effects does not ask the API server either, and takes all `nodes` for joined.
@@ -107,14 +103,14 @@ impl Upgrading<'_> {
 
         let (ready, not_ready) = self
             .cluster
-            .ready_nodes()
+            .node_readiness()
             .await
             .map_err(StepError::Failed)?;
         Ok([ready, not_ready].concat())
     }
 
     async fn install_images_and_kubeadm(&self, node: &Node) -> Result<()> {
-        self.world.events.note(format!(
+        self.context.events.note(format!(
             "{}: importing images of {}",
             node.name, self.version
         ));
@@ -137,7 +133,7 @@ impl Upgrading<'_> {
         .await?;
 
         let version_line = format!("{}\n", self.version);
-        node.write(path::VERSION, 0o644, version_line.as_bytes())
+        node.write_file(path::VERSION_FILE, 0o644, version_line.as_bytes())
             .await?;
         Ok(())
     }
@@ -145,8 +141,8 @@ impl Upgrading<'_> {
     /// Runs kubeadm's commands, and waits until the node's static pods are replaced.
     async fn upgrade_static_pods(&self, node: &Node) -> Result<()> {
         let config =
-            kubeadm_upgrade_config(self.world, self.cluster, node, self.version, self.stop)?;
-        if node.index == self.cluster.first().index {
+            kubeadm_upgrade_config(self.context, self.cluster, node, self.version, self.stop)?;
+        if node.index == self.cluster.first_node().index {
             self.upgrade_first_control_plane(node, config.as_deref())
                 .await?;
         } else {
@@ -160,10 +156,13 @@ impl Upgrading<'_> {
         if node.role != Role::ControlPlane {
             return Ok(());
         }
-        let etcd = with_prefix(", etcd ", self.etcd);
+        let etcd = with_prefix(", etcd ", self.expected_etcd_tag);
         let condition = format!("{}: static pods run {}{etcd}", node.name, self.version);
         self.wait_for_effect(&condition, async || {
-            Ok(self.cluster.runs(node, self.version, self.etcd).await?)
+            Ok(self
+                .cluster
+                .check_image_tags(node, self.version, self.expected_etcd_tag)
+                .await?)
         })
         .await
     }
@@ -197,8 +196,8 @@ impl Upgrading<'_> {
         } else {
             args_without_config
         };
-        kubeadm(
-            self.world,
+        run_kubeadm(
+            self.context,
             self.cluster,
             node,
             command,
@@ -222,8 +221,10 @@ impl Upgrading<'_> {
             .await?;
         // a new kubelet may restart the API server, which the next node's drain needs
         let condition = format!("{} is Ready", node.name);
-        self.wait_for_effect(&condition, async || Ok(self.cluster.settled(node).await?))
-            .await?;
+        self.wait_for_effect(&condition, async || {
+            Ok(self.cluster.check_node_settled(node).await?)
+        })
+        .await?;
 
         if self.drain {
             self.run_on_node_object(node, UNCORDON).await?;
@@ -241,7 +242,11 @@ impl Upgrading<'_> {
 
     /// Runs a script on a control plane whose API server is ready. It gets a kubeconfig, and the name of the node's Node object.
     async fn run_on_node_object(&self, node: &Node, script: &str) -> Result<()> {
-        let control_plane = self.cluster.serving().await.map_err(StepError::Failed)?;
+        let control_plane = self
+            .cluster
+            .first_ready_control_plane()
+            .await
+            .map_err(StepError::Failed)?;
         let object_name = self
             .cluster
             .node_object_name(node)
@@ -261,7 +266,7 @@ impl Upgrading<'_> {
         limit: Duration,
     ) -> Result<()> {
         tokio::select! {
-            result = node.script(script, args, limit) => result?,
+            result = node.run_script(script, args, limit) => result?,
             () = self.stop.soft.cancelled() => return Err(StepError::Stopped),
         };
         Ok(())
@@ -275,15 +280,15 @@ impl Upgrading<'_> {
         if !self.waits_for_effects() {
             return Ok(());
         }
-        self.world
-            .wait_until(condition, self.limit, self.stop, check)
+        self.context
+            .wait_until(condition, self.effect_timeout, self.stop, check)
             .await
     }
 }
 
 async fn check_can_read_config(node: &Node) -> Result<(), NotYet> {
     let output = node
-        .script(CAN_READ_CONFIG_MAPS, &[], COMMAND_TIMEOUT)
+        .run_script(CAN_READ_CONFIG_MAPS, &[], COMMAND_TIMEOUT)
         .await?;
 
     let can_read_both = output.lines().filter(|line| *line == "yes").count() == 2;

@@ -7,23 +7,23 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::cluster::node::{Node, path};
-use crate::engine::{Archive, Tar};
-use crate::image::{Origin, What, get_artifacts};
-use crate::step::{Result, StepError, World};
+use crate::engine::{Tar, TarBuilder};
+use crate::image::{ReleaseSource, RequestedFiles, get_artifacts};
+use crate::step::{CaseContext, Result, StepError};
 use crate::sys::stop::Stop;
 
 pub(super) async fn copy_release_to_nodes(
-    context: &World,
+    context: &CaseContext,
     nodes: &[Arc<Node>],
     image: &str,
     version: &str,
     stop: &Stop,
 ) -> Result<()> {
-    let engine = context.runtime.as_ref();
+    let engine = context.engine.as_ref();
     let dir = tempfile::tempdir().map_err(to_step_error)?;
     get_artifacts(
-        &Origin::Image(image.to_owned()),
-        What::All,
+        &ReleaseSource::Image(image.to_owned()),
+        RequestedFiles::All,
         dir.path(),
         Some(engine),
         stop,
@@ -34,25 +34,25 @@ pub(super) async fn copy_release_to_nodes(
 
     for node in nodes {
         let archive = archive_release(dir.path(), version).map_err(to_step_error)?;
-        engine.put(&node.name, archive).await?;
+        engine.upload_archive(&node.name, archive).await?;
     }
     Ok(())
 }
 
 /// The file `version` goes into the folder for upgrades itself, and all others into a folder for their version.
 fn archive_release(dir: &Path, version: &str) -> io::Result<Tar> {
-    let mut archive = Archive::default();
+    let mut archive = TarBuilder::default();
     for entry in dir.read_dir()? {
         let entry = entry?;
         let name = entry.file_name().to_string_lossy().into_owned();
         let path_in_node = if name == "version" {
-            format!("{}/{name}", path::UPGRADE)
+            format!("{}/{name}", path::UPGRADE_DIR)
         } else {
-            format!("{}/{version}/{name}", path::UPGRADE)
+            format!("{}/{version}/{name}", path::UPGRADE_DIR)
         };
 
         let mode = entry.metadata()?.permissions().mode() & 0o777;
-        archive.copy(&path_in_node, mode, &entry.path())?;
+        archive.add_local_file(&path_in_node, mode, &entry.path())?;
     }
     archive.finish()
 }

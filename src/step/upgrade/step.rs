@@ -8,23 +8,26 @@ use schemars::JsonSchema;
 use semver::Version;
 use serde::Deserialize;
 
-use super::procedure::Upgrading;
+use super::procedure::UpgradeProcedure;
 use super::release::copy_release_to_nodes;
 use crate::cluster::node::{Node, Role};
-use crate::cluster::{Cluster, Empty, FIRST, Images, Topology, look_up, select, short, status};
+use crate::cluster::{
+    Cluster, ClusterImages, EmptySelection, FIRST_CONTROL_PLANE, Topology, check_selector,
+    member_status, select_nodes, selector_name,
+};
 use crate::fault::FaultPoints;
 use crate::image::version::VersionRequest;
-use crate::kubeadm::version_rules::Policy;
+use crate::kubeadm::version_rules::VersionRules;
 use crate::step::describe::describe_expected_failure;
 use crate::step::etcd_image_tag::set_etcd_image_tag;
 use crate::step::versions::{check_etcd_version, kubernetes_minor};
 use crate::step::{
-    ImageNeed, PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext,
-    UpgradeTarget, World, with_prefix,
+    CaseContext, ImageNeed, PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext,
+    UpgradeTarget, with_prefix,
 };
 use crate::sys::stop::Stop;
-use crate::sys::wait::{Attempt, Patience, wait};
-use crate::workflow::{Findings, Path, Selector};
+use crate::sys::wait::{Attempt, WaitOptions, wait};
+use crate::workflow::{Findings, KeyPath, Selector};
 
 /// How long the effects of kubeadm may take.
 const EFFECT_TIMEOUT: Duration = Duration::from_mins(5);
@@ -84,10 +87,10 @@ impl RunStep for Upgrade {
     }
 
     fn fault_points(&self, topology: &Topology) -> Option<FaultPoints> {
-        let selected = topology.selected(&self.selector());
+        let selected = topology.select(&self.selector());
         Some(FaultPoints {
             phases: true,
-            kubeadm_on: if selected.unknown {
+            kubeadm_on: if selected.depends_on_etcd {
                 None
             } else {
                 Some(selected.nodes)
@@ -96,27 +99,27 @@ impl RunStep for Upgrade {
         })
     }
 
-    fn check(&self, path: &Path, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
+    fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
         let Some(target_minor) = self.check_kubernetes_version(&path.key("to"), findings) else {
             return;
         };
         if self.fails.as_deref() == Some("") {
-            findings.wrong(&path.key("fails"), "an empty text is in every error");
+            findings.report(&path.key("fails"), "an empty text is in every error");
         }
         self.check_etcd(&path.key("etcd"), cluster, findings);
 
         let nodes_path = path.key("nodes");
         let selected = match &self.nodes {
-            Some(selector) => look_up(
+            Some(selector) => check_selector(
                 selector,
                 &cluster.topology,
-                Empty::Never,
+                EmptySelection::Never,
                 &nodes_path,
                 findings,
             ),
-            None => cluster.topology.selected(&Selector::all()),
+            None => cluster.topology.select(&Selector::all()),
         };
-        if !selected.nodes.contains(&FIRST) {
+        if !selected.nodes.contains(&FIRST_CONTROL_PLANE) {
             check_first_is_upgraded(cluster, target_minor, &nodes_path, findings);
         }
         if !self.check_version_skew(cluster, &selected.nodes, &path.key("to"), findings) {
@@ -128,7 +131,7 @@ impl RunStep for Upgrade {
                 version.clone_from(&self.to);
             }
         }
-        if selected.workers() > 0 {
+        if selected.worker_count() > 0 {
             check_control_planes_are_upgraded(cluster, target_minor, &nodes_path, findings);
         }
         // by default, the node image decides
@@ -139,9 +142,9 @@ impl RunStep for Upgrade {
         );
     }
 
-    async fn run_alone(&self, context: &mut World, task: &TaskContext<'_>) -> Result<()> {
+    async fn run_alone(&self, context: &mut CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let old_cluster = context.cluster()?;
-        let mut nodes = select(&old_cluster, &self.selector(), false).await?;
+        let mut nodes = select_nodes(&old_cluster, &self.selector(), false).await?;
         nodes.sort_by_key(|node| (node.role, node.index));
         let release = self.find_release(&context.images)?;
         check_begins_with_first(&old_cluster, &nodes, &release.kubernetes)?;
@@ -154,8 +157,11 @@ impl RunStep for Upgrade {
             task.stop,
         )
         .await?;
-        let cluster =
-            Arc::new(old_cluster.upgraded(&nodes, &release.kubernetes, release.etcd.as_deref()));
+        let cluster = Arc::new(old_cluster.after_upgrade(
+            &nodes,
+            &release.kubernetes,
+            release.etcd.as_deref(),
+        ));
 
         let mut newer_etcd = None;
         if old_cluster.external_etcd.is_none() {
@@ -176,13 +182,13 @@ impl RunStep for Upgrade {
         context.images.kubernetes = Some(release.kubernetes.clone());
         context.images.etcd = newer_etcd.or(release.etcd);
 
-        let procedure = Upgrading {
-            world: context,
+        let procedure = UpgradeProcedure {
+            context,
             cluster: &cluster,
             version: &release.kubernetes,
-            etcd: expected_etcd_tag,
+            expected_etcd_tag,
             drain: self.drain,
-            limit: EFFECT_TIMEOUT,
+            effect_timeout: EFFECT_TIMEOUT,
             stop: task.stop,
         };
         let result = procedure.run(&nodes).await;
@@ -209,8 +215,7 @@ impl Upgrade {
     ///
     /// # Errors
     /// Why it cannot, and what to do.
-    // RENAME: check_reachable_from
-    pub fn follows(&self, running: &str) -> Result<(), String> {
+    pub fn check_reachable_from(&self, running: &str) -> Result<(), String> {
         self.target()
             .check_reachable_from(running)
             .map_err(|error| error.to_string())
@@ -226,14 +231,14 @@ impl Upgrade {
     }
 
     /// Returns the minor version of `to`, or reports that it is not a version.
-    fn check_kubernetes_version(&self, path: &Path, findings: &mut Findings<'_>) -> Option<u64> {
+    fn check_kubernetes_version(&self, path: &KeyPath, findings: &mut Findings<'_>) -> Option<u64> {
         if let Some(minor) = kubernetes_minor(&self.to)
             && VersionRequest::parse(&self.to).is_ok()
         {
             return Some(minor);
         }
 
-        findings.wrong_with(
+        findings.report_with_help(
             path,
             format!("{:?} is not a version of Kubernetes", self.to),
             "write it as in v1.37.3, or v1.37 for any patch version",
@@ -242,7 +247,7 @@ impl Upgrade {
     }
 
     /// Checks the version of etcd that it names.
-    fn check_etcd(&self, path: &Path, cluster: &PlannedCluster, findings: &mut Findings<'_>) {
+    fn check_etcd(&self, path: &KeyPath, cluster: &PlannedCluster, findings: &mut Findings<'_>) {
         let Some(text) = &self.etcd else { return };
         let Some(target) = check_etcd_version(text, path, findings) else {
             return;
@@ -254,10 +259,10 @@ impl Upgrade {
         } else {
             self.to.clone()
         };
-        if let Err(reason) =
-            Policy::of(&kubernetes).and_then(|rules| rules.runs_etcd(&target.to_string()))
+        if let Err(reason) = VersionRules::for_version(&kubernetes)
+            .and_then(|rules| rules.check_can_start_etcd(&target.to_string()))
         {
-            findings.wrong(path, reason);
+            findings.report(path, reason);
         }
 
         let Some(running) = cluster.running_etcd_version() else {
@@ -265,7 +270,7 @@ impl Upgrade {
         };
         let next_minor = running.minor + 1;
         if target < running {
-            findings.wrong_with(
+            findings.report_with_help(
                 path,
                 format!("kubeadm never replaces etcd {running} by an older one"),
                 "use the step `downgrade`",
@@ -273,7 +278,7 @@ impl Upgrade {
         } else if target.minor > next_minor {
             let message =
                 format!("etcd {running} cannot be upgraded to {target}, only to 3.{next_minor}");
-            findings.wrong_with(path, message, "add an `upgrade` to that version before it");
+            findings.report_with_help(path, message, "add an `upgrade` to that version before it");
         }
     }
 
@@ -282,7 +287,7 @@ impl Upgrade {
         &self,
         cluster: &PlannedCluster,
         selected: &BTreeSet<(Role, u8)>,
-        path: &Path,
+        path: &KeyPath,
         findings: &mut Findings<'_>,
     ) -> bool {
         for (node, running) in &cluster.kubernetes_versions {
@@ -291,20 +296,20 @@ impl Upgrade {
             };
 
             if selected.contains(node) {
-                findings.wrong(path, gap.to_string());
+                findings.report(path, gap.to_string());
             } else {
                 let message = format!(
                     "{} is still {running}: API servers may differ by one minor version only",
-                    short(*node)
+                    selector_name(*node)
                 );
-                findings.wrong_with(path, message, "upgrade it in a task before this one");
+                findings.report_with_help(path, message, "upgrade it in a task before this one");
             }
             return false;
         }
         true
     }
 
-    fn find_release(&self, images: &Images) -> Result<Release> {
+    fn find_release(&self, images: &ClusterImages) -> Result<Release> {
         if let Some(image) = images.upgrades.get(&self.target().key())
             && let Some(kubernetes) = &image.kubernetes
         {
@@ -324,12 +329,12 @@ impl Upgrade {
     /// a version of etcd, and a warning otherwise.
     async fn find_newer_running_etcd(
         &self,
-        context: &World,
+        context: &CaseContext,
         cluster: &Cluster,
         release: &Release,
         stop: &Stop,
     ) -> Result<Option<String>> {
-        let running = running_etcd_version(cluster.first(), stop).await?;
+        let running = running_etcd_version(cluster.first_node(), stop).await?;
         if !release
             .etcd
             .as_ref()
@@ -351,7 +356,7 @@ impl Upgrade {
     }
 
     /// With `fails`, that error is a success, and a success is an error.
-    fn apply_expected_failure(&self, result: Result<()>, context: &World) -> Result<()> {
+    fn apply_expected_failure(&self, result: Result<()>, context: &CaseContext) -> Result<()> {
         let Some(expected_error) = self.fails.as_deref() else {
             return result;
         };
@@ -372,16 +377,16 @@ impl Upgrade {
 fn check_first_is_upgraded(
     cluster: &PlannedCluster,
     target_minor: u64,
-    path: &Path,
+    path: &KeyPath,
     findings: &mut Findings<'_>,
 ) {
-    if let Some(running) = cluster.kubernetes_versions.get(&FIRST)
+    if let Some(running) = cluster.kubernetes_versions.get(&FIRST_CONTROL_PLANE)
         && kubernetes_minor(running) != Some(target_minor)
     {
         let message = format!(
             "cp1 has {running} at this point, and kubeadm upgrades the first control plane before all others"
         );
-        findings.wrong_with(
+        findings.report_with_help(
             path,
             message,
             "upgrade cp1 in a task before this one, or in this one",
@@ -393,7 +398,7 @@ fn check_first_is_upgraded(
 fn check_control_planes_are_upgraded(
     cluster: &PlannedCluster,
     target_minor: u64,
-    path: &Path,
+    path: &KeyPath,
     findings: &mut Findings<'_>,
 ) {
     let first_outdated = cluster.kubernetes_versions.iter().find(|(node, running)| {
@@ -403,13 +408,13 @@ fn check_control_planes_are_upgraded(
 
     // `check_first_is_upgraded` reports cp1
     if let Some((node, running)) = first_outdated
-        && *node != FIRST
+        && *node != FIRST_CONTROL_PLANE
     {
         let message = format!(
             "{} is still {running}, and a worker's kubelet must not be newer than any API server",
-            short(*node)
+            selector_name(*node)
         );
-        findings.wrong_with(
+        findings.report_with_help(
             path,
             message,
             "upgrade all control planes before the workers",
@@ -419,7 +424,7 @@ fn check_control_planes_are_upgraded(
 
 /// The first control plane must be among the nodes, unless it has the version already.
 fn check_begins_with_first(cluster: &Cluster, nodes: &[Arc<Node>], version: &str) -> Result<()> {
-    let first = cluster.first();
+    let first = cluster.first_node();
     if cluster.kubernetes == version || nodes.iter().any(|node| node.index == first.index) {
         return Ok(());
     }
@@ -431,14 +436,14 @@ fn check_begins_with_first(cluster: &Cluster, nodes: &[Arc<Node>], version: &str
 
 async fn running_etcd_version(node: &Node, stop: &Stop) -> Result<String> {
     let subject = format!("the version of etcd on {}", node.name);
-    let patience = Patience {
+    let patience = WaitOptions {
         limit: ETCD_STATUS_TIMEOUT,
-        every: POLL_INTERVAL,
+        interval: POLL_INTERVAL,
         stop: stop.soft.clone(),
     };
 
     let version = wait(subject, &patience, || async {
-        match status(node).await {
+        match member_status(node).await {
             Ok(status) => Attempt::Done(status.version),
             Err(error) => Attempt::NotYet(error),
         }

@@ -5,12 +5,11 @@ const MAX_LINE_BYTES: usize = 16 * 1024;
 
 /// The lines of one stream. Each is reported with a flag that tells whether the next one continues it.
 #[derive(Debug, Default)]
-// RENAME: LineSplitter
-pub struct Lines {
+pub struct LineSplitter {
     unfinished: Vec<u8>,
 }
 
-impl Lines {
+impl LineSplitter {
     /// Takes a chunk of output; reports each line that it completes, without the newline.
     pub fn feed(&mut self, chunk: &[u8], mut on_line: impl FnMut(String, bool)) {
         for mut rest in chunk.split_inclusive(|byte| *byte == b'\n') {
@@ -24,14 +23,13 @@ impl Lines {
 
             self.unfinished.extend_from_slice(rest);
             if self.unfinished.ends_with(b"\n") {
-                self.end(&mut on_line);
+                self.flush(&mut on_line);
             }
         }
     }
 
     /// Reports the rest as a complete line, if there is any. Call it at the end of the stream.
-    // RENAME: flush
-    pub fn end(&mut self, mut on_line: impl FnMut(String, bool)) {
+    pub fn flush(&mut self, mut on_line: impl FnMut(String, bool)) {
         if self.unfinished.is_empty() {
             return;
         }
@@ -73,12 +71,12 @@ mod tests {
 
     /// Each line, and whether the next one continues it.
     fn split(chunks: &[&[u8]]) -> Vec<(String, bool)> {
-        let mut splitter = Lines::default();
+        let mut splitter = LineSplitter::default();
         let mut reported = Vec::new();
         for chunk in chunks {
             splitter.feed(chunk, |line, continues| reported.push((line, continues)));
         }
-        splitter.end(|line, continues| reported.push((line, continues)));
+        splitter.flush(|line, continues| reported.push((line, continues)));
         reported
     }
 

@@ -7,9 +7,9 @@ mod process_tree;
 mod program;
 mod run;
 
-pub use lines::Lines;
-pub use program::{End, Pipe, Program, Ran};
-pub use run::{follow, run};
+pub use lines::LineSplitter;
+pub use program::{Pipe, ProcessExit, ProcessResult, Program};
+pub use run::{run, run_with_background};
 
 #[cfg(test)]
 mod tests;

@@ -6,7 +6,7 @@ use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::process::{ChildStderr, ChildStdout};
 use tokio::task::JoinSet;
 
-use super::lines::Lines;
+use super::lines::LineSplitter;
 use super::program::Pipe;
 use crate::sys::wait::timeout;
 
@@ -81,7 +81,7 @@ struct Stream<R> {
     pipe: Pipe,
     /// `None` after its end.
     reader: Option<R>,
-    lines: Lines,
+    lines: LineSplitter,
 }
 
 impl<R: AsyncRead + Unpin> Stream<R> {
@@ -89,7 +89,7 @@ impl<R: AsyncRead + Unpin> Stream<R> {
         Self {
             pipe,
             reader,
-            lines: Lines::default(),
+            lines: LineSplitter::default(),
         }
     }
 
@@ -115,7 +115,7 @@ impl<R: AsyncRead + Unpin> Stream<R> {
 
     fn report_rest(&mut self, on_line: &mut impl FnMut(Pipe, String, bool)) {
         self.lines
-            .end(|line, continues| on_line(self.pipe, line, continues));
+            .flush(|line, continues| on_line(self.pipe, line, continues));
     }
 }
 

@@ -16,8 +16,7 @@ pub struct Program {
     /// Variables in addition to those of this process.
     pub env: Vec<(String, String)>,
     /// Sends both output streams through one pipe, which keeps their order: everything is reported as [`Pipe::Out`].
-    // RENAME: merge_streams
-    pub joined: bool,
+    pub merge_streams: bool,
 }
 
 /// Which of its output streams a program wrote to.
@@ -30,8 +29,7 @@ pub enum Pipe {
 
 /// How a program ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
-// RENAME: ProcessExit
-pub enum End {
+pub enum ProcessExit {
     /// It exited with this code.
     Exited(i32),
     /// It was killed by a signal that joinder did not send.
@@ -42,7 +40,7 @@ pub enum End {
     Stopped,
 }
 
-impl fmt::Display for End {
+impl fmt::Display for ProcessExit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Exited(code) => write!(f, "exit code {code}"),
@@ -57,23 +55,20 @@ impl fmt::Display for End {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-// RENAME: ProcessResult
-pub struct Ran {
-    // RENAME: exit
-    pub end: End,
+pub struct ProcessResult {
+    pub exit: ProcessExit,
     /// Processes that it left running, as `4711 (sleep 100)`. They were ended, unless they are allowed in the background.
     pub leaked: Vec<String>,
     /// Processes that could not be ended.
-    // RENAME: survivors
-    pub left: Vec<String>,
+    pub survivors: Vec<String>,
 }
 
-impl Ran {
-    pub(super) fn without_leftovers(end: End) -> Self {
+impl ProcessResult {
+    pub(super) fn without_leftovers(end: ProcessExit) -> Self {
         Self {
-            end,
+            exit: end,
             leaked: Vec::new(),
-            left: Vec::new(),
+            survivors: Vec::new(),
         }
     }
 }

@@ -14,7 +14,7 @@ use tokio::task::JoinSet;
 use super::leftovers::MARK_VARIABLE;
 use super::output::OutputReader;
 use super::process_tree::ProcessTree;
-use super::program::{End, Pipe, Program, Ran};
+use super::program::{Pipe, ProcessExit, ProcessResult, Program};
 use crate::sys::random;
 use crate::sys::stop::Stop;
 
@@ -40,20 +40,19 @@ pub async fn run(
     grace: Duration,
     stop: &Stop,
     on_line: impl FnMut(Pipe, String, bool),
-) -> Ran {
-    follow(program, grace, stop, on_line, None).await
+) -> ProcessResult {
+    run_with_background(program, grace, stop, on_line, None).await
 }
 
 /// Like [`run`]. With `background`, children may outlive the program: those in its group are reported and keep running, and tasks in
 /// `background` read and discard their output. A stop then ends only the group, not daemons that have left it.
-// RENAME: run_with_background
-pub async fn follow(
+pub async fn run_with_background(
     program: &Program,
     grace: Duration,
     stop: &Stop,
     on_line: impl FnMut(Pipe, String, bool),
     background: Option<&mut JoinSet<()>>,
-) -> Ran {
+) -> ProcessResult {
     let mark = match background {
         Some(_) => None,
         // each run of joinder has read random bytes before
@@ -61,7 +60,9 @@ pub async fn follow(
     };
     let mut child = match spawn(program, mark.as_deref()) {
         Ok(child) => child,
-        Err(error) => return Ran::without_leftovers(End::NotStarted(error.to_string())),
+        Err(error) => {
+            return ProcessResult::without_leftovers(ProcessExit::NotStarted(error.to_string()));
+        }
     };
     let mut tree = ProcessTree::new(&child, mark);
     let mut output = OutputReader::new(child.stdout.take(), child.stderr.take(), on_line);
@@ -69,14 +70,14 @@ pub async fn follow(
     let end = loop {
         tokio::select! {
             status = child.wait() => break classify_exit(status),
-            () = stop.soft.cancelled() => break End::Stopped,
+            () = stop.soft.cancelled() => break ProcessExit::Stopped,
             () = output.read_next() => {}
         }
     };
 
-    let mut result = Ran::without_leftovers(end);
-    if result.end == End::Stopped {
-        result.left = output
+    let mut result = ProcessResult::without_leftovers(end);
+    if result.exit == ProcessExit::Stopped {
+        result.survivors = output
             .read_during(tree.shut_down(&mut child, grace, stop))
             .await;
     } else {
@@ -88,7 +89,7 @@ pub async fn follow(
         if let Some(tasks) = background {
             output.discard_in_background(tasks);
         } else {
-            result.left = output
+            result.survivors = output
                 .read_during(tree.shut_down(&mut child, grace, stop))
                 .await;
         }
@@ -120,7 +121,7 @@ fn spawn(program: &Program, mark: Option<&str>) -> Result<Child, SpawnError> {
         command.current_dir(dir);
     }
 
-    if !program.joined {
+    if !program.merge_streams {
         return command.spawn().map_err(SpawnError::Spawn);
     }
 
@@ -138,13 +139,15 @@ fn merge_output_streams(command: &mut Command) -> io::Result<ChildStdout> {
     ChildStdout::from_std(std::process::ChildStdout::from(OwnedFd::from(reader)))
 }
 
-fn classify_exit(status: io::Result<ExitStatus>) -> End {
+fn classify_exit(status: io::Result<ExitStatus>) -> ProcessExit {
     match status {
         Ok(status) => match status.code() {
-            Some(code) => End::Exited(code),
-            None => End::Signalled(status.signal().unwrap_or(0)),
+            Some(code) => ProcessExit::Exited(code),
+            None => ProcessExit::Signalled(status.signal().unwrap_or(0)),
         },
         // something else has reaped the process
-        Err(error) => End::NotStarted(format!("its exit status could not be read: {error}")),
+        Err(error) => {
+            ProcessExit::NotStarted(format!("its exit status could not be read: {error}"))
+        }
     }
 }

@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use super::{End, Pipe, Program, Ran, run};
+use super::{Pipe, ProcessExit, ProcessResult, Program, run};
 use crate::sys::proc::test_support::{assert_ends_within, is_running};
 use crate::sys::stop::Stop;
 use crate::sys::wait::timeout;
@@ -24,7 +24,7 @@ fn sh(script: &str) -> Program {
 }
 
 /// The result and the lines of a program.
-async fn run_to_end(program: &Program) -> (Ran, Vec<(Pipe, String)>) {
+async fn run_to_end(program: &Program) -> (ProcessResult, Vec<(Pipe, String)>) {
     let stop = Stop::new();
     let mut lines = Vec::new();
     let running = run(program, GRACE, &stop, |pipe, line, _| {
@@ -35,7 +35,7 @@ async fn run_to_end(program: &Program) -> (Ran, Vec<(Pipe, String)>) {
 }
 
 /// Stops a program softly after its first line; returns its result and its lines.
-async fn stop_after_first_line(program: &Program, grace: Duration) -> (Ran, Vec<String>) {
+async fn stop_after_first_line(program: &Program, grace: Duration) -> (ProcessResult, Vec<String>) {
     let stop = Stop::new();
     let mut lines = Vec::new();
     let running = run(program, grace, &stop, |_, line, _| {
@@ -57,14 +57,14 @@ fn lines_of_pipe(lines: &[(Pipe, String)], selected: Pipe) -> Vec<&str> {
 #[tokio::test]
 async fn exit_code_signal_and_both_streams_are_reported() {
     let (result, lines) = run_to_end(&sh("echo out; echo err >&2; printf last; exit 3")).await;
-    assert_eq!(result.end.to_string(), "exit code 3");
+    assert_eq!(result.exit.to_string(), "exit code 3");
     assert_eq!(result.leaked, [""; 0]);
     assert_eq!(lines_of_pipe(&lines, Pipe::Out), ["out", "last"]);
     assert_eq!(lines_of_pipe(&lines, Pipe::Err), ["err"]);
 
     let (killed, _) = run_to_end(&sh("kill -SEGV $$")).await;
-    assert_eq!(killed.end, End::Signalled(11));
-    assert_eq!(killed.end.to_string(), "killed by SIGSEGV");
+    assert_eq!(killed.exit, ProcessExit::Signalled(11));
+    assert_eq!(killed.exit.to_string(), "killed by SIGSEGV");
 }
 
 #[tokio::test]
@@ -85,7 +85,7 @@ async fn a_failed_start_is_reported_with_the_systems_error() {
     ] {
         let (result, _) = run_to_end(&program).await;
         assert!(
-            matches!(&result.end, End::NotStarted(reason) if reason.contains(expected)),
+            matches!(&result.exit, ProcessExit::NotStarted(reason) if reason.contains(expected)),
             "{result:?}"
         );
     }
@@ -102,7 +102,7 @@ async fn a_program_gets_its_variables_and_folder_but_no_input() {
 
     let (result, lines) = run_to_end(&program).await;
 
-    assert_eq!(result.end, End::Exited(0));
+    assert_eq!(result.exit, ProcessExit::Exited(0));
     let folder = dir.path().canonicalize().expect("it exists");
     assert_eq!(
         lines,
@@ -117,7 +117,10 @@ async fn a_program_gets_its_variables_and_folder_but_no_input() {
 async fn a_stop_lets_a_program_clean_up_in_its_grace_period() {
     let program = sh("trap 'echo tidy; exit 7' TERM; echo up; while :; do sleep 0.05; done");
     let (result, _) = stop_after_first_line(&program, GRACE).await;
-    assert_eq!(result, Ran::without_leftovers(End::Stopped));
+    assert_eq!(
+        result,
+        ProcessResult::without_leftovers(ProcessExit::Stopped)
+    );
 }
 
 #[tokio::test]
@@ -127,8 +130,8 @@ async fn a_stop_also_ends_a_child_that_ignores_sigterm() {
     let (result, lines) = stop_after_first_line(&program, GRACE).await;
 
     let child = &lines[0];
-    assert_eq!(result.end, End::Stopped);
-    assert_eq!(result.left, [""; 0]);
+    assert_eq!(result.exit, ProcessExit::Stopped);
+    assert_eq!(result.survivors, [""; 0]);
     assert!(!is_running(child));
 }
 
@@ -143,7 +146,7 @@ async fn a_hard_stop_skips_the_grace_period() {
     })
     .await;
 
-    assert_eq!(result.end, End::Stopped);
+    assert_eq!(result.exit, ProcessExit::Stopped);
     assert!(start.elapsed() < TEST_TIMEOUT, "{:?}", start.elapsed());
 }
 
@@ -152,9 +155,9 @@ async fn a_background_child_that_holds_the_pipe_is_named_and_ended() {
     let (result, lines) = run_to_end(&sh("sleep 1000 & echo $!")).await;
 
     let (_, child) = &lines[0];
-    assert_eq!(result.end, End::Exited(0));
+    assert_eq!(result.exit, ProcessExit::Exited(0));
     assert_eq!(result.leaked, [format!("{child} (sleep 1000)")]);
-    assert_eq!(result.left, [""; 0]);
+    assert_eq!(result.survivors, [""; 0]);
     assert!(!is_running(child));
 }
 
@@ -173,7 +176,7 @@ async fn a_daemon_in_another_session_is_found_after_the_exit() {
             .any(|process| process.starts_with(&prefix)),
         "{result:?}"
     );
-    assert!(!is_running(daemon) && result.left.is_empty());
+    assert!(!is_running(daemon) && result.survivors.is_empty());
 }
 
 #[tokio::test]
@@ -183,14 +186,17 @@ async fn a_daemon_in_another_session_is_ended_by_a_stop() {
     let (result, lines) = stop_after_first_line(&program, GRACE).await;
 
     let daemon = &lines[0];
-    assert_eq!(result.end, End::Stopped);
+    assert_eq!(result.exit, ProcessExit::Stopped);
     assert!(!is_running(daemon));
 }
 
 #[tokio::test]
 async fn a_child_that_is_about_to_end_is_no_leak() {
     let (result, lines) = run_to_end(&sh("(sleep 0.2; echo late) & echo early")).await;
-    assert_eq!(result, Ran::without_leftovers(End::Exited(0)));
+    assert_eq!(
+        result,
+        ProcessResult::without_leftovers(ProcessExit::Exited(0))
+    );
     assert_eq!(lines.len(), 2, "{lines:?}");
 }
 
@@ -198,7 +204,7 @@ async fn a_child_that_is_about_to_end_is_no_leak() {
 async fn ten_megabytes_without_a_newline_are_reported_in_pieces() {
     let (result, lines) = run_to_end(&sh("head -c 10000000 /dev/zero | tr '\\0' x")).await;
 
-    assert_eq!(result.end, End::Exited(0));
+    assert_eq!(result.exit, ProcessExit::Exited(0));
     let total_bytes: usize = lines.iter().map(|(_, line)| line.len()).sum();
     assert_eq!(total_bytes, 10_000_000);
     assert!(lines.iter().all(|(_, line)| line.len() < 20_000));

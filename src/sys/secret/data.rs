@@ -12,8 +12,7 @@ use super::rules::{MASK, is_ordinary, is_secret_name};
 use super::text::{find_named_values, mask};
 
 /// A copy without secrets; `None` if it has no secret.
-// RENAME: mask_data
-pub fn masked<T: Serialize + DeserializeOwned>(data: &T) -> Option<T> {
+pub fn mask_data<T: Serialize + DeserializeOwned>(data: &T) -> Option<T> {
     let mut json = serde_json::to_value(data).ok()?;
     let secret_count = mask_selected(&mut json, &|_| true);
     if secret_count == 0 {
@@ -181,8 +180,8 @@ mod tests {
 
         let expected =
             json!({"a": [{MASK: MASK}], "argv": ["--password", MASK, "secret", "my-object-1"]});
-        assert_eq!(masked(&data), Some(expected.clone()));
-        assert_eq!(masked(&expected), None);
+        assert_eq!(mask_data(&data), Some(expected.clone()));
+        assert_eq!(mask_data(&expected), None);
     }
 
     #[test]
@@ -203,7 +202,7 @@ mod tests {
         remember(&address.to_string());
 
         assert_eq!(
-            masked(&(address, address.to_string())),
+            mask_data(&(address, address.to_string())),
             Some((address, MASK.to_owned()))
         );
     }

@@ -19,7 +19,7 @@ const MIN_LINE_LENGTH: usize = 12;
 type Spellings = BTreeSet<(Reverse<usize>, String)>;
 
 static KNOWN_SECRETS: LazyLock<Mutex<Spellings>> = LazyLock::new(|| {
-    let secrets = env::all()
+    let secrets = env::all_vars()
         .into_iter()
         .filter(|(name, _)| is_secret_variable(name));
     Mutex::new(secrets.flat_map(|(_, value)| spellings(&value)).collect())

@@ -8,7 +8,7 @@ mod rules;
 mod shape;
 mod text;
 
-pub use data::{mask_json, masked, remember_from};
+pub use data::{mask_data, mask_json, remember_from};
 pub(super) use known::replace_known;
 pub use known::{remember, remember_variable};
 pub use rules::MASK;

@@ -5,23 +5,21 @@ use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 
-use super::vars::{Raw, collect_scalars};
-use crate::workflow::file::{Dialect, Node, Problem, Sources, Value, decode};
-use crate::workflow::{Named, Scalar};
+use super::vars::{RawText, collect_scalars};
+use crate::workflow::file::{Dialect, Problem, Sources, YamlNode, YamlValue, decode};
+use crate::workflow::{OrderedMap, Scalar};
 
 /// A file with all imports resolved.
-// RENAME: FlattenedFile
-pub(crate) struct Complete {
+pub(crate) struct FlattenedFile {
     /// `tasks` includes those of the imported files.
-    pub(crate) root: Node,
-    pub(crate) vars: BTreeMap<String, Raw>,
-    pub(crate) env: BTreeMap<String, Raw>,
+    pub(crate) root: YamlNode,
+    pub(crate) vars: BTreeMap<String, RawText>,
+    pub(crate) env: BTreeMap<String, RawText>,
     /// False if something is missing that later checks would report as an error of its own.
-    // RENAME: is_complete
-    pub(crate) whole: bool,
+    pub(crate) is_complete: bool,
 }
 
-impl Complete {
+impl FlattenedFile {
     /// Adds the vars and environment of an imported file. The importing file wins, and of two imports the first.
     fn add_defaults(&mut self, imported: Self) {
         for (name, value) in imported.vars {
@@ -32,9 +30,9 @@ impl Complete {
         }
     }
 
-    fn tasks_mut(&mut self) -> Option<&mut Vec<Node>> {
+    fn tasks_mut(&mut self) -> Option<&mut Vec<YamlNode>> {
         match &mut self.root.get_mut("tasks")?.value {
-            Value::List(tasks) => Some(tasks),
+            YamlValue::List(tasks) => Some(tasks),
             _ => None,
         }
     }
@@ -51,14 +49,13 @@ struct ImportTask {
 }
 
 /// Resolves all imports of a file. `import_chain`: the files that import it.
-// RENAME: resolve_imports
-pub(crate) fn load(
+pub(crate) fn resolve_imports(
     path: &Path,
-    root: Node,
+    root: YamlNode,
     import_chain: &mut Vec<PathBuf>,
     sources: &mut Sources,
     problems: &mut Vec<Problem>,
-) -> Option<Complete> {
+) -> Option<FlattenedFile> {
     Importer {
         import_chain,
         sources,
@@ -75,7 +72,7 @@ struct Importer<'a> {
 }
 
 impl Importer<'_> {
-    fn flatten(&mut self, path: &Path, root: Node) -> Option<Complete> {
+    fn flatten(&mut self, path: &Path, root: YamlNode) -> Option<FlattenedFile> {
         // checked first: a file of another version would cause errors everywhere
         if let Err(problem) = check_version(&root, path) {
             self.problems.push(problem);
@@ -84,10 +81,10 @@ impl Importer<'_> {
 
         let is_imported = !self.import_chain.is_empty();
         let is_valid = !is_imported || check_imported_file(&root, self.problems);
-        let mut file = Complete {
+        let mut file = FlattenedFile {
             vars: collect_scalars(root.get("vars")),
             env: collect_scalars(root.get("env")),
-            whole: is_valid,
+            is_complete: is_valid,
             root,
         };
 
@@ -99,7 +96,7 @@ impl Importer<'_> {
     }
 
     /// Replaces each task that is an import with the tasks of the file that it names.
-    fn replace_imports(&mut self, file: &mut Complete, path: &Path) {
+    fn replace_imports(&mut self, file: &mut FlattenedFile, path: &Path) {
         let Some(tasks) = file.tasks_mut().map(std::mem::take) else {
             return;
         };
@@ -111,13 +108,13 @@ impl Importer<'_> {
                 continue;
             };
 
-            file.whole &= decode::<ImportTask>(&task, self.problems).whole;
+            file.is_complete &= decode::<ImportTask>(&task, self.problems).is_complete;
             let Some(mut imported) = self.import(target, path) else {
-                file.whole = false;
+                file.is_complete = false;
                 continue;
             };
 
-            file.whole &= imported.whole;
+            file.is_complete &= imported.is_complete;
             if let Some(imported_tasks) = imported.tasks_mut() {
                 flat_tasks.append(imported_tasks);
             }
@@ -130,20 +127,20 @@ impl Importer<'_> {
     }
 
     /// Reads the file that `target`, the value of a key `import`, names.
-    fn import(&mut self, target: &Node, importing_file: &Path) -> Option<Complete> {
+    fn import(&mut self, target: &YamlNode, importing_file: &Path) -> Option<FlattenedFile> {
         // a value of the wrong type is reported already, and so is a missing one
         let name = target.as_scalar()?;
         if name.text.is_empty() {
             if !name.is_null() {
                 self.problems
-                    .push(Problem::at(target.place, "the import names no file"));
+                    .push(Problem::at(target.position, "the import names no file"));
             }
             return None;
         }
 
         let (path, root) = self.sources.import(
             &name.text,
-            target.place,
+            target.position,
             importing_file,
             self.import_chain,
             Dialect::Yaml12,
@@ -154,13 +151,13 @@ impl Importer<'_> {
 }
 
 /// Returns whether an imported file only has tasks, and vars and environment for them. The tasks are checked with the case.
-fn check_imported_file(root: &Node, problems: &mut Vec<Problem>) -> bool {
+fn check_imported_file(root: &YamlNode, problems: &mut Vec<Problem>) -> bool {
     let earlier_problems = problems.len();
 
     for key in ["version", "tasks"] {
         if root.get(key).is_none() {
             problems.push(Problem::at(
-                root.place,
+                root.position,
                 format!("the key `{key}` is missing"),
             ));
         }
@@ -170,13 +167,13 @@ fn check_imported_file(root: &Node, problems: &mut Vec<Problem>) -> bool {
         match entry.key.as_str() {
             "version" | "summary" | "tasks" => {}
             "vars" | "env" => {
-                decode::<Named<Scalar>>(&entry.node, problems);
+                decode::<OrderedMap<Scalar>>(&entry.node, problems);
             }
             key => {
                 let message = format!("an imported file cannot have `{key}`");
                 let help = "it has version, summary, vars, env and tasks; \
                             move the rest to the file that imports it";
-                problems.push(Problem::at(entry.at, message).help(help));
+                problems.push(Problem::at(entry.key_position, message).with_help(help));
             }
         }
     }
@@ -185,7 +182,7 @@ fn check_imported_file(root: &Node, problems: &mut Vec<Problem>) -> bool {
 }
 
 /// Refuses numbers other than 2. A version that is missing or not a number is reported when the types are read.
-fn check_version(root: &Node, path: &Path) -> Result<(), Problem> {
+fn check_version(root: &YamlNode, path: &Path) -> Result<(), Problem> {
     let Some(node) = root.get("version") else {
         return Ok(());
     };
@@ -199,12 +196,12 @@ fn check_version(root: &Node, path: &Path) -> Result<(), Problem> {
             let message = format!(
                 "{path} is a workflow of version 1 (kinder's), which a file of version 2 cannot import"
             );
-            Err(Problem::at(node.place, message)
-                .help(format!("run it on its own: joinder run {path}")))
+            Err(Problem::at(node.position, message)
+                .with_help(format!("run it on its own: joinder run {path}")))
         }
         other if other != "2" && other.parse::<u32>().is_ok() => {
             let message = format!("version {other} of the workflow language is not supported");
-            Err(Problem::at(node.place, message).help("write `version: 2`"))
+            Err(Problem::at(node.position, message).with_help("write `version: 2`"))
         }
         _ => Ok(()),
     }

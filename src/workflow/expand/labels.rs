@@ -9,13 +9,12 @@ type Lookup = fn(&str) -> Result<String, String>;
 
 /// Looks up each label only once: a label that moves must not give two versions in one run. Clones share the results.
 #[derive(Clone, Debug)]
-// RENAME: ReleaseLabels
-pub struct Labels {
+pub struct ReleaseLabels {
     lookup: Lookup,
     cache: Arc<Mutex<BTreeMap<String, Result<String, String>>>>,
 }
 
-impl Labels {
+impl ReleaseLabels {
     /// `lookup` finds the version of a release label: `v1.36.3` for `release/stable-1.36`.
     pub fn new(lookup: Lookup) -> Self {
         Self {
@@ -35,7 +34,7 @@ impl Labels {
     }
 }
 
-impl Default for Labels {
+impl Default for ReleaseLabels {
     /// Every lookup fails.
     fn default() -> Self {
         Self::new(|label| {

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, HashSet};
 use std::fmt;
 use std::str::FromStr;
 
-use super::Raw;
-use crate::workflow::file::{Entry, Node, Problem, Value, decode};
+use super::RawText;
+use crate::workflow::file::{MapEntry, Problem, YamlNode, YamlValue, decode};
 use crate::workflow::limits::CASES_LIMIT;
-use crate::workflow::{Named, Scalar};
+use crate::workflow::{OrderedMap, Scalar};
 
 /// What may stand between two pairs of a [`Choice`].
 const SEPARATORS: [char; 2] = [',', ' '];
@@ -16,13 +16,11 @@ const SEPARATORS: [char; 2] = [',', ' '];
 ///
 /// A value may itself contain separators, so the text can only be split by someone who knows the values.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-// RENAME: CaseFilter
-pub struct Choice(String);
+pub struct CaseFilter(String);
 
-impl Choice {
+impl CaseFilter {
     /// The choice of exactly these values.
-    // RENAME: from_pairs
-    pub fn of(pairs: &[(String, String)]) -> Self {
+    pub fn from_pairs(pairs: &[(String, String)]) -> Self {
         let parts: Vec<String> = pairs
             .iter()
             .map(|(axis, value)| format!("{axis}={value}"))
@@ -31,18 +29,18 @@ impl Choice {
     }
 
     /// Whether a case has all these values.
-    // RENAME: matches
-    pub fn holds(&self, case: &[(String, String)]) -> bool {
+    pub fn matches(&self, case: &[(String, String)]) -> bool {
         let case: Vec<(&str, &str)> = case
             .iter()
             .map(|(axis, value)| (axis.as_str(), value.as_str()))
             .collect();
-        self.pairs(&case).iter().all(|pair| case.contains(pair))
+        self.split_pairs(&case)
+            .iter()
+            .all(|pair| case.contains(pair))
     }
 
     /// Splits it into axes and values. A value is the longest known one of its axis, or else ends at the next separator.
-    // RENAME: split_pairs
-    pub fn pairs(&self, known: &[(&str, &str)]) -> Vec<(&str, &str)> {
+    pub fn split_pairs(&self, known: &[(&str, &str)]) -> Vec<(&str, &str)> {
         let mut pairs = Vec::new();
         let mut rest = self.0.trim_start_matches(SEPARATORS);
 
@@ -71,7 +69,7 @@ fn begins_with_value(text: &str, value: &str) -> bool {
         .is_some_and(|rest| rest.is_empty() || rest.starts_with(SEPARATORS))
 }
 
-impl FromStr for Choice {
+impl FromStr for CaseFilter {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
@@ -86,7 +84,7 @@ impl FromStr for Choice {
     }
 }
 
-impl fmt::Display for Choice {
+impl fmt::Display for CaseFilter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)
     }
@@ -96,14 +94,13 @@ impl fmt::Display for Choice {
 #[derive(Clone, Debug)]
 pub(crate) struct Axis {
     name: String,
-    values: Vec<Raw>,
+    values: Vec<RawText>,
 }
 
 /// The axes of a matrix, except those set by `--var`.
-// RENAME: read_axes
-pub(crate) fn axes(
-    matrix: Option<&Node>,
-    overrides: &BTreeMap<String, Raw>,
+pub(crate) fn read_axes(
+    matrix: Option<&YamlNode>,
+    overrides: &BTreeMap<String, RawText>,
     problems: &mut Vec<Problem>,
 ) -> Vec<Axis> {
     let Some(matrix) = matrix else {
@@ -111,7 +108,7 @@ pub(crate) fn axes(
     };
 
     // only to report values of the wrong type
-    decode::<Named<Vec<Scalar>>>(matrix, problems);
+    decode::<OrderedMap<Vec<Scalar>>>(matrix, problems);
 
     matrix
         .entries()
@@ -121,15 +118,18 @@ pub(crate) fn axes(
         .collect()
 }
 
-fn read_axis(entry: &Entry, problems: &mut Vec<Problem>) -> Option<Axis> {
+fn read_axis(entry: &MapEntry, problems: &mut Vec<Problem>) -> Option<Axis> {
     let name = &entry.key;
     // a value that is not a list is reported already
-    let Value::List(items) = &entry.node.value else {
+    let YamlValue::List(items) = &entry.node.value else {
         return None;
     };
     if items.is_empty() {
-        let problem = Problem::at(entry.at, format!("the axis `{name}` has no value"));
-        problems.push(problem.help("name at least one, or leave the axis out"));
+        let problem = Problem::at(
+            entry.key_position,
+            format!("the axis `{name}` has no value"),
+        );
+        problems.push(problem.with_help("name at least one, or leave the axis out"));
         return None;
     }
 
@@ -139,11 +139,11 @@ fn read_axis(entry: &Entry, problems: &mut Vec<Problem>) -> Option<Axis> {
         let text = &item.as_scalar()?.text;
         if !distinct.insert(text) {
             let message = format!("the axis `{name}` has the value {text:?} twice");
-            problems.push(Problem::at(item.place, message));
+            problems.push(Problem::at(item.position, message));
         }
-        values.push(Raw {
+        values.push(RawText {
             text: text.clone(),
-            place: Some(item.place),
+            position: Some(item.position),
         });
     }
 
@@ -154,19 +154,21 @@ fn read_axis(entry: &Entry, problems: &mut Vec<Problem>) -> Option<Axis> {
 }
 
 /// One value of each axis, with the axis' name.
-type Combination = Vec<(String, Raw)>;
+type Combination = Vec<(String, RawText)>;
 
 /// All combinations, the last axis changing fastest; one empty combination without any axis.
-// RENAME: combine_axes
-pub(crate) fn combinations(
+pub(crate) fn combine_axes(
     axes: &[Axis],
-    matrix: Option<&Node>,
+    matrix: Option<&YamlNode>,
     problems: &mut Vec<Problem>,
 ) -> Vec<Combination> {
     if let Some(excess) = describe_too_many_cases(axes) {
         problems.push(Problem {
-            place: matrix.map(|node| node.place),
-            what: format!("the matrix has {excess}; {}", CASES_LIMIT.exceeded()),
+            position: matrix.map(|node| node.position),
+            message: format!(
+                "the matrix has {excess}; {}",
+                CASES_LIMIT.exceeded_message()
+            ),
             help: None,
         });
         // return one of them, so that the rest of the file is checked too
@@ -228,12 +230,12 @@ mod tests {
             ("nodes=3", false),
         ] {
             assert_eq!(
-                text.parse::<Choice>().expect("a choice").holds(&case),
+                text.parse::<CaseFilter>().expect("a choice").matches(&case),
                 expected,
                 "{text}"
             );
         }
-        assert!("serial".parse::<Choice>().is_err() && " ".parse::<Choice>().is_err());
+        assert!("serial".parse::<CaseFilter>().is_err() && " ".parse::<CaseFilter>().is_err());
     }
 
     #[test]
@@ -247,14 +249,14 @@ mod tests {
             " padded ",
         ];
         for chosen in values {
-            let choice: Choice = format!("flags={chosen},n=3").parse().expect("a choice");
+            let choice: CaseFilter = format!("flags={chosen},n=3").parse().expect("a choice");
             for value in values {
                 let case = [
                     ("flags".to_owned(), value.to_owned()),
                     ("n".to_owned(), "3".to_owned()),
                 ];
                 assert_eq!(
-                    choice.holds(&case),
+                    choice.matches(&case),
                     value == chosen,
                     "{choice} and {value:?}"
                 );

@@ -1,12 +1,13 @@
 //! The tree of one case, with all templates evaluated.
 
 use super::references::contains_template;
-use super::{Complete, Values, write_out};
-use crate::workflow::file::{Node, Place, Problem, Sources, Style, Text, Value};
+use super::{FlattenedFile, TemplateValues, render_template};
+use crate::workflow::file::{
+    Position, Problem, ScalarStyle, Sources, YamlNode, YamlScalar, YamlValue,
+};
 
 /// Kept in `cmd` tasks for the folder of the case's artifacts, which only exists when they run.
-// RENAME: ARTIFACTS_PLACEHOLDER
-pub(crate) const ARTIFACTS: &str = "{{ .env.ARTIFACTS }}";
+pub(crate) const ARTIFACTS_PLACEHOLDER: &str = "{{ .env.ARTIFACTS }}";
 
 /// The keys of a file below which templates are evaluated for each case.
 const KEYS_WITH_TEMPLATES: [&str; 6] = [
@@ -21,18 +22,17 @@ const KEYS_WITH_TEMPLATES: [&str; 6] = [
 const PROCESS_KEYS: [&str; 3] = ["cmd", "args", "dir"];
 
 /// Evaluates a file's tree with the values of one case.
-// RENAME: render_case
-pub(crate) fn written_out(
-    file: &Complete,
-    values: &Values,
+pub(crate) fn render_case(
+    file: &FlattenedFile,
+    values: &TemplateValues,
     sources: &Sources,
     problems: &mut Vec<Problem>,
-) -> Node {
+) -> YamlNode {
     let mut process_values = values.clone();
     if !file.env.contains_key("ARTIFACTS") {
         process_values
             .env
-            .insert("ARTIFACTS".into(), ARTIFACTS.into());
+            .insert("ARTIFACTS".into(), ARTIFACTS_PLACEHOLDER.into());
     }
 
     let mut renderer = TreeRenderer {
@@ -51,21 +51,21 @@ pub(crate) fn written_out(
 
 struct TreeRenderer<'a> {
     /// The values for tasks that start a process, since only they can use the folder for artifacts.
-    process_values: &'a Values,
+    process_values: &'a TemplateValues,
     sources: &'a Sources,
     problems: &'a mut Vec<Problem>,
 }
 
 impl TreeRenderer<'_> {
-    fn render_node(&mut self, node: &mut Node, values: &Values) {
+    fn render_node(&mut self, node: &mut YamlNode, values: &TemplateValues) {
         match &mut node.value {
-            Value::Scalar(scalar) => self.render_scalar(scalar, node.place, values),
-            Value::List(items) => {
+            YamlValue::Scalar(scalar) => self.render_scalar(scalar, node.position, values),
+            YamlValue::List(items) => {
                 for item in items {
                     self.render_node(item, values);
                 }
             }
-            Value::Map(entries) => {
+            YamlValue::Map(entries) => {
                 let starts_process = entries.iter().any(|entry| entry.key == "cmd");
                 for entry in entries {
                     let is_for_process =
@@ -82,18 +82,23 @@ impl TreeRenderer<'_> {
     }
 
     /// The reader decides the type of the result: `"{{ .vars.n }}"` can be a number.
-    fn render_scalar(&mut self, scalar: &mut Text, position: Place, values: &Values) {
+    fn render_scalar(
+        &mut self,
+        scalar: &mut YamlScalar,
+        position: Position,
+        values: &TemplateValues,
+    ) {
         if !contains_template(&scalar.text) {
             return;
         }
 
-        match write_out(&scalar.text, position, values, self.sources) {
+        match render_template(&scalar.text, position, values, self.sources) {
             Ok(output) => {
                 scalar.text = output;
-                scalar.style = Style::Rendered;
+                scalar.style = ScalarStyle::Rendered;
             }
             Err(problems) => {
-                scalar.style = Style::FailedTemplate;
+                scalar.style = ScalarStyle::FailedTemplate;
                 self.problems.extend(problems);
             }
         }

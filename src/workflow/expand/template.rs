@@ -11,8 +11,8 @@ use super::references::{
     Action, Namespace, Reference, contains_template, find_references, may_use_any_name,
 };
 use super::unknown_name::TemplateSource;
-use super::{Labels, Unknown, Values};
-use crate::workflow::file::{Place, Problem, Sources};
+use super::{ReleaseLabels, TemplateValues, UnknownNames};
+use crate::workflow::file::{Position, Problem, Sources};
 use crate::workflow::limits::{TEMPLATE_DEPTH_LIMIT, TEMPLATE_OUTPUT_LIMIT};
 
 /// The engine's output for a missing value.
@@ -22,18 +22,17 @@ const UNKNOWN_NAME_MARKER: &str = "joinder:unknown-name";
 
 thread_local! {
     // The engine only accepts plain functions, which cannot capture values.
-    static LABELS: RefCell<Labels> = RefCell::default();
+    static LABELS: RefCell<ReleaseLabels> = RefCell::default();
 }
 
 /// Evaluates a text.
 ///
 /// # Errors
 /// Unknown names, each with its own position if it can be found, and the engine's errors.
-// RENAME: render_template
-pub(crate) fn write_out(
+pub(crate) fn render_template(
     text: &str,
-    position: Place,
-    values: &Values,
+    position: Position,
+    values: &TemplateValues,
     sources: &Sources,
 ) -> Result<String, Vec<Problem>> {
     // once all templates together are above their limit, no more are evaluated
@@ -47,7 +46,7 @@ pub(crate) fn write_out(
         sources,
     };
     let references = find_references(text);
-    if values.unknown == Unknown::Everywhere {
+    if values.unknown_names == UnknownNames::RejectAlways {
         let problems = source.find_unknown_names(&references, values);
         if !problems.is_empty() {
             return Err(problems);
@@ -72,9 +71,12 @@ pub(crate) fn write_out(
     }
 }
 
-fn parse_template(text: &str, position: Place) -> Result<Template, Problem> {
+fn parse_template(text: &str, position: Position) -> Result<Template, Problem> {
     if is_too_deep(text) {
-        return Err(Problem::at(position, TEMPLATE_DEPTH_LIMIT.exceeded()));
+        return Err(Problem::at(
+            position,
+            TEMPLATE_DEPTH_LIMIT.exceeded_message(),
+        ));
     }
 
     let mut template =
@@ -127,7 +129,7 @@ fn fail_as_unknown_name(_: &[Value]) -> Result<Value, FuncError> {
 }
 
 /// The value of `.` for a template. Unknown names are functions that fail when called: the engine itself would output nothing for them.
-fn build_context(text: &str, references: &[Reference], values: &Values) -> Value {
+fn build_context(text: &str, references: &[Reference], values: &TemplateValues) -> Value {
     let needs_all = may_use_any_name(text);
     let mut vars = copy_values(&values.vars, references, needs_all);
     let mut env = copy_values(&values.env, references, needs_all);
@@ -237,7 +239,7 @@ fn count_blocks(text: &str) -> usize {
     count
 }
 
-fn evaluation_problem(position: Place, engine_error: &str) -> Problem {
+fn evaluation_problem(position: Position, engine_error: &str) -> Problem {
     let explanation = explain_engine_error(engine_error);
     Problem::at(
         position,
@@ -262,7 +264,7 @@ fn explain_engine_error(error: &str) -> String {
             "`env` is not a function: write `.env.NAME`, with a leading dot".into()
         }
         _ if message.contains(&TEMPLATE_OUTPUT_LIMIT.max.to_string()) => {
-            TEMPLATE_OUTPUT_LIMIT.exceeded()
+            TEMPLATE_OUTPUT_LIMIT.exceeded_message()
         }
         _ => message.to_owned(),
     }
@@ -280,16 +282,26 @@ mod tests {
     }
 
     /// The output, or the messages of the problems.
-    fn render_with(text: &str, values: &Values) -> Result<String, Vec<String>> {
-        write_out(text, Place::start_of_file(0), values, &Sources::default())
-            .map_err(|problems| problems.into_iter().map(|problem| problem.what).collect())
+    fn render_with(text: &str, values: &TemplateValues) -> Result<String, Vec<String>> {
+        render_template(
+            text,
+            Position::start_of_file(0),
+            values,
+            &Sources::default(),
+        )
+        .map_err(|problems| {
+            problems
+                .into_iter()
+                .map(|problem| problem.message)
+                .collect()
+        })
     }
 
     fn render(text: &str) -> Result<String, Vec<String>> {
-        let values = Values {
+        let values = TemplateValues {
             vars: string_map(&[("a", "1"), ("list", "x"), ("none", "")]),
             env: string_map(&[("HOME", "/h")]),
-            ..Values::default()
+            ..TemplateValues::default()
         };
         render_with(text, &values)
     }
@@ -379,7 +391,7 @@ mod tests {
             serde_json::from_str(include_str!("../../../tests/data/kinder/templates.json"))
                 .expect("JSON");
         assert!(rows.len() > 100);
-        let values = Values {
+        let values = TemplateValues {
             vars: string_map(&[
                 ("a", "1"),
                 ("b", "two"),
@@ -388,8 +400,8 @@ mod tests {
                 ("n", "3"),
             ]),
             env: string_map(&[("HOME", "/h"), ("ARTIFACTS", "/art")]),
-            labels: Labels::new(look_up_ci_label),
-            unknown: Unknown::WhereAsked,
+            labels: ReleaseLabels::new(look_up_ci_label),
+            unknown_names: UnknownNames::RejectIfEvaluated,
         };
 
         let mut differences = Vec::new();
@@ -411,7 +423,7 @@ mod tests {
         #[test]
         fn a_value_is_inserted_as_it_is_and_never_evaluated(text in crate::sys::arbitrary::texts(), tail in "(\\{\\{ \\.vars\\.b \\}\\})?") {
             let value = text + &tail;
-            let values = Values { vars: [("a".to_owned(), value.clone())].into(), ..Values::default() };
+            let values = TemplateValues { vars: [("a".to_owned(), value.clone())].into(), ..TemplateValues::default() };
             assert_eq!(render_with("<{{ .vars.a }}>", &values).ok(), Some(format!("<{value}>")));
         }
 

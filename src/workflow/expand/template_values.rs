@@ -2,21 +2,19 @@
 
 use std::collections::BTreeMap;
 
-use super::Labels;
+use super::ReleaseLabels;
 use super::references::Namespace;
 
 #[derive(Clone, Debug, Default)]
-// RENAME: TemplateValues
-pub(crate) struct Values {
+pub(crate) struct TemplateValues {
     pub(crate) vars: BTreeMap<String, String>,
     pub(crate) env: BTreeMap<String, String>,
     /// Looks up versions for `resolve`.
-    pub(crate) labels: Labels,
-    // RENAME: unknown_names
-    pub(crate) unknown: Unknown,
+    pub(crate) labels: ReleaseLabels,
+    pub(crate) unknown_names: UnknownNames,
 }
 
-impl Values {
+impl TemplateValues {
     pub(super) fn in_namespace(&self, namespace: Namespace) -> &BTreeMap<String, String> {
         match namespace {
             Namespace::Vars => &self.vars,
@@ -37,13 +35,10 @@ impl Values {
 
 /// When an unknown name is an error.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-// RENAME: UnknownNames
-pub(crate) enum Unknown {
+pub(crate) enum UnknownNames {
     /// Anywhere in the text.
     #[default]
-    // RENAME: RejectAlways
-    Everywhere,
+    RejectAlways,
     /// Like Go's `missingkey=error`: it may appear in a branch that is not taken.
-    // RENAME: RejectIfEvaluated
-    WhereAsked,
+    RejectIfEvaluated,
 }

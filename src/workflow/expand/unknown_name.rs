@@ -1,14 +1,14 @@
 //! The errors for names in templates that have no value.
 
-use super::Values;
+use super::TemplateValues;
 use super::references::{Namespace, Reference};
-use crate::workflow::file::{Place, Problem, Sources, suggestion};
+use crate::workflow::file::{Position, Problem, Sources, closest_name};
 
 /// A template, and where it is in its file.
 #[derive(Clone, Copy)]
 pub(super) struct TemplateSource<'a> {
     pub(super) text: &'a str,
-    pub(super) position: Place,
+    pub(super) position: Position,
     pub(super) sources: &'a Sources,
 }
 
@@ -17,7 +17,7 @@ impl TemplateSource<'_> {
     pub(super) fn find_unknown_names(
         self,
         references: &[Reference],
-        values: &Values,
+        values: &TemplateValues,
     ) -> Vec<Problem> {
         references
             .iter()
@@ -25,11 +25,15 @@ impl TemplateSource<'_> {
             .collect()
     }
 
-    fn check_reference(self, reference: &Reference, values: &Values) -> Result<(), Problem> {
+    fn check_reference(
+        self,
+        reference: &Reference,
+        values: &TemplateValues,
+    ) -> Result<(), Problem> {
         let name = &reference.name;
         let Some(namespace) = reference.namespace else {
             let problem = Problem::at(self.locate(reference), format!("there is no `.{name}`"));
-            return Err(problem.help(advise_on_missing_namespace(name, values)));
+            return Err(problem.with_help(advise_on_missing_namespace(name, values)));
         };
         if values.in_namespace(namespace).contains_key(name) {
             return Ok(());
@@ -46,11 +50,11 @@ impl TemplateSource<'_> {
         } else {
             advise_on_unknown_name(namespace, name, values)
         };
-        Err(Problem::at(self.locate(reference), message).help(help))
+        Err(Problem::at(self.locate(reference), message).with_help(help))
     }
 
     /// The position of a reference if the file contains it literally, or else that of the template.
-    fn locate(self, reference: &Reference) -> Place {
+    fn locate(self, reference: &Reference) -> Position {
         let file_text = self.sources.text(self.position.file);
         let Some(from_template) = file_text.get(self.position.start..) else {
             return self.position;
@@ -69,7 +73,7 @@ impl TemplateSource<'_> {
         };
 
         let start = self.position.start + offset;
-        Place {
+        Position {
             file: self.position.file,
             start,
             end: start + needle.len(),
@@ -77,7 +81,7 @@ impl TemplateSource<'_> {
     }
 }
 
-fn advise_on_missing_namespace(name: &str, values: &Values) -> String {
+fn advise_on_missing_namespace(name: &str, values: &TemplateValues) -> String {
     if values.vars.contains_key(name) {
         format!("write `.vars.{name}`")
     } else {
@@ -87,13 +91,13 @@ fn advise_on_missing_namespace(name: &str, values: &Values) -> String {
     }
 }
 
-fn advise_on_unknown_name(namespace: Namespace, name: &str, values: &Values) -> String {
+fn advise_on_unknown_name(namespace: Namespace, name: &str, values: &TemplateValues) -> String {
     let known: Vec<&str> = values
         .in_namespace(namespace)
         .keys()
         .map(String::as_str)
         .collect();
-    if let Some(meant) = suggestion(name, known.iter().copied()) {
+    if let Some(meant) = closest_name(name, known.iter().copied()) {
         return format!("did you mean `{meant}`?");
     }
 

@@ -4,29 +4,27 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use super::references::{Namespace, contains_template, find_references};
-use super::{Labels, Unknown, Values, write_out};
+use super::{ReleaseLabels, TemplateValues, UnknownNames, render_template};
 use crate::sys::secret;
-use crate::workflow::file::{Node, Place, Problem, Sources};
+use crate::workflow::file::{Position, Problem, Sources, YamlNode};
 use crate::workflow::limits::VAR_DEPTH_LIMIT;
 
 /// A text before its template is evaluated.
 #[derive(Clone, Debug, Default)]
-// RENAME: RawText
-pub(crate) struct Raw {
+pub(crate) struct RawText {
     pub(crate) text: String,
     /// `None` for one from the command line, which is used literally.
-    // RENAME: position
-    pub(crate) place: Option<Place>,
+    pub(crate) position: Option<Position>,
 }
 
 /// The scalars of a map by name; other values are reported when the types are read.
-pub(super) fn collect_scalars(map: Option<&Node>) -> BTreeMap<String, Raw> {
+pub(super) fn collect_scalars(map: Option<&YamlNode>) -> BTreeMap<String, RawText> {
     let mut scalars = BTreeMap::new();
-    for entry in map.map(Node::entries).unwrap_or_default() {
+    for entry in map.map(YamlNode::entries).unwrap_or_default() {
         if let Some(scalar) = entry.node.as_scalar() {
-            let raw = Raw {
+            let raw = RawText {
                 text: scalar.text.clone(),
-                place: Some(entry.node.place),
+                position: Some(entry.node.position),
             };
             scalars.insert(entry.key.clone(), raw);
         }
@@ -36,22 +34,21 @@ pub(super) fn collect_scalars(map: Option<&Node>) -> BTreeMap<String, Raw> {
 
 /// Evaluates all vars and the file's environment, which may refer to each other in any order. The file's environment wins over the
 /// process's, except in a variable that refers to itself, and in vars of version 1, which cannot see the file's environment.
-// RENAME: resolve_values
-pub(crate) fn resolve(
-    vars: &BTreeMap<String, Raw>,
-    file_env: &BTreeMap<String, Raw>,
+pub(crate) fn resolve_values(
+    vars: &BTreeMap<String, RawText>,
+    file_env: &BTreeMap<String, RawText>,
     process_env: &BTreeMap<String, String>,
-    (labels, unknown_names): (Labels, Unknown),
+    (labels, unknown_names): (ReleaseLabels, UnknownNames),
     sources: &Sources,
     problems: &mut Vec<Problem>,
-) -> Values {
+) -> TemplateValues {
     let mut inherited_env = process_env.clone();
     inherited_env.retain(|name, _| !file_env.contains_key(name));
-    let values = Values {
+    let values = TemplateValues {
         vars: BTreeMap::new(),
         env: inherited_env,
         labels,
-        unknown: unknown_names,
+        unknown_names,
     };
 
     let mut resolver = Resolver {
@@ -107,12 +104,12 @@ impl fmt::Display for Variable {
 }
 
 struct Resolver<'a> {
-    vars: &'a BTreeMap<String, Raw>,
-    file_env: &'a BTreeMap<String, Raw>,
+    vars: &'a BTreeMap<String, RawText>,
+    file_env: &'a BTreeMap<String, RawText>,
     process_env: &'a BTreeMap<String, String>,
     sources: &'a Sources,
     /// What is resolved so far.
-    values: Values,
+    values: TemplateValues,
     /// The variables being resolved: each refers to the next.
     in_progress: Vec<Variable>,
     problems: &'a mut Vec<Problem>,
@@ -133,7 +130,7 @@ impl Resolver<'_> {
             return;
         }
 
-        let position = match raw.place {
+        let position = match raw.position {
             Some(position) if contains_template(&raw.text) => position,
             _ => return self.set(variable, raw.text.clone()),
         };
@@ -174,7 +171,7 @@ impl Resolver<'_> {
     }
 
     fn prefers_process_env(&self, variable: &Variable, target: &Variable) -> bool {
-        let is_version_1 = self.values.unknown == Unknown::WhereAsked;
+        let is_version_1 = self.values.unknown_names == UnknownNames::RejectIfEvaluated;
         match (variable.namespace, target.namespace) {
             (Namespace::Env, Namespace::Env) => variable == target,
             (Namespace::Vars, Namespace::Env) => is_version_1,
@@ -183,7 +180,7 @@ impl Resolver<'_> {
     }
 
     /// Checks that the chain of references that leads to a variable is neither a circle nor too long.
-    fn check_chain(&self, variable: &Variable, position: Place) -> Result<(), Problem> {
+    fn check_chain(&self, variable: &Variable, position: Position) -> Result<(), Problem> {
         let Some(start) = self.in_progress.iter().position(|other| other == variable) else {
             return VAR_DEPTH_LIMIT.check(self.in_progress.len() + 1, position);
         };
@@ -204,7 +201,7 @@ impl Resolver<'_> {
         let refers_to_itself = self.in_progress.last() == Some(variable);
         if refers_to_itself && variable.namespace == Namespace::Env {
             let name = &variable.name;
-            return Err(problem.help(format!(
+            return Err(problem.with_help(format!(
                 "{name} refers to itself, but joinder's environment does not set it"
             )));
         }
@@ -215,15 +212,15 @@ impl Resolver<'_> {
     fn render(
         &mut self,
         text: &str,
-        position: Place,
+        position: Position,
         env_overrides: BTreeMap<String, String>,
     ) -> String {
         let result = if env_overrides.is_empty() {
-            write_out(text, position, &self.values, self.sources)
+            render_template(text, position, &self.values, self.sources)
         } else {
             let mut values = self.values.clone();
             values.env.extend(env_overrides);
-            write_out(text, position, &values, self.sources)
+            render_template(text, position, &values, self.sources)
         };
 
         match result {
@@ -256,24 +253,27 @@ mod tests {
     fn resolve_vars(definitions: &[(&str, &str)]) -> (BTreeMap<String, String>, Vec<String>) {
         let mut vars = BTreeMap::new();
         for &(name, text) in definitions {
-            let raw = Raw {
+            let raw = RawText {
                 text: text.to_owned(),
-                place: Some(Place::start_of_file(0)),
+                position: Some(Position::start_of_file(0)),
             };
             vars.insert(name.to_owned(), raw);
         }
         let process_env = [("HOME".to_owned(), "/h".to_owned())].into();
 
         let mut problems = Vec::new();
-        let values = resolve(
+        let values = resolve_values(
             &vars,
             &BTreeMap::new(),
             &process_env,
-            (Labels::default(), Unknown::default()),
+            (ReleaseLabels::default(), UnknownNames::default()),
             &Sources::default(),
             &mut problems,
         );
-        let messages = problems.into_iter().map(|problem| problem.what).collect();
+        let messages = problems
+            .into_iter()
+            .map(|problem| problem.message)
+            .collect();
         (values.vars, messages)
     }
 

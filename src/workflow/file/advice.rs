@@ -1,6 +1,6 @@
 //! Advice for mistakes whose cause YAML's own messages do not name.
 
-use super::{Place, Problem};
+use super::{Position, Problem};
 use crate::workflow::limits::DEPTH_LIMIT;
 
 /// Characters that look like a space or like nothing, and that YAML takes for a part of a word. They come with text from web pages and chats.
@@ -13,15 +13,15 @@ const FALSE_SPACES: [(char, &str); 5] = [
 ];
 
 /// The parser's error, with advice in plain words.
-pub(super) fn explain_syntax_error(message: &str, position: Place, text: &str) -> Problem {
+pub(super) fn explain_syntax_error(message: &str, position: Position, text: &str) -> Problem {
     // the parser looks ahead, and may reach its own limit first
     if message.contains("recursion limit") {
-        return Problem::at(position, DEPTH_LIMIT.exceeded());
+        return Problem::at(position, DEPTH_LIMIT.exceeded_message());
     }
 
     let problem = Problem::at(position, message);
     match advise_on_syntax_error(message, text, position.start) {
-        Some(help) => problem.help(help),
+        Some(help) => problem.with_help(help),
         None => problem,
     }
 }
@@ -80,7 +80,7 @@ fn check_for_false_space(rest: &str, file: usize, start: usize) -> Option<Proble
         .into_iter()
         .find(|(character, _)| rest.starts_with(*character))?;
 
-    let position = Place {
+    let position = Position {
         file,
         start,
         end: start + character.len_utf8(),
@@ -89,7 +89,7 @@ fn check_for_false_space(rest: &str, file: usize, start: usize) -> Option<Proble
         "this is {name} (U+{:04X}), which YAML does not take for a space",
         u32::from(character)
     );
-    Some(Problem::at(position, message).help("replace each of them with an ordinary space"))
+    Some(Problem::at(position, message).with_help("replace each of them with an ordinary space"))
 }
 
 fn line_at(text: &str, offset: usize) -> &str {

@@ -6,7 +6,7 @@ use serde::forward_to_deserialize_any;
 
 use super::decode_error::DecodeError;
 use super::tree::parse_bool;
-use super::{Entry, Node, Style, Text, Value};
+use super::{MapEntry, ScalarStyle, YamlNode, YamlScalar, YamlValue};
 
 /// A field with this name is an enum whose variants are keys of the surrounding map, such as `command` or `script` in an `exec`.
 /// (serde's own `flatten` would lose the positions.)
@@ -14,34 +14,34 @@ pub(super) const ONE_OF: &str = "one of";
 
 #[derive(Clone, Copy)]
 pub(super) struct NodeDeserializer<'a> {
-    node: &'a Node,
+    node: &'a YamlNode,
 }
 
 impl<'a> NodeDeserializer<'a> {
-    pub(super) fn new(node: &'a Node) -> Self {
+    pub(super) fn new(node: &'a YamlNode) -> Self {
         Self { node }
     }
 
     /// The scalar, or an error if this is something else.
-    fn read_scalar(self, expected: &dyn Expected) -> Result<&'a Text, DecodeError> {
+    fn read_scalar(self, expected: &dyn Expected) -> Result<&'a YamlScalar, DecodeError> {
         let error = match &self.node.value {
-            Value::Scalar(scalar) if scalar.is_null() => {
+            YamlValue::Scalar(scalar) if scalar.is_null() => {
                 DecodeError::invalid_type(Unexpected::Unit, expected)
             }
-            Value::Scalar(scalar) if scalar.style == Style::FailedTemplate => {
+            YamlValue::Scalar(scalar) if scalar.style == ScalarStyle::FailedTemplate => {
                 DecodeError::already_reported()
             }
-            Value::Scalar(scalar) => return Ok(scalar),
-            Value::List(_) => DecodeError::invalid_type(Unexpected::Seq, expected),
-            Value::Map(_) => DecodeError::invalid_type(Unexpected::Map, expected),
+            YamlValue::Scalar(scalar) => return Ok(scalar),
+            YamlValue::List(_) => DecodeError::invalid_type(Unexpected::Seq, expected),
+            YamlValue::Map(_) => DecodeError::invalid_type(Unexpected::Map, expected),
         };
         Err(error.at_node(self.node))
     }
 
     /// A whole number without a sign that fits into `T`.
     fn read_number<T: std::str::FromStr>(self, expected: &'static str) -> Result<T, DecodeError> {
-        let Text { text, style } = self.read_scalar(&expected)?;
-        if *style == Style::Quoted {
+        let YamlScalar { text, style } = self.read_scalar(&expected)?;
+        if *style == ScalarStyle::Quoted {
             let error = DecodeError::new(format!("expected {expected}, found the text {text:?}"));
             return Err(error.with_help("remove the quotes").at_node(self.node));
         }
@@ -56,8 +56,8 @@ impl<'a> NodeDeserializer<'a> {
     }
 
     fn read_bool(self) -> Result<bool, DecodeError> {
-        let Text { text, style } = self.read_scalar(&"true or false")?;
-        let is_quoted = *style == Style::Quoted;
+        let YamlScalar { text, style } = self.read_scalar(&"true or false")?;
+        let is_quoted = *style == ScalarStyle::Quoted;
         if !is_quoted && let Some(value) = parse_bool(text) {
             return Ok(value);
         }
@@ -102,12 +102,12 @@ impl<'de> de::Deserializer<'de> for NodeDeserializer<'_> {
 
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, DecodeError> {
         let result = match &self.node.value {
-            Value::Scalar(_) => {
+            YamlValue::Scalar(_) => {
                 let scalar = self.read_scalar(&visitor)?;
                 visitor.visit_str(&scalar.text)
             }
-            Value::List(items) => visitor.visit_seq(ListReader(items.iter())),
-            Value::Map(entries) => {
+            YamlValue::List(items) => visitor.visit_seq(ListReader(items.iter())),
+            YamlValue::Map(entries) => {
                 visitor.visit_map(MapPart::new(self.node, entries).into_reader(&[]))
             }
         };
@@ -145,18 +145,18 @@ impl<'de> de::Deserializer<'de> for NodeDeserializer<'_> {
         visitor: V,
     ) -> Result<V::Value, DecodeError> {
         let result = match &self.node.value {
-            Value::Map(entries) => {
+            YamlValue::Map(entries) => {
                 visitor.visit_map(MapPart::new(self.node, entries).into_reader(fields))
             }
             // `init:` means `init: {}`
-            Value::Scalar(scalar) if scalar.is_null() => {
+            YamlValue::Scalar(scalar) if scalar.is_null() => {
                 visitor.visit_map(MapPart::new(self.node, &[]).into_reader(fields))
             }
-            Value::Scalar(_) => {
+            YamlValue::Scalar(_) => {
                 let scalar = self.read_scalar(&visitor)?;
                 Err(self.not_a_map(Unexpected::Str(&scalar.text), fields, visitor))
             }
-            Value::List(_) => Err(self.not_a_map(Unexpected::Seq, fields, visitor)),
+            YamlValue::List(_) => Err(self.not_a_map(Unexpected::Seq, fields, visitor)),
         };
         self.locate(result)
     }
@@ -168,7 +168,7 @@ impl<'de> de::Deserializer<'de> for NodeDeserializer<'_> {
         variants: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, DecodeError> {
-        let result = if let Value::Map(entries) = &self.node.value {
+        let result = if let YamlValue::Map(entries) = &self.node.value {
             MapPart::new(self.node, entries).deserialize_enum(name, variants, visitor)
         } else {
             let word = self.read_scalar(&"a word")?;
@@ -206,14 +206,14 @@ fn without_one_of(keys: &[&'static str]) -> Vec<&'static str> {
 
 /// Entries of a map that are read as one type: all of them, or those of the enum in [`ONE_OF`].
 struct MapPart<'a> {
-    map: &'a Node,
-    entries: Vec<&'a Entry>,
+    map: &'a YamlNode,
+    entries: Vec<&'a MapEntry>,
     /// The keys that the rest of the map may have.
     sibling_keys: &'static [&'static str],
 }
 
 impl<'a> MapPart<'a> {
-    fn new(map: &'a Node, entries: &'a [Entry]) -> Self {
+    fn new(map: &'a YamlNode, entries: &'a [MapEntry]) -> Self {
         Self {
             map,
             entries: entries.iter().collect(),
@@ -243,7 +243,7 @@ impl<'a> MapPart<'a> {
     fn find_variant_entry(
         &self,
         variants: &'static [&'static str],
-    ) -> Result<&'a Entry, DecodeError> {
+    ) -> Result<&'a MapEntry, DecodeError> {
         let mut candidates = self.entries.clone();
         // `args` and `dir` stand next to `cmd`, and belong to it
         if candidates.iter().any(|entry| entry.key == "cmd") {
@@ -318,7 +318,7 @@ impl<'de> de::Deserializer<'de> for MapPart<'_> {
     }
 }
 
-struct ListReader<'a>(std::slice::Iter<'a, Node>);
+struct ListReader<'a>(std::slice::Iter<'a, YamlNode>);
 
 impl<'de> de::SeqAccess<'de> for ListReader<'_> {
     type Error = DecodeError;
@@ -341,15 +341,15 @@ struct NestedPart<'a> {
 }
 
 struct MapReader<'a> {
-    remaining: std::vec::IntoIter<&'a Entry>,
+    remaining: std::vec::IntoIter<&'a MapEntry>,
     /// The entry whose key was read, and whose value is next.
-    current: Option<&'a Entry>,
+    current: Option<&'a MapEntry>,
     /// Comes after all other entries.
     nested: Option<NestedPart<'a>>,
 }
 
 impl<'a> MapReader<'a> {
-    fn new(entries: Vec<&'a Entry>, nested: Option<NestedPart<'a>>) -> Self {
+    fn new(entries: Vec<&'a MapEntry>, nested: Option<NestedPart<'a>>) -> Self {
         Self {
             remaining: entries.into_iter(),
             current: None,
@@ -396,7 +396,7 @@ impl<'de> de::MapAccess<'de> for MapReader<'_> {
 /// A value that is refused after it was read, such as a duration without unit, gets its position here.
 fn deserialize_node<'de, T: DeserializeSeed<'de>>(
     seed: T,
-    node: &Node,
+    node: &YamlNode,
 ) -> Result<T::Value, DecodeError> {
     seed.deserialize(NodeDeserializer::new(node))
         .map_err(|error| error.at_node(node))

@@ -8,7 +8,7 @@ use serde::de::DeserializeOwned;
 
 use super::decode::{NodeDeserializer, ONE_OF};
 use super::decode_error::DecodeError;
-use super::{Node, Problem, Value};
+use super::{Problem, YamlNode, YamlValue};
 use crate::workflow::limits::MAX_PROBLEMS;
 
 /// Each mistake costs another reading, also one that follows from another and is not reported.
@@ -18,8 +18,7 @@ pub(crate) struct Decoded<T> {
     /// The value, without what was removed; `None` if the rest cannot be read either.
     pub(crate) value: Option<T>,
     /// Whether nothing was removed.
-    // RENAME: is_complete
-    pub(crate) whole: bool,
+    pub(crate) is_complete: bool,
 }
 
 /// Where a node with an error was removed.
@@ -41,7 +40,10 @@ impl Removal {
 }
 
 /// Reads a type; errors are added to `problems`.
-pub(crate) fn decode<T: DeserializeOwned>(root: &Node, problems: &mut Vec<Problem>) -> Decoded<T> {
+pub(crate) fn decode<T: DeserializeOwned>(
+    root: &YamlNode,
+    problems: &mut Vec<Problem>,
+) -> Decoded<T> {
     let mut tree = Cow::Borrowed(root);
     let mut removals: Vec<Removal> = Vec::new();
 
@@ -50,7 +52,7 @@ pub(crate) fn decode<T: DeserializeOwned>(root: &Node, problems: &mut Vec<Proble
             Ok(value) => {
                 return Decoded {
                     value: Some(value),
-                    whole: removals.is_empty(),
+                    is_complete: removals.is_empty(),
                 };
             }
             Err(error) => error,
@@ -72,16 +74,16 @@ pub(crate) fn decode<T: DeserializeOwned>(root: &Node, problems: &mut Vec<Proble
 
     Decoded {
         value: None,
-        whole: false,
+        is_complete: false,
     }
 }
 
 /// Removes the node with this id from its map or list, anywhere below `parent`.
-fn remove_node(parent: &mut Node, id: usize) -> Option<Removal> {
+fn remove_node(parent: &mut YamlNode, id: usize) -> Option<Removal> {
     let parent_id = parent.id;
     match &mut parent.value {
-        Value::Scalar(_) => None,
-        Value::List(items) => match items.iter().position(|item| item.id == id) {
+        YamlValue::Scalar(_) => None,
+        YamlValue::List(items) => match items.iter().position(|item| item.id == id) {
             Some(index) => {
                 items.remove(index);
                 Some(Removal {
@@ -91,7 +93,7 @@ fn remove_node(parent: &mut Node, id: usize) -> Option<Removal> {
             }
             None => items.iter_mut().find_map(|item| remove_node(item, id)),
         },
-        Value::Map(entries) => match entries.iter().position(|entry| entry.node.id == id) {
+        YamlValue::Map(entries) => match entries.iter().position(|entry| entry.node.id == id) {
             Some(index) => Some(Removal {
                 parent_id,
                 key: Some(entries.remove(index).key),

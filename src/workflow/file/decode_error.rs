@@ -5,7 +5,7 @@ use std::fmt;
 use serde::de::{self, Expected, Unexpected};
 use thiserror::Error;
 
-use super::{Entry, Node, Place, Problem, suggestion};
+use super::{MapEntry, Position, Problem, YamlNode, closest_name};
 
 /// Keys that are often not indented far enough, with the keys that they belong to.
 const PARENT_KEYS: [(&str, &str); 22] = [
@@ -42,7 +42,7 @@ pub(super) struct DecodeError {
     pub(super) message: String,
     help: Option<String>,
     /// Unset until the error passes the node that it is about.
-    position: Option<Place>,
+    position: Option<Position>,
     /// The id of that node, which has to be removed so that the rest can be read.
     pub(super) node_id: Option<usize>,
     pub(super) missing_key: Option<&'static str>,
@@ -85,12 +85,12 @@ impl DecodeError {
         self
     }
 
-    pub(super) fn at_node(self, node: &Node) -> Self {
-        self.locate(node, node.place)
+    pub(super) fn at_node(self, node: &YamlNode) -> Self {
+        self.locate(node, node.position)
     }
 
-    pub(super) fn at_key(self, entry: &Entry) -> Self {
-        self.locate(&entry.node, entry.at)
+    pub(super) fn at_key(self, entry: &MapEntry) -> Self {
+        self.locate(&entry.node, entry.key_position)
     }
 
     /// `None` if it is reported already.
@@ -99,14 +99,14 @@ impl DecodeError {
             return None;
         }
         Some(Problem {
-            place: self.position,
-            what: self.message,
+            position: self.position,
+            message: self.message,
             help: self.help,
         })
     }
 
     /// Sets the position, if none is set yet: the first node that the error passes is the one that it is about.
-    fn locate(mut self, node: &Node, position: Place) -> Self {
+    fn locate(mut self, node: &YamlNode, position: Position) -> Self {
         if self.position.is_none() {
             self.position = Some(position);
             self.node_id = Some(node.id);
@@ -158,7 +158,7 @@ impl de::Error for DecodeError {
 
     fn unknown_variant(variant: &str, known: &'static [&'static str]) -> Self {
         let valid_values = format!("valid values: {}", known.join(", "));
-        let help = match suggestion(variant, known.iter().copied()) {
+        let help = match closest_name(variant, known.iter().copied()) {
             Some(meant) => format!("did you mean {meant:?}? {valid_values}"),
             None => valid_values,
         };
@@ -177,7 +177,7 @@ fn advise_on_unknown_key(key: &str, known: &[&'static str]) -> String {
         "import tasks in the file's own list, not in a group".into()
     } else if key.contains("{{") {
         "a key cannot be a template, only a value can".into()
-    } else if let Some(meant) = suggestion(key, known.iter().copied()) {
+    } else if let Some(meant) = closest_name(key, known.iter().copied()) {
         format!("did you mean `{meant}`?")
     } else if let Some((_, parents)) = PARENT_KEYS.iter().find(|(child, _)| *child == key) {
         format!("`{key}` is a key of {parents}: indent it below that")

@@ -4,7 +4,7 @@ use std::fmt;
 
 use annotate_snippets::{AnnotationKind, Group, Level, Renderer, Snippet};
 
-use super::{Place, Problem, Sources};
+use super::{Position, Problem, Sources};
 use crate::workflow::limits::MAX_PROBLEMS;
 
 /// Further errors are only counted.
@@ -24,14 +24,14 @@ pub struct Problems {
 /// An error, and the other positions that have the same one.
 struct DistinctProblem<'a> {
     first: &'a Problem,
-    repetitions: Vec<Place>,
+    repetitions: Vec<Position>,
 }
 
 impl Problems {
     pub(crate) fn new(sources: Sources, mut list: Vec<Problem>, has_skipped_checks: bool) -> Self {
         list.extend(sources.find_false_space());
         // in the order of the file, not of the checks
-        list.sort_by_key(|problem| problem.place);
+        list.sort_by_key(|problem| problem.position);
         list.dedup();
         list.truncate(MAX_PROBLEMS);
 
@@ -47,19 +47,18 @@ impl Problems {
     }
 
     /// The text of the first error, without its position.
-    // RENAME: first_message
-    pub(crate) fn first(&self) -> &str {
-        self.list.first().map_or("", |problem| &problem.what)
+    pub(crate) fn first_message(&self) -> &str {
+        self.list.first().map_or("", |problem| &problem.message)
     }
 
     fn group_repetitions(&self) -> Vec<DistinctProblem<'_>> {
         let mut groups: Vec<DistinctProblem<'_>> = Vec::new();
         for problem in &self.list {
-            let existing = groups
-                .iter_mut()
-                .find(|group| group.first.what == problem.what && group.first.help == problem.help);
+            let existing = groups.iter_mut().find(|group| {
+                group.first.message == problem.message && group.first.help == problem.help
+            });
             match existing {
-                Some(group) => group.repetitions.extend(problem.place),
+                Some(group) => group.repetitions.extend(problem.position),
                 None => groups.push(DistinctProblem {
                     first: problem,
                     repetitions: Vec::new(),
@@ -70,9 +69,10 @@ impl Problems {
     }
 
     fn render(&self, problem: &DistinctProblem<'_>) -> String {
-        let mut group = Group::with_title(Level::ERROR.primary_title(problem.first.what.as_str()));
+        let mut group =
+            Group::with_title(Level::ERROR.primary_title(problem.first.message.as_str()));
 
-        if let Some(position) = problem.first.place {
+        if let Some(position) = problem.first.position {
             let snippet = Snippet::source(self.sources.text(position.file))
                 .path(self.sources.name(position.file))
                 .annotation(AnnotationKind::Primary.span(position.start..position.end));
@@ -90,7 +90,7 @@ impl Problems {
     }
 
     /// `also at w.yaml:3:9, w.yaml:5:1`, shortened if there are too many.
-    fn describe_repetitions(&self, positions: &[Place]) -> String {
+    fn describe_repetitions(&self, positions: &[Position]) -> String {
         let displayed: Vec<String> = positions
             .iter()
             .take(MAX_DISPLAYED_REPETITIONS)

@@ -7,7 +7,9 @@ use granit_parser::{Event, Parser, Span};
 
 use super::advice::explain_syntax_error;
 use super::tree::TreeSize;
-use super::{Dialect, Entry, Node, Place, Problem, Style, Text, Value, yaml11_key};
+use super::{
+    Dialect, MapEntry, Position, Problem, ScalarStyle, YamlNode, YamlScalar, YamlValue, yaml11_key,
+};
 use crate::workflow::limits::{DEPTH_LIMIT, MAX_PROBLEMS};
 
 /// The parser's anchor id for a value without an anchor.
@@ -16,8 +18,7 @@ const NO_ANCHOR: usize = 0;
 /// A parsed document whose keys are not interpreted yet: the dialect may depend on its content.
 pub(crate) struct Document {
     /// Its values, with literal keys.
-    // RENAME: raw_root
-    pub(crate) raw: Node,
+    pub(crate) raw_root: YamlNode,
     problems: Vec<Problem>,
     /// Errors that only apply to YAML 1.2.
     yaml12_problems: Vec<Problem>,
@@ -25,14 +26,18 @@ pub(crate) struct Document {
 
 impl Document {
     /// The values in a dialect. Errors are added to `problems`. `text` is the parsed text.
-    // RENAME: into_tree
-    pub(crate) fn read_as(self, dialect: Dialect, text: &str, problems: &mut Vec<Problem>) -> Node {
+    pub(crate) fn into_tree(
+        self,
+        dialect: Dialect,
+        text: &str,
+        problems: &mut Vec<Problem>,
+    ) -> YamlNode {
         problems.extend(self.problems);
         if dialect == Dialect::Yaml12 {
             problems.extend(self.yaml12_problems);
         }
 
-        let mut root = self.raw;
+        let mut root = self.raw_root;
         KeyInterpreter {
             dialect,
             text,
@@ -51,20 +56,20 @@ struct KeyInterpreter<'a> {
 }
 
 impl KeyInterpreter<'_> {
-    fn visit(&mut self, node: &mut Node) {
+    fn visit(&mut self, node: &mut YamlNode) {
         match &mut node.value {
-            Value::Scalar(_) => {}
-            Value::List(items) => {
+            YamlValue::Scalar(_) => {}
+            YamlValue::List(items) => {
                 for item in items {
                     self.visit(item);
                 }
             }
-            Value::Map(entries) => self.visit_map(entries),
+            YamlValue::Map(entries) => self.visit_map(entries),
         }
     }
 
-    fn visit_map(&mut self, entries: &mut Vec<Entry>) {
-        let mut first_positions: HashMap<String, Place> = HashMap::new();
+    fn visit_map(&mut self, entries: &mut Vec<MapEntry>) {
+        let mut first_positions: HashMap<String, Position> = HashMap::new();
         for mut entry in std::mem::take(entries) {
             self.visit(&mut entry.node);
 
@@ -73,27 +78,28 @@ impl KeyInterpreter<'_> {
             } else if let Some(first) = first_positions.get(&entry.key) {
                 self.report_duplicate(&entry, *first);
             } else {
-                first_positions.insert(entry.key.clone(), entry.at);
+                first_positions.insert(entry.key.clone(), entry.key_position);
                 entries.push(entry);
             }
         }
     }
 
-    fn interpret_key(&self, entry: &mut Entry) -> Result<(), Problem> {
+    fn interpret_key(&self, entry: &mut MapEntry) -> Result<(), Problem> {
         if !entry.is_key_plain {
             return Ok(());
         }
 
         match self.dialect {
             Dialect::Yaml12 if entry.key == "<<" => {
-                let problem = Problem::at(entry.at, "merge keys are not supported");
-                Err(problem.help("write the keys out, or let an alias stand for a whole value"))
+                let problem = Problem::at(entry.key_position, "merge keys are not supported");
+                Err(problem
+                    .with_help("write the keys out, or let an alias stand for a whole value"))
             }
             Dialect::Yaml12 => Ok(()),
             Dialect::Yaml11 => {
                 let Some(key) = yaml11_key(&entry.key) else {
-                    let problem = Problem::at(entry.at, "this cannot be a key");
-                    return Err(problem.help("put it into quotes if it is a name"));
+                    let problem = Problem::at(entry.key_position, "this cannot be a key");
+                    return Err(problem.with_help("put it into quotes if it is a name"));
                 };
                 entry.key = key;
                 Ok(())
@@ -101,7 +107,7 @@ impl KeyInterpreter<'_> {
         }
     }
 
-    fn report_duplicate(&mut self, entry: &Entry, first: Place) {
+    fn report_duplicate(&mut self, entry: &MapEntry, first: Position) {
         // finding the line takes time in a large file
         if self.problems.len() >= MAX_PROBLEMS {
             return;
@@ -113,7 +119,7 @@ impl KeyInterpreter<'_> {
             first.line_in(self.text)
         );
         self.problems
-            .push(Problem::at(entry.at, message).help("remove one of them"));
+            .push(Problem::at(entry.key_position, message).with_help("remove one of them"));
     }
 }
 
@@ -144,7 +150,7 @@ pub(super) fn parse_document(
     for result in Parser::new_from_str(text) {
         let (event, span) = result.map_err(|error| {
             let offset = error.marker().byte_offset().unwrap_or(0).min(text.len());
-            explain_syntax_error(&error.info(), Place::at_offset(file, offset), text)
+            explain_syntax_error(&error.info(), Position::at_offset(file, offset), text)
         })?;
         let position = builder.position_of(&span);
 
@@ -171,23 +177,23 @@ struct TreeBuilder<'a> {
     cached_line: Range<usize>,
     /// Each is inside the one before it.
     open_collections: Vec<OpenCollection>,
-    anchors: HashMap<usize, Node>,
-    root: Option<Node>,
+    anchors: HashMap<usize, YamlNode>,
+    root: Option<YamlNode>,
     problems: Vec<Problem>,
     yaml12_problems: Vec<Problem>,
 }
 
 /// A list or map whose end has not been parsed yet.
 struct OpenCollection {
-    node: Node,
+    node: YamlNode,
     anchor: usize,
     /// In a map: the key whose value is parsed next.
-    pending_key: Option<(Text, Place)>,
+    pending_key: Option<(YamlScalar, Position)>,
 }
 
 impl TreeBuilder<'_> {
     /// A collection's span may be empty or very long, so a position is always a part of the span's first line.
-    fn position_of(&mut self, span: &Span) -> Place {
+    fn position_of(&mut self, span: &Span) -> Position {
         let start = span.start.byte_offset().unwrap_or(0).min(self.text.len());
         let line_end = self.line_end_after(start);
 
@@ -195,7 +201,7 @@ impl TreeBuilder<'_> {
         if end == start {
             end = start + self.text[start..line_end].trim_end().len();
         }
-        Place {
+        Position {
             file: self.file,
             start,
             end,
@@ -211,7 +217,7 @@ impl TreeBuilder<'_> {
         self.cached_line.end
     }
 
-    fn add_event(&mut self, event: Event<'_>, position: Place) -> Result<(), Problem> {
+    fn add_event(&mut self, event: Event<'_>, position: Position) -> Result<(), Problem> {
         match event {
             Event::Scalar(text, style, anchor, tag) => {
                 let has_str_tag = tag.as_ref().is_some_and(|tag| tag.suffix() == "str");
@@ -220,23 +226,23 @@ impl TreeBuilder<'_> {
                 }
 
                 let is_plain = style == granit_parser::ScalarStyle::Plain && !has_str_tag;
-                let scalar = Text {
+                let scalar = YamlScalar {
                     text: text.into_owned(),
                     style: if is_plain {
-                        Style::Plain
+                        ScalarStyle::Plain
                     } else {
-                        Style::Quoted
+                        ScalarStyle::Quoted
                     },
                 };
-                let node = self.new_node(position, Value::Scalar(scalar))?;
+                let node = self.new_node(position, YamlValue::Scalar(scalar))?;
                 self.attach(node, anchor)
             }
             Event::Alias(anchor) => self.add_alias(anchor, position),
             Event::SequenceStart(_, anchor, _) => {
-                self.open_collection(position, Value::List(Vec::new()), anchor)
+                self.open_collection(position, YamlValue::List(Vec::new()), anchor)
             }
             Event::MappingStart(_, anchor, _) => {
-                self.open_collection(position, Value::Map(Vec::new()), anchor)
+                self.open_collection(position, YamlValue::Map(Vec::new()), anchor)
             }
             Event::SequenceEnd | Event::MappingEnd => match self.open_collections.pop() {
                 Some(collection) => self.attach(collection.node, collection.anchor),
@@ -248,9 +254,9 @@ impl TreeBuilder<'_> {
     }
 
     /// kinder's files may have the tag `!!str`.
-    fn report_tag(&mut self, position: Place, is_str_tag: bool) {
+    fn report_tag(&mut self, position: Position, is_str_tag: bool) {
         let problem = Problem::at(position, "tags are not supported")
-            .help("remove the !tag: the type of a value follows from its key");
+            .with_help("remove the !tag: the type of a value follows from its key");
         if is_str_tag {
             self.yaml12_problems.push(problem);
         } else {
@@ -258,26 +264,26 @@ impl TreeBuilder<'_> {
         }
     }
 
-    fn report_second_document(&mut self, position: Place) {
+    fn report_second_document(&mut self, position: Position) {
         if has_content(&self.text[position.start..]) {
             let problem = Problem::at(position, "a second document begins here")
-                .help("a workflow file has one document; move the other one to its own file");
+                .with_help("a workflow file has one document; move the other one to its own file");
             self.yaml12_problems.push(problem);
         }
     }
 
-    fn add_alias(&mut self, anchor: usize, position: Place) -> Result<(), Problem> {
+    fn add_alias(&mut self, anchor: usize, position: Position) -> Result<(), Problem> {
         let Some(original) = self.anchors.get(&anchor) else {
             return Err(Problem::at(
                 position,
                 "an alias cannot be used inside the value that it refers to",
             ));
         };
-        self.total_size.add(original.amount());
+        self.total_size.add(original.size());
         self.total_size.check_limits(position)?;
 
-        let copy = Node {
-            place: position,
+        let copy = YamlNode {
+            position,
             ..original.clone()
         };
         self.attach(copy, NO_ANCHOR)
@@ -285,8 +291,8 @@ impl TreeBuilder<'_> {
 
     fn open_collection(
         &mut self,
-        position: Place,
-        value: Value,
+        position: Position,
+        value: YamlValue,
         anchor: usize,
     ) -> Result<(), Problem> {
         DEPTH_LIMIT.check(self.open_collections.len() + 1, position)?;
@@ -299,22 +305,22 @@ impl TreeBuilder<'_> {
         Ok(())
     }
 
-    fn new_node(&mut self, position: Place, value: Value) -> Result<Node, Problem> {
+    fn new_node(&mut self, position: Position, value: YamlValue) -> Result<YamlNode, Problem> {
         self.last_node_id += 1;
         self.total_size.values += 1;
         self.total_size.check_limits(position)?;
-        Ok(Node {
+        Ok(YamlNode {
             id: self.last_node_id,
-            place: position,
+            position,
             value,
         })
     }
 
     /// Adds a complete value to the innermost open collection, or makes it the root.
-    fn attach(&mut self, node: Node, anchor: usize) -> Result<(), Problem> {
+    fn attach(&mut self, node: YamlNode, anchor: usize) -> Result<(), Problem> {
         if anchor != NO_ANCHOR {
-            self.total_size.add(node.amount());
-            self.total_size.check_limits(node.place)?;
+            self.total_size.add(node.size());
+            self.total_size.check_limits(node.position)?;
             self.anchors.insert(anchor, node.clone());
         }
 
@@ -328,12 +334,12 @@ impl TreeBuilder<'_> {
     fn finish(self) -> Result<Document, Problem> {
         let Some(root) = self.root else {
             return Err(Problem::at(
-                Place::start_of_file(self.file),
+                Position::start_of_file(self.file),
                 "the file has no content",
             ));
         };
         Ok(Document {
-            raw: root,
+            raw_root: root,
             problems: self.problems,
             yaml12_problems: self.yaml12_problems,
         })
@@ -342,31 +348,33 @@ impl TreeBuilder<'_> {
 
 impl OpenCollection {
     /// Adds an item to a list; to a map, keys and values in turn. `text` is that of the file.
-    fn push(&mut self, node: Node, text: &str) -> Result<(), Problem> {
+    fn push(&mut self, node: YamlNode, text: &str) -> Result<(), Problem> {
         match (&mut self.node.value, self.pending_key.take()) {
-            (Value::List(items), _) => items.push(node),
-            (Value::Map(entries), Some((key, key_position))) => entries.push(Entry {
+            (YamlValue::List(items), _) => items.push(node),
+            (YamlValue::Map(entries), Some((key, key_position))) => entries.push(MapEntry {
                 key: key.text,
-                is_key_plain: key.style == Style::Plain,
-                at: key_position,
+                is_key_plain: key.style == ScalarStyle::Plain,
+                key_position,
                 node,
             }),
-            (Value::Map(_), None) => match node.value {
-                Value::Scalar(key) => self.pending_key = Some((key, node.place)),
-                Value::List(_) | Value::Map(_) => return Err(collection_as_key(node.place, text)),
+            (YamlValue::Map(_), None) => match node.value {
+                YamlValue::Scalar(key) => self.pending_key = Some((key, node.position)),
+                YamlValue::List(_) | YamlValue::Map(_) => {
+                    return Err(collection_as_key(node.position, text));
+                }
             },
-            (Value::Scalar(_), _) => {}
+            (YamlValue::Scalar(_), _) => {}
         }
         Ok(())
     }
 }
 
 /// The error for a key that is a list or a map, which is how YAML reads a template without quotes.
-fn collection_as_key(position: Place, text: &str) -> Problem {
+fn collection_as_key(position: Position, text: &str) -> Problem {
     let (before, rest) = text.split_at(position.start);
     if before.ends_with('{') || rest.starts_with("{{") {
         Problem::at(position, "this reads as a map in a map")
-            .help("a template needs quotes: \"{{ .vars.NAME }}\"")
+            .with_help("a template needs quotes: \"{{ .vars.NAME }}\"")
     } else {
         Problem::at(position, "a key must be a word, this is a list or a map")
     }

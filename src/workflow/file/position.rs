@@ -2,8 +2,7 @@
 
 /// A range of bytes in a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-// RENAME: Position
-pub(crate) struct Place {
+pub(crate) struct Position {
     /// The index of the file in the sources.
     pub(crate) file: usize,
     pub(crate) start: usize,
@@ -11,7 +10,7 @@ pub(crate) struct Place {
     pub(crate) end: usize,
 }
 
-impl Place {
+impl Position {
     /// An empty range.
     pub(crate) fn at_offset(file: usize, offset: usize) -> Self {
         Self {

@@ -1,48 +1,43 @@
 //! An error in a file: what is wrong, where, and how to fix it.
 
-use super::Place;
+use super::Position;
 
 /// Names are only suggested if their Jaro-Winkler similarity, from 0 to 1, is above this.
 const MIN_SIMILARITY: f64 = 0.8;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Problem {
-    // RENAME: position
-    pub(crate) place: Option<Place>,
-    // RENAME: message
-    pub(crate) what: String,
+    pub(crate) position: Option<Position>,
+    pub(crate) message: String,
     pub(crate) help: Option<String>,
 }
 
 impl Problem {
-    pub(crate) fn at(position: Place, message: impl Into<String>) -> Self {
+    pub(crate) fn at(position: Position, message: impl Into<String>) -> Self {
         Self {
-            place: Some(position),
-            what: message.into(),
+            position: Some(position),
+            message: message.into(),
             help: None,
         }
     }
 
-    // RENAME: without_position
-    pub(crate) fn of(message: impl Into<String>) -> Self {
+    pub(crate) fn without_position(message: impl Into<String>) -> Self {
         Self {
-            place: None,
-            what: message.into(),
+            position: None,
+            message: message.into(),
             help: None,
         }
     }
 
     #[must_use]
-    // RENAME: with_help
-    pub(crate) fn help(mut self, help: impl Into<String>) -> Self {
+    pub(crate) fn with_help(mut self, help: impl Into<String>) -> Self {
         self.help = Some(help.into());
         self
     }
 }
 
 /// The name in `known` that was probably meant.
-// RENAME: closest_name
-pub fn suggestion<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+pub fn closest_name<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let word = word.to_lowercase();
     let (name, best) = known
         .into_iter()
@@ -78,7 +73,7 @@ mod tests {
             ("worker", Some("workers")),
             ("image", None),
         ] {
-            assert_eq!(suggestion(word, known), meant, "{word}");
+            assert_eq!(closest_name(word, known), meant, "{word}");
         }
     }
 }

@@ -7,11 +7,12 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use super::parse::{Document, parse_document};
 use super::tree::TreeSize;
-use super::{Dialect, Node, Place, Problem, advice};
+use super::{Dialect, Position, Problem, YamlNode, advice};
 use crate::sys::input;
-use crate::workflow::examples::example;
+use crate::workflow::examples::find_example;
 use crate::workflow::limits::{
-    EXPANDED_SIZE_LIMIT, FILE_SIZE, IMPORT_DEPTH_LIMIT, IMPORTS_LIMIT, TOTAL_TEMPLATE_OUTPUT_LIMIT,
+    EXPANDED_SIZE_LIMIT, FILE_SIZE_LIMIT, IMPORT_DEPTH_LIMIT, IMPORTS_LIMIT,
+    TOTAL_TEMPLATE_OUTPUT_LIMIT,
 };
 
 /// All files that positions refer to.
@@ -45,16 +46,15 @@ impl Sources {
     }
 
     /// As in `w.yaml:3`.
-    // RENAME: format_line
-    pub(crate) fn line_of(&self, position: Place) -> String {
+    pub(crate) fn format_line(&self, position: Position) -> String {
         let line = position.line_in(self.text(position.file));
         format!("{}:{line}", self.name(position.file))
     }
 
     /// As in `w.yaml:3:9`.
-    pub(super) fn format_line_and_column(&self, position: Place) -> String {
+    pub(super) fn format_line_and_column(&self, position: Position) -> String {
         let column = position.column_in(self.text(position.file));
-        format!("{}:{column}", self.line_of(position))
+        format!("{}:{column}", self.format_line(position))
     }
 
     /// The first false space in any file. It explains mistakes that seem to be elsewhere.
@@ -66,7 +66,11 @@ impl Sources {
     }
 
     /// Counts the result of a template, and checks the limit for all of them.
-    pub(crate) fn add_template_output(&self, bytes: usize, position: Place) -> Result<(), Problem> {
+    pub(crate) fn add_template_output(
+        &self,
+        bytes: usize,
+        position: Position,
+    ) -> Result<(), Problem> {
         let earlier_bytes = self
             .template_output_bytes
             .fetch_add(bytes, Ordering::Relaxed);
@@ -77,12 +81,12 @@ impl Sources {
     pub(crate) fn import(
         &mut self,
         name: &str,
-        position: Place,
+        position: Position,
         importing_file: &Path,
         import_chain: &[PathBuf],
         dialect: Dialect,
         problems: &mut Vec<Problem>,
-    ) -> Option<(PathBuf, Node)> {
+    ) -> Option<(PathBuf, YamlNode)> {
         if self.is_full {
             return None;
         }
@@ -97,8 +101,8 @@ impl Sources {
             Ok(root) => Some((path, root)),
             Err(mut problem) => {
                 // a limit for all files is exceeded by the import, not by a line of the imported file
-                if self.is_full || problem.place.is_none() {
-                    problem.place = Some(position);
+                if self.is_full || problem.position.is_none() {
+                    problem.position = Some(position);
                 }
                 problems.push(problem);
                 None
@@ -126,7 +130,7 @@ impl Sources {
         self.total_size.bytes += text.len();
 
         let document = EXPANDED_SIZE_LIMIT
-            .check(self.total_size.bytes, Place::start_of_file(file))
+            .check(self.total_size.bytes, Position::start_of_file(file))
             .and_then(|()| parse_document(file, text, first_node_id, &mut self.total_size));
         self.is_full |= self.total_size.is_above_limits();
         document
@@ -135,7 +139,7 @@ impl Sources {
     fn check_import(
         &mut self,
         path: &Path,
-        position: Place,
+        position: Position,
         import_chain: &[PathBuf],
     ) -> Result<(), Problem> {
         check_import_circle(path, position, import_chain)?;
@@ -143,14 +147,16 @@ impl Sources {
 
         if let Err(problem) = IMPORTS_LIMIT.check(self.files.len(), position) {
             self.is_full = true;
-            return Err(problem.help("a file that is imported again counts again"));
+            return Err(problem.with_help("a file that is imported again counts again"));
         }
         if let Err(error) = std::fs::metadata(path) {
             let problem = Problem::at(
                 position,
                 format!("cannot import {}: {error}", path.display()),
             );
-            return Err(problem.help("the path is relative to the folder of the importing file"));
+            return Err(
+                problem.with_help("the path is relative to the folder of the importing file")
+            );
         }
         Ok(())
     }
@@ -160,16 +166,16 @@ impl Sources {
         path: &Path,
         dialect: Dialect,
         problems: &mut Vec<Problem>,
-    ) -> Result<Node, Problem> {
-        let text = read(path)?;
+    ) -> Result<YamlNode, Problem> {
+        let text = read_workflow(path)?;
         let document = self.parse(path, &text)?;
-        Ok(document.read_as(dialect, &text, problems))
+        Ok(document.into_tree(dialect, &text, problems))
     }
 }
 
 fn check_import_circle(
     path: &Path,
-    position: Place,
+    position: Position,
     import_chain: &[PathBuf],
 ) -> Result<(), Problem> {
     let canonical = path.canonicalize().unwrap_or_else(|_| path.to_owned());
@@ -191,12 +197,12 @@ fn check_import_circle(
 }
 
 /// The text of a file, or of the example with this name.
-// RENAME: read_workflow
-pub(crate) fn read(path: &Path) -> Result<String, Problem> {
+pub(crate) fn read_workflow(path: &Path) -> Result<String, Problem> {
     if !input::is_pipe(path) {
         match std::fs::metadata(path) {
             Err(error) if error.kind() == ErrorKind::NotFound => {
-                return example(path).map_err(|hint| cannot_read(path, &error).help(hint));
+                return find_example(path)
+                    .map_err(|hint| cannot_read(path, &error).with_help(hint));
             }
             Ok(metadata) if metadata.is_dir() => {
                 return Err(not_a_workflow(path, "it is a folder"));
@@ -208,19 +214,19 @@ pub(crate) fn read(path: &Path) -> Result<String, Problem> {
         }
     }
 
-    input::read_to_string(path, FILE_SIZE.max as u64).map_err(|error| match error.kind() {
-        ErrorKind::FileTooLarge => not_a_workflow(path, &FILE_SIZE.exceeded()),
+    input::read_to_string(path, FILE_SIZE_LIMIT.max as u64).map_err(|error| match error.kind() {
+        ErrorKind::FileTooLarge => not_a_workflow(path, &FILE_SIZE_LIMIT.exceeded_message()),
         ErrorKind::InvalidData => not_a_workflow(path, &error.to_string()),
         _ => cannot_read(path, &error),
     })
 }
 
 fn cannot_read(path: &Path, error: &std::io::Error) -> Problem {
-    Problem::of(format!("cannot read workflow {}: {error}", path.display()))
+    Problem::without_position(format!("cannot read workflow {}: {error}", path.display()))
 }
 
 fn not_a_workflow(path: &Path, reason: &str) -> Problem {
-    Problem::of(format!("{} is not a workflow: {reason}", path.display()))
+    Problem::without_position(format!("{} is not a workflow: {reason}", path.display()))
 }
 
 #[cfg(test)]
@@ -236,9 +242,9 @@ mod tests {
         let path = dir.path().join("a.yaml");
         // a device: with a FIFO, a failing test would block
         std::os::unix::fs::symlink("/dev/null", &path).expect("linked");
-        let refused = read(&path).expect_err("a device");
+        let refused = read_workflow(&path).expect_err("a device");
         assert_eq!(
-            refused.what,
+            refused.message,
             format!(
                 "{} is not a workflow: it is not a regular file",
                 path.display()
@@ -253,7 +259,7 @@ mod tests {
             writer.write_all(b"version: 2").expect("written");
             drop(writer);
             assert_eq!(
-                read(Path::new(&format!("{dir}/{}", reader.as_raw_fd()))).expect("read"),
+                read_workflow(Path::new(&format!("{dir}/{}", reader.as_raw_fd()))).expect("read"),
                 "version: 2"
             );
         }

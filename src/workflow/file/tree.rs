@@ -1,6 +1,6 @@
 //! YAML as a tree with positions.
 
-use super::{Place, Problem};
+use super::{Position, Problem};
 use crate::workflow::limits::{EXPANDED_SIZE_LIMIT, VALUES_LIMIT};
 
 /// How YAML is read. YAML 1.1 and 1.2 differ in the types of unquoted scalars; in the tree, this only matters for keys.
@@ -14,35 +14,31 @@ pub(crate) enum Dialect {
 
 /// A value with its position.
 #[derive(Clone, Debug)]
-// RENAME: YamlNode
-pub(crate) struct Node {
+pub(crate) struct YamlNode {
     /// Unique, except for copies made by aliases and imports.
     pub(crate) id: usize,
     /// For a map or a list, its first line.
-    // RENAME: position
-    pub(crate) place: Place,
-    pub(crate) value: Value,
+    pub(crate) position: Position,
+    pub(crate) value: YamlValue,
 }
 
 #[derive(Clone, Debug)]
-// RENAME: YamlValue
-pub(crate) enum Value {
-    Scalar(Text),
-    List(Vec<Node>),
-    Map(Vec<Entry>),
+pub(crate) enum YamlValue {
+    Scalar(YamlScalar),
+    List(Vec<YamlNode>),
+    Map(Vec<MapEntry>),
 }
 
 /// A scalar. The reader decides its type.
 #[derive(Clone, Debug)]
-// RENAME: YamlScalar
-pub(crate) struct Text {
+pub(crate) struct YamlScalar {
     pub(crate) text: String,
-    pub(crate) style: Style,
+    pub(crate) style: ScalarStyle,
 }
 
-impl Text {
+impl YamlScalar {
     pub(crate) fn is_null(&self) -> bool {
-        self.style == Style::Plain
+        self.style == ScalarStyle::Plain
             && matches!(self.text.as_str(), "" | "~" | "null" | "Null" | "NULL")
     }
 
@@ -51,7 +47,7 @@ impl Text {
             return serde_json::Value::Null;
         }
 
-        if self.style != Style::Quoted {
+        if self.style != ScalarStyle::Quoted {
             if let Some(boolean) = parse_bool(&self.text) {
                 return boolean.into();
             }
@@ -77,8 +73,7 @@ pub(super) fn parse_bool(text: &str) -> Option<bool> {
 
 /// How a scalar was written, which limits the types it can have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-// RENAME: ScalarStyle
-pub(crate) enum Style {
+pub(crate) enum ScalarStyle {
     /// Unquoted: can also be a number, a boolean or null.
     Plain,
     /// Always a text.
@@ -90,21 +85,19 @@ pub(crate) enum Style {
 }
 
 #[derive(Clone, Debug)]
-// RENAME: MapEntry
-pub(crate) struct Entry {
+pub(crate) struct MapEntry {
     pub(crate) key: String,
     pub(super) is_key_plain: bool,
-    // RENAME: key_position
-    pub(crate) at: Place,
-    pub(crate) node: Node,
+    pub(crate) key_position: Position,
+    pub(crate) node: YamlNode,
 }
 
-impl Entry {
+impl MapEntry {
     /// Where to point for an error in its value: at a scalar itself, otherwise at the key.
-    fn error_position(&self) -> Place {
+    fn error_position(&self) -> Position {
         match self.node.as_scalar() {
-            Some(scalar) if !scalar.is_null() => self.node.place,
-            _ => self.at,
+            Some(scalar) if !scalar.is_null() => self.node.position,
+            _ => self.key_position,
         }
     }
 }
@@ -117,10 +110,9 @@ enum Segment {
 
 /// The path from the root to a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-// RENAME: KeyPath
-pub(crate) struct Path(Vec<Segment>);
+pub(crate) struct KeyPath(Vec<Segment>);
 
-impl Path {
+impl KeyPath {
     /// This path plus a key.
     pub(crate) fn key(&self, key: &'static str) -> Self {
         self.join(Segment::Key(key))
@@ -138,14 +130,14 @@ impl Path {
     }
 }
 
-impl Node {
+impl YamlNode {
     /// The value of a key.
     pub(crate) fn get(&self, key: &str) -> Option<&Self> {
         self.entry(key).map(|entry| &entry.node)
     }
 
     pub(crate) fn get_mut(&mut self, key: &str) -> Option<&mut Self> {
-        let Value::Map(entries) = &mut self.value else {
+        let YamlValue::Map(entries) = &mut self.value else {
             return None;
         };
         let entry = entries.iter_mut().find(|entry| entry.key == key)?;
@@ -153,39 +145,37 @@ impl Node {
     }
 
     /// Empty if this is not a map.
-    pub(crate) fn entries(&self) -> &[Entry] {
+    pub(crate) fn entries(&self) -> &[MapEntry] {
         match &self.value {
-            Value::Map(entries) => entries,
+            YamlValue::Map(entries) => entries,
             _ => &[],
         }
     }
 
-    pub(crate) fn as_scalar(&self) -> Option<&Text> {
+    pub(crate) fn as_scalar(&self) -> Option<&YamlScalar> {
         match &self.value {
-            Value::Scalar(scalar) => Some(scalar),
+            YamlValue::Scalar(scalar) => Some(scalar),
             _ => None,
         }
     }
 
     /// The value as JSON, without some keys at its top level. Read as YAML, it gives the same tree again.
-    // RENAME: to_json
-    pub(crate) fn json(&self, omitted_keys: &[&str]) -> serde_json::Value {
+    pub(crate) fn to_json(&self, omitted_keys: &[&str]) -> serde_json::Value {
         match &self.value {
-            Value::Scalar(scalar) => scalar.to_json(),
-            Value::List(items) => items.iter().map(|item| item.json(&[])).collect(),
-            Value::Map(entries) => entries
+            YamlValue::Scalar(scalar) => scalar.to_json(),
+            YamlValue::List(items) => items.iter().map(|item| item.to_json(&[])).collect(),
+            YamlValue::Map(entries) => entries
                 .iter()
                 .filter(|entry| !omitted_keys.contains(&entry.key.as_str()))
-                .map(|entry| (entry.key.clone(), entry.node.json(&[])))
+                .map(|entry| (entry.key.clone(), entry.node.to_json(&[])))
                 .collect(),
         }
     }
 
     /// The position of the value at a path or, if it does not exist, of its closest existing parent.
-    // RENAME: position_of
-    pub(crate) fn find(&self, path: &Path) -> Place {
+    pub(crate) fn position_of(&self, path: &KeyPath) -> Position {
         let mut node = self;
-        let mut position = self.place;
+        let mut position = self.position;
         for segment in &path.0 {
             match segment {
                 Segment::Key(key) => {
@@ -196,7 +186,7 @@ impl Node {
                 Segment::Index(index) => {
                     let Some(item) = node.item(*index) else { break };
                     node = item;
-                    position = item.place;
+                    position = item.position;
                 }
             }
         }
@@ -204,39 +194,38 @@ impl Node {
     }
 
     /// The size of this node and those below it.
-    // RENAME: size
-    pub(crate) fn amount(&self) -> TreeSize {
+    pub(crate) fn size(&self) -> TreeSize {
         let mut total = TreeSize {
             values: 1,
             bytes: 0,
         };
         match &self.value {
-            Value::Scalar(scalar) => total.bytes = scalar.text.len(),
-            Value::List(items) => {
+            YamlValue::Scalar(scalar) => total.bytes = scalar.text.len(),
+            YamlValue::List(items) => {
                 for item in items {
-                    total.add(item.amount());
+                    total.add(item.size());
                 }
             }
-            Value::Map(entries) => {
+            YamlValue::Map(entries) => {
                 for entry in entries {
                     total.add(TreeSize {
                         values: 1,
                         bytes: entry.key.len(),
                     });
-                    total.add(entry.node.amount());
+                    total.add(entry.node.size());
                 }
             }
         }
         total
     }
 
-    fn entry(&self, key: &str) -> Option<&Entry> {
+    fn entry(&self, key: &str) -> Option<&MapEntry> {
         self.entries().iter().find(|entry| entry.key == key)
     }
 
     fn item(&self, index: usize) -> Option<&Self> {
         match &self.value {
-            Value::List(items) => items.get(index),
+            YamlValue::List(items) => items.get(index),
             _ => None,
         }
     }
@@ -255,7 +244,7 @@ impl TreeSize {
         self.bytes += other.bytes;
     }
 
-    pub(super) fn check_limits(self, position: Place) -> Result<(), Problem> {
+    pub(super) fn check_limits(self, position: Position) -> Result<(), Problem> {
         VALUES_LIMIT.check(self.values, position)?;
         EXPANDED_SIZE_LIMIT.check(self.bytes, position)
     }

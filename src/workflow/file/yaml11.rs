@@ -2,8 +2,7 @@
 
 /// An unquoted scalar.
 #[derive(Clone, Debug, PartialEq)]
-// RENAME: PlainScalar
-pub(crate) enum Plain {
+pub(crate) enum PlainScalar {
     Null,
     Bool(bool),
     /// Any number that fits into 64 bits, signed or unsigned.
@@ -13,20 +12,19 @@ pub(crate) enum Plain {
 }
 
 /// The type of an unquoted scalar.
-// RENAME: classify_plain_scalar
-pub(crate) fn plain(text: &str) -> Plain {
+pub(crate) fn classify_plain_scalar(text: &str) -> PlainScalar {
     match text {
-        "" | "~" | "null" | "Null" | "NULL" => Plain::Null,
+        "" | "~" | "null" | "Null" | "NULL" => PlainScalar::Null,
         "y" | "Y" | "yes" | "Yes" | "YES" | "true" | "True" | "TRUE" | "on" | "On" | "ON" => {
-            Plain::Bool(true)
+            PlainScalar::Bool(true)
         }
         "n" | "N" | "no" | "No" | "NO" | "false" | "False" | "FALSE" | "off" | "Off" | "OFF" => {
-            Plain::Bool(false)
+            PlainScalar::Bool(false)
         }
-        ".nan" | ".NaN" | ".NAN" => Plain::Float(f64::NAN),
-        ".inf" | ".Inf" | ".INF" | "+.inf" | "+.Inf" | "+.INF" => Plain::Float(f64::INFINITY),
-        "-.inf" | "-.Inf" | "-.INF" => Plain::Float(f64::NEG_INFINITY),
-        _ => parse_number(text).unwrap_or(Plain::Text),
+        ".nan" | ".NaN" | ".NAN" => PlainScalar::Float(f64::NAN),
+        ".inf" | ".Inf" | ".INF" | "+.inf" | "+.Inf" | "+.INF" => PlainScalar::Float(f64::INFINITY),
+        "-.inf" | "-.Inf" | "-.INF" => PlainScalar::Float(f64::NEG_INFINITY),
+        _ => parse_number(text).unwrap_or(PlainScalar::Text),
     }
 }
 
@@ -37,15 +35,17 @@ fn has_underscores_only_between_digits(text: &str) -> bool {
     })
 }
 
-fn parse_number(text: &str) -> Option<Plain> {
+fn parse_number(text: &str) -> Option<PlainScalar> {
     let digits = text.replace('_', "");
     match text.as_bytes().first()? {
         b'0'..=b'9' | b'+' | b'-' => match parse_integer(&digits) {
-            Some(integer) if fits_64_bits(integer, &digits) => Some(Plain::Int(integer)),
-            _ => parse_float(&digits).map(Plain::Float),
+            Some(integer) if fits_64_bits(integer, &digits) => Some(PlainScalar::Int(integer)),
+            _ => parse_float(&digits).map(PlainScalar::Float),
         },
         // after a decimal point, `_` is only allowed between digits
-        b'.' if has_underscores_only_between_digits(text) => parse_float(&digits).map(Plain::Float),
+        b'.' if has_underscores_only_between_digits(text) => {
+            parse_float(&digits).map(PlainScalar::Float)
+        }
         _ => None,
     }
 }
@@ -90,24 +90,24 @@ fn parse_float(text: &str) -> Option<f64> {
 
 /// The value of a text field: numbers are reformatted as Go writes them.
 pub(crate) fn yaml11_text(text: &str) -> String {
-    match plain(text) {
-        Plain::Null => String::new(),
-        Plain::Bool(value) => value.to_string(),
-        Plain::Int(value) => value.to_string(),
-        Plain::Float(value) => format_as_go_float(value),
-        Plain::Text => text.to_owned(),
+    match classify_plain_scalar(text) {
+        PlainScalar::Null => String::new(),
+        PlainScalar::Bool(value) => value.to_string(),
+        PlainScalar::Int(value) => value.to_string(),
+        PlainScalar::Float(value) => format_as_go_float(value),
+        PlainScalar::Text => text.to_owned(),
     }
 }
 
 /// The text of a key; `None` for values that cannot be keys: null, and numbers that need 64 bits.
 pub(crate) fn yaml11_key(scalar: &str) -> Option<String> {
-    match plain(scalar) {
+    match classify_plain_scalar(scalar) {
         // the library does not support keys beyond 63 bits
-        Plain::Int(value) if value > i128::from(i64::MAX) => None,
-        Plain::Null => None,
-        Plain::Float(value) if value.is_nan() => Some(".nan".into()),
+        PlainScalar::Int(value) if value > i128::from(i64::MAX) => None,
+        PlainScalar::Null => None,
+        PlainScalar::Float(value) if value.is_nan() => Some(".nan".into()),
         #[expect(clippy::cast_possible_truncation, reason = "as the library does")]
-        Plain::Float(value) if (value as f32).is_infinite() => {
+        PlainScalar::Float(value) if (value as f32).is_infinite() => {
             Some(if value > 0.0 { ".inf" } else { "-.inf" }.into())
         }
         _ => Some(yaml11_text(scalar)),

@@ -13,26 +13,23 @@ use serde::{Deserialize, Serialize};
 /// A value that can be limited.
 pub trait Comparable: FromStr + PartialOrd + Copy {
     /// What follows "expected" in the error for a text that is no such value.
-    // RENAME: DESCRIPTION
-    const WANTED: &str;
+    const DESCRIPTION: &str;
 }
 
 impl Comparable for usize {
-    const WANTED: &str = "a whole number";
+    const DESCRIPTION: &str = "a whole number";
 }
 
 /// Limits on a value: `3` for exactly this value, or any of `equals`, `min` and `max`. `min` and `max` are inclusive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-// RENAME: Bounds
-pub struct Compare<T> {
+pub struct Bounds<T> {
     pub equals: Option<T>,
     pub min: Option<T>,
     pub max: Option<T>,
 }
 
-impl<T> Compare<T> {
-    // RENAME: exactly
-    pub fn just(value: T) -> Self {
+impl<T> Bounds<T> {
+    pub fn exactly(value: T) -> Self {
         Self {
             equals: Some(value),
             min: None,
@@ -41,17 +38,15 @@ impl<T> Compare<T> {
     }
 }
 
-impl<T: Comparable> Compare<T> {
-    // RENAME: contains
-    pub fn holds(&self, value: T) -> bool {
+impl<T: Comparable> Bounds<T> {
+    pub fn contains(&self, value: T) -> bool {
         self.equals.is_none_or(|equals| value == equals)
             && self.min.is_none_or(|min| value >= min)
             && self.max.is_none_or(|max| value <= max)
     }
 
     /// Why these limits are invalid, if they are.
-    // RENAME: invalid_reason
-    pub fn wrong(&self) -> Option<&'static str> {
+    pub fn invalid_reason(&self) -> Option<&'static str> {
         match (self.equals, self.min, self.max) {
             (None, None, None) => Some("it sets no limit; add equals, min or max"),
             (Some(_), Some(_), _) | (Some(_), _, Some(_)) => {
@@ -63,7 +58,7 @@ impl<T: Comparable> Compare<T> {
     }
 }
 
-impl<T: fmt::Display> fmt::Display for Compare<T> {
+impl<T: fmt::Display> fmt::Display for Bounds<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (&self.equals, &self.min, &self.max) {
             (Some(equals), ..) => write!(f, "{equals}"),
@@ -75,7 +70,7 @@ impl<T: fmt::Display> fmt::Display for Compare<T> {
     }
 }
 
-impl<'de, T: Comparable + Deserialize<'de>> Deserialize<'de> for Compare<T> {
+impl<'de, T: Comparable + Deserialize<'de>> Deserialize<'de> for Bounds<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_any(BoundsVisitor(PhantomData))
     }
@@ -93,7 +88,7 @@ struct BoundsMap<T> {
 struct BoundsVisitor<T>(PhantomData<T>);
 
 impl<'de, T: Comparable + Deserialize<'de>> Visitor<'de> for BoundsVisitor<T> {
-    type Value = Compare<T>;
+    type Value = Bounds<T>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("a value, or a map of equals, min and max")
@@ -101,19 +96,22 @@ impl<'de, T: Comparable + Deserialize<'de>> Visitor<'de> for BoundsVisitor<T> {
 
     fn visit_str<E: de::Error>(self, text: &str) -> Result<Self::Value, E> {
         match text.parse() {
-            Ok(value) => Ok(Compare::just(value)),
-            Err(_) => Err(E::custom(format!("expected {}, found {text:?}", T::WANTED))),
+            Ok(value) => Ok(Bounds::exactly(value)),
+            Err(_) => Err(E::custom(format!(
+                "expected {}, found {text:?}",
+                T::DESCRIPTION
+            ))),
         }
     }
 
     fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<Self::Value, A::Error> {
         let BoundsMap { equals, min, max } =
             BoundsMap::deserialize(MapAccessDeserializer::new(map))?;
-        Ok(Compare { equals, min, max })
+        Ok(Bounds { equals, min, max })
     }
 }
 
-impl<T: JsonSchema> JsonSchema for Compare<T> {
+impl<T: JsonSchema> JsonSchema for Bounds<T> {
     fn schema_name() -> Cow<'static, str> {
         format!("Compare_{}", T::schema_name()).into()
     }
@@ -139,27 +137,27 @@ impl<T: JsonSchema> JsonSchema for Compare<T> {
 mod tests {
     use super::*;
 
-    fn bounds(equals: Option<usize>, min: Option<usize>, max: Option<usize>) -> Compare<usize> {
-        Compare { equals, min, max }
+    fn bounds(equals: Option<usize>, min: Option<usize>, max: Option<usize>) -> Bounds<usize> {
+        Bounds { equals, min, max }
     }
 
     #[test]
     fn bounds_are_inclusive() {
         let range = bounds(None, Some(1), Some(3));
-        assert!(range.holds(1));
-        assert!(range.holds(3));
-        assert!(!range.holds(4));
+        assert!(range.contains(1));
+        assert!(range.contains(3));
+        assert!(!range.contains(4));
 
         let exact = bounds(Some(2), None, None);
-        assert!(exact.holds(2));
-        assert!(!exact.holds(3));
+        assert!(exact.contains(2));
+        assert!(!exact.contains(3));
     }
 
     #[test]
     fn empty_and_contradictory_bounds_are_invalid() {
-        assert!(bounds(None, None, None).wrong().is_some());
-        assert!(bounds(Some(1), Some(1), None).wrong().is_some());
-        assert!(bounds(None, Some(4), Some(3)).wrong().is_some());
-        assert!(bounds(None, Some(3), Some(3)).wrong().is_none());
+        assert!(bounds(None, None, None).invalid_reason().is_some());
+        assert!(bounds(Some(1), Some(1), None).invalid_reason().is_some());
+        assert!(bounds(None, Some(4), Some(3)).invalid_reason().is_some());
+        assert!(bounds(None, Some(3), Some(3)).invalid_reason().is_none());
     }
 }

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Named, Scalar, Selector, Span};
+use super::{DurationSpec, OrderedMap, Scalar, Selector};
 
 /// The cluster to create.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
@@ -59,12 +59,12 @@ pub struct NodeVersion {
 pub struct Timeouts {
     /// How long it retries each call to etcd. Default: 2m.
     #[serde(rename = "etcdAPICall")]
-    pub etcd_api_call: Option<Span>,
+    pub etcd_api_call: Option<DurationSpec>,
     /// How long it waits for the kubelet's certificate. Default: 5m.
     #[serde(rename = "tlsBootstrap")]
-    pub tls_bootstrap: Option<Span>,
+    pub tls_bootstrap: Option<DurationSpec>,
     /// How long it tries to find the cluster. Default: 5m.
-    pub discovery: Option<Span>,
+    pub discovery: Option<DurationSpec>,
 }
 
 /// Settings of etcd.
@@ -80,10 +80,10 @@ pub struct EtcdSpec {
     pub nodes: Option<u8>,
     /// Flags of every member, without the dashes: `snapshot-count: 100`. With Kubernetes, they are set as kubeadm's `extraArgs`.
     #[serde(default)]
-    pub args: Named<Scalar>,
+    pub args: OrderedMap<Scalar>,
     /// For etcd without Kubernetes: environment variables of every member.
     #[serde(default)]
-    pub env: Named<Scalar>,
+    pub env: OrderedMap<Scalar>,
 }
 
 /// A var cannot be absent, so an empty one stands for the default.

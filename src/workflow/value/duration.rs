@@ -5,22 +5,21 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use super::{Comparable, as_text};
-use crate::sys::clock::human;
+use crate::sys::clock::human_duration;
 
 const UNIT_HELP: &str = "write it with its unit, as in 500ms, 20s, 5m or 1h30m";
 
 /// A duration with its unit: `500ms`, `20s`, `5m`, `1h30m`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-// RENAME: DurationSpec
-pub struct Span(pub Duration);
+pub struct DurationSpec(pub Duration);
 
-impl fmt::Display for Span {
+impl fmt::Display for DurationSpec {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&human(self.0))
+        f.write_str(&human_duration(self.0))
     }
 }
 
-impl FromStr for Span {
+impl FromStr for DurationSpec {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
@@ -58,13 +57,13 @@ fn may_group_digits(text: &str) -> bool {
 }
 
 as_text!(
-    Span as "Span",
+    DurationSpec as "Span",
     r"^\s*([0-9.]+\s*[a-zµ]+\s*)+$",
     "A length of time with its unit: 500ms, 20s, 5m, 1h30m"
 );
 
-impl Comparable for Span {
-    const WANTED: &str = "a duration such as 20s";
+impl Comparable for DurationSpec {
+    const DESCRIPTION: &str = "a duration such as 20s";
 }
 
 #[cfg(test)]
@@ -80,21 +79,29 @@ mod tests {
             ("1h30m", 5_400_000),
             ("1m30s", 90_000),
         ] {
-            assert_eq!(text.parse(), Ok(Span(Duration::from_millis(ms))), "{text}");
+            assert_eq!(
+                text.parse(),
+                Ok(DurationSpec(Duration::from_millis(ms))),
+                "{text}"
+            );
         }
         for text in ["20", "1.5", "", "soon", "-5s"] {
-            assert!(text.parse::<Span>().is_err(), "{text}");
+            assert!(text.parse::<DurationSpec>().is_err(), "{text}");
         }
     }
 
     #[test]
     fn a_comma_before_three_digits_may_separate_thousands() {
         for text in ["1,500ms", "1,000s", "1m 12,345ms"] {
-            let error = text.parse::<Span>().expect_err(text);
+            let error = text.parse::<DurationSpec>().expect_err(text);
             assert!(error.contains("comma"), "{error}");
         }
         for (text, ms) in [("1,5s", 1_500), ("1m, 500ms", 60_500)] {
-            assert_eq!(text.parse(), Ok(Span(Duration::from_millis(ms))), "{text}");
+            assert_eq!(
+                text.parse(),
+                Ok(DurationSpec(Duration::from_millis(ms))),
+                "{text}"
+            );
         }
     }
 
@@ -110,21 +117,21 @@ mod tests {
             let expected = Duration::from_hours(hours)
                 + Duration::from_mins(minutes)
                 + Duration::from_millis(millis);
-            assert_eq!(format!("{hours}h{minutes}m{millis}ms").parse(), Ok(Span(expected)));
+            assert_eq!(format!("{hours}h{minutes}m{millis}ms").parse(), Ok(DurationSpec(expected)));
             let with_fraction = format!("{hours}h {minutes}m {}.{:03}s", millis / 1000, millis % 1000);
-            assert_eq!(with_fraction.parse(), Ok(Span(expected)));
+            assert_eq!(with_fraction.parse(), Ok(DurationSpec(expected)));
         }
 
         #[test]
         fn a_displayed_duration_reads_as_less_than_a_second_from_it(millis in 0..10_000_000_u64) {
             let duration = Duration::from_millis(millis);
-            let read: Span = Span(duration).to_string().parse().expect("a duration");
+            let read: DurationSpec = DurationSpec(duration).to_string().parse().expect("a duration");
             assert!(read.0.abs_diff(duration) < Duration::from_secs(1));
         }
 
         #[test]
         fn a_duration_with_grouped_digits_or_without_a_unit_is_refused(text in "[0-9]{1,3}(,[0-9]{3})+(ms|s|m)|[0-9]{1,9}(\\.[0-9]+)?") {
-            assert!(text.parse::<Span>().is_err());
+            assert!(text.parse::<DurationSpec>().is_err());
         }
     }
 }

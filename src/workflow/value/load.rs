@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::Size;
-use crate::sys::wait::patience;
+use crate::sys::wait::patience_factor;
 
 /// Calls per second of a writer.
 const DEFAULT_RATE: u32 = 10;
@@ -29,19 +29,17 @@ pub struct Load {
 
 impl Load {
     /// Calls per second of each writer. By default fewer on a slow machine, where they would take the time that the cluster needs.
-    // RENAME: write_rate
-    pub fn writes(&self) -> u32 {
-        self.rate.unwrap_or((DEFAULT_RATE / patience()).max(1))
+    pub fn write_rate(&self) -> u32 {
+        self.rate
+            .unwrap_or((DEFAULT_RATE / patience_factor()).max(1))
     }
 
     /// Calls per second of each other client.
-    // RENAME: read_rate
-    pub fn reads(&self) -> u32 {
-        (self.writes() / 5).max(1)
+    pub fn read_rate(&self) -> u32 {
+        (self.write_rate() / 5).max(1)
     }
 
-    // RENAME: effective_value_size
-    pub fn value(&self) -> Size {
+    pub fn effective_value_size(&self) -> Size {
         self.value_size.unwrap_or(DEFAULT_VALUE_SIZE)
     }
 }

@@ -34,5 +34,5 @@ impl FromStr for Percent {
 as_text!(Percent, r"^\s*[0-9]+\s*%$", "Parts of a hundred: 150%");
 
 impl Comparable for Percent {
-    const WANTED: &str = "a percentage such as 150%";
+    const DESCRIPTION: &str = "a percentage such as 150%";
 }

@@ -1,8 +1,8 @@
 //! What a failed join leaves behind in etcd.
 
-use crate::sys::words;
+use crate::sys::string_enum;
 
-words! {
+string_enum! {
     /// What a failed join leaves behind in etcd.
     Residue {
         /// Nothing.

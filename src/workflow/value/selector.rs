@@ -14,12 +14,11 @@ const NODE_NAME_INFIXES: [&str; 3] = ["-control-plane-", "-worker-", "-etcd-"];
 
 /// A selection of nodes. A list selects all nodes that match any entry, each once, in the order of their numbers.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Selector(pub Vec<Pick>);
+pub struct Selector(pub Vec<SelectorTerm>);
 
 /// One word of a selector.
 #[derive(Clone, Debug, PartialEq, Eq)]
-// RENAME: SelectorTerm
-pub enum Pick {
+pub enum SelectorTerm {
     All,
     /// The first control plane, or the first node of an etcd without Kubernetes.
     First,
@@ -43,7 +42,7 @@ pub enum Pick {
     Name(String),
 }
 
-impl Pick {
+impl SelectorTerm {
     /// The selectors that are one word.
     const KEYWORDS: [(&'static str, Self); 8] = [
         ("all", Self::All),
@@ -100,7 +99,7 @@ fn number_after(text: &str, prefixes: &[&str]) -> Option<u8> {
     digits.parse().ok().filter(|number| *number > 0)
 }
 
-impl FromStr for Pick {
+impl FromStr for SelectorTerm {
     type Err = String;
 
     /// Also kinder's forms: `@all`, `@cp*`, `@cp1`, `@cpN` (all but the first), `@w*`, `@w1`.
@@ -119,7 +118,7 @@ impl FromStr for Pick {
     }
 }
 
-impl fmt::Display for Pick {
+impl fmt::Display for SelectorTerm {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::ControlPlane(number) => write!(f, "cp{number}"),
@@ -133,7 +132,7 @@ impl fmt::Display for Pick {
 
 impl Selector {
     pub fn all() -> Self {
-        Self(vec![Pick::All])
+        Self(vec![SelectorTerm::All])
     }
 }
 
@@ -144,7 +143,7 @@ impl fmt::Display for Selector {
     }
 }
 
-impl<'de> Deserialize<'de> for Pick {
+impl<'de> Deserialize<'de> for SelectorTerm {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = String::deserialize(deserializer)?;
         text.parse().map_err(de::Error::custom)
@@ -184,7 +183,7 @@ impl JsonSchema for Selector {
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
         let term = json_schema!({"anyOf": [
-            {"type": "string", "enum": Pick::KEYWORDS.map(|(word, _)| word)},
+            {"type": "string", "enum": SelectorTerm::KEYWORDS.map(|(word, _)| word)},
             {"type": "string", "pattern": "^(@?cp[1-9][0-9]*|worker[1-9][0-9]*|etcd[1-9][0-9]*|@w[1-9][0-9]*|@all|@cp\\*|@cp[Nn]|@w\\*|.*-(control-plane|worker|etcd)-[0-9]+)$"},
         ]});
         json_schema!({
@@ -201,22 +200,25 @@ mod tests {
     #[test]
     fn words_numbers_names_and_kinders_forms() {
         for (text, term) in [
-            ("all", Pick::All),
-            ("@all", Pick::All),
-            ("@cp*", Pick::ControlPlanes),
-            ("@cpN", Pick::Secondaries),
-            ("@cp1", Pick::ControlPlane(1)),
-            ("cp12", Pick::ControlPlane(12)),
-            ("worker2", Pick::Worker(2)),
-            ("etcd3", Pick::Etcd(3)),
-            ("x-etcd-2", Pick::Name("x-etcd-2".into())),
-            ("@w2", Pick::Worker(2)),
-            ("x-control-plane-2", Pick::Name("x-control-plane-2".into())),
+            ("all", SelectorTerm::All),
+            ("@all", SelectorTerm::All),
+            ("@cp*", SelectorTerm::ControlPlanes),
+            ("@cpN", SelectorTerm::Secondaries),
+            ("@cp1", SelectorTerm::ControlPlane(1)),
+            ("cp12", SelectorTerm::ControlPlane(12)),
+            ("worker2", SelectorTerm::Worker(2)),
+            ("etcd3", SelectorTerm::Etcd(3)),
+            ("x-etcd-2", SelectorTerm::Name("x-etcd-2".into())),
+            ("@w2", SelectorTerm::Worker(2)),
+            (
+                "x-control-plane-2",
+                SelectorTerm::Name("x-control-plane-2".into()),
+            ),
         ] {
             assert_eq!(text.parse(), Ok(term), "{text}");
         }
         for text in ["", "cp0", "cp", "everyone", "@lb", "cp-1", "etcd", "etcd0"] {
-            assert!(text.parse::<Pick>().is_err(), "{text}");
+            assert!(text.parse::<SelectorTerm>().is_err(), "{text}");
         }
     }
 
@@ -226,13 +228,13 @@ mod tests {
         #[test]
         fn a_number_is_read_as_it_is_written_or_refused(prefix in "cp|worker|etcd", number in 0..1_000_u32) {
             let text = format!("{prefix}{number}");
-            let displayed = text.parse::<Pick>().ok().map(|term| term.to_string());
+            let displayed = text.parse::<SelectorTerm>().ok().map(|term| term.to_string());
             assert_eq!(displayed, (1..=255).contains(&number).then_some(text));
         }
 
         #[test]
         fn a_displayed_selector_selects_the_same(text in "@(all|cp[*N1-9]|w[*1-9])|(cp|worker|etcd)0?[1-9]|[a-z]{1,5}-(worker|etcd)-[0-9]") {
-            let term: Pick = text.parse().expect("a selector");
+            let term: SelectorTerm = text.parse().expect("a selector");
             assert_eq!(term.to_string().parse(), Ok(term));
         }
     }

@@ -131,7 +131,7 @@ as_text!(
 );
 
 impl Comparable for Size {
-    const WANTED: &str = "a size such as 300MiB";
+    const DESCRIPTION: &str = "a size such as 300MiB";
 }
 
 #[cfg(test)]

@@ -14,13 +14,11 @@ const MAX_PATCH: u64 = 200;
 
 /// A version constraint: `>=1.36`, `<3.6`, `>=1.34.4, <1.35`. A pre-release counts as its release.
 #[derive(Clone, Debug, PartialEq, Eq)]
-// RENAME: VersionConstraint
-pub struct Demand(VersionReq);
+pub struct VersionConstraint(VersionReq);
 
-impl Demand {
+impl VersionConstraint {
     /// Whether a version, with or without a leading `v`, matches. An invalid one never does.
-    // RENAME: matches
-    pub fn met_by(&self, text: &str) -> bool {
+    pub fn matches(&self, text: &str) -> bool {
         let Ok(version) = Version::parse(text.trim_start_matches('v')) else {
             return false;
         };
@@ -29,8 +27,7 @@ impl Demand {
     }
 
     /// Whether any patch of a minor version such as `1.34` can match; `None` if this is not a minor version.
-    // RENAME: matches_any_patch_of
-    pub fn allows(&self, minor: &str) -> Option<bool> {
+    pub fn matches_any_patch_of(&self, minor: &str) -> Option<bool> {
         let first = Version::parse(&format!("{minor}.0")).ok()?;
         if first != Version::new(first.major, first.minor, 0) {
             return None;
@@ -42,7 +39,7 @@ impl Demand {
     }
 }
 
-impl FromStr for Demand {
+impl FromStr for VersionConstraint {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
@@ -62,14 +59,14 @@ impl FromStr for Demand {
     }
 }
 
-impl fmt::Display for Demand {
+impl fmt::Display for VersionConstraint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.fmt(f)
     }
 }
 
 as_text!(
-    Demand as "Demand",
+    VersionConstraint as "Demand",
     "^\\s*(<|>|=|~|\\^)=?\\s*v?[0-9]+",
     "A version constraint: '>=1.36', '<3.6', '>=1.34.4, <1.35'"
 );
@@ -79,15 +76,18 @@ as_text!(
 #[serde(deny_unknown_fields)]
 pub struct When {
     /// Version of Kubernetes in the node image.
-    pub kubernetes: Option<Demand>,
+    pub kubernetes: Option<VersionConstraint>,
     /// Version of etcd in the node image.
-    pub etcd: Option<Demand>,
+    pub etcd: Option<VersionConstraint>,
 }
 
 impl When {
     /// Why these versions do not match; `None` if they do. An unknown version never matches.
-    // RENAME: describe_mismatch
-    pub fn unmet(&self, kubernetes: Option<&str>, etcd: Option<&str>) -> Option<String> {
+    pub fn describe_mismatch(
+        &self,
+        kubernetes: Option<&str>,
+        etcd: Option<&str>,
+    ) -> Option<String> {
         describe_unmet_constraint("kubernetes", self.kubernetes.as_ref(), kubernetes)
             .or_else(|| describe_unmet_constraint("etcd", self.etcd.as_ref(), etcd))
     }
@@ -95,12 +95,12 @@ impl When {
 
 fn describe_unmet_constraint(
     program: &str,
-    constraint: Option<&Demand>,
+    constraint: Option<&VersionConstraint>,
     version: Option<&str>,
 ) -> Option<String> {
     let constraint = constraint?;
     match version {
-        Some(version) if constraint.met_by(version) => None,
+        Some(version) if constraint.matches(version) => None,
         Some(version) => Some(format!(
             "{program} {constraint} is wanted, this is {version}"
         )),
@@ -137,15 +137,15 @@ mod tests {
         ] {
             assert_eq!(
                 constraint
-                    .parse::<Demand>()
+                    .parse::<VersionConstraint>()
                     .expect(constraint)
-                    .met_by(version),
+                    .matches(version),
                 met,
                 "{constraint} {version}"
             );
         }
         for text in ["1.36", "", "newest", ">=x"] {
-            assert!(text.parse::<Demand>().is_err(), "{text}");
+            assert!(text.parse::<VersionConstraint>().is_err(), "{text}");
         }
     }
 
@@ -155,8 +155,11 @@ mod tests {
             kubernetes: ">=1.36".parse().ok(),
             etcd: None,
         };
-        assert_eq!(when.unmet(Some("v1.36.3"), None), None);
-        assert!(when.unmet(Some("v1.35.0"), None).is_some() && when.unmet(None, None).is_some());
+        assert_eq!(when.describe_mismatch(Some("v1.36.3"), None), None);
+        assert!(
+            when.describe_mismatch(Some("v1.35.0"), None).is_some()
+                && when.describe_mismatch(None, None).is_some()
+        );
     }
 
     proptest::proptest! {
@@ -175,10 +178,10 @@ mod tests {
                 ("=", version == bound),
             ];
             for (operator, expected) in comparisons {
-                let constraint: Demand = format!("{operator}v1.{}.{}", bound.0, bound.1)
+                let constraint: VersionConstraint = format!("{operator}v1.{}.{}", bound.0, bound.1)
                     .parse()
                     .expect("a constraint");
-                assert_eq!(constraint.met_by(&text), expected, "{constraint}");
+                assert_eq!(constraint.matches(&text), expected, "{constraint}");
                 assert_eq!(constraint.to_string().parse(), Ok(constraint));
             }
         }

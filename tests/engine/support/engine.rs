@@ -19,12 +19,12 @@ use tokio::time::sleep;
 use tokio_util::io::ReaderStream;
 use tokio_util::sync::CancellationToken;
 
-use joinder::engine::api::{Host, Pipe, Result, last_lines};
+use joinder::engine::api::{EngineHost, Pipe, Result, last_lines};
 use joinder::engine::archive::read_files;
 use joinder::engine::label::Labels;
 use joinder::engine::{
-    Container, ContainerSpec, Engine, Exec, Fault, Image, Network, NetworkSpec, Pulling, Runtime,
-    RuntimeError, Tar, Volume,
+    Container, ContainerEngine, ContainerSpec, EngineError, EngineErrorKind, EngineInfo, Exec,
+    Image, Network, NetworkSpec, PullProgress, Tar, Volume,
 };
 use joinder::sys::lock;
 
@@ -40,41 +40,40 @@ type Files = BTreeMap<String, Vec<u8>>;
 
 /// A call to the engine.
 #[derive(Clone, Debug, PartialEq, Eq)]
-// RENAME: EngineCall
-pub struct Call {
+pub struct EngineCall {
     /// As in error messages: `create container`.
-    // RENAME: action
-    pub op: &'static str,
+    pub action: &'static str,
     /// The object of the action; empty for lists.
     pub target: String,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-// RENAME: FailingCalls
-pub enum When {
+pub enum FailingCalls {
     /// The call with this number, from 1.
     Nth(usize),
     /// The call with this number and all later ones, as if the engine had stopped.
-    // RENAME: FromNth
-    From(usize),
+    FromNth(usize),
     /// The next `times` calls with this action and target.
     Next {
-        // RENAME: action
-        op: &'static str,
+        action: &'static str,
         target: String,
         /// `usize::MAX` for all.
         times: usize,
     },
 }
 
-impl When {
+impl FailingCalls {
     /// Whether a call is one of these. If so, it counts against `times`.
-    fn claim(&mut self, number: usize, call: &Call) -> bool {
+    fn claim(&mut self, number: usize, call: &EngineCall) -> bool {
         match self {
             Self::Nth(failing) => number == *failing,
-            Self::From(first_failing) => number >= *first_failing,
-            Self::Next { op, target, times } => {
-                let is_match = *times > 0 && *op == call.op && *target == call.target;
+            Self::FromNth(first_failing) => number >= *first_failing,
+            Self::Next {
+                action: op,
+                target,
+                times,
+            } => {
+                let is_match = *times > 0 && *op == call.action && *target == call.target;
                 if is_match {
                     *times -= 1;
                 }
@@ -86,20 +85,17 @@ impl When {
 
 /// How a call fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-// RENAME: FailureMode
-pub enum Way {
+pub enum FailureMode {
     /// It is not executed, and an error is returned.
-    Refuse(Fault),
+    Refuse(EngineErrorKind),
     /// It is not executed, and there is no answer.
     Hang,
     /// It is executed after this time, even if the caller has gone, and there is no answer.
-    // RENAME: ExecuteAfter
-    Late(Duration),
+    ExecuteAfter(Duration),
 }
 
 /// A process started by `exec`.
-// RENAME: FakeProcess
-pub struct Process {
+pub struct FakeProcess {
     pub container: String,
     /// The container's address, if it is in a network.
     pub address: Option<Ipv4Addr>,
@@ -112,27 +108,25 @@ pub struct Process {
 
 /// Implements all processes of all containers.
 #[async_trait]
-// RENAME: FakeProgram
-pub trait Program: Send + Sync {
+pub trait FakeProgram: Send + Sync {
     /// Runs one process and returns its exit code. Dropped if the container ends first.
-    async fn run(&self, process: Process) -> i64;
+    async fn run(&self, process: FakeProcess) -> i64;
 }
 
 /// Programs that exit immediately with success.
 #[async_trait]
-impl Program for () {
-    async fn run(&self, _process: Process) -> i64 {
+impl FakeProgram for () {
+    async fn run(&self, _process: FakeProcess) -> i64 {
         0
     }
 }
 
 /// Programs that print this text, and exit with success.
-// RENAME: FixedOutput
-pub struct Prints(pub &'static str);
+pub struct FixedOutput(pub &'static str);
 
 #[async_trait]
-impl Program for Prints {
-    async fn run(&self, mut process: Process) -> i64 {
+impl FakeProgram for FixedOutput {
+    async fn run(&self, mut process: FakeProcess) -> i64 {
         match process.output.write_all(self.0.as_bytes()).await {
             Ok(()) => 0,
             Err(_) => 1,
@@ -145,13 +139,13 @@ impl Program for Prints {
 /// A call that hangs only returns an error if a [`joinder::engine::timeouts::Deadline`] is used. Meant for tokio's paused time.
 #[derive(Clone)]
 pub struct FakeEngine {
-    program: Arc<dyn Program>,
+    program: Arc<dyn FakeProgram>,
     state: Arc<Mutex<State>>,
 }
 
 impl FakeEngine {
     /// An empty engine whose containers run `program`.
-    pub fn new(program: Arc<dyn Program>) -> Self {
+    pub fn new(program: Arc<dyn FakeProgram>) -> Self {
         Self {
             program,
             state: Arc::default(),
@@ -170,29 +164,25 @@ impl FakeEngine {
     }
 
     /// Adds an image without labels to the registry.
-    // RENAME: add_to_registry
-    pub fn publish(&self, name: &str, files: impl IntoIterator<Item = (String, Vec<u8>)>) {
+    pub fn add_to_registry(&self, name: &str, files: impl IntoIterator<Item = (String, Vec<u8>)>) {
         let files = files.into_iter().collect();
         self.state().registry.insert(name.to_owned(), files);
     }
 
     /// If several rules match a call, the first one applies.
-    // RENAME: fail_calls
-    pub fn disturb(&self, calls: When, mode: Way) {
+    pub fn fail_calls(&self, calls: FailingCalls, mode: FailureMode) {
         self.state().failure_rules.push(FailureRule { calls, mode });
     }
 
     /// Cancels `token` when the call with this number, from 1, arrives.
-    // RENAME: cancel_at_call
-    pub fn ring(&self, call_number: usize, token: CancellationToken) {
+    pub fn cancel_at_call(&self, call_number: usize, token: CancellationToken) {
         self.state()
             .cancellations
             .push(Cancellation { call_number, token });
     }
 
     /// Makes a container of this name exit immediately when it is started.
-    // RENAME: exit_on_start
-    pub fn doom(&self, name: &str, code: i64, log: &str) {
+    pub fn exit_on_start(&self, name: &str, code: i64, log: &str) {
         let exit = EarlyExit {
             code,
             log: log.to_owned(),
@@ -200,15 +190,14 @@ impl FakeEngine {
         self.state().early_exits.insert(name.to_owned(), exit);
     }
 
-    // RENAME: exit_now
-    pub fn die(&self, name: &str, code: i64, log: &str) {
+    pub fn exit_now(&self, name: &str, code: i64, log: &str) {
         if let Some(container) = self.state().containers.get_mut(name) {
             container.exit(code, log);
         }
     }
 
     /// The calls so far.
-    pub fn calls(&self) -> Vec<Call> {
+    pub fn calls(&self) -> Vec<EngineCall> {
         self.state().calls.clone()
     }
 
@@ -218,8 +207,7 @@ impl FakeEngine {
     }
 
     /// Everything with these labels: `container x`, `network y`, `volume z`. Not recorded as a call.
-    // RENAME: objects_with_labels
-    pub fn holds(&self, labels: &[String]) -> Vec<String> {
+    pub fn objects_with_labels(&self, labels: &[String]) -> Vec<String> {
         let state = self.state();
         let mut objects = Vec::new();
         for container in state.list_containers(labels) {
@@ -261,20 +249,20 @@ impl FakeEngine {
         execute: impl FnOnce(&mut State, &str) -> Reply<T> + Send + 'static,
     ) -> Option<Reply<T>> {
         let mut state = self.state();
-        let call = Call {
-            op: action,
+        let call = EngineCall {
+            action,
             target: target.to_owned(),
         };
         let number = state.record_call(call.clone());
 
         match state.failure_mode(number, &call) {
             None => Some(execute(&mut state, target)),
-            Some(Way::Refuse(kind)) => Some(Err(Refusal::new(
+            Some(FailureMode::Refuse(kind)) => Some(Err(Refusal::new(
                 kind,
                 "the engine was told to refuse this",
             ))),
-            Some(Way::Hang) => None,
-            Some(Way::Late(delay)) => {
+            Some(FailureMode::Hang) => None,
+            Some(FailureMode::ExecuteAfter(delay)) => {
                 let weak_state: Weak<Mutex<State>> = Arc::downgrade(&self.state);
                 state.delayed_calls.spawn(async move {
                     sleep(delay).await;
@@ -289,20 +277,20 @@ impl FakeEngine {
 }
 
 #[async_trait]
-impl Runtime for FakeEngine {
-    async fn engine(&self) -> Result<Engine> {
-        let info = Engine {
+impl ContainerEngine for FakeEngine {
+    async fn info(&self) -> Result<EngineInfo> {
+        let info = EngineInfo {
             name: "Fake 1.0".into(),
-            api: "1.41".into(),
+            api_version: "1.41".into(),
             cgroup_version: "1".into(),
             arch: "amd64".into(),
-            host: Host::default(),
+            host: EngineHost::default(),
         };
         self.call("reach", "the container engine", move |_, _| Ok(info))
             .await
     }
 
-    async fn containers(&self, labels: &[String]) -> Result<Vec<Container>> {
+    async fn list_containers(&self, labels: &[String]) -> Result<Vec<Container>> {
         let labels = labels.to_vec();
         self.call("list containers", "", move |state, _| {
             Ok(state.list_containers(&labels))
@@ -310,14 +298,14 @@ impl Runtime for FakeEngine {
         .await
     }
 
-    async fn container(&self, name: &str) -> Result<Container> {
+    async fn inspect_container(&self, name: &str) -> Result<Container> {
         self.call("inspect container", name, |state, name| {
             Ok(state.container_mut(name)?.info.clone())
         })
         .await
     }
 
-    async fn create(&self, spec: &ContainerSpec) -> Result<()> {
+    async fn create_container(&self, spec: &ContainerSpec) -> Result<()> {
         let owned_spec = spec.clone();
         self.call("create container", &spec.name, |state, _| {
             state.create_container(owned_spec)
@@ -325,12 +313,12 @@ impl Runtime for FakeEngine {
         .await
     }
 
-    async fn start(&self, name: &str) -> Result<()> {
+    async fn start_container(&self, name: &str) -> Result<()> {
         self.call("start container", name, State::start_container)
             .await
     }
 
-    async fn signal(&self, name: &str, signal: &str) -> Result<()> {
+    async fn signal_container(&self, name: &str, signal: &str) -> Result<()> {
         let is_kill = signal == "SIGKILL";
         self.call("signal container", name, move |state, name| {
             let container = state.running_container_mut(name)?;
@@ -342,7 +330,7 @@ impl Runtime for FakeEngine {
         .await
     }
 
-    async fn stop(&self, name: &str, _grace: Duration) -> Result<()> {
+    async fn stop_container(&self, name: &str, _grace: Duration) -> Result<()> {
         self.call("stop container", name, |state, name| {
             let container = state.container_mut(name)?;
             if container.is_running() {
@@ -354,7 +342,7 @@ impl Runtime for FakeEngine {
     }
 
     /// Only the state changes: the processes keep running, but no test uses them while the container is frozen.
-    async fn pause(&self, name: &str) -> Result<()> {
+    async fn pause_container(&self, name: &str) -> Result<()> {
         self.call("pause container", name, |state, name| {
             state.running_container_mut(name)?.info.state = "paused".into();
             Ok(())
@@ -362,7 +350,7 @@ impl Runtime for FakeEngine {
         .await
     }
 
-    async fn resume(&self, name: &str) -> Result<()> {
+    async fn resume_container(&self, name: &str) -> Result<()> {
         self.call("resume container", name, |state, name| {
             let container = state.container_mut(name)?;
             if container.info.state == "paused" {
@@ -373,7 +361,7 @@ impl Runtime for FakeEngine {
         .await
     }
 
-    async fn remove(&self, name: &str) -> Result<()> {
+    async fn remove_container(&self, name: &str) -> Result<()> {
         self.call("remove container", name, |state, name| {
             state.containers.remove(name);
             state.volumes.retain(|_, volume| volume.container != name);
@@ -382,23 +370,28 @@ impl Runtime for FakeEngine {
         .await
     }
 
-    async fn logs(&self, name: &str, lines: usize) -> Result<String> {
+    async fn container_logs(&self, name: &str, lines: usize) -> Result<String> {
         self.call("read log", name, move |state, name| {
             Ok(last_lines(&state.container_mut(name)?.log, lines))
         })
         .await
     }
 
-    async fn put(&self, name: &str, tar: Tar) -> Result<()> {
+    async fn upload_archive(&self, name: &str, tar: Tar) -> Result<()> {
         self.call("write files", name, |state, name| {
             let container = state.container_mut(name)?;
-            container.files.extend(read_files(&tar.read()?)?);
+            container.files.extend(read_files(&tar.into_bytes()?)?);
             Ok(())
         })
         .await
     }
 
-    async fn get(&self, name: &str, path: &str, writer: &mut (dyn Write + Send)) -> Result<()> {
+    async fn download_archive(
+        &self,
+        name: &str,
+        path: &str,
+        writer: &mut (dyn Write + Send),
+    ) -> Result<()> {
         let action = "read files";
         let path = path.to_owned();
         let tar = self
@@ -421,12 +414,12 @@ impl Runtime for FakeEngine {
         .await
     }
 
-    async fn exec_code(&self, id: &str) -> Result<Option<i64>> {
+    async fn exec_exit_code(&self, id: &str) -> Result<Option<i64>> {
         self.call("inspect exec", id, |state, id| state.exec_exit_code(id))
             .await
     }
 
-    async fn networks(&self, labels: &[String]) -> Result<Vec<Network>> {
+    async fn list_networks(&self, labels: &[String]) -> Result<Vec<Network>> {
         let labels = labels.to_vec();
         self.call("list networks", "", move |state, _| {
             Ok(state.list_networks(&labels))
@@ -447,7 +440,7 @@ impl Runtime for FakeEngine {
             .await
     }
 
-    async fn volumes(&self, labels: &[String]) -> Result<Vec<Volume>> {
+    async fn list_volumes(&self, labels: &[String]) -> Result<Vec<Volume>> {
         let labels = labels.to_vec();
         self.call("list volumes", "", move |state, _| {
             Ok(state.list_volumes(&labels))
@@ -459,7 +452,7 @@ impl Runtime for FakeEngine {
         self.call("remove volume", name, State::remove_volume).await
     }
 
-    async fn images(&self, labels: &[String]) -> Result<Vec<Image>> {
+    async fn list_images(&self, labels: &[String]) -> Result<Vec<Image>> {
         let labels = labels.to_vec();
         self.call("list images", "", move |state, _| {
             Ok(state.list_images(&labels))
@@ -467,14 +460,14 @@ impl Runtime for FakeEngine {
         .await
     }
 
-    async fn image(&self, name: &str) -> Result<Option<Image>> {
+    async fn inspect_image(&self, name: &str) -> Result<Option<Image>> {
         self.call("inspect image", name, |state, name| {
             Ok(state.images.get(name).map(|image| image.info.clone()))
         })
         .await
     }
 
-    async fn load(&self, archive: &Path) -> Result<()> {
+    async fn load_image(&self, archive: &Path) -> Result<()> {
         let name = archive.file_stem().unwrap_or_default().to_string_lossy();
         self.call("load image", &name, |state, name| {
             state.add_image(name, Labels::new(), Files::new());
@@ -483,7 +476,7 @@ impl Runtime for FakeEngine {
         .await
     }
 
-    async fn build(&self, name: &str, _context: Tar) -> Result<String> {
+    async fn build_image(&self, name: &str, _context: Tar) -> Result<String> {
         self.call("build image", name, |state, name| {
             state.add_image(name, Labels::new(), Files::new());
             Ok(String::new())
@@ -491,7 +484,11 @@ impl Runtime for FakeEngine {
         .await
     }
 
-    async fn pull(&self, name: &str, _on_progress: &mut (dyn FnMut(Pulling) + Send)) -> Result<()> {
+    async fn pull_image(
+        &self,
+        name: &str,
+        _on_progress: &mut (dyn FnMut(PullProgress) + Send),
+    ) -> Result<()> {
         self.call("pull image", name, State::pull_image).await
     }
 
@@ -506,12 +503,12 @@ impl Runtime for FakeEngine {
 
 /// An error of the engine, without the action and its target.
 struct Refusal {
-    kind: Fault,
+    kind: EngineErrorKind,
     message: String,
 }
 
 impl Refusal {
-    fn new(kind: Fault, message: impl Into<String>) -> Self {
+    fn new(kind: EngineErrorKind, message: impl Into<String>) -> Self {
         Self {
             kind,
             message: message.into(),
@@ -519,28 +516,31 @@ impl Refusal {
     }
 
     fn no_such(object: &str, name: &str) -> Self {
-        Self::new(Fault::NotFound, format!("No such {object}: {name}"))
+        Self::new(
+            EngineErrorKind::NotFound,
+            format!("No such {object}: {name}"),
+        )
     }
 
-    fn into_error(self, action: &'static str, target: &str) -> RuntimeError {
-        RuntimeError {
-            op: action,
+    fn into_error(self, action: &'static str, target: &str) -> EngineError {
+        EngineError {
+            action,
             target: target.to_owned(),
-            said: self.message,
-            fault: self.kind,
+            message: self.message,
+            kind: self.kind,
         }
     }
 }
 
 impl From<io::Error> for Refusal {
     fn from(error: io::Error) -> Self {
-        Self::new(Fault::Other, error.to_string())
+        Self::new(EngineErrorKind::Other, error.to_string())
     }
 }
 
 struct FailureRule {
-    calls: When,
-    mode: Way,
+    calls: FailingCalls,
+    mode: FailureMode,
 }
 
 struct Cancellation {
@@ -615,12 +615,15 @@ impl FakeContainer {
                 let message = format!(
                     "driver failed: Bind for 127.0.0.1:{port} failed: port is already allocated"
                 );
-                return Err(Refusal::new(Fault::PortTaken, message));
+                return Err(Refusal::new(EngineErrorKind::PortTaken, message));
             }
         }
 
         if self.network.is_some() && self.network == other.network {
-            return Err(Refusal::new(Fault::Other, "Address already in use"));
+            return Err(Refusal::new(
+                EngineErrorKind::Other,
+                "Address already in use",
+            ));
         }
         Ok(())
     }
@@ -643,12 +646,12 @@ impl FakeContainer {
         } else if let Some(bytes) = self.files.get(path) {
             // paths in the archive are relative to the parent folder, as with Docker
             let file_name = path.rsplit('/').next().unwrap_or(path);
-            return Ok(Tar::of_file(file_name, 0o644, bytes)?.read()?);
+            return Ok(Tar::with_single_file(file_name, 0o644, bytes)?.into_bytes()?);
         }
 
         let name = &self.info.name;
         let message = format!("Could not find the file {path} in container {name}");
-        Err(Refusal::new(Fault::NotFound, message))
+        Err(Refusal::new(EngineErrorKind::NotFound, message))
     }
 }
 
@@ -663,7 +666,7 @@ struct State {
     early_exits: BTreeMap<String, EarlyExit>,
     /// The id of an exec is its index.
     exec_exit_codes: Vec<Arc<Mutex<Option<i64>>>>,
-    calls: Vec<Call>,
+    calls: Vec<EngineCall>,
     failure_rules: Vec<FailureRule>,
     cancellations: Vec<Cancellation>,
     /// Calls that are executed after their caller has gone.
@@ -672,7 +675,7 @@ struct State {
 
 impl State {
     /// Returns the number of the call, from 1.
-    fn record_call(&mut self, call: Call) -> usize {
+    fn record_call(&mut self, call: EngineCall) -> usize {
         self.calls.push(call);
         let number = self.calls.len();
 
@@ -684,7 +687,7 @@ impl State {
         number
     }
 
-    fn failure_mode(&mut self, number: usize, call: &Call) -> Option<Way> {
+    fn failure_mode(&mut self, number: usize, call: &EngineCall) -> Option<FailureMode> {
         for rule in &mut self.failure_rules {
             if rule.calls.claim(number, call) {
                 return Some(rule.mode);
@@ -711,7 +714,7 @@ impl State {
         let container = self.container_mut(name)?;
         if !container.is_running() {
             let message = format!("Container {name} is not running");
-            return Err(Refusal::new(Fault::Other, message));
+            return Err(Refusal::new(EngineErrorKind::Other, message));
         }
         Ok(container)
     }
@@ -725,13 +728,13 @@ impl State {
             let message = format!(
                 "Conflict. The container name \"/{name}\" is already in use by container \"0a1b\""
             );
-            return Err(Refusal::new(Fault::NameTaken, message));
+            return Err(Refusal::new(EngineErrorKind::NameTaken, message));
         }
         if let Some((network, _)) = &spec.network
             && !self.networks.contains_key(network)
         {
             let message = format!("network {network} not found");
-            return Err(Refusal::new(Fault::NotFound, message));
+            return Err(Refusal::new(EngineErrorKind::NotFound, message));
         }
 
         for index in 0..spec.volumes.len() {
@@ -775,14 +778,14 @@ impl State {
         &mut self,
         name: &str,
         argv: Vec<String>,
-        program: Arc<dyn Program>,
+        program: Arc<dyn FakeProgram>,
     ) -> Reply<Exec> {
         let id = self.exec_exit_codes.len().to_string();
         let container = self.running_container_mut(name)?;
 
         let (input_writer, input_reader) = duplex(PIPE_BUFFER_BYTES);
         let (output_writer, output_reader) = duplex(PIPE_BUFFER_BYTES);
-        let process = Process {
+        let process = FakeProcess {
             container: name.to_owned(),
             address: container.info.address,
             argv,
@@ -830,7 +833,7 @@ impl State {
     fn create_network(&mut self, spec: NetworkSpec) -> Reply<()> {
         if self.networks.contains_key(&spec.name) {
             let message = format!("network with name {} already exists", spec.name);
-            return Err(Refusal::new(Fault::NameTaken, message));
+            return Err(Refusal::new(EngineErrorKind::NameTaken, message));
         }
         if self
             .networks
@@ -838,7 +841,7 @@ impl State {
             .any(|other| other.subnet == spec.subnet)
         {
             let message = "Pool overlaps with other one on this address space";
-            return Err(Refusal::new(Fault::SubnetTaken, message));
+            return Err(Refusal::new(EngineErrorKind::SubnetTaken, message));
         }
 
         self.networks.insert(spec.name.clone(), spec);
@@ -853,7 +856,7 @@ impl State {
         {
             let message =
                 format!("error while removing network: network {name} has active endpoints");
-            return Err(Refusal::new(Fault::Other, message));
+            return Err(Refusal::new(EngineErrorKind::Other, message));
         }
 
         self.networks.remove(name);
@@ -873,7 +876,7 @@ impl State {
             && self.containers.contains_key(&volume.container)
         {
             let message = format!("remove {name}: volume is in use");
-            return Err(Refusal::new(Fault::Other, message));
+            return Err(Refusal::new(EngineErrorKind::Other, message));
         }
 
         self.volumes.remove(name);
@@ -903,7 +906,7 @@ impl State {
     fn pull_image(&mut self, name: &str) -> Reply<()> {
         let Some(files) = self.registry.get(name).cloned() else {
             let message = format!("manifest for {name} not found");
-            return Err(Refusal::new(Fault::NotFound, message));
+            return Err(Refusal::new(EngineErrorKind::NotFound, message));
         };
 
         self.add_image(name, Labels::new(), files);

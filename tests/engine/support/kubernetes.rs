@@ -60,7 +60,7 @@ impl Kubernetes {
     }
 
     fn has_learner(&self) -> bool {
-        self.members.values().any(|member| member.learner)
+        self.members.values().any(|member| member.is_learner)
     }
 
     fn add(&mut self, node: &str, address: Option<Ipv4Addr>, learner: bool) {
@@ -74,7 +74,7 @@ impl Kubernetes {
             id: MemberId(self.last_member_id),
             name: String::new(),
             peer_urls: vec![peer_url.to_owned()],
-            learner,
+            is_learner: learner,
         };
         self.members.insert(node.to_owned(), member);
     }
@@ -119,7 +119,7 @@ impl Kubernetes {
     /// What etcd's manifest says on a node whose learner has just been added.
     pub(super) fn initial_cluster(&self, node: &str) -> Option<Notice> {
         let member = self.members.get(node)?;
-        if !member.learner || member.started() {
+        if !member.is_learner || member.has_started() {
             return None;
         }
 
@@ -177,7 +177,7 @@ impl Kubernetes {
             }
             MemberChange::Promote { id } => {
                 let node = self.node_with_id(*id)?;
-                if !self.members[&node].started() {
+                if !self.members[&node].has_started() {
                     return Err(
                         "etcdserver: can only promote a learner member which is in sync with leader",
                     );
@@ -201,7 +201,7 @@ impl Kubernetes {
 
     pub(super) fn promote(&mut self, node: &str) {
         if let Some(member) = self.members.get_mut(node) {
-            member.learner = false;
+            member.is_learner = false;
         }
     }
 
@@ -322,7 +322,7 @@ impl Kubernetes {
     /// The member list as a voter gives it.
     pub(super) fn members_from_voter(&self, node: &str) -> Result<Vec<Member>, String> {
         match self.members.get(node) {
-            Some(local) if local.started() && !local.learner => Ok(self.list()),
+            Some(local) if local.has_started() && !local.is_learner => Ok(self.list()),
             Some(_) => Err("etcdserver: rpc not supported for learner".into()),
             None => Err("connection refused".into()),
         }
@@ -330,24 +330,24 @@ impl Kubernetes {
 
     /// A sample of the member of `node`.
     pub(super) fn sample(&self, node: &str) -> EtcdSample {
-        let local = self.members.get(node).filter(|member| member.started());
+        let local = self.members.get(node).filter(|member| member.has_started());
         let status = local.map(|local| MemberStatus {
             id: local.id,
             leader: MemberId(1),
             term: 2,
-            learner: local.learner,
+            is_learner: local.is_learner,
             ..Default::default()
         });
         EtcdSample {
-            seen: Stamp::now(),
-            members: local.filter(|local| !local.learner).map(|_| self.list()),
+            observed_at: Stamp::now(),
+            members: local.filter(|local| !local.is_learner).map(|_| self.list()),
             error: status
                 .is_none()
                 .then(|| "127.0.0.1:2379: connection refused".to_owned()),
             status,
-            looks: 1,
-            gap_ms: Some(50),
-            missed: 0,
+            samples_taken: 1,
+            ms_since_last_list: Some(50),
+            samples_missed: 0,
         }
     }
 

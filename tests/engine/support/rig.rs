@@ -4,21 +4,21 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use joinder::cluster::Images;
-use joinder::cluster::node::Overrides;
+use joinder::cluster::ClusterImages;
+use joinder::cluster::node::FileOverrides;
 use joinder::engine::label::{self, Labels, Lifetime};
-use joinder::engine::timeouts::Deadline;
-use joinder::event::{Entry, Event, Outcome};
-use joinder::fault::Faults;
+use joinder::engine::timeouts::TimeoutEngine;
+use joinder::event::{Event, EventRecord, Outcome};
+use joinder::fault::FaultManager;
 use joinder::kinder;
 use joinder::kubeadm::overrides::KubeadmOverrides;
-use joinder::plan::{Plan, Request, Step, Task};
+use joinder::plan::{Plan, PlanOptions, Step, Task};
 use joinder::runner::{self, CaseResult};
 use joinder::state::Bus;
-use joinder::step::World;
+use joinder::step::CaseContext;
 use joinder::sys::stop::Stop;
 use joinder::sys::wait::timeout;
-use joinder::workflow::Span;
+use joinder::workflow::DurationSpec;
 use tokio::time::Instant;
 
 use super::Nodes;
@@ -33,7 +33,7 @@ const SETTLE_TIME: Duration = Duration::from_mins(10);
 
 /// A plan from a workflow's text.
 pub(crate) fn plan(text: &str) -> Plan {
-    let loaded = kinder::plans_of_text("test.yaml".as_ref(), text, &Request::default());
+    let loaded = kinder::plan_workflow_text("test.yaml".as_ref(), text, &PlanOptions::default());
     let mut plan = loaded
         .unwrap_or_else(|problems| panic!("{problems}"))
         .plans
@@ -58,7 +58,7 @@ pub(crate) fn workflow(name: &str, order: &str) -> Plan {
 /// A task with nothing but a step; [`plan_after_join`] counts it.
 pub(crate) fn task(name: &str, step: Step) -> Task {
     Task {
-        timeout: Span(Duration::from_mins(5)),
+        timeout: DurationSpec(Duration::from_mins(5)),
         ..Task::new(name, step)
     }
 }
@@ -111,7 +111,7 @@ pub(crate) struct FinishedRun {
     pub(crate) result: CaseResult,
     pub(crate) events: Vec<Event>,
     /// The same with their numbers and times.
-    pub(crate) entries: Vec<Entry>,
+    pub(crate) entries: Vec<EventRecord>,
     /// How long it took, in virtual time.
     pub(crate) took: Duration,
     /// What still carries the run's label some time later.
@@ -157,7 +157,10 @@ impl FinishedRun {
         let mut lines = Vec::new();
         for event in &self.events {
             if let Event::Output {
-                node, error, line, ..
+                node,
+                is_stderr: error,
+                line,
+                ..
             } = event
             {
                 let separator = if *error { '!' } else { ':' };
@@ -180,7 +183,10 @@ impl FinishedRun {
     /// What the last clean-up reported that it could not remove.
     pub(crate) fn reported_leftovers(&self) -> Vec<String> {
         for event in self.events.iter().rev() {
-            if let Event::Cleaned { left, .. } = event {
+            if let Event::Cleaned {
+                leftovers: left, ..
+            } = event
+            {
                 return left.clone();
             }
         }
@@ -252,7 +258,10 @@ impl Rig {
         let mut world = self.world(plan, id, &bus, artifacts.path());
 
         let began = Instant::now();
-        let run = timeout(RUN_TIMEOUT, runner::run(plan, &mut world, stop, retain));
+        let run = timeout(
+            RUN_TIMEOUT,
+            runner::run_case(plan, &mut world, stop, retain),
+        );
         let result = run.await.expect("a run ends, whatever the engine does");
         let took = began.elapsed();
         assert!(world.observer.is_none(), "nobody watches after the end");
@@ -272,56 +281,58 @@ impl Rig {
             events,
             entries,
             took,
-            left: self.engine.holds(&[format!("{}={id}", label::RUN)]),
+            left: self
+                .engine
+                .objects_with_labels(&[format!("{}={id}", label::RUN)]),
             kubeconfig: std::fs::read_to_string(artifacts.path().join("kubeconfig")).ok(),
         }
     }
 
-    fn world(&self, plan: &Plan, id: &str, bus: &Bus, artifacts: &Path) -> World {
-        World {
+    fn world(&self, plan: &Plan, id: &str, bus: &Bus, artifacts: &Path) -> CaseContext {
+        CaseContext {
             topology: plan.topology.clone(),
             images: self.images(plan),
             // any small file: nobody starts it
-            overrides: Overrides {
+            overrides: FileOverrides {
                 joinder: Some(concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.toml").into()),
-                ..Overrides::default()
+                ..FileOverrides::default()
             },
-            run: id.to_owned(),
+            run_id: id.to_owned(),
             seed: 7,
             lifetime: Lifetime::Process,
-            removal: Duration::from_mins(2),
-            logs: Some(artifacts.join("nodes")),
+            removal_timeout: Duration::from_mins(2),
+            node_logs_dir: Some(artifacts.join("nodes")),
             kubeconfig: Some(artifacts.join("kubeconfig")),
             env: plan.env.clone(),
             load: (!plan.load.off).then_some(plan.load),
-            runtime: Arc::new(Deadline::new(Arc::new(self.engine.clone()))),
+            engine: Arc::new(TimeoutEngine::new(Arc::new(self.engine.clone()))),
             events: bus.clone(),
             cluster: None,
             management: None,
             observer: None,
             inspects_nodes: false,
-            faults: Faults::default(),
-            kubeadm_overrides: KubeadmOverrides::of(plan.cluster.kubeadm.as_deref())
+            faults: FaultManager::default(),
+            kubeadm_overrides: KubeadmOverrides::from_documents(plan.cluster.kubeadm.as_deref())
                 .expect("checked"),
         }
     }
 
     /// `node`, and `node-VERSION` for each node with a version of its own.
-    fn images(&self, plan: &Plan) -> Images {
+    fn images(&self, plan: &Plan) -> ClusterImages {
         let versions = plan
             .topology
             .nodes
             .iter()
             .filter_map(|node| node.version.clone());
-        Images {
+        ClusterImages {
             node: "node".into(),
-            is_own: self.has_own_image,
+            is_custom_build: self.has_own_image,
             kubernetes: None,
             etcd: Some("3.6.16".into()),
-            others: versions
+            skewed_node_images: versions
                 .map(|version| (version.clone(), format!("node-{version}")))
                 .collect(),
-            ..Images::default()
+            ..ClusterImages::default()
         }
     }
 }

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use joinder::agent::{Client, Load};
-use joinder::event::write_ids::Write;
-use joinder::event::{CallEnd, ClientCall, Kept, Op, write_ids};
+use joinder::agent::{LoadClient, LoadSpec};
+use joinder::event::write_ids::PlannedWrite;
+use joinder::event::{CallKind, CallOutcome, ClientCall, FinalRead, write_ids};
 use joinder::sys::clock::Stamp;
 
 /// Values by their keys, and how often there was a change.
@@ -16,7 +16,7 @@ pub(super) struct Store {
 
 impl Store {
     /// Carries out the call of a client that has this number.
-    pub(super) fn call(&mut self, load: &Load, number: u64) -> ClientCall {
+    pub(super) fn call(&mut self, load: &LoadSpec, number: u64) -> ClientCall {
         let mut call = new_call(load, number);
         match call.value {
             Some(value) => {
@@ -33,7 +33,7 @@ impl Store {
     }
 
     /// The final read: all keys that belong to one writer, and each register.
-    pub(super) fn read_all(&self, node: &str) -> Kept {
+    pub(super) fn read_all(&self, node: &str) -> FinalRead {
         let began = Stamp::now();
 
         let mut ranges_by_prefix: BTreeMap<String, Vec<(u64, u64)>> = BTreeMap::new();
@@ -50,11 +50,11 @@ impl Store {
             ranges.sort_unstable();
         }
 
-        Kept {
+        FinalRead {
             began,
-            own: ranges_by_prefix,
-            registers: (0..write_ids::REGISTERS)
-                .map(|index| self.read_register(node, write_ids::register(index)))
+            unique_keys: ranges_by_prefix,
+            registers: (0..write_ids::REGISTER_COUNT)
+                .map(|index| self.read_register(node, write_ids::register_key(index)))
                 .collect(),
         }
     }
@@ -63,12 +63,12 @@ impl Store {
         ClientCall {
             client: "judge".to_owned(),
             node: node.to_owned(),
-            op: Op::Read,
+            kind: CallKind::Read,
             value: self.values.get(&key).copied(),
             key,
             began: Stamp::now(),
             ended: Stamp::now(),
-            end: CallEnd::Ok,
+            outcome: CallOutcome::Ok,
             revision: self.revision,
         }
     }
@@ -80,33 +80,33 @@ impl Store {
 }
 
 /// A call that reached no server.
-pub(super) fn failed_call(load: &Load, number: u64, error: String) -> ClientCall {
+pub(super) fn failed_call(load: &LoadSpec, number: u64, error: String) -> ClientCall {
     ClientCall {
         ended: Stamp::now(),
-        end: CallEnd::Failed { why: error },
+        outcome: CallOutcome::Failed { reason: error },
         ..new_call(load, number)
     }
 }
 
-fn new_call(load: &Load, number: u64) -> ClientCall {
+fn new_call(load: &LoadSpec, number: u64) -> ClientCall {
     let (op, key, value) = match &load.client {
-        Client::Writer { index, .. } => {
-            let Write { key, value } = write_ids::write(&load.node, *index, number);
-            (Op::Write, key, Some(value))
+        LoadClient::Writer { index, .. } => {
+            let PlannedWrite { key, value } = write_ids::plan_write(&load.node, *index, number);
+            (CallKind::Write, key, Some(value))
         }
-        Client::Reader { .. } => (Op::Read, write_ids::register(number), None),
-        Client::ApiWriter { .. } => (Op::Write, "config-map".into(), Some(number)),
-        Client::ApiReader { .. } => (Op::Read, "config-map".into(), None),
+        LoadClient::Reader { .. } => (CallKind::Read, write_ids::register_key(number), None),
+        LoadClient::ApiWriter { .. } => (CallKind::Write, "config-map".into(), Some(number)),
+        LoadClient::ApiReader { .. } => (CallKind::Read, "config-map".into(), None),
     };
     ClientCall {
         client: load.name.clone(),
         node: load.node.clone(),
-        op,
+        kind: op,
         key,
         value,
         began: Stamp::now(),
         ended: Stamp::now(),
-        end: CallEnd::Ok,
+        outcome: CallOutcome::Ok,
         revision: 0,
     }
 }

@@ -9,13 +9,13 @@ use clap::{Arg, Args, Subcommand, ValueEnum};
 
 use crate::cli::arg_parsers::parse_patience;
 use crate::cli::args::NameArgs;
-use crate::kinder::action::{Action, Options};
-use crate::kinder::go_duration;
+use crate::kinder::action::{ActionOptions, KinderAction};
+use crate::kinder::parse_go_duration;
 use crate::kubeadm::overrides::{CopyCerts, DiscoveryMode, KubeadmOverrides};
 use crate::kubeadm::version_rules::check_key_algorithm;
 use crate::step::Order;
 use crate::sys::input;
-use crate::workflow::limits::FILE_SIZE;
+use crate::workflow::limits::FILE_SIZE_LIMIT;
 
 /// As in kinder.
 const DEFAULT_WAIT: Duration = Duration::from_mins(5);
@@ -29,70 +29,70 @@ pub(crate) enum Do {
     /// Show nodes, pods, images and etcd members
     #[command(
         after_help = "Examples:\n  joinder do cluster-info --name b",
-        mut_args(hide_ignored(Action::ClusterInfo))
+        mut_args(hide_ignored(KinderAction::ClusterInfo))
     )]
     ClusterInfo(DoArgs),
     /// Copy the first control plane's certificate authorities to the others
     #[command(
         after_help = "Examples:\n  joinder do copy-certs --name b",
-        mut_args(hide_ignored(Action::CopyCerts))
+        mut_args(hide_ignored(KinderAction::CopyCerts))
     )]
     CopyCerts(DoArgs),
     /// Write kubeadm's configuration into the nodes without running kubeadm
     #[command(
         after_help = "Examples:\n  joinder do kubeadm-config --only-node joinder-worker-1",
-        mut_args(hide_ignored(Action::KubeadmConfig))
+        mut_args(hide_ignored(KinderAction::KubeadmConfig))
     )]
     KubeadmConfig(DoArgs),
     /// Run kubeadm init on the first control plane
-    #[command(after_help = INIT_HELP, mut_args(hide_ignored(Action::KubeadmInit)))]
+    #[command(after_help = INIT_HELP, mut_args(hide_ignored(KinderAction::KubeadmInit)))]
     KubeadmInit(DoArgs),
     /// Run kubeadm join on the other nodes
-    #[command(after_help = JOIN_HELP, mut_args(hide_ignored(Action::KubeadmJoin)))]
+    #[command(after_help = JOIN_HELP, mut_args(hide_ignored(KinderAction::KubeadmJoin)))]
     KubeadmJoin(DoArgs),
     /// Run kubeadm reset on all nodes, last one first
     #[command(
         after_help = "Examples:\n  joinder do kubeadm-reset --only-node joinder-control-plane-3",
-        mut_args(hide_ignored(Action::KubeadmReset))
+        mut_args(hide_ignored(KinderAction::KubeadmReset))
     )]
     KubeadmReset(DoArgs),
     /// Run kubeadm upgrade on one node after the other, then restart the kubelets with the new version
-    #[command(after_help = UPGRADE_HELP, mut_args(hide_ignored(Action::KubeadmUpgrade)))]
+    #[command(after_help = UPGRADE_HELP, mut_args(hide_ignored(KinderAction::KubeadmUpgrade)))]
     KubeadmUpgrade(DoArgs),
     /// Update the load balancer's list of control planes
     #[command(
         after_help = "Examples:\n  joinder do loadbalancer --name b",
-        mut_args(hide_ignored(Action::LoadBalancer))
+        mut_args(hide_ignored(KinderAction::LoadBalancer))
     )]
     #[command(name = "loadbalancer")]
     LoadBalancer(DoArgs),
     /// Sign all certificates before kubeadm init, then remove the CA's key
     #[command(
         after_help = "Examples:\n  joinder do setup-external-ca && joinder do kubeadm-init",
-        mut_args(hide_ignored(Action::SetupExternalCa))
+        mut_args(hide_ignored(KinderAction::SetupExternalCa))
     )]
     SetupExternalCa(DoArgs),
     /// Test a service and cluster DNS from each node
     #[command(
         after_help = "Examples:\n  joinder do smoke-test --wait 1m",
-        mut_args(hide_ignored(Action::SmokeTest))
+        mut_args(hide_ignored(KinderAction::SmokeTest))
     )]
     SmokeTest(DoArgs),
 }
 
 impl Do {
-    pub(super) fn into_parts(self) -> (Action, DoArgs) {
+    pub(super) fn into_parts(self) -> (KinderAction, DoArgs) {
         match self {
-            Self::ClusterInfo(args) => (Action::ClusterInfo, args),
-            Self::CopyCerts(args) => (Action::CopyCerts, args),
-            Self::KubeadmConfig(args) => (Action::KubeadmConfig, args),
-            Self::KubeadmInit(args) => (Action::KubeadmInit, args),
-            Self::KubeadmJoin(args) => (Action::KubeadmJoin, args),
-            Self::KubeadmReset(args) => (Action::KubeadmReset, args),
-            Self::KubeadmUpgrade(args) => (Action::KubeadmUpgrade, args),
-            Self::LoadBalancer(args) => (Action::LoadBalancer, args),
-            Self::SetupExternalCa(args) => (Action::SetupExternalCa, args),
-            Self::SmokeTest(args) => (Action::SmokeTest, args),
+            Self::ClusterInfo(args) => (KinderAction::ClusterInfo, args),
+            Self::CopyCerts(args) => (KinderAction::CopyCerts, args),
+            Self::KubeadmConfig(args) => (KinderAction::KubeadmConfig, args),
+            Self::KubeadmInit(args) => (KinderAction::KubeadmInit, args),
+            Self::KubeadmJoin(args) => (KinderAction::KubeadmJoin, args),
+            Self::KubeadmReset(args) => (KinderAction::KubeadmReset, args),
+            Self::KubeadmUpgrade(args) => (KinderAction::KubeadmUpgrade, args),
+            Self::LoadBalancer(args) => (KinderAction::LoadBalancer, args),
+            Self::SetupExternalCa(args) => (KinderAction::SetupExternalCa, args),
+            Self::SmokeTest(args) => (KinderAction::SmokeTest, args),
         }
     }
 }
@@ -122,7 +122,7 @@ pub(crate) struct DoArgs {
     #[arg(long, value_name = "MODE")]
     discovery_mode: Option<DiscoveryMode>,
     /// How long to wait for results, as in 1m30s; 0 does not wait [default: 5m]
-    #[arg(long, value_name = "DURATION", value_parser = parse_go_duration)]
+    #[arg(long, value_name = "DURATION", value_parser = parse_wait)]
     wait: Option<Duration>,
     /// kubeadm's log level, its flag --v [default: 0]
     #[arg(long, short = 'v', value_name = "N")]
@@ -165,8 +165,8 @@ enum NodeOrder {
 }
 
 /// Go's format, as in kinder.
-fn parse_go_duration(text: &str) -> anyhow::Result<Duration> {
-    let nanoseconds = go_duration(text).map_err(anyhow::Error::msg)?;
+fn parse_wait(text: &str) -> anyhow::Result<Duration> {
+    let nanoseconds = parse_go_duration(text).map_err(anyhow::Error::msg)?;
     match u64::try_from(nanoseconds) {
         Ok(nanoseconds) => Ok(Duration::from_nanos(nanoseconds)),
         Err(_) => bail!("it cannot be negative"),
@@ -174,7 +174,7 @@ fn parse_go_duration(text: &str) -> anyhow::Result<Duration> {
 }
 
 impl DoArgs {
-    pub(super) fn options(&self) -> anyhow::Result<Options> {
+    pub(super) fn options(&self) -> anyhow::Result<ActionOptions> {
         let kubeadm_overrides = self.kubeadm_overrides()?;
         let patches = match non_empty(self.patches.as_deref()) {
             Some(dir) => {
@@ -183,8 +183,8 @@ impl DoArgs {
             None => Vec::new(),
         };
 
-        Ok(Options {
-            name: self.cluster.name.clone(),
+        Ok(ActionOptions {
+            cluster_name: self.cluster.name.clone(),
             only_node: non_empty(self.only_node.as_deref()),
             dry_run: self.dry_run,
             wait: self.wait.unwrap_or(DEFAULT_WAIT),
@@ -193,7 +193,7 @@ impl DoArgs {
                 Some(NodeOrder::Parallel) => Order::Parallel,
                 Some(NodeOrder::Staged) => Order::Staged,
             },
-            upgrade: self.upgrade_version.clone(),
+            upgrade_version: self.upgrade_version.clone(),
             patches,
             kubeadm_overrides,
         })
@@ -202,18 +202,18 @@ impl DoArgs {
     fn kubeadm_overrides(&self) -> anyhow::Result<KubeadmOverrides> {
         let mut overrides = KubeadmOverrides {
             verbosity: Some(self.kubeadm_verbosity.unwrap_or(0)),
-            phases: self.use_phases,
+            run_phases_separately: self.use_phases,
             copy_certs: self.copy_certs.unwrap_or(CopyCerts::Manual),
             discovery: Some(self.discovery_mode.unwrap_or(DiscoveryMode::Token)),
-            ignored: self.ignore_preflight_errors.as_deref().map(split_at_commas),
+            ignored_preflight_errors: self.ignore_preflight_errors.as_deref().map(split_at_commas),
             config_api: non_empty(self.kubeadm_config_version.as_deref()),
-            gates: parse_feature_gates(&self.kubeadm_feature_gate)?,
-            encryption: non_empty(self.kubeadm_encryption_algorithm.as_deref()),
-            patches: true,
+            feature_gates: parse_feature_gates(&self.kubeadm_feature_gate)?,
+            encryption_algorithm: non_empty(self.kubeadm_encryption_algorithm.as_deref()),
+            has_patches_dir: true,
             ..KubeadmOverrides::default()
         };
 
-        if let Some(algorithm) = &overrides.encryption {
+        if let Some(algorithm) = &overrides.encryption_algorithm {
             if overrides.config_api.as_deref() == Some("v1beta3") {
                 bail!(
                     "--kubeadm-encryption-algorithm is not supported by v1beta3 of kubeadm's configuration"
@@ -228,7 +228,7 @@ impl DoArgs {
     }
 
     /// The names of the flags that are set, but that the action does not read.
-    pub(super) fn flags_ignored_by(&self, action: Action) -> Vec<&'static str> {
+    pub(super) fn flags_ignored_by(&self, action: KinderAction) -> Vec<&'static str> {
         ACTION_FLAGS
             .iter()
             .filter(|flag| (flag.is_set)(self) && !flag.read_by.contains(&action))
@@ -241,11 +241,11 @@ impl DoArgs {
 struct ActionFlag {
     name: &'static str,
     is_set: fn(&DoArgs) -> bool,
-    read_by: &'static [Action],
+    read_by: &'static [KinderAction],
 }
 
 const ACTION_FLAGS: [ActionFlag; 14] = {
-    use Action::{
+    use KinderAction::{
         KubeadmConfig as Config, KubeadmInit as Init, KubeadmJoin as Join, KubeadmReset as Reset,
         KubeadmUpgrade as Upgrade, SetupExternalCa, SmokeTest,
     };
@@ -324,7 +324,7 @@ const ACTION_FLAGS: [ActionFlag; 14] = {
 };
 
 /// Leaves flags that the action ignores out of its help.
-fn hide_ignored(action: Action) -> impl FnMut(Arg) -> Arg {
+fn hide_ignored(action: KinderAction) -> impl FnMut(Arg) -> Arg {
     move |arg| {
         let flag = ACTION_FLAGS
             .iter()
@@ -371,10 +371,10 @@ fn parse_feature_gate(text: &str) -> anyhow::Result<(String, bool)> {
 }
 
 fn apply_config_patch(overrides: &mut KubeadmOverrides, file: &Path) -> anyhow::Result<()> {
-    let documents = input::read_to_string(file, FILE_SIZE.max as u64)
+    let documents = input::read_to_string(file, FILE_SIZE_LIMIT.max as u64)
         .with_context(|| format!("cannot read {}", file.display()))?;
     overrides
-        .patch(&documents)
+        .add_documents(&documents)
         .map_err(|error| anyhow!("{}: {error}", file.display()))
 }
 
@@ -400,7 +400,7 @@ mod tests {
     use crate::cli::commands::{Cli, Command};
 
     /// Parses what follows `joinder do`.
-    fn parse_action(line: &str) -> (Action, DoArgs) {
+    fn parse_action(line: &str) -> (KinderAction, DoArgs) {
         let words = ["joinder", "do"].into_iter().chain(line.split_whitespace());
         let cli = Cli::try_parse_from(words).unwrap_or_else(|error| panic!("{error}"));
         let Command::Do(command) = cli.command else {
@@ -409,7 +409,7 @@ mod tests {
         command.into_parts()
     }
 
-    fn parse_options(line: &str) -> anyhow::Result<Options> {
+    fn parse_options(line: &str) -> anyhow::Result<ActionOptions> {
         let (_action, args) = parse_action(line);
         args.options()
     }
@@ -452,18 +452,21 @@ mod tests {
         assert!(!options.dry_run);
 
         let overrides = options.kubeadm_overrides;
-        assert_eq!(overrides.level(), 0);
+        assert_eq!(overrides.log_level(), 0);
         assert_eq!(overrides.copy_certs, CopyCerts::Manual);
         assert_eq!(overrides.discovery, Some(DiscoveryMode::Token));
-        assert_eq!(overrides.ignored, None);
-        assert!(overrides.gates.is_empty());
-        assert!(!overrides.phases);
+        assert_eq!(overrides.ignored_preflight_errors, None);
+        assert!(overrides.feature_gates.is_empty());
+        assert!(!overrides.run_phases_separately);
     }
 
     #[test]
     fn gates_stand_in_quotes_and_there_may_be_several() {
         let line = "kubeadm-init --kubeadm-feature-gate=\"RootlessControlPlane=true\" --kubeadm-feature-gate A=false,B=True";
-        let gates = parse_options(line).expect("fine").kubeadm_overrides.gates;
+        let gates = parse_options(line)
+            .expect("fine")
+            .kubeadm_overrides
+            .feature_gates;
         assert_eq!(
             gates,
             [
@@ -484,7 +487,7 @@ mod tests {
         )
         .expect("fine");
         assert_eq!(
-            options.kubeadm_overrides.ignored,
+            options.kubeadm_overrides.ignored_preflight_errors,
             Some(vec!["Swap".into(), "KubeletVersion".into()])
         );
         assert_eq!(options.wait, Duration::from_secs(90));

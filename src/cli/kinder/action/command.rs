@@ -5,14 +5,14 @@ use tokio::task::JoinSet;
 use super::args::Do;
 use super::output::ActionPrinter;
 use crate::cli::{CommandResult, Exit, Signals, stderr};
-use crate::kinder::action::{self, Action};
+use crate::kinder::action::{self, KinderAction};
 use crate::state::Bus;
 use crate::step::Order;
-use crate::sys::wait::multiply_limits;
+use crate::sys::wait::set_patience_factor;
 
 pub(crate) async fn run_action(command: Do) -> CommandResult {
     let (action, args) = command.into_parts();
-    multiply_limits(args.patience);
+    set_patience_factor(args.patience);
     for flag in args.flags_ignored_by(action) {
         stderr::warn(format!("this action ignores --{flag}"));
     }
@@ -24,18 +24,18 @@ pub(crate) async fn run_action(command: Do) -> CommandResult {
     let runtime = signals.connect_runtime().await?;
     let events = Bus::new();
     let printer = ActionPrinter {
-        names_nodes: action == Action::KubeadmJoin && options.order != Order::Serial,
+        names_nodes: action == KinderAction::KubeadmJoin && options.order != Order::Serial,
         dry_run: options.dry_run,
     };
     let mut printer_task = JoinSet::new();
     printer_task.spawn(printer.print_events(events.subscribe()));
 
-    let result = action::act(action, options, &runtime, &events, &signals.stop).await;
+    let result = action::run_action(action, options, &runtime, &events, &signals.stop).await;
     events.close();
     printer_task.join_all().await;
 
     let result = result.map_err(|error| {
-        let exit = if error.is_unusable() {
+        let exit = if error.is_bad_request() {
             Exit::BadEnvironment
         } else {
             Exit::Failed

@@ -3,7 +3,7 @@
 use tokio::sync::mpsc;
 
 use crate::cli::{stderr, stdout};
-use crate::event::{Entry, Event};
+use crate::event::{Event, EventRecord};
 use crate::report;
 use crate::sys::shell;
 
@@ -18,7 +18,7 @@ pub(super) struct ActionPrinter {
 
 impl ActionPrinter {
     /// Returns when the bus is closed.
-    pub(super) async fn print_events(self, mut events: mpsc::UnboundedReceiver<Entry>) {
+    pub(super) async fn print_events(self, mut events: mpsc::UnboundedReceiver<EventRecord>) {
         while let Some(entry) = events.recv().await {
             if self.dry_run {
                 print_plan_line(&entry);
@@ -28,7 +28,7 @@ impl ActionPrinter {
         }
     }
 
-    fn print_event(self, entry: &Entry) {
+    fn print_event(self, entry: &EventRecord) {
         match &entry.event {
             // phases also arrive as output lines
             Event::KubeadmPhase { .. } => {}
@@ -41,10 +41,10 @@ impl ActionPrinter {
                 let _ = stdout::print_document(&text);
             }
             Event::KubeadmStarted { node, argv } => {
-                stderr::print(&format!("{node} $ {}", shell::line(argv)));
+                stderr::print(&format!("{node} $ {}", shell::command_line(argv)));
             }
             _ => {
-                if let Some(text) = report::words(entry) {
+                if let Some(text) = report::verbose_event_text(entry) {
                     stderr::print(text.trim_start_matches(' '));
                 }
             }
@@ -52,9 +52,9 @@ impl ActionPrinter {
     }
 }
 
-fn print_plan_line(entry: &Entry) {
+fn print_plan_line(entry: &EventRecord) {
     let is_part_of_plan = matches!(entry.event, Event::Note { .. } | Event::Warning { .. });
-    if is_part_of_plan && let Some(text) = report::words(entry) {
+    if is_part_of_plan && let Some(text) = report::verbose_event_text(entry) {
         let _ = stdout::print_text(&format!("{}\n", text.trim_start_matches(' ')));
     }
 }

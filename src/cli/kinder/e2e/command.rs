@@ -196,7 +196,7 @@ fn parse_flags(option: &'static str, value: &str) -> Result<Flags, Failure> {
 /// The kubeconfig file, stored where the program that created the cluster keeps it.
 async fn find_kubeconfig(cluster_name: &str, signals: &Signals) -> anyhow::Result<PathBuf> {
     let engine = signals.connect_engine().await?;
-    let cluster = cluster::find(engine.runtime.as_ref(), cluster_name).await?;
+    let cluster = cluster::find_cluster(engine.runtime.as_ref(), cluster_name).await?;
 
     let path_in_label = cluster
         .nodes

@@ -6,9 +6,9 @@ use std::time::{Duration, SystemTime};
 use anyhow::anyhow;
 
 use crate::cli::{EnvironmentError, Exit, Failure, stderr, stdout};
-use crate::image::{arch, executable};
-use crate::report::harmless;
-use crate::sys::process::{self, End, Pipe, Program};
+use crate::image::{host_arch, is_executable_file};
+use crate::report::escape_ci_commands;
+use crate::sys::process::{self, Pipe, ProcessExit, Program};
 use crate::sys::secret::mask;
 use crate::sys::stop::Stop;
 use crate::sys::{env, shell};
@@ -90,7 +90,7 @@ impl KubeRoot<'_> {
 
     /// Runs a program with visible output, or prints its command.
     pub(super) async fn run(&self, argv: &[String]) -> Result<(), Failure> {
-        let command_line = shell::line(argv);
+        let command_line = shell::command_line(argv);
         if self.dry_run {
             stdout::print_text(&format!("{command_line}\n"))?;
             return Ok(());
@@ -117,12 +117,12 @@ impl KubeRoot<'_> {
             ));
         }
 
-        let exit = match result.end {
-            End::Exited(0) => return Ok(()),
-            End::NotStarted(_) => Exit::BadEnvironment,
+        let exit = match result.exit {
+            ProcessExit::Exited(0) => return Ok(()),
+            ProcessExit::NotStarted(_) => Exit::BadEnvironment,
             _ => Exit::Failed,
         };
-        Err(exit.because(anyhow!("{name}: {}", result.end)))
+        Err(exit.because(anyhow!("{name}: {}", result.exit)))
     }
 }
 
@@ -130,11 +130,11 @@ fn forward_line(pipe: Pipe, line: &str, continues: bool) {
     let line_end = if continues { "" } else { "\n" };
     let text = format!("{line}{line_end}");
     // the tests continue even if nobody reads their output
-    let _ = stdout::forward(pipe, harmless(&mask(&text)).as_bytes());
+    let _ = stdout::forward(pipe, escape_ci_commands(&mask(&text)).as_bytes());
 }
 
 fn find_newest_program(name: &str, root: &Path) -> Option<PathBuf> {
-    let platform_folder = format!("platforms/linux/{}", arch());
+    let platform_folder = format!("platforms/linux/{}", host_arch());
     let folders = [
         "_output/bin",
         "_output/dockerized/bin",
@@ -150,7 +150,7 @@ fn find_newest_program(name: &str, root: &Path) -> Option<PathBuf> {
     folders
         .into_iter()
         .map(|folder| root.join(folder).join(name))
-        .filter(|path| executable(path))
+        .filter(|path| is_executable_file(path))
         .max_by_key(|path| modification_time(path))
 }
 

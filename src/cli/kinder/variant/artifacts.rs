@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 
 use crate::cli::{CommandResult, Exit, Signals, stderr};
-use crate::image::{self, Origin, What};
+use crate::image::{self, ReleaseSource, RequestedFiles};
 
 const AFTER_HELP: &str = "VERSION is a version (v1.37.2, ci/VERSION), a label (release/stable-1.37, ci/latest), the URL of a folder that contains the files, a local folder or file (also file://PATH), or image:NAME for a node image. To use a mirror for versions and labels, set $JOINDER_RELEASES to its URL or folder. Checksum files (.sha256, .sha512) next to the files are verified.\n\nExamples:\n  joinder get build-artifacts v1.37.2 ./up\n  joinder get build-artifacts --only-kubeadm image:joinder/node:v1.37.2-etcd3.6.16";
 
@@ -15,7 +15,7 @@ const AFTER_HELP: &str = "VERSION is a version (v1.37.2, ci/VERSION), a label (r
 pub(crate) struct ArtifactsArgs {
     /// Where the files come from, see below
     #[arg(value_name = "VERSION")]
-    source: Origin,
+    source: ReleaseSource,
     /// The destination folder
     #[arg(value_name = "DEST", default_value = ".")]
     to: PathBuf,
@@ -34,17 +34,17 @@ pub(crate) struct ArtifactsArgs {
 }
 
 impl ArtifactsArgs {
-    fn requested_files(&self) -> What {
+    fn requested_files(&self) -> RequestedFiles {
         if self.only_kubeadm {
-            What::Kubeadm
+            RequestedFiles::Kubeadm
         } else if self.only_kubelet {
-            What::Kubelet
+            RequestedFiles::Kubelet
         } else if self.only_binaries {
-            What::Binaries
+            RequestedFiles::Binaries
         } else if self.only_images {
-            What::Images
+            RequestedFiles::Images
         } else {
-            What::All
+            RequestedFiles::All
         }
     }
 }
@@ -52,7 +52,7 @@ impl ArtifactsArgs {
 pub(crate) async fn get_artifacts(args: &ArtifactsArgs) -> CommandResult {
     let signals = Signals::listen();
     let runtime = match &args.source {
-        Origin::Image(_) => Some(signals.connect_runtime().await?),
+        ReleaseSource::Image(_) => Some(signals.connect_runtime().await?),
         _ => None,
     };
 

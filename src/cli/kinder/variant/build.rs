@@ -5,9 +5,11 @@ use std::str::FromStr;
 use clap::Args;
 
 use crate::cli::{CommandResult, Exit, InvokedAs, Signals, stderr};
-use crate::engine::Runtime;
-use crate::image::lookup::local_images::reference;
-use crate::image::{self, Built, CopiedPath, ImageError, ImageProvider, Origin, VariantRequest};
+use crate::engine::ContainerEngine;
+use crate::image::lookup::local_images::image_reference;
+use crate::image::{
+    self, BuiltImage, CopiedPath, ImageError, ImageProvider, ReleaseSource, VariantRequest,
+};
 use crate::sys::env;
 use crate::sys::stop::Stop;
 
@@ -19,16 +21,16 @@ const KINDER_DEFAULT_BASE_IMAGE: &str = "kindest/base:latest";
 
 /// Empty text means no source, as in kinder's flags.
 #[derive(Clone, Debug)]
-struct OptionalSource(Option<Origin>);
+struct OptionalSource(Option<ReleaseSource>);
 
 impl OptionalSource {
-    fn into_source(self) -> Option<Origin> {
+    fn into_source(self) -> Option<ReleaseSource> {
         self.0
     }
 }
 
 impl FromStr for OptionalSource {
-    type Err = <Origin as FromStr>::Err;
+    type Err = <ReleaseSource as FromStr>::Err;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         if text.is_empty() {
@@ -78,19 +80,21 @@ pub(crate) async fn build_variant(args: VariantArgs, invoked_as: InvokedAs) -> C
     let runtime = signals.connect_runtime().await?;
 
     let image = match build_image(args, invoked_as, runtime.as_ref(), &signals.stop).await {
-        Err(error @ ImageError::Version { .. }) => return Err(Exit::BadCommandLine.because(error)),
+        Err(error @ ImageError::InvalidVersionOrName { .. }) => {
+            return Err(Exit::BadCommandLine.because(error));
+        }
         result => signals.apply_to_result(result)?,
     };
     stderr::print(&format!("{} is built", image.name));
-    Ok(stderr::report_leftovers(&image.left))
+    Ok(stderr::report_leftovers(&image.leftovers))
 }
 
 async fn build_image(
     args: VariantArgs,
     invoked_as: InvokedAs,
-    runtime: &dyn Runtime,
+    runtime: &dyn ContainerEngine,
     stop: &Stop,
-) -> Result<Built, ImageError> {
+) -> Result<BuiltImage, ImageError> {
     let base = match args.base_image {
         Some(base) => base,
         None => default_base_image(invoked_as, runtime, stop).await?,
@@ -101,30 +105,30 @@ async fn build_image(
     };
 
     let request = VariantRequest {
-        image: args.image.unwrap_or_else(|| default_name.to_owned()),
-        base,
-        init: args
+        name: args.image.unwrap_or_else(|| default_name.to_owned()),
+        base_image: base,
+        init_release: args
             .with_init_artifacts
             .and_then(OptionalSource::into_source),
-        upgrade: args
+        upgrade_release: args
             .with_upgrade_artifacts
             .and_then(OptionalSource::into_source),
         kubeadm: args.with_kubeadm.and_then(OptionalSource::into_source),
         kubelet: args.with_kubelet.and_then(OptionalSource::into_source),
-        images: args
+        extra_images: args
             .with_images
             .into_iter()
             .filter_map(OptionalSource::into_source)
             .collect(),
-        additional: args.with_kubeadm_additional_images,
-        paths: args.with_path,
+        pulls_additional_images: args.with_kubeadm_additional_images,
+        copied_paths: args.with_path,
     };
     image::build_variant(&request, runtime, &env::cache_dir(), stop, &stderr::print).await
 }
 
 async fn default_base_image(
     invoked_as: InvokedAs,
-    runtime: &dyn Runtime,
+    runtime: &dyn ContainerEngine,
     stop: &Stop,
 ) -> Result<String, ImageError> {
     if invoked_as.is_kinder() {
@@ -133,5 +137,5 @@ async fn default_base_image(
 
     let provider = ImageProvider::new(runtime, stop, &stderr::print)?;
     let image = provider.node_image(None, None).await?;
-    Ok(reference(&image).to_owned())
+    Ok(image_reference(&image).to_owned())
 }

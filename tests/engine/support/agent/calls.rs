@@ -3,9 +3,9 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use joinder::agent::{Call, CallResult, Client, Load, MemberChange, Pipe, Reply};
-use joinder::event::upstream::etcd::Failure;
-use joinder::event::{EtcdSample, MemberId, Notice, Usage};
+use joinder::agent::{Call, CallResult, LoadClient, LoadSpec, MemberChange, Pipe, Reply};
+use joinder::event::upstream::etcd::CallFailure;
+use joinder::event::{EtcdSample, MemberId, Notice, ResourceUsage};
 use joinder::sys::clock::Stamp;
 use tokio::sync::mpsc;
 use tokio::time::sleep;
@@ -27,7 +27,9 @@ pub(super) struct CallHandler {
 }
 
 pub(super) fn failed(error: impl Into<String>) -> CallResult {
-    CallResult::Failed { why: error.into() }
+    CallResult::Failed {
+        reason: error.into(),
+    }
 }
 
 pub(super) fn exited(code: i32) -> CallResult {
@@ -70,32 +72,37 @@ impl CallHandler {
                 now: self.nodes.now(),
             },
             Call::Run { argv, .. } => self.run_command(&argv).await,
-            Call::Cri { .. } | Call::Cancel { .. } | Call::Preload { .. } | Call::Put { .. } => {
-                CallResult::Done
-            }
-            Call::Get { path, .. } => self.get(&path),
-            Call::Watch { every, .. } => self.watch(every).await,
+            Call::CheckCri { .. }
+            | Call::Cancel { .. }
+            | Call::Preload { .. }
+            | Call::Fill { .. } => CallResult::Done,
+            Call::ApiGet { path, .. } => self.get(&path),
+            Call::SampleEtcd {
+                interval: every, ..
+            } => self.watch(every).await,
             Call::Members { .. } => self.list_members(),
-            Call::Change { change, .. } => self.change_members(&change),
-            Call::Spawn { argv, .. } => self.start_etcd(&argv),
-            Call::End { .. } => {
+            Call::ChangeMembers { change, .. } => self.change_members(&change),
+            Call::StartDaemon { argv, .. } => self.start_etcd(&argv),
+            Call::StopDaemon { .. } => {
                 done_if_etcd_ran(self.with_cluster(|cluster| cluster.stop_etcd(&self.node)))
             }
-            Call::Runs { .. } => {
+            Call::CheckDaemon { .. } => {
                 done_if_etcd_ran(self.with_cluster(|cluster| cluster.is_etcd_running(&self.node)))
             }
             Call::DataHash { revision, .. } => self.hash_data(revision),
-            Call::Metrics => CallResult::Answer {
+            Call::Metrics => CallResult::HttpResponse {
                 status: 200,
                 body: String::new(),
             },
-            Call::Meter { every, .. } => self.meter(every).await,
-            Call::Usage => CallResult::Used {
-                usage: Usage::default(),
+            Call::SampleNode {
+                interval: every, ..
+            } => self.meter(every).await,
+            Call::Usage => CallResult::Usage {
+                usage: ResourceUsage::default(),
             },
             Call::Proxy => self.run_proxy().await,
-            Call::Disturb { disturb } => self.add_disturbance(disturb),
-            Call::Lift { key } => self.lift_disturbance(&key),
+            Call::AddFault { fault: disturb } => self.add_disturbance(disturb),
+            Call::RemoveFault { key } => self.lift_disturbance(&key),
             Call::Inspect { options } => CallResult::Inspected {
                 inspection: inspection::inspect(&options),
             },
@@ -103,7 +110,7 @@ impl CallHandler {
                 neighbour: inspection::reach(&urls),
             },
             Call::Load { load } => self.run_client(&load).await,
-            Call::Kept { node, .. } => self.read_store(&node),
+            Call::FinalRead { node, .. } => self.read_store(&node),
         };
         self.reply(result);
     }
@@ -111,16 +118,16 @@ impl CallHandler {
     pub(super) fn reply(&self, result: CallResult) {
         let _ = self.replies.send(Reply {
             id: self.id,
-            said: result,
+            result,
         });
     }
 
     pub(super) fn print_to(&self, pipe: Pipe, text: &str) {
         self.reply(CallResult::Line {
             pipe,
-            seen: Stamp::now(),
+            time: Stamp::now(),
             text: text.to_owned(),
-            more: false,
+            continues: false,
         });
     }
 
@@ -143,15 +150,15 @@ impl CallHandler {
     }
 
     fn send_notice(&self, notice: Notice) {
-        self.reply(CallResult::Noticed {
-            seen: Stamp::now(),
+        self.reply(CallResult::Notice {
+            time: Stamp::now(),
             notice,
         });
     }
 
     fn get(&self, path: &str) -> CallResult {
         match self.with_cluster(|cluster| cluster.get(&self.node, path)) {
-            Ok((status, body)) => CallResult::Answer { status, body },
+            Ok((status, body)) => CallResult::HttpResponse { status, body },
             Err(error) => failed(error),
         }
     }
@@ -167,8 +174,8 @@ impl CallHandler {
         match self.with_cluster(|cluster| cluster.change(change)) {
             Ok(members) => CallResult::Members { members },
             Err(error) => CallResult::Refused {
-                why: error.to_owned(),
-                failure: Failure::refused(9, error),
+                reason: error.to_owned(),
+                failure: CallFailure::from_refusal(9, error),
             },
         }
     }
@@ -190,7 +197,7 @@ impl CallHandler {
         self.send_notice(Notice::DataHash {
             member: MemberId(1),
             revision: revision.unwrap_or(100),
-            compacted: 0,
+            compact_revision: 0,
             hash: hash.unwrap_or(0x600d),
         });
         CallResult::Done
@@ -200,18 +207,20 @@ impl CallHandler {
         match self
             .with_cluster(|cluster| cluster.store(&self.node).map(|store| store.read_all(node)))
         {
-            Ok(contents) => CallResult::Kept { kept: contents },
+            Ok(contents) => CallResult::FinalRead {
+                final_read: contents,
+            },
             Err(error) => failed(error),
         }
     }
 
     /// Calls the store, one call after the other.
-    async fn run_client(&self, load: &Load) -> CallResult {
+    async fn run_client(&self, load: &LoadSpec) -> CallResult {
         let uses_api = matches!(
             load.client,
-            Client::ApiWriter { .. } | Client::ApiReader { .. }
+            LoadClient::ApiWriter { .. } | LoadClient::ApiReader { .. }
         );
-        let mut number = load.from;
+        let mut number = load.first_number;
         loop {
             let answer = self.with_cluster(|cluster| {
                 let store = if uses_api {
@@ -222,12 +231,12 @@ impl CallHandler {
                 store.map(|store| store.call(load, number))
             });
             let call = answer.unwrap_or_else(|error| store::failed_call(load, number, error));
-            self.reply(CallResult::Called { call });
+            self.reply(CallResult::ClientCall { call });
             number += 1;
 
             tokio::select! {
                 () = self.stop.cancelled() => return CallResult::Done,
-                () = sleep(load.every) => {}
+                () = sleep(load.interval) => {}
             }
         }
     }
@@ -265,7 +274,7 @@ impl CallHandler {
             let sample = self.sample();
             if previous
                 .as_ref()
-                .is_none_or(|previous| sample.differs(previous))
+                .is_none_or(|previous| sample.differs_from(previous))
             {
                 self.reply(CallResult::Sample {
                     sample: sample.clone(),

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use joinder::agent::{Act, CallResult, Disturb, Pipe, Reply, Side};
+use joinder::agent::{CallAction, CallFault, CallResult, CallStage, Pipe, Reply};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
@@ -24,7 +24,7 @@ impl CallHandler {
             replies: self.replies.clone(),
         };
         self.nodes.lock().proxies.insert(self.node.clone(), proxy);
-        self.reply(CallResult::Proxying { port: 4000 });
+        self.reply(CallResult::ProxyStarted { port: 4000 });
 
         let result = loop {
             let is_killed = self.nodes.lock().killed_proxies.contains(&self.node);
@@ -40,7 +40,7 @@ impl CallHandler {
         result
     }
 
-    pub(super) fn add_disturbance(&self, disturb: Disturb) -> CallResult {
+    pub(super) fn add_disturbance(&self, disturb: CallFault) -> CallResult {
         self.nodes.lock().disturbances.push(Disturbance {
             node: self.node.clone(),
             disturb,
@@ -73,28 +73,30 @@ impl CallHandler {
         let mut pending_effect = Some(effect);
         for disturbance in self.count_call(method) {
             let reaches_etcd = !matches!(
-                disturbance.disturb.act,
-                Act::Hold { at: Side::Request } | Act::Refuse
+                disturbance.disturb.action,
+                CallAction::Hold {
+                    stage: CallStage::Request
+                } | CallAction::Refuse
             );
             if reaches_etcd && let Some(effect) = pending_effect.take() {
                 self.with_cluster(effect);
             }
 
-            match disturbance.disturb.act {
-                Act::DropAnswer => {
+            match disturbance.disturb.action {
+                CallAction::DropAnswer => {
                     self.report_disturbed_call(&disturbance, method, "dropped");
                     sleep(Duration::from_secs(2)).await;
                     return false;
                 }
-                Act::Refuse => {
+                CallAction::Refuse => {
                     self.report_disturbed_call(&disturbance, method, "refused");
                     return false;
                 }
-                Act::Delay { by: millis } => {
+                CallAction::Delay { millis: millis } => {
                     sleep(Duration::from_millis(millis)).await;
                     self.report_disturbed_call(&disturbance, method, "late");
                 }
-                Act::Hold { .. } => {
+                CallAction::Hold { .. } => {
                     self.report_disturbed_call(&disturbance, method, "held");
                     disturbance.lifted.cancelled().await;
                 }
@@ -140,14 +142,14 @@ impl CallHandler {
 
     fn report_disturbed_call(&self, disturbance: &Disturbance, method: &str, fate: &str) {
         if let Some(proxy) = self.nodes.lock().proxies.get(&self.node) {
-            let report = CallResult::Disturbed {
+            let report = CallResult::FaultApplied {
                 key: disturbance.disturb.key.clone(),
-                how: format!("{method} {fate}"),
-                held: matches!(disturbance.disturb.act, Act::Hold { .. }),
+                description: format!("{method} {fate}"),
+                held: matches!(disturbance.disturb.action, CallAction::Hold { .. }),
             };
             let _ = proxy.replies.send(Reply {
                 id: proxy.call_id,
-                said: report,
+                result: report,
             });
         }
     }

@@ -5,13 +5,19 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::sync::LazyLock;
 
 use joinder::agent::InspectOptions;
-use joinder::event::inspection::{AdvertisedUrl, Content, Neighbour, Probes, Service};
-use joinder::event::{Entry, Event, Inspection};
+use joinder::event::inspection::{
+    AdvertisedUrl, FileContent, NeighbourView, ProbeResults, Service,
+};
+use joinder::event::{Event, EventRecord, Inspection};
 
 static RECORDED: LazyLock<Box<Inspection>> = LazyLock::new(|| {
     let events = include_str!("../../../data/invariants/events.jsonl").lines();
     let mut inspections = events
-        .map(|line| serde_json::from_str::<Entry>(line).expect("an event").event)
+        .map(|line| {
+            serde_json::from_str::<EventRecord>(line)
+                .expect("an event")
+                .event
+        })
         .filter_map(|event| match event {
             Event::Inspected { inspection, .. } => inspection.ok(),
             _ => None,
@@ -31,8 +37,8 @@ pub(super) fn inspect(options: &InspectOptions) -> Box<Inspection> {
         .retain(|path, _| !path.ends_with("super-admin.conf"));
     for file in inspection.files.values_mut() {
         let certificates = match &mut file.content {
-            Content::Certificates(chain) => chain.as_mut_slice(),
-            Content::Kubeconfig(kubeconfig) => kubeconfig.client.as_mut_slice(),
+            FileContent::Certificates(chain) => chain.as_mut_slice(),
+            FileContent::Kubeconfig(kubeconfig) => kubeconfig.client.as_mut_slice(),
             _ => continue,
         };
         for certificate in certificates {
@@ -44,13 +50,13 @@ pub(super) fn inspect(options: &InspectOptions) -> Box<Inspection> {
     inspection
 }
 
-fn probes(address: Ipv4Addr) -> Probes {
+fn probes(address: Ipv4Addr) -> ProbeResults {
     let advertised = [AdvertisedUrl {
         service: Service::Etcd,
         url: format!("https://{address}:2379"),
     }]
     .into();
-    Probes {
+    ProbeResults {
         listeners: Ok(Vec::new()),
         etcd_write: Ok(()),
         api_write: Ok(()),
@@ -60,8 +66,8 @@ fn probes(address: Ipv4Addr) -> Probes {
 }
 
 /// Each URL leads to the address in it.
-pub(super) fn reach(urls: &BTreeSet<AdvertisedUrl>) -> Neighbour {
-    Neighbour {
+pub(super) fn reach(urls: &BTreeSet<AdvertisedUrl>) -> NeighbourView {
+    NeighbourView {
         reached: urls
             .iter()
             .map(|AdvertisedUrl { url, .. }| (url.clone(), Ok(address_in(url))))

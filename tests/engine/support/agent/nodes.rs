@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use joinder::agent::{Call, Disturb, Reply};
+use joinder::agent::{Call, CallFault, Reply};
 use joinder::sys::clock::Stamp;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
@@ -90,7 +90,7 @@ pub(super) struct Proxy {
 #[derive(Clone)]
 pub(super) struct Disturbance {
     pub(super) node: String,
-    pub(super) disturb: Disturb,
+    pub(super) disturb: CallFault,
     pub(super) call_count: u32,
     pub(super) lifted: CancellationToken,
 }

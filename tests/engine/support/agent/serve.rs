@@ -11,16 +11,16 @@ use tokio_util::sync::CancellationToken;
 
 use super::calls::CallHandler;
 use super::nodes::Nodes;
-use crate::support::engine::{Process, Program};
+use crate::support::engine::{FakeProcess, FakeProgram};
 
 #[async_trait]
-impl Program for Nodes {
-    async fn run(&self, process: Process) -> i64 {
+impl FakeProgram for Nodes {
+    async fn run(&self, process: FakeProcess) -> i64 {
         assert_eq!(
             process.argv,
             [
-                joinder::agent::PATH,
-                joinder::agent::COMMAND,
+                joinder::agent::PROGRAM_PATH,
+                joinder::agent::SUBCOMMAND,
                 "--patience",
                 "1"
             ]
@@ -45,7 +45,10 @@ impl Program for Nodes {
             let mut stops: HashMap<u64, CancellationToken> = HashMap::new();
             while let Ok(Some(line)) = lines.next_line().await {
                 let Request { id, call } = serde_json::from_str(&line).expect("a request");
-                if let Call::Cancel { of: cancelled_id } = call {
+                if let Call::Cancel {
+                    call_id: cancelled_id,
+                } = call
+                {
                     if let Some(stop) = stops.get(&cancelled_id) {
                         stop.cancel();
                     }

@@ -1,8 +1,7 @@
 //! Enums whose variants are words in files and events.
 
 /// Declares an enum: `as_str` returns the word that serde reads and writes.
-// RENAME: string_enum
-macro_rules! words {
+macro_rules! string_enum {
     ($(#[$attribute:meta])* $name:ident { $($(#[$doc:meta])* $variant:ident = $word:literal,)* }) => {
         $(#[$attribute])*
         #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize, schemars::JsonSchema)]
@@ -20,4 +19,4 @@ macro_rules! words {
         }
     };
 }
-pub(crate) use words;
+pub(crate) use string_enum;
