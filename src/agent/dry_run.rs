@@ -2,7 +2,7 @@
 
 use super::protocol::{Call, CallResult, Reply, Request};
 
-/// The reply to one request, as a line; empty if there is none.
+/// The reply to one request, as a line; empty if it gets no reply.
 pub fn dry_run_reply(request: &str, on_command: impl FnOnce(&[String])) -> String {
     let Ok(Request { id, call }) = serde_json::from_str(request) else {
         return String::new();

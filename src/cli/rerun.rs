@@ -141,7 +141,7 @@ fn merge_variables(
     Ok(variables)
 }
 
-/// Selects by the matrix values that were not masked; empty, which selects all cases, if there are none.
+/// Selects by the matrix values that were not masked; empty, which selects all cases, if all were masked.
 fn visible_choice(case: &FailedCase) -> Vec<CaseFilter> {
     let mut visible = case.matrix_values.clone();
     visible.retain(|(_axis, value)| !value.contains(MASK));

@@ -204,7 +204,7 @@ fn judge_node(
     Conclusion::combine(vec![of_error, of_residue], "; ")
 }
 
-/// Whether a join has failed with an error that contains the expected text, or has succeeded if there is none.
+/// Whether a join has failed with an error that contains the expected text, or has succeeded if no text is expected.
 fn judge_error(runs: &[&KubeadmRun], expected_error: Option<&str>) -> Conclusion {
     let Some(failed_run) = first_failed(runs) else {
         return Conclusion::pass_if(expected_error.is_none(), "joined");

@@ -49,7 +49,7 @@ impl RegisterState {
 pub(super) enum OrderSearch {
     /// There is a valid order.
     Found,
-    /// There is none. The longest attempt failed at the call with this index.
+    /// No such order exists. The longest attempt failed at the call with this index.
     Stuck(usize),
     /// Unknown, because there are too many orders.
     TooLarge,

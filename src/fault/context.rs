@@ -75,7 +75,7 @@ impl FaultContext {
         name_in_nodes(&self.key())
     }
 
-    /// The nodes that a selector selects now; an error if there are none.
+    /// The nodes that a selector selects now; an error if it selects no node.
     pub(super) async fn select_nodes(
         &self,
         selector: &Selector,

@@ -29,7 +29,7 @@ pub(super) fn to_attempt<T>(result: Result<T, NotYet>) -> Attempt<T> {
 }
 
 pub(super) fn check_knows_leader(status: &MemberStatus) -> Result<(), NotYet> {
-    // etcd reports ID 0 if there is none
+    // etcd reports ID 0 while there is no leader
     if status.leader == MemberId(0) {
         return Err("it knows no leader".into());
     }

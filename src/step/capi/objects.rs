@@ -243,7 +243,7 @@ fn parse_documents(yaml: &str) -> Result<Vec<Value>> {
     documents.map_err(|error| StepError::Failed(error.to_string()))
 }
 
-/// Null if there is none of this kind.
+/// Null if no object has this kind.
 fn find_document<'a>(documents: &'a [Value], kind: &str) -> &'a Value {
     documents
         .iter()
