@@ -344,7 +344,7 @@ impl NodeState {
         match ongoing_outage {
             Some((_, end)) if answers => *end = Some(sample.observed_at),
             None if !answers && self.has_ever_answered => {
-                self.outages.push((sample.observed_at, None))
+                self.outages.push((sample.observed_at, None));
             }
             _ => {}
         }

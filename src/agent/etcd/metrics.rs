@@ -23,11 +23,11 @@ pub(in crate::agent) fn parse_metrics(text: &str) -> EtcdMetrics {
                 }
             }
             metric::PEER_SENT => {
-                metrics.peer_sent_bytes = metrics.peer_sent_bytes.saturating_add(line.count())
+                metrics.peer_sent_bytes = metrics.peer_sent_bytes.saturating_add(line.count());
             }
             metric::PEER_RECEIVED => {
                 metrics.peer_received_bytes =
-                    metrics.peer_received_bytes.saturating_add(line.count())
+                    metrics.peer_received_bytes.saturating_add(line.count());
             }
             metric::DB_SIZE => metrics.db_size = line.count(),
             LEADER_CHANGES => metrics.leader_changes = line.count(),
