@@ -46,13 +46,13 @@ pub(crate) const FLAWS: &[(Invariant, &str, Change)] = &[
         },
     ),
     (Invariant::SameManifests, "livenessProbe", |node| {
-        container(node, "etcd")["livenessProbe"] = json!(null)
+        container(node, "etcd")["livenessProbe"] = json!(null);
     }),
     (Invariant::SameManifests, "spec.priorityClassName", |node| {
-        document(node, "etcd.yaml")["spec"]["priorityClassName"] = json!("low")
+        document(node, "etcd.yaml")["spec"]["priorityClassName"] = json!("low");
     }),
     (Invariant::SameKubelet, "rotateCertificates", |node| {
-        document(node, "config.yaml")["rotateCertificates"] = json!(false)
+        document(node, "config.yaml")["rotateCertificates"] = json!(false);
     }),
     (Invariant::SameKubelet, "--anonymous-auth", |node| {
         document(node, "kubeadm-flags.env")["command"]
@@ -68,7 +68,7 @@ pub(crate) const FLAWS: &[(Invariant, &str, Change)] = &[
         },
     ),
     (Invariant::SameKubeconfigs, "admin.conf leads to", |node| {
-        kubeconfig(node, "admin.conf").server = "https://10.213.0.13:6443".into()
+        kubeconfig(node, "admin.conf").server = "https://10.213.0.13:6443".into();
     }),
     (
         Invariant::SameKubeconfigs,
@@ -135,14 +135,14 @@ pub(crate) const FLAWS: &[(Invariant, &str, Change)] = &[
         |node| file(node, "ca.key").mode = 0o644,
     ),
     (Invariant::SameFiles, "/var/lib/etcd has mode 755", |node| {
-        file(node, "etcd").mode = 0o755
+        file(node, "etcd").mode = 0o755;
     }),
     (
         Invariant::SameFiles,
         "kube-scheduler.yaml is missing",
         |node| {
             node.files
-                .retain(|path, _| !path.ends_with("kube-scheduler.yaml"))
+                .retain(|path, _| !path.ends_with("kube-scheduler.yaml"));
         },
     ),
     (
@@ -183,17 +183,17 @@ pub(crate) const FLAWS: &[(Invariant, &str, Change)] = &[
         },
     ),
     (Invariant::EtcdOnDisk, "inside its container", |node| {
-        node.etcd_storage.as_mut().expect("files")[0].node_path = None
+        node.etcd_storage.as_mut().expect("files")[0].node_path = None;
     }),
     (Invariant::EtcdOnDisk, "removed with its pod", |node| {
         node.etcd_storage.as_mut().expect("files")[0].node_path =
             Some("/var/lib/kubelet/pods/1/volumes/db".into());
     }),
     (Invariant::EtcdOnDisk, "in memory", |node| {
-        node.etcd_storage.as_mut().expect("files")[0].file_system = "tmpfs".into()
+        node.etcd_storage.as_mut().expect("files")[0].file_system = "tmpfs".into();
     }),
     (Invariant::Reachable, "cannot reach it at", |node| {
-        answer_first(node, Err(NotCollected::from_error("connection refused")))
+        answer_first(node, Err(NotCollected::from_error("connection refused")));
     }),
     (
         Invariant::Reachable,
@@ -206,7 +206,7 @@ pub(crate) const FLAWS: &[(Invariant, &str, Change)] = &[
         |node| probes(node).etcd_write = Err(NotCollected::from_error("timeout")),
     ),
     (Invariant::ServesWrites, "its API server does not", |node| {
-        probes(node).api_write = Err(NotCollected::from_error("status 500"))
+        probes(node).api_write = Err(NotCollected::from_error("status 500"));
     }),
 ];
 

@@ -92,7 +92,7 @@ impl CallHandler {
                     self.report_disturbed_call(&disturbance, method, "refused");
                     return false;
                 }
-                CallAction::Delay { millis: millis } => {
+                CallAction::Delay { millis } => {
                     sleep(Duration::from_millis(millis)).await;
                     self.report_disturbed_call(&disturbance, method, "late");
                 }
