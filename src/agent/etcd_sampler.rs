@@ -37,11 +37,16 @@ pub(super) async fn sample_etcd(
     responder: &Responder,
 ) {
     let mut sampler = Sampler { etcd, client: None };
+    let mut list_gaps = ListGaps::default();
     let mut reporter = ChangeReporter::default();
 
     loop {
         let start = Instant::now();
-        let sample = sampler.take_sample().await;
+        let requested_at = Stamp::now();
+        let mut sample = sampler.take_sample().await;
+        if sample.members.is_some() {
+            sample.ms_since_last_list = list_gaps.record(requested_at, &sample);
+        }
 
         let interval = if is_member_joining(&sample) {
             joining_interval
@@ -145,11 +150,42 @@ fn is_refusal_of_learner(error: &EtcdError) -> bool {
     )
 }
 
+/// Measures how long before a sample a change in its member list can have happened.
+#[derive(Default)]
+struct ListGaps {
+    last_request: Option<ListRequest>,
+}
+
+/// Which member was asked for its member list, and when.
+#[derive(Clone, Copy)]
+struct ListRequest {
+    member: Option<MemberId>,
+    time: Stamp,
+}
+
+impl ListGaps {
+    /// Returns the milliseconds from the previous request to this answer. The previous answer would be too late a start: its list
+    /// can be as old as its request, if the status or the agent itself was slow.
+    fn record(&mut self, requested_at: Stamp, sample: &EtcdSample) -> Option<u64> {
+        let current = ListRequest {
+            member: sample.status.as_ref().map(|status| status.id),
+            time: requested_at,
+        };
+        let previous = self.last_request.replace(current)?;
+        // after a reset this is another member, without an earlier list
+        if previous.member != current.member {
+            return None;
+        }
+
+        let gap = sample.observed_at.since(previous.time);
+        Some(u64::try_from(gap.as_millis()).unwrap_or(u64::MAX))
+    }
+}
+
 /// Reports samples that differ from the last reported one, and counts the others.
 #[derive(Default)]
 struct ChangeReporter {
     last_report: Option<Report>,
-    last_member_list: Option<MemberListRead>,
     samples_since_report: u64,
     missed_since_report: u64,
 }
@@ -159,22 +195,12 @@ struct Report {
     time: Instant,
 }
 
-/// Which member returned a member list, and when.
-#[derive(Clone, Copy)]
-struct MemberListRead {
-    member: Option<MemberId>,
-    time: Stamp,
-}
-
 impl ChangeReporter {
     fn record(&mut self, mut sample: EtcdSample, missed: u32, responder: &Responder) {
         self.samples_since_report += 1;
         self.missed_since_report += u64::from(missed);
         sample.samples_taken = self.samples_since_report;
         sample.samples_missed = self.missed_since_report;
-        if sample.members.is_some() {
-            sample.ms_since_last_list = self.record_member_list(&sample);
-        }
 
         if self.is_report_due(&sample) {
             responder.send(CallResult::Sample {
@@ -189,25 +215,36 @@ impl ChangeReporter {
         }
     }
 
-    /// Returns the milliseconds since the previous list of the same member.
-    fn record_member_list(&mut self, sample: &EtcdSample) -> Option<u64> {
-        let current = MemberListRead {
-            member: sample.status.as_ref().map(|status| status.id),
-            time: sample.observed_at,
-        };
-        let previous = self.last_member_list.replace(current)?;
-        // after a reset this is another member, without an earlier list
-        if previous.member != current.member {
-            return None;
-        }
-
-        let gap = current.time.since(previous.time);
-        Some(u64::try_from(gap.as_millis()).unwrap_or(u64::MAX))
-    }
-
     fn is_report_due(&self, sample: &EtcdSample) -> bool {
         self.last_report.as_ref().is_none_or(|last| {
             sample.differs_from(&last.sample) || last.time.elapsed() >= HEARTBEAT_INTERVAL
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_slow_answer_widens_the_gap_of_the_next_list() {
+        let start = Stamp::now();
+        let mut gaps = ListGaps::default();
+
+        for (requested_ms, answered_ms, expected) in [
+            (0, 2, None),
+            (100, 195, Some(195)),
+            (200, 301, Some(201)),
+            (400, 402, Some(202)),
+            (500, 502, Some(102)),
+        ] {
+            let requested_at = start.after(Duration::from_millis(requested_ms));
+            let sample = EtcdSample {
+                observed_at: start.after(Duration::from_millis(answered_ms)),
+                ..empty_sample()
+            };
+
+            assert_eq!(gaps.record(requested_at, &sample), expected);
+        }
     }
 }

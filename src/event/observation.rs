@@ -172,7 +172,7 @@ pub struct EtcdSample {
     pub status: Option<MemberStatus>,
     /// Why the list or the status is missing.
     pub error: Option<String>,
-    /// Milliseconds since this member last returned its list, which is when new entries can have appeared. `None` for its first list.
+    /// Milliseconds since this member's previous list was requested, which is when new entries can have appeared. `None` for its first list.
     #[serde(rename = "gap_ms")]
     pub ms_since_last_list: Option<u64>,
     /// Number of samples since the last published one, including this one. Samples that repeat the last one are counted, not published.

@@ -129,53 +129,75 @@ fn two_control_planes_have_joined_at_once(events: &[serde_json::Value]) {
     the_time_of_each_join_has_names(events);
 }
 
-/// Our looks against etcd's own stamps: a moment is seen within one interval and 50 ms of the first member's log line. Where the
-/// looks were further apart than they should be, the machine was too busy to say, and that is said instead.
+/// Compares the samples with the times in etcd's log.
 fn moments_match_the_times_of_etcd(events: &[serde_json::Value]) {
-    const SLACK: f64 = 50.0;
-    let ms = |stamp: &serde_json::Value| stamp["mono_ns"].as_f64().expect("a stamp") / 1e6;
     let mut compared = 0;
-    // the interval is halved while somebody learns
-    for (moment, word, interval) in [
+
+    // the interval is halved while a member joins
+    for (moment, log_word, interval_ms) in [
         ("announced", "added", 100.0),
         ("promoted", "promoted", 50.0),
     ] {
-        for seen in events
+        for milestone in events
             .iter()
-            .filter(|e| e["type"] == "member" && e["moment"] == moment)
+            .filter(|event| event["type"] == "member" && event["moment"] == moment)
         {
-            let logged = events.iter().filter(|e| {
-                e["type"] == "noticed" && e["word"] == word && e["member"] == seen["id"]
-            });
-            let logged = logged
-                .map(|e| ms(&e["seen"]))
-                .min_by(f64::total_cmp)
-                .expect("etcd's own word of it");
-            let sample = events
-                .iter()
-                .find(|e| e["type"] == "etcd" && e["sample"]["seen"] == seen["seen"])
-                .expect("its sample");
-            let apart = sample["sample"]["gap_ms"].as_f64().unwrap_or(f64::INFINITY);
-            let late = ms(&seen["seen"]) - logged;
-            assert!(
-                late > -1.0,
-                "{moment} was seen {late} ms before etcd had it"
-            );
+            milestone_matches_the_log(events, milestone, log_word, interval_ms);
             compared += 1;
-            if apart > interval + SLACK / 2.0 {
-                let why = format!(
-                    "{moment}: inconclusive: looks were {apart} ms apart instead of {interval}; it was seen {late:.0} ms late"
-                );
-                let _ = std::io::stderr().write_all(format!("{why}\n").as_bytes());
-                continue;
-            }
-            assert!(
-                late <= interval + SLACK,
-                "{moment} was seen {late} ms late, with looks {apart} ms apart"
-            );
         }
     }
+
     assert_eq!(compared, 4, "two members, two moments each");
+}
+
+/// A change is never sampled before a member has logged it, and within one interval and 50 ms after the sampled member has. If the
+/// samples were further apart than planned, the machine was too busy for that, and the bound is the gap that the sample states.
+fn milestone_matches_the_log(
+    events: &[serde_json::Value],
+    milestone: &serde_json::Value,
+    log_word: &str,
+    interval_ms: f64,
+) {
+    const SLACK_MS: f64 = 50.0;
+
+    let sample = events
+        .iter()
+        .find(|event| event["type"] == "etcd" && event["sample"]["seen"] == milestone["seen"])
+        .expect("the sample of the milestone");
+    let log_lines: Vec<&serde_json::Value> = events
+        .iter()
+        .filter(|event| event["type"] == "noticed" && event["word"] == log_word)
+        .filter(|event| event["member"] == milestone["id"])
+        .collect();
+    let sampled_ms = observed_ms(milestone);
+    assert!(
+        log_lines
+            .iter()
+            .any(|line| observed_ms(line) < sampled_ms + 1.0),
+        "{milestone} is earlier than all of {log_lines:?}"
+    );
+
+    // on a busy machine, members apply a change at different times
+    let own_line = log_lines
+        .iter()
+        .find(|line| line["node"] == sample["node"])
+        .expect("a line in the log of the sampled member");
+    let delay_ms = sampled_ms - observed_ms(own_line);
+    let gap_ms = sample["sample"]["gap_ms"].as_f64().unwrap_or(f64::INFINITY);
+
+    let mut max_delay_ms = interval_ms + SLACK_MS;
+    if gap_ms > interval_ms + SLACK_MS / 2.0 {
+        eprintln!("{log_word}: samples were {gap_ms} ms apart instead of {interval_ms}");
+        max_delay_ms = gap_ms + SLACK_MS / 2.0;
+    }
+    assert!(
+        delay_ms <= max_delay_ms,
+        "{milestone} was sampled {delay_ms} ms late, with samples {gap_ms} ms apart"
+    );
+}
+
+fn observed_ms(event: &serde_json::Value) -> f64 {
+    event["seen"]["mono_ns"].as_f64().expect("a stamp") / 1e6
 }
 
 /// The parts of each join fill it, and what has no name is little.
