@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{FinalRead, JoinPreconditions, Member, Outcome, StepFailure};
+use super::{CheckId, Collected, FinalRead, JoinPreconditions, Member, Outcome, StepFailure};
 use crate::sys::clock::Stamp;
 
 /// A fact that a task is judged by.
@@ -21,7 +21,7 @@ pub enum Evidence {
         nodes: Vec<String>,
         /// The state before they join, or why nothing can be predicted.
         #[serde(rename = "before")]
-        preconditions: Result<JoinPreconditions, String>,
+        preconditions: Collected<JoinPreconditions>,
     },
     /// The step has ended. Not published if the run was stopped, and then nothing is judged.
     #[serde(rename = "step")]
@@ -46,19 +46,19 @@ pub enum Evidence {
     Window {
         /// The only expectation that this applies to, `promotion` or `leader`; `None` for all others.
         #[serde(rename = "only")]
-        only_for: Option<String>,
+        only_for: Option<CheckId>,
         #[serde(rename = "to")]
         end: Stamp,
     },
     /// `members`, and what failed joins left behind.
     Members {
         /// The list of the first voter that answered, or why none did.
-        members: Result<Vec<Member>, String>,
+        members: Collected<Vec<Member>>,
     },
     /// `nodes`.
     Nodes {
         /// The Node objects, or why they could not be listed.
-        nodes: Result<NodeReadiness, String>,
+        nodes: Collected<NodeReadiness>,
         /// Time since the end of the step.
         #[serde(rename = "after")]
         elapsed: Duration,
@@ -66,7 +66,7 @@ pub enum Evidence {
     /// `progress`: a new Deployment.
     Deployment {
         /// Whether it is available; the reason if not.
-        available: Result<(), String>,
+        available: Collected<()>,
         /// Time since it was created.
         #[serde(rename = "after")]
         elapsed: Duration,
@@ -90,7 +90,7 @@ pub enum Evidence {
     FinalRead {
         /// What etcd holds of everything joinder's clients wrote, or why it could not be read.
         #[serde(rename = "kept")]
-        read: Result<FinalRead, String>,
+        read: Collected<FinalRead>,
     },
 }
 

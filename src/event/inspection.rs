@@ -126,7 +126,7 @@ pub enum FileContent {
 }
 
 impl FileContent {
-    /// The fingerprints of the public keys in it.
+    /// The fingerprints of the public keys that belong to the certificates or the key in this file; empty for other files.
     pub fn public_keys(&self) -> BTreeSet<String> {
         match self {
             Self::Certificates(certificates) => certificates

@@ -81,6 +81,8 @@ impl Default for JoinTimeouts {
 }
 
 impl fmt::Display for JoinPreconditions {
+    /// Lists what matters for the prediction, as in `3 voters, 1 down, 2 join in parallel`. A stale learner is one that an earlier
+    /// join has left and that nobody will promote.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let plural = if self.voters == 1 { "" } else { "s" };
         write!(f, "{} voter{plural}", self.voters)?;
@@ -115,6 +117,7 @@ impl fmt::Display for JoinPreconditions {
 }
 
 impl ExistingMembership {
+    /// What an earlier join of the node has left in the member list, as part of a sentence; `None` if it has left nothing.
     fn describe(self) -> Option<String> {
         match self {
             Self::Nothing => None,
@@ -124,21 +127,29 @@ impl ExistingMembership {
                 followed_leader,
                 in_sync,
             } => {
-                let member = if is_learner { "named learner" } else { "voter" };
-                let term = match followed_leader {
-                    Some(true) => ", known to the leader",
-                    Some(false) => ", from an earlier leader's term",
-                    None => "",
-                };
-                let progress = match in_sync {
-                    Some(true) if is_learner => ", in sync",
-                    Some(false) if is_learner => ", behind",
-                    _ => "",
-                };
-                Some(format!(
-                    "a {member} left by the joining node whose data is lost{term}{progress}"
-                ))
+                let role = if is_learner { "named learner" } else { "voter" };
+                let mut details = vec![format!(
+                    "a {role} left by the joining node whose data is lost"
+                )];
+
+                // facts that are unknown are left out
+                if let Some(followed_leader) = followed_leader {
+                    details.push(describe_leader_knowledge(followed_leader).to_owned());
+                }
+                if is_learner && let Some(in_sync) = in_sync {
+                    details.push(if in_sync { "in sync" } else { "behind" }.to_owned());
+                }
+                Some(details.join(", "))
             }
         }
+    }
+}
+
+/// Says whether the current leader remembers how far a member's log had come. It does so only for members that have followed it.
+fn describe_leader_knowledge(has_followed_current_leader: bool) -> &'static str {
+    if has_followed_current_leader {
+        "known to the leader"
+    } else {
+        "from an earlier leader's term"
     }
 }

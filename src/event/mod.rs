@@ -4,6 +4,7 @@
 
 mod call;
 mod case_plan;
+mod check_id;
 mod evidence;
 mod fault;
 pub mod inspection;
@@ -20,18 +21,20 @@ pub mod write_ids;
 
 pub use call::{CallKind, CallOutcome, ClientCall, FinalRead};
 pub use case_plan::{CasePlan, TaskPlan, UsedImage};
+pub use check_id::{CheckId, ExpectationKey};
 pub use evidence::{Evidence, NodeReadiness};
 pub use fault::{EtcdCall, FaultStatus};
 pub use inspection::{Collected, Inspection, NotCollected};
 pub use join_preconditions::{ExistingMembership, JoinPreconditions, JoinTimeouts};
 pub use node::{NodeChange, Role};
-pub use notice::{EtcdLogMessage, Notice};
+pub use notice::Notice;
 pub use observation::{
     EtcdMetrics, EtcdSample, Member, MemberId, MemberStatus, ResourceUsage, describe_members,
     parse_address,
 };
 pub use span::SpanKind;
 pub use types::{Event, EventRecord, MemberMilestone, Operation};
+pub use upstream::etcd::EtcdLogMessage;
 pub use verdict::{Judgement, Outcome, StepFailure, Verdict};
 
 /// Version of the event stream's format, in its first event. Increased when readers have to change.

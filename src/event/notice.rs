@@ -2,10 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::MemberId;
-use super::upstream::etcd::LogMessage;
-
-pub type EtcdLogMessage = LogMessage;
+use super::{EtcdLogMessage, MemberId};
 
 /// Something that happened in a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

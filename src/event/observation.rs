@@ -16,8 +16,10 @@ use crate::sys::clock::Stamp;
 pub struct MemberId(pub u64);
 
 impl MemberId {
-    /// What etcd reports where there is no id, such as for the leader during an election.
-    pub const NONE: Self = Self(0);
+    /// An id in an answer of etcd; `None` for 0, which etcd reports where it has no id, such as for the leader during an election.
+    pub fn from_raw(id: u64) -> Option<Self> {
+        if id == 0 { None } else { Some(Self(id)) }
+    }
 
     /// How a member is called in messages: by its name, or by this id while the name is empty.
     pub(crate) fn label(self, name: &str) -> String {
@@ -55,6 +57,28 @@ impl FromStr for MemberId {
     }
 }
 
+/// Stores a missing id as etcd reports it: as 0.
+mod zero_as_none {
+    use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+    use super::MemberId;
+
+    #[expect(clippy::ref_option, reason = "serde passes a reference to the field")]
+    pub(super) fn serialize<S: Serializer>(
+        id: &Option<MemberId>,
+        serializer: S,
+    ) -> Result<S::Ok, S::Error> {
+        id.unwrap_or(MemberId(0)).serialize(serializer)
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(
+        deserializer: D,
+    ) -> Result<Option<MemberId>, D::Error> {
+        let MemberId(raw) = MemberId::deserialize(deserializer)?;
+        Ok(MemberId::from_raw(raw))
+    }
+}
+
 /// An entry of etcd's member list.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Member {
@@ -79,8 +103,8 @@ impl Member {
             .any(|url| parse_address(url) == Some(address))
     }
 
-    /// A node's member in a list: by its peer address, because a member can have any name. If no member has that address, by the name
-    /// of the node's container.
+    /// Finds the member that runs on a node. The peer address decides, because a member can have any name. If no member has that
+    /// address, the one that is named like the node's container is taken.
     pub fn find_for_node<'a>(
         members: &'a [Self],
         node: &str,
@@ -97,7 +121,7 @@ impl Member {
         self.id.label(&self.name)
     }
 
-    /// `cp-2 (learner, not started)`.
+    /// The member as text, such as `cp-2 (learner, not started)`.
     fn describe(&self) -> String {
         let kind = if self.is_learner { "learner" } else { "voter" };
         let state = if self.has_started() {
@@ -115,10 +139,11 @@ pub fn describe_members(members: &[Member]) -> String {
     descriptions.join(", ")
 }
 
-/// The address in `https://10.213.0.2:2380`, or in `10.213.0.2:2379`.
+/// The IPv4 address in a URL such as `https://10.213.0.2:2380`, or in an endpoint such as `10.213.0.2:2379`.
 pub fn parse_address(url: &str) -> Option<Ipv4Addr> {
-    let host = url.split_once("://").map_or(url, |(_, host)| host);
-    host.split([':', '/']).next()?.parse().ok()
+    let without_scheme = url.split_once("://").map_or(url, |(_scheme, rest)| rest);
+    let host = without_scheme.split([':', '/']).next()?;
+    host.parse().ok()
 }
 
 /// A member's own status.
@@ -126,12 +151,12 @@ pub fn parse_address(url: &str) -> Option<Ipv4Addr> {
 pub struct MemberStatus {
     /// The member that answered.
     pub id: MemberId,
-    /// Its cluster's id, hexadecimal like member ids; 0 if the event lacks it.
-    #[serde(default)]
-    #[serde(rename = "cluster")]
-    pub cluster_id: MemberId,
-    /// The member that it considers the leader; 0 if none.
-    pub leader: MemberId,
+    /// Its cluster's id, hexadecimal like member ids; `None` if the event lacks it.
+    #[serde(rename = "cluster", default, with = "zero_as_none")]
+    pub cluster_id: Option<MemberId>,
+    /// The member that it considers the leader; `None` if it knows none, as during an election.
+    #[serde(with = "zero_as_none")]
+    pub leader: Option<MemberId>,
     /// Raft term.
     pub term: u64,
     #[serde(rename = "index")]
@@ -148,7 +173,7 @@ pub struct MemberStatus {
 
 impl MemberStatus {
     pub fn knows_leader(&self) -> bool {
-        self.leader != MemberId::NONE
+        self.leader.is_some()
     }
 
     /// Whether both name the same member in the same role, with the same leader and term.
@@ -184,7 +209,8 @@ pub struct EtcdSample {
 }
 
 impl EtcdSample {
-    /// Whether this shows a reader something new. Changed indexes and sizes alone do not count.
+    /// Whether this sample shows a change since the previous one: in the member list, in the member's role, version or alarms, or in
+    /// whether it answers. The Raft index and the database size grow all the time, and do not count.
     pub fn differs_from(&self, previous: &Self) -> bool {
         let has_same_status = match (&self.status, &previous.status) {
             (Some(new), Some(old)) => {
@@ -270,6 +296,16 @@ mod tests {
             serde_json::from_str::<MemberId>(&json).expect("back"),
             MemberId(0x1bcb_1605_85bc_8a70)
         );
+    }
+
+    #[test]
+    fn a_missing_leader_or_cluster_id_is_stored_as_zero() {
+        let json = serde_json::to_value(MemberStatus::default()).expect("json");
+        assert_eq!(json["leader"], "0");
+        assert_eq!(json["cluster"], "0");
+
+        let read_back: MemberStatus = serde_json::from_value(json).expect("a status");
+        assert_eq!(read_back, MemberStatus::default());
     }
 
     fn sample(index: u64, learner: bool) -> EtcdSample {

@@ -6,30 +6,40 @@ use super::{CasePlan, Event, EventRecord};
 use crate::sys::secret::{self, MASK};
 
 impl EventRecord {
-    /// The entry without secrets. Those that a case names at its start are masked in later entries too, also where they have no name.
+    /// This record with its secrets replaced by a mask.
+    ///
+    /// The start of a case also adds the secrets in its variables and its workflow to the process-wide list of known secrets. Later
+    /// records are then masked even where such a value appears without a name that gives it away.
     #[must_use]
     pub fn mask_secrets(self) -> Self {
         if let Event::CaseStarted {
             vars,
-            matrix_values: choice,
+            matrix_values,
             ..
         } = &self.event
         {
-            for (name, value) in vars.iter().chain(choice) {
+            for (name, value) in vars.iter().chain(matrix_values) {
                 secret::remember_variable(name, value);
             }
             secret::remember_from(&self.event);
         }
 
         match secret::mask_data(&self.event) {
-            Some(event) => Self { event, ..self },
+            Some(masked_event) => Self {
+                event: masked_event,
+                ..self
+            },
+            // it contains no secret
             None => self,
         }
     }
 }
 
 impl CasePlan {
-    /// The workflow as a text that can be planned again. In kubeadm's YAML documents, the brackets of a mask would be syntax.
+    /// The recorded workflow as JSON text, from which the case can be planned again.
+    ///
+    /// The kubeadm configuration in it is a string of YAML documents. YAML would read the mask `[redacted]` there as a list, so the
+    /// mask is replaced by a plain word.
     pub fn workflow_text(&self) -> String {
         let mut workflow = self.workflow.clone();
         if let Some(Value::String(documents)) = workflow.pointer_mut("/cluster/kubeadm") {

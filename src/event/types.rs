@@ -35,7 +35,7 @@ pub struct EventRecord {
 pub enum Event {
     /// The first event.
     RunStarted {
-        /// [`super::FORMAT`].
+        /// [`super::EVENT_FORMAT`].
         format: u32,
         /// The run's id, which is a label of everything it creates.
         #[serde(rename = "run")]
@@ -337,11 +337,13 @@ pub enum Event {
 }
 
 impl Event {
-    /// Whether etcd begins again, with other members and revisions.
+    /// Whether a new etcd cluster begins with this event, because `kubeadm init` starts or a backup is restored. Member ids, terms and
+    /// revisions from before cannot be compared with those after it.
     pub fn begins_cluster(&self) -> bool {
         match self {
             Self::KubeadmStarted { argv, .. } => {
-                argv.get(1).is_some_and(|command| command == "init")
+                let subcommand = argv.get(1);
+                subcommand.is_some_and(|subcommand| subcommand == "init")
             }
             Self::Restored {} => true,
             _ => false,
@@ -386,9 +388,11 @@ pub enum Operation {
     /// One `kubeadm join`.
     Join,
     /// All joins of a step.
-    Joins,
+    #[serde(rename = "joins")]
+    AllJoins,
     /// From the end of the last join until all nodes are Ready.
-    Ready,
+    #[serde(rename = "ready")]
+    WaitForReady,
     /// Saving etcd's data.
     Backup,
     /// Removing everything.
@@ -396,11 +400,26 @@ pub enum Operation {
 }
 
 impl Operation {
+    /// Its name in verbose output. Events store another spelling, such as `create-node`.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::CreateNodes => "CreateNodes",
+            Self::CreateNode => "CreateNode",
+            Self::Boot => "Boot",
+            Self::Init => "Init",
+            Self::Join => "Join",
+            Self::AllJoins => "Joins",
+            Self::WaitForReady => "Ready",
+            Self::Backup => "Backup",
+            Self::Delete => "Delete",
+        }
+    }
+
     /// Whether it applies to the whole cluster and not to one node.
     pub fn is_cluster_wide(self) -> bool {
         matches!(
             self,
-            Self::CreateNodes | Self::Joins | Self::Ready | Self::Backup | Self::Delete
+            Self::CreateNodes | Self::AllJoins | Self::WaitForReady | Self::Backup | Self::Delete
         )
     }
 }

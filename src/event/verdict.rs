@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::CheckId;
 use crate::sys::clock::human_duration;
 
 /// How a task ended, before policies such as `ignoreError` are applied.
@@ -33,14 +34,14 @@ pub enum Outcome {
 }
 
 impl Outcome {
-    /// The reason why it did not pass, if it has one.
+    /// Why the task failed, could not be started or timed out; `None` if it passed, was stopped or was skipped.
     pub fn reason(&self) -> Option<String> {
         match self {
             Self::Failed { reason } | Self::NotStarted { reason } => Some(reason.clone()),
-            Self::TimedOut { timeout: limit } => {
-                Some(format!("timed out after {}", human_duration(*limit)))
+            Self::TimedOut { timeout } => {
+                Some(format!("timed out after {}", human_duration(*timeout)))
             }
-            _ => None,
+            Self::Passed | Self::Stopped | Self::Skipped { .. } => None,
         }
     }
 
@@ -74,12 +75,14 @@ pub enum Verdict {
 }
 
 impl Verdict {
-    /// Inconclusive if neither is certain.
+    /// The verdict on a measurement that is only known within bounds. A certain failure wins over a certain pass.
     pub fn from_certainty(certainly_fails: bool, certainly_passes: bool) -> Self {
-        match (certainly_fails, certainly_passes) {
-            (true, _) => Self::Fail,
-            (false, true) => Self::Pass,
-            (false, false) => Self::Inconclusive,
+        if certainly_fails {
+            Self::Fail
+        } else if certainly_passes {
+            Self::Pass
+        } else {
+            Self::Inconclusive
         }
     }
 }
@@ -87,8 +90,8 @@ impl Verdict {
 /// A verdict with what was expected, what was seen, and the events that show it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Judgement {
-    /// The expectation's key, `members` or `promotion joinder-control-plane-2`.
-    pub name: String,
+    /// What was judged.
+    pub name: CheckId,
     pub verdict: Verdict,
     /// What was expected, in words.
     #[serde(rename = "wanted")]
@@ -101,7 +104,8 @@ pub struct Judgement {
 }
 
 impl Judgement {
-    /// The verdict on an invariant in a record of joinder 0.2.0 or older: what such a record lacks is not applicable.
+    /// Corrects the verdict on an invariant in a record of joinder 0.2.0 or older. Those versions wrote "inconclusive" also when
+    /// there was nothing to judge, so that verdict is read as "not applicable".
     #[must_use]
     pub fn adjust_for_old_record(self) -> Self {
         if self.verdict == Verdict::Inconclusive {
@@ -112,10 +116,5 @@ impl Judgement {
         } else {
             self
         }
-    }
-
-    /// The key of the expectation: the name without the node or member that may follow.
-    pub fn key(&self) -> &str {
-        self.name.split(' ').next().unwrap_or_default()
     }
 }

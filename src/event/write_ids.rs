@@ -39,13 +39,14 @@ pub struct UniqueKey<'a> {
 }
 
 impl<'a> UniqueKey<'a> {
-    /// `None` for other keys, such as those of registers.
+    /// Splits a key such as `own/cp-2/11` into its prefix and the number of the write; `None` for other keys, such as those of registers.
     pub fn parse(key: &'a str) -> Option<Self> {
         if !key.starts_with(UNIQUE_KEY_PREFIX) {
             return None;
         }
 
-        let (prefix, number) = key.split_at(key.rfind('/')? + 1);
+        let last_slash = key.rfind('/')?;
+        let (prefix, number) = key.split_at(last_slash + 1);
         Some(Self {
             prefix,
             number: number.parse().unwrap_or(0),
@@ -53,7 +54,11 @@ impl<'a> UniqueKey<'a> {
     }
 }
 
-/// The key and value of a write of the writer on `node`.
+/// The key and value for the write with this `number` of the client on `node`, whose index among the writers is `writer`.
+///
+/// Most writes go to a key of their own, which later shows whether an acknowledged write was lost. Every fifth goes to a register,
+/// a key that all writers overwrite. There the value encodes both number and writer, so that [`origin_of`] can tell which write a
+/// reader has seen.
 pub fn plan_write(node: &str, writer: u64, number: u64) -> PlannedWrite {
     if number.is_multiple_of(REGISTER_WRITE_INTERVAL) {
         PlannedWrite {
@@ -81,6 +86,7 @@ pub fn is_register(key: &str) -> bool {
     key.starts_with(REGISTER_PREFIX)
 }
 
+/// Decodes a value that [`plan_write`] has made for a register.
 pub fn origin_of(register_value: u64) -> WriteOrigin {
     WriteOrigin {
         writer: register_value % MAX_WRITERS,
@@ -95,7 +101,7 @@ pub fn encode_value(value: u64, size: usize) -> String {
     number + &padding
 }
 
-/// The number in a stored value; `None` if joinder did not write it.
+/// The number that a value from [`encode_value`] begins with; `None` if it begins with none, so that joinder did not write it.
 pub fn decode_value(bytes: &[u8]) -> Option<u64> {
     let digit_count = bytes
         .iter()

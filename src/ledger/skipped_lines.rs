@@ -6,7 +6,7 @@ use std::path::Path;
 use thiserror::Error;
 
 #[derive(Debug, Error)]
-pub(crate) enum SkipReason {
+pub(super) enum SkipReason {
     #[error("not a valid round: {cause}")]
     Invalid { cause: String },
     #[error("the last line is incomplete")]
@@ -21,7 +21,7 @@ pub(crate) enum SkipReason {
 
 /// The skipped lines of one file, grouped by the kind of reason, so that a large file gives few warnings.
 #[derive(Debug, Default)]
-pub(crate) struct SkippedLines {
+pub(super) struct SkippedLines {
     groups: Vec<Group>,
 }
 
@@ -34,8 +34,9 @@ struct Group {
 }
 
 impl SkippedLines {
-    /// A line may hold several rounds, and counts once.
-    pub(crate) fn add(&mut self, line: usize, reason: SkipReason) {
+    /// Counts the line with this number as skipped, together with earlier lines that had the same kind of reason. A line that is added again
+    /// for that kind, because it holds several rounds, counts once.
+    pub(super) fn add(&mut self, line: usize, reason: SkipReason) {
         let existing = self
             .groups
             .iter_mut()
@@ -55,12 +56,13 @@ impl SkippedLines {
         }
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
+    pub(super) fn is_empty(&self) -> bool {
         self.groups.is_empty()
     }
 
-    /// For a file without a round: what is wrong with its first invalid line. `None` if it may be a ledger all the same.
-    pub(crate) fn first_invalid_line(&self) -> Option<String> {
+    /// Describes the first line that was not a valid round, as evidence that the file is no ledger. Returns `None` if there is no such line,
+    /// or if some line has a newer format, which shows that the file is a ledger after all.
+    pub(super) fn first_invalid_line(&self) -> Option<String> {
         let mut description = None;
         for group in &self.groups {
             match &group.first_reason {
@@ -74,7 +76,8 @@ impl SkippedLines {
         description
     }
 
-    pub(crate) fn warnings(&self, file: &Path) -> Vec<String> {
+    /// One warning for each kind of reason for which lines of `file` were skipped.
+    pub(super) fn warnings(&self, file: &Path) -> Vec<String> {
         self.groups
             .iter()
             .map(|group| {

@@ -24,7 +24,7 @@ pub(crate) enum RoundOutcome {
 }
 
 impl RoundOutcome {
-    /// `None` if a signal stopped it, because then it does not count.
+    /// The outcome of a case that has ended; `None` if a signal stopped it, since such a round does not count.
     pub(crate) fn from_case(case: &Case) -> Option<Self> {
         match case.status() {
             CaseStatus::Passed | CaseStatus::PassedWithLeftovers => Some(Self::Passed),
@@ -46,6 +46,7 @@ pub(super) struct Tally {
 }
 
 impl Tally {
+    /// Counts a round. The time of its joins only counts if it passed.
     pub(super) fn add(&mut self, outcome: RoundOutcome, join_time: Option<Duration>) {
         match outcome {
             RoundOutcome::Passed => {
@@ -77,6 +78,8 @@ impl Tally {
         quantile(&self.join_times, fraction).map(human_duration)
     }
 
+    /// One line with the pass count, the upper bound of the failure rate, and the times of the joins. A round is conclusive if it passed
+    /// or failed.
     fn summarize(&self) -> String {
         let mut parts = Vec::new();
         match self.conclusive() {
@@ -102,7 +105,8 @@ impl Tally {
     }
 }
 
-/// A line for each case with several rounds, in the order of their first rounds.
+/// One line of statistics for each case that was run in several rounds, in the order of their first rounds. Cases of different files
+/// can have the same name; they are counted separately, and their lines name the file.
 pub(crate) fn summarize_rounds(run: &RunState) -> Vec<String> {
     let mut first_rounds: Vec<&Case> = Vec::new();
     let mut tallies_by_name_and_file: BTreeMap<&str, BTreeMap<&str, Tally>> = BTreeMap::new();
@@ -116,10 +120,8 @@ pub(crate) fn summarize_rounds(run: &RunState) -> Vec<String> {
 
         let tally = tallies_by_file.entry(&case.file).or_default();
         if let Some(outcome) = RoundOutcome::from_case(case) {
-            tally.add(
-                outcome,
-                case.operation_durations.get(&Operation::Joins).copied(),
-            );
+            let join_time = case.operation_durations.get(&Operation::AllJoins).copied();
+            tally.add(outcome, join_time);
         }
     }
 
@@ -137,8 +139,10 @@ pub(crate) fn summarize_rounds(run: &RunState) -> Vec<String> {
     lines
 }
 
-/// The exact (Clopper-Pearson) one-sided upper bound of a probability: with a higher one, so few failures would occur in
-/// less than 5 % of all series. Without failures it is 1 - 0.05^(1/n): 300 rounds for 1 %.
+/// The highest failure rate that is plausible after `failures` in `rounds`, with 95 % confidence (the one-sided Clopper-Pearson bound).
+///
+/// It is the rate at which so few failures would be seen in only 5 % of all series, and is found by bisection. Without failures, 300
+/// rounds give 1 %.
 fn failure_rate_bound(rounds: usize, failures: usize) -> f64 {
     if failures >= rounds {
         return 1.0;
@@ -148,7 +152,8 @@ fn failure_rate_bound(rounds: usize, failures: usize) -> f64 {
     let mut high = 1.0;
     for _ in 0..BISECTION_STEPS {
         let middle = f64::midpoint(low, high);
-        if binomial_cdf(rounds, failures, middle) > 1.0 - CONFIDENCE {
+        let is_plausible = binomial_cdf(rounds, failures, middle) > 1.0 - CONFIDENCE;
+        if is_plausible {
             low = middle;
         } else {
             high = middle;
@@ -168,12 +173,14 @@ fn binomial_cdf(rounds: usize, max_failures: usize, failure_rate: f64) -> f64 {
     for failures in 0..=max_failures {
         let successes = rounds - failures;
         if failures > 0 {
+            // C(n, k) = C(n, k - 1) * (n - k + 1) / k
             log_combinations += (count_as_f64(successes + 1) / count_as_f64(failures)).ln();
         }
-        sum += (log_combinations
+
+        let log_probability = log_combinations
             + count_as_f64(failures) * log_failure
-            + count_as_f64(successes) * log_success)
-            .exp();
+            + count_as_f64(successes) * log_success;
+        sum += log_probability.exp();
     }
     sum
 }
@@ -182,7 +189,7 @@ pub(crate) fn count_as_f64(number: usize) -> f64 {
     f64::from(u32::try_from(number).unwrap_or(u32::MAX))
 }
 
-/// The nearest-rank quantile.
+/// The smallest of the durations that at least this `fraction` of them do not exceed (the nearest-rank quantile); `None` if there are none.
 pub(crate) fn quantile(durations: &[Duration], fraction: f64) -> Option<Duration> {
     let mut sorted = durations.to_vec();
     sorted.sort();

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, absolute};
 
 /// `join/parallel` for `workflows/join/parallel.yaml`, whatever the current folder was.
-pub(crate) fn short_name(file: &Path) -> String {
+pub(super) fn short_name(file: &Path) -> String {
     let path = absolute(file).unwrap_or_else(|_| file.to_owned());
     let folder = path.parent().and_then(Path::file_name);
 
@@ -17,7 +17,7 @@ pub(crate) fn short_name(file: &Path) -> String {
 }
 
 /// The path without its extension. It is relative if the file is below the current folder, so that it is the same in each checkout.
-pub(crate) fn path_name(file: &Path) -> String {
+pub(super) fn path_name(file: &Path) -> String {
     let path = absolute(file).unwrap_or_else(|_| file.to_owned());
     let current_dir = absolute(".").unwrap_or_default();
 
@@ -26,21 +26,23 @@ pub(crate) fn path_name(file: &Path) -> String {
 }
 
 /// The workflow of one round.
-pub(crate) struct RoundsWorkflow<'a> {
-    pub(crate) run: &'a str,
-    pub(crate) short_name: &'a str,
-    pub(crate) path_name: &'a str,
+pub(super) struct WorkflowOfRound<'a> {
+    pub(super) run: &'a str,
+    pub(super) short_name: &'a str,
+    pub(super) path_name: &'a str,
 }
 
-/// The short names that stand for more than one file.
-pub(crate) fn ambiguous_names<'a>(
-    rounds: impl Iterator<Item = RoundsWorkflow<'a>>,
+/// The short names of workflows, such as `join/parallel`, that stand for more than one file in these rounds.
+///
+/// Two different paths in one run are always two files. In different runs they may be one file, named from different folders.
+pub(super) fn ambiguous_names<'a>(
+    rounds: impl Iterator<Item = WorkflowOfRound<'a>>,
 ) -> BTreeSet<String> {
     let mut paths_by_name: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
-    let mut path_in_run = BTreeMap::new();
+    let mut first_path_by_run_and_name = BTreeMap::new();
     let mut ambiguous = BTreeSet::new();
 
-    for RoundsWorkflow {
+    for WorkflowOfRound {
         run,
         short_name,
         path_name,
@@ -51,8 +53,9 @@ pub(crate) fn ambiguous_names<'a>(
             .or_default()
             .insert(path_name);
 
-        // within one run, two paths are always two files
-        let first_path = path_in_run.entry((run, short_name)).or_insert(path_name);
+        let first_path = first_path_by_run_and_name
+            .entry((run, short_name))
+            .or_insert(path_name);
         if *first_path != path_name {
             ambiguous.insert(short_name.to_owned());
         }
@@ -66,7 +69,7 @@ pub(crate) fn ambiguous_names<'a>(
     ambiguous
 }
 
-/// Runs from different folders name one file by paths that are ends of each other.
+/// Whether these paths can all name the same file from different current folders: each, without leading `../`, is an end of the longest.
 fn may_be_one_file(files: &BTreeSet<&str>) -> bool {
     let longest = files
         .iter()

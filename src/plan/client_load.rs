@@ -12,6 +12,7 @@ const PRELOAD_SIZES: RangeInclusive<Size> = Size(10 << 20)..=Size(1 << 30);
 /// Of one writer. In an hour, that is a tenth of etcd's quota (2 GiB, since kubeadm sets none).
 const MAX_BYTES_PER_SECOND: Size = Size(64 << 10);
 
+/// Checks a workflow's `load`: the rate and the sizes with which joinder's own clients write to etcd during the run.
 pub(super) fn check_load(load: &Load, findings: &mut Findings<'_>) {
     let path = KeyPath::default().key("load");
     if load.off {
@@ -42,6 +43,7 @@ pub(super) fn check_load(load: &Load, findings: &mut Findings<'_>) {
     }
 }
 
+/// Reports each setting of a `load` that is switched off, where it would be ignored.
 fn check_has_no_settings(load: &Load, path: &KeyPath, findings: &mut Findings<'_>) {
     for (key, is_set) in [
         ("rate", load.rate.is_some()),
@@ -57,6 +59,7 @@ fn check_has_no_settings(load: &Load, path: &KeyPath, findings: &mut Findings<'_
     }
 }
 
+/// Checks the size of the values that joinder's clients write: by itself, and that at their rate they do not fill etcd's quota.
 fn check_value_size(load: &Load, path: &KeyPath, findings: &mut Findings<'_>) {
     let value_size = load.effective_value_size();
     if !VALUE_SIZES.contains(&value_size) {

@@ -12,6 +12,7 @@ pub(super) fn check_ignored_settings(spec: &ClusterSpec, findings: &mut Findings
     }
 }
 
+/// Reports each setting for Kubernetes in a cluster that consists of etcd alone, where it would be ignored.
 fn check_has_no_kubernetes_settings(
     spec: &ClusterSpec,
     path: &KeyPath,
@@ -38,6 +39,7 @@ fn check_has_no_kubernetes_settings(
     }
 }
 
+/// Reports each setting that only applies to a cluster of etcd alone, in a cluster with Kubernetes, where it would be ignored.
 fn check_has_no_etcd_only_settings(
     spec: &ClusterSpec,
     path: &KeyPath,

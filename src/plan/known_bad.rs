@@ -5,6 +5,8 @@ use super::{Step, Task};
 use crate::expect::KnownBad;
 use crate::workflow::{Findings, KeyPath};
 
+/// Checks a workflow's `knownBad` entries, each of which says in which versions a task is known to fail, and how. An entry that can never
+/// match is an error, since nobody would notice it otherwise.
 pub(super) fn check_entries(entries: &[KnownBad], tasks: &[Task], findings: &mut Findings<'_>) {
     let all_tasks: Vec<&Task> = tasks.iter().flat_map(Task::with_group_tasks).collect();
 
@@ -26,6 +28,8 @@ pub(super) fn check_entries(entries: &[KnownBad], tasks: &[Task], findings: &mut
     }
 }
 
+/// Checks the versions of a `knownBad` entry. They are maps from a minor version to a constraint, which some release of that minor
+/// version must be able to meet.
 fn check_versions(entry: &KnownBad, path: &KeyPath, findings: &mut Findings<'_>) {
     if entry.kubeadm.is_empty() && entry.etcd.is_empty() {
         findings.report_with_help(
@@ -37,17 +41,20 @@ fn check_versions(entry: &KnownBad, path: &KeyPath, findings: &mut Findings<'_>)
 
     for (key, constraints) in [("kubeadm", &entry.kubeadm), ("etcd", &entry.etcd)] {
         for (minor, constraint) in constraints {
-            let message = match constraint.matches_any_patch_of(minor) {
-                Some(true) => continue,
-                Some(false) => format!("{constraint} excludes every patch version of {minor}"),
-                None => format!("{minor:?} is not a minor version: write it as in \"1.34\""),
+            let Some(can_match) = constraint.matches_any_patch_of(minor) else {
+                let message = format!("{minor:?} is not a minor version: write it as in \"1.34\"");
+                findings.report(&path.key(key), message);
+                continue;
             };
-            findings.report(&path.key(key), message);
+            if !can_match {
+                let message = format!("{constraint} excludes every patch version of {minor}");
+                findings.report(&path.key(key), message);
+            }
         }
     }
 }
 
-/// Reports it if there is no task with this name.
+/// The task with this name. If there is none, that is reported at `path`, with a similar name as advice.
 fn find_task<'a>(
     name: &str,
     tasks: &[&'a Task],
@@ -67,6 +74,8 @@ fn find_task<'a>(
     None
 }
 
+/// Checks that the task that a `knownBad` entry names can fail as the entry says. Its failure must count, and it must join nodes if the
+/// entry expects a residue, which is what a failed join leaves in etcd's member list.
 fn check_task_can_fail(
     entry: &KnownBad,
     task: &Task,
@@ -99,13 +108,14 @@ fn check_task_can_fail(
     }
 }
 
+/// Reports each of `keys`, the expectations that a `knownBad` entry lets fail too (`also`), that the task does not have.
 fn check_expectations_exist(
     keys: &[String],
     task: &Task,
     list_path: &KeyPath,
     findings: &mut Findings<'_>,
 ) {
-    let task_keys: Vec<&str> = task.expect.by_key().map(|(key, _)| key).collect();
+    let task_keys: Vec<&str> = task.expect.by_key().map(|(key, _)| key.as_str()).collect();
 
     for (position, key) in keys.iter().enumerate() {
         if task_keys.contains(&key.as_str()) {

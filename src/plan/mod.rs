@@ -1,17 +1,17 @@
 //! Makes plans from a file: one for each case, with tasks that are checked against each other.
 
-mod case;
-mod check;
+mod case_planner;
 mod client_load;
 mod etcd_only;
-mod expand;
+mod file_planner;
 mod known_bad;
 mod suggest;
 mod task;
+mod task_checker;
 mod types;
 
-pub use case::Workflow;
-pub use expand::{ArtifactsLocation, PlanOptions, PlannedFile};
-pub(crate) use expand::{OtherLanguage, plan_file, plan_text};
+pub use case_planner::Workflow;
+pub use file_planner::{ArtifactsLocation, PlanOptions, PlannedFile};
+pub(crate) use file_planner::{OtherLanguage, plan_file, plan_text};
 pub use task::{Group, Step, Task};
-pub use types::{Language, Plan};
+pub use types::{Language, Plan, UnsupportedPlan};

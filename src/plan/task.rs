@@ -7,7 +7,7 @@ use serde::{Deserialize, Deserializer};
 
 use crate::cluster::Topology;
 use crate::expect::{Expectations, StepKind};
-use crate::fault::{Fault, FaultPoints};
+use crate::fault::{Fault, StepActivity};
 use crate::step::{
     self, CaseContext, ImageNeed, PlannedCluster, Prerequisite, RunStep, StepError, TaskContext,
     all_steps,
@@ -74,7 +74,8 @@ impl Task {
         }
     }
 
-    /// Do its expectations allow this many failed joins? `failed_joins` is `None` if the step has failed in another way.
+    /// Whether the task expects that this many nodes fail to join, so that its failed step is no error. `failed_joins` is `None` if the step
+    /// has failed in another way, which is never expected.
     pub(crate) fn allows_failed_joins(&self, failed_joins: Option<usize>) -> bool {
         match (failed_joins, &self.expect.joins) {
             (Some(count), Some(expected_joins)) => expected_joins.allows_failed_joins(count),
@@ -201,10 +202,10 @@ macro_rules! steps {
             }
 
             /// What faults can wait for while it runs; `None` where no fault can be injected.
-            pub(super) fn fault_points(&self, topology: &Topology) -> Option<FaultPoints> {
+            pub(super) fn fault_points(&self, topology: &Topology) -> Option<StepActivity> {
                 match self {
                     $(Self::$step(step) => step.fault_points(topology),)*
-                    Self::Group(_) => Some(FaultPoints::ANY),
+                    Self::Group(_) => Some(StepActivity::ANY),
                     Self::Fault(_) | Self::Heal(_) | Self::Expect => None,
                 }
             }
@@ -234,6 +235,7 @@ macro_rules! steps {
                 }
             }
 
+            /// How long the step is certain to take, for comparison with the task's timeout.
             pub(super) fn min_duration(&self, cluster: &PlannedCluster) -> Duration {
                 match self {
                     $(Self::$step(step) => step.min_duration(cluster),)*
@@ -241,6 +243,7 @@ macro_rules! steps {
                 }
             }
 
+            /// Reports mistakes in the step, and applies it to the planned cluster.
             pub(super) fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
                 match self {
                     $(Self::$step(step) => step.check(path, cluster, findings),)*
@@ -248,7 +251,7 @@ macro_rules! steps {
                 }
             }
 
-            /// Runs the step while other tasks may run.
+            /// Runs the step while other tasks may run. Groups, faults and expectations are carried out by the runner, so nothing happens for them.
             pub(crate) async fn run(&self, context: &CaseContext, task: &TaskContext<'_>) -> Result<(), StepError> {
                 match self {
                     $(Self::$step(step) => step.run(context, task).await,)*
@@ -256,7 +259,7 @@ macro_rules! steps {
                 }
             }
 
-            /// Runs the step while no other task runs.
+            /// Runs the step while no other task runs, so that it may change the context. Groups, faults and expectations are left to the runner.
             pub(crate) async fn run_alone(&self, context: &mut CaseContext, task: &TaskContext<'_>) -> Result<(), StepError> {
                 match self {
                     $(Self::$step(step) => step.run_alone(context, task).await,)*

@@ -7,7 +7,8 @@ use crate::cluster::Topology;
 use crate::event::TaskPlan;
 use crate::expect::KnownBad;
 use crate::invariant::{CaseSetup, Invariants};
-use crate::kubeadm::overrides::KubeadmOverrides;
+use crate::kubeadm::overrides::{KubeadmOverrides, PatchError};
+use crate::kubeadm::version_rules::VersionError;
 use crate::step::Order;
 use crate::workflow::{ClusterSpec, Load, Timeouts};
 
@@ -32,6 +33,20 @@ impl Language {
             Self::V1 { .. } => 1,
         }
     }
+}
+
+/// Why a plan cannot be carried out with certain versions of kubeadm and etcd.
+#[derive(Debug, thiserror::Error)]
+pub enum UnsupportedPlan {
+    #[error(transparent)]
+    KubeadmDocuments(#[from] PatchError),
+    #[error(transparent)]
+    Version(#[from] VersionError),
+    #[error("task {task_name:?}: {cause}")]
+    StagedJoin {
+        task_name: String,
+        cause: VersionError,
+    },
 }
 
 /// One case of a workflow.
@@ -75,9 +90,10 @@ impl Plan {
 
     /// What the invariants need to know about the case.
     pub fn case_setup(&self) -> CaseSetup {
-        // a plan only exists if its documents can be read
+        // planning has already refused documents that cannot be read
         let kubeadm =
             KubeadmOverrides::from_documents(self.cluster.kubeadm.as_deref()).unwrap_or_default();
+        // kubeadm adds members as learners unless this feature gate is switched off
         let learner_mode = kubeadm.cluster_setting("/featureGates/EtcdLearnerMode");
 
         CaseSetup {
@@ -88,7 +104,7 @@ impl Plan {
         }
     }
 
-    /// Is anything random, without a seed in the file?
+    /// Whether any join is delayed at random without a seed in the file, so that it depends on the seed of the round.
     pub fn uses_round_seed(&self) -> bool {
         self.all_tasks().any(|task| match &task.step {
             Step::Join(join) => join.jitter.is_some() && join.seed.is_none(),
@@ -96,11 +112,16 @@ impl Plan {
         })
     }
 
-    /// Checks that this version of kubeadm can do what the plan asks for.
+    /// Checks that kubeadm of this version of Kubernetes can do what the plan asks for: take its configuration and timeouts, start this
+    /// version of etcd, and join in stages, which means running the phases of a join as separate commands.
     ///
     /// # Errors
     /// What it cannot do, and what to change.
-    pub fn check_supported_by(&self, kubernetes: &str, etcd: Option<&str>) -> Result<(), String> {
+    pub fn check_supported_by(
+        &self,
+        kubernetes: &str,
+        etcd: Option<&str>,
+    ) -> Result<(), UnsupportedPlan> {
         let overrides = KubeadmOverrides::from_documents(self.cluster.kubeadm.as_deref())?;
         let rules = overrides.version_rules(kubernetes)?;
 
@@ -119,7 +140,10 @@ impl Plan {
         if let Some(task) = staged_task {
             rules
                 .check_can_join_in_stages()
-                .map_err(|reason| format!("task {:?}: {reason}", task.name))?;
+                .map_err(|cause| UnsupportedPlan::StagedJoin {
+                    task_name: task.name.clone(),
+                    cause,
+                })?;
         }
         Ok(())
     }
@@ -129,7 +153,7 @@ impl Plan {
         self.tasks.iter().flat_map(Task::with_group_tasks)
     }
 
-    /// The tasks for events, those of a group after it.
+    /// All tasks as the first event of the case lists them: in one flat list, with the tasks of a group after the group.
     pub fn outline(&self) -> Vec<TaskPlan> {
         let mut outline = Vec::new();
         for task in &self.tasks {
@@ -141,6 +165,7 @@ impl Plan {
         outline
     }
 
+    /// What events and reports show of a task. `group_index` is the index of the group that it belongs to.
     fn outline_task(&self, task: &Task, group_index: Option<usize>) -> TaskPlan {
         let step_description = match (&task.step, &self.language) {
             // kinder's logs have the whole command in their headers

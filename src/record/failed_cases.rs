@@ -24,15 +24,25 @@ pub struct FailedCase {
     pub repeat_command: String,
 }
 
-/// The failed and inconclusive cases of the run in `dir`, in order, and warnings about its record. A case without an end counts too.
+/// What an earlier run leaves to be run again.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FailedCases {
+    /// In the order of the run.
+    pub cases: Vec<FailedCase>,
+    /// What is missing or damaged in its record.
+    pub warnings: Vec<String>,
+}
+
+/// Reads which cases of the run in `dir` failed, were inconclusive or never ended, so that they can be run again.
 ///
 /// # Errors
 /// If the events cannot be used, or contain no failure but are incomplete.
-pub fn read_failed_cases(dir: &Path) -> Result<(Vec<FailedCase>, Vec<String>), RecordError> {
+pub fn read_failed_cases(dir: &Path) -> Result<FailedCases, RecordError> {
     let mut progress = RunProgress::default();
     let read_warnings = read_unmasked_events(dir, |entry| progress.apply(entry.event))?;
 
-    let mut warnings = read_warnings.messages(progress.exit_code.is_some());
+    let has_run_ended = progress.exit_code.is_some();
+    let mut warnings = read_warnings.messages(has_run_ended);
     // a run with --until-fail stops at the first failure
     let never_started = progress.total.saturating_sub(progress.started.len());
     if never_started > 0 {
@@ -42,6 +52,7 @@ pub fn read_failed_cases(dir: &Path) -> Result<(Vec<FailedCase>, Vec<String>), R
         ));
     }
 
+    // "nothing failed" is only believed if the record is complete and agrees with the exit code
     if progress.not_passed.is_empty() {
         let path = dir.join(EVENTS_FILE);
         if let Some(exit_code) = progress.exit_code
@@ -53,7 +64,11 @@ pub fn read_failed_cases(dir: &Path) -> Result<(Vec<FailedCase>, Vec<String>), R
             return Err(RecordError::IncompleteWithoutFailure { path, warnings });
         }
     }
-    Ok((progress.not_passed.into_values().collect(), warnings))
+
+    Ok(FailedCases {
+        cases: progress.not_passed.into_values().collect(),
+        warnings,
+    })
 }
 
 /// The cases of a run, by their indexes.
@@ -66,28 +81,29 @@ struct RunProgress {
 }
 
 impl RunProgress {
+    /// Takes the next event of the run. A case counts as not passed from its start until an event shows that it has passed.
     fn apply(&mut self, event: Event) {
         match event {
             Event::CaseStarted {
                 index,
-                case_count: total,
+                case_count,
                 case: name,
                 file,
-                matrix_values: choice,
+                matrix_values,
                 seed,
                 vars,
-                repeat_command: repeat,
+                repeat_command,
                 ..
             } => {
-                self.total = total;
+                self.total = case_count;
                 self.started.insert(index);
                 let case = FailedCase {
                     name,
                     file,
-                    matrix_values: choice,
+                    matrix_values,
                     seed,
                     vars,
-                    repeat_command: repeat,
+                    repeat_command,
                 };
                 self.not_passed.insert(index, case);
             }
@@ -99,9 +115,7 @@ impl RunProgress {
             } => {
                 self.not_passed.remove(&index);
             }
-            Event::RunFinished {
-                exit_code: exit, ..
-            } => self.exit_code = Some(exit),
+            Event::RunFinished { exit_code, .. } => self.exit_code = Some(exit_code),
             _ => {}
         }
     }
@@ -125,7 +139,7 @@ mod tests {
     fn cases_that_failed_or_have_no_end_are_run_again() {
         let dir = run_folder(&record_text(&RunFixture::matrix().entries));
 
-        let (cases, _) = read_failed_cases(dir.path()).expect("read");
+        let cases = read_failed_cases(dir.path()).expect("read").cases;
 
         let values_and_seeds: Vec<_> = cases
             .iter()

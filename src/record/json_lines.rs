@@ -17,7 +17,8 @@ pub(crate) struct Line {
     pub(crate) is_complete: bool,
 }
 
-/// `None` at the end of the file.
+/// Reads the next line; `None` at the end of the file. Of a line longer than [`MAX_LINE_BYTES`], only the start is kept, and the rest is
+/// skipped.
 pub(crate) fn read_line(reader: &mut impl BufRead) -> io::Result<Option<Line>> {
     let mut bytes = Vec::new();
     let length = reader
@@ -28,34 +29,48 @@ pub(crate) fn read_line(reader: &mut impl BufRead) -> io::Result<Option<Line>> {
         return Ok(None);
     }
 
-    let mut is_complete = bytes.ends_with(b"\n");
-    if !is_complete && bytes.len() as u64 == MAX_LINE_BYTES {
-        is_complete = reader.skip_until(b'\n')? > 0;
-    }
+    let has_line_feed = bytes.ends_with(b"\n");
+    let is_cut_at_limit = !has_line_feed && bytes.len() as u64 == MAX_LINE_BYTES;
+    let is_complete = if is_cut_at_limit {
+        let skipped_bytes = reader.skip_until(b'\n')?;
+        skipped_bytes > 0
+    } else {
+        has_line_feed
+    };
     Ok(Some(Line { bytes, is_complete }))
 }
 
-/// Why a line cannot be read, with the remedy if another program has reformatted the file.
+/// Says why a line of a JSON-lines file cannot be read. If another program has reformatted the file, it says how to undo that;
+/// otherwise it gives serde's `error`, shortened and without secrets.
 pub(crate) fn describe_error(line: &[u8], error: &serde_json::Error) -> String {
-    match line.trim_ascii() {
-        _ if line.len() as u64 >= MAX_LINE_BYTES => format!(
+    if line.len() as u64 >= MAX_LINE_BYTES {
+        return format!(
             "it exceeds the limit of {} MiB for a line",
             MAX_LINE_BYTES >> 20
-        ),
-        [b'['] | [b'[', b'{' | b' ', ..] => {
-            "it begins a JSON array; write one object per line: jq -c '.[]'".into()
-        }
-        [b'{'] => {
-            "its object continues on the next line; write one object per line: jq -c .".into()
-        }
-        text if text.windows(3).any(|part| part == b"}\r{") => {
-            r"its objects end with CR, not with a line feed: tr '\r' '\n'".into()
-        }
-        _ => {
-            let position = format!(" at line {} column {}", error.line(), error.column());
-            let message = error.to_string();
-            let cause = message.strip_suffix(&position).unwrap_or(&message);
-            shorten_middle(&secret::mask(cause), MAX_CAUSE_CHARS)
-        }
+        );
+    }
+    if let Some(explanation) = explain_reformatting(line.trim_ascii()) {
+        return explanation.to_owned();
+    }
+
+    // serde has only seen this one line, so its position would mislead
+    let position = format!(" at line {} column {}", error.line(), error.column());
+    let message = error.to_string();
+    let cause = message.strip_suffix(&position).unwrap_or(&message);
+    shorten_middle(&secret::mask(cause), MAX_CAUSE_CHARS)
+}
+
+/// Recognizes a line of a JSON-lines file that was turned into an array, pretty-printed, or given other line ends, and says how to undo
+/// that. `line` has no white space around it.
+fn explain_reformatting(line: &[u8]) -> Option<&'static str> {
+    let begins_array = line == b"[" || line.starts_with(b"[{") || line.starts_with(b"[ ");
+    if begins_array {
+        Some("it begins a JSON array; write one object per line: jq -c '.[]'")
+    } else if line == b"{" {
+        Some("its object continues on the next line; write one object per line: jq -c .")
+    } else if line.windows(3).any(|part| part == b"}\r{") {
+        Some(r"its objects end with CR, not with a line feed: tr '\r' '\n'")
+    } else {
+        None
     }
 }

@@ -10,7 +10,7 @@ mod warnings;
 mod write;
 
 pub use error::RecordError;
-pub use failed_cases::{FailedCase, read_failed_cases};
+pub use failed_cases::{FailedCase, FailedCases, read_failed_cases};
 pub use read::{events_file, read_events};
 pub(crate) use write::{FinishError, RecordWriter};
 

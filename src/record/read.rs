@@ -21,7 +21,8 @@ struct Header {
     joinder: Option<String>,
 }
 
-/// Passes on each event of the run in `dir`, in order and without secrets. None of them is trusted.
+/// Calls `on_event` with each event of the run in `dir`, in order and with secrets masked. Lines that cannot be read are skipped, and
+/// counted in the result.
 pub fn read_events(
     dir: &Path,
     mut on_event: impl FnMut(&EventRecord),
@@ -40,7 +41,8 @@ pub fn events_file(dir: &Path) -> PathBuf {
     }
 }
 
-/// Passes on each event with the secrets that joinder 0.2.0 has recorded. Not for output.
+/// Calls `on_event` with each event of the run in `dir` as it is stored. Records of joinder 0.2.0 may contain secrets, so these events
+/// must not be printed. Lines that cannot be read are skipped, and counted in the result.
 pub(super) fn read_unmasked_events(
     dir: &Path,
     mut on_event: impl FnMut(EventRecord),
@@ -70,7 +72,8 @@ struct LineParser {
 }
 
 impl LineParser {
-    /// `None` if the line is skipped.
+    /// Reads the next line of the record as an event. A line that is none is counted for the warnings, and gives `Ok(None)`. An error means
+    /// that the whole record must not be used.
     fn parse(&mut self, line: &Line) -> Result<Option<EventRecord>, RecordError> {
         self.line_number += 1;
         if !self.has_read_event {
@@ -91,6 +94,8 @@ impl LineParser {
         }
     }
 
+    /// Refuses a record whose first event names a format that this joinder cannot read. Only its keys `format` and `joinder` are looked at,
+    /// since the rest may differ between formats. A line without a format passes.
     fn check_format(&self, line: &Line) -> Result<(), RecordError> {
         match serde_json::from_slice::<Header>(&line.bytes) {
             Ok(header) if !(OLDEST_EVENT_FORMAT..=EVENT_FORMAT).contains(&header.format) => {
@@ -104,6 +109,7 @@ impl LineParser {
         }
     }
 
+    /// Counts events that are repeated, out of order or missing, by their numbers, which go up by one in a complete record.
     fn track_sequence(&mut self, seq: u64) {
         if seq <= self.highest_seq {
             self.warnings.out_of_order_events += 1;
@@ -115,7 +121,7 @@ impl LineParser {
         self.highest_seq = seq;
     }
 
-    /// Reports are written into a case's folder, so it must be below that of the run.
+    /// Refuses the start of a case whose folder is absolute or has `..`. Reports are written into that folder, so it must be below the run's.
     fn check_case_folder(&self, event: &Event) -> Result<(), RecordError> {
         let Event::CaseStarted { folder, .. } = event else {
             return Ok(());
@@ -134,12 +140,16 @@ impl LineParser {
         }
     }
 
+    /// Counts a line that is no event as one of three things: the cut-off end of a run that was killed, an event of a newer joinder, or
+    /// damage. Blank lines are ignored.
     fn count_unreadable(&mut self, line: &Line, error: &serde_json::Error) {
         if line.bytes.trim_ascii().is_empty() {
             return;
         }
 
-        if !line.is_complete && (self.has_read_event || error.is_eof()) {
+        // a file of one line is only taken for a cut-off record if that line is the beginning of valid JSON
+        let is_cut_off = !line.is_complete && (self.has_read_event || error.is_eof());
+        if is_cut_off {
             self.warnings.is_last_line_incomplete = true;
         } else if is_unknown_variant(error) {
             self.warnings.unknown_events += 1;
@@ -161,6 +171,7 @@ impl LineParser {
         }
     }
 
+    /// The warnings about the whole record, or an error if it had no readable event at all.
     fn finish(self) -> Result<ReadWarnings, RecordError> {
         if self.has_read_event {
             return Ok(self.warnings);

@@ -14,6 +14,7 @@ pub struct ReadWarnings {
 }
 
 impl ReadWarnings {
+    /// One sentence for each kind of defect that was found in the record. `has_run_ended` says whether it has the run's last event.
     pub(crate) fn messages(&self, has_run_ended: bool) -> Vec<String> {
         let mut messages = Vec::new();
 
@@ -32,6 +33,7 @@ impl ReadWarnings {
             ));
         }
 
+        // unknown and damaged events also leave gaps in the numbers, and are reported above
         let missing_events = self
             .skipped_numbers
             .saturating_sub(self.unknown_events + self.damaged_lines);

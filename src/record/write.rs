@@ -40,6 +40,7 @@ impl RecordWriter {
         self.file.flush()
     }
 
+    /// Flushes the record. Fails if its file was removed or replaced during the run, since the events are then lost.
     pub(crate) fn finish(&mut self) -> Result<(), FinishError> {
         self.file.flush()?;
         if self.is_still_in_folder() {
@@ -51,6 +52,7 @@ impl RecordWriter {
         }
     }
 
+    /// Whether the record's path still leads to the file that is being written.
     fn is_still_in_folder(&self) -> bool {
         match (fs::metadata(&self.path), self.file.get_ref().metadata()) {
             (Ok(in_folder), Ok(open)) => {

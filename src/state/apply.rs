@@ -3,20 +3,22 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::faults::FaultKey;
+use super::fault_log::{FaultKey, GRPC_OK};
 use super::join_tracker::FinishedJoin;
-use super::members::SAMPLE_INTERVAL;
+use super::member_tracking::SAMPLE_INTERVAL;
 use super::{
-    ClusterState, Downtime, JoinSpan, LeaderTerm, NodeMilestone, Observation, learner_slot,
+    ClusterState, Downtime, JoinSpan, LeaderTerm, NodeMilestone, Observation, OperationRecord,
+    RecordedSpan, learner_slot,
 };
 use crate::event::{
-    CallKind, ClientCall, EtcdSample, Event, EventRecord, FaultStatus, MemberId, MemberMilestone,
-    NodeChange, Notice, Operation, Role,
+    CallKind, ClientCall, EtcdCall, EtcdSample, Event, EventRecord, FaultStatus, MemberId,
+    MemberMilestone, NodeChange, Notice, Operation, Role,
 };
 use crate::sys::clock::Stamp;
 
 impl ClusterState {
-    /// Applies an event; returns the events that follow from it.
+    /// Updates the cluster's state with the next event. Returns the events that can be derived from it: the milestones of members that it
+    /// is the first to show, and how the time was spent in a join that it completes.
     pub fn apply(&mut self, entry: &EventRecord) -> Vec<Event> {
         self.now = entry.time;
         if entry.event.begins_cluster() {
@@ -34,7 +36,8 @@ impl ClusterState {
         derived_events
     }
 
-    /// The spans of joins whose nodes were never seen Ready; called when the nodes are no longer watched.
+    /// Returns the events that say how the time was spent in joins that succeeded, but whose nodes were never seen Ready. It is called
+    /// when the nodes are no longer watched, so that nothing more can be learnt about them.
     pub(crate) fn finish_open_joins(&mut self) -> Vec<Event> {
         let joins = self.join_tracker.finish_succeeded_joins();
         joins
@@ -50,9 +53,10 @@ impl ClusterState {
         node.lost_reason = Some(reason.to_owned());
     }
 
+    /// Applies an event that concerns the cluster as a whole; other events are ignored.
     fn apply_cluster_event(&mut self, entry: &EventRecord) {
         match &entry.event {
-            Event::CaseStarted { plan, .. } => self.patience = plan.patience,
+            Event::CaseStarted { plan, .. } => self.timeout_factor = plan.patience,
             Event::OperationFinished {
                 operation,
                 target,
@@ -88,6 +92,7 @@ impl ClusterState {
         }
     }
 
+    /// Applies an event that concerns one node, apart from its kubeadm and the samples of its etcd; other events are ignored.
     fn apply_node_event(&mut self, entry: &EventRecord) {
         match &entry.event {
             Event::NodeUp {
@@ -95,9 +100,9 @@ impl ClusterState {
                 address,
                 role,
             } => {
-                let node = self.node_mut(node);
-                node.replace_container(*address, entry.time);
-                node.has_member |= role.is_some_and(Role::has_member);
+                let node_state = self.node_mut(node);
+                node_state.replace_container(*address, entry.time);
+                node_state.has_member |= role.is_some_and(Role::has_member);
             }
             Event::NodeChanged { node, change } => self.apply_node_change(node, change),
             Event::Noticed {
@@ -111,6 +116,7 @@ impl ClusterState {
                 observed_at,
                 usage,
             } => {
+                // a reading from the node shows that joinder can reach it
                 self.node_mut(node).lost_reason = None;
                 self.measurements
                     .record_usage(node, component, *observed_at, usage);
@@ -126,12 +132,16 @@ impl ClusterState {
                     began: *began,
                     duration: *duration,
                 };
-                self.node_mut(node).spans.push((span, entry.seq));
+                self.node_mut(node).spans.push(RecordedSpan {
+                    span,
+                    seq: entry.seq,
+                });
             }
             _ => {}
         }
     }
 
+    /// Applies an event of a kubeadm command to the last command of its node; other events are ignored.
     fn apply_kubeadm_event(&mut self, entry: &EventRecord) {
         match &entry.event {
             Event::KubeadmStarted { node, argv } => self.start_kubeadm(entry.seq, node, argv),
@@ -156,32 +166,39 @@ impl ClusterState {
                 duration,
                 ..
             } => {
-                let node = self.node_mut(node);
-                if let Some(run) = node.kubeadm_runs.last_mut() {
+                let node_state = self.node_mut(node);
+                if let Some(run) = node_state.kubeadm_runs.last_mut() {
                     run.finish(entry, *exit_code, error.clone(), *duration);
                 }
-                node.record_kubeadm_end(entry);
+                node_state.record_kubeadm_end(entry);
             }
             Event::EtcdCallProxied { node, call } => {
-                let is_refused_add =
-                    call.method == "MemberAdd" && call.status_code.is_some_and(|code| code != 0);
-                if is_refused_add
-                    && let Some(run) = self.node_mut(node).kubeadm_runs.last_mut()
-                    && run.ended.is_none()
-                {
-                    run.add_was_refused = true;
-                }
-                self.faults.record_call(entry.seq, node, call);
+                self.record_proxied_call(entry.seq, node, call);
             }
             _ => {}
         }
     }
 
-    /// Returns the milestones of members that the event is the first to show.
+    /// Records a call from a node's kubeadm to etcd. A `MemberAdd` that etcd refused is also noted on the running kubeadm command.
+    fn record_proxied_call(&mut self, seq: u64, node: &str, call: &EtcdCall) {
+        let was_refused = call.status_code.is_some_and(|code| code != GRPC_OK);
+        if call.method == "MemberAdd"
+            && was_refused
+            && let Some(run) = self.node_mut(node).kubeadm_runs.last_mut()
+            && run.ended.is_none()
+        {
+            run.add_was_refused = true;
+        }
+        self.faults.record_call(seq, node, call);
+    }
+
+    /// Applies an event that shows the state of an etcd member; other events are ignored. Returns an event for each milestone of a
+    /// member (added, started, promoted, …) that this one is the first to show.
     fn apply_etcd_event(&mut self, entry: &EventRecord) -> Vec<Event> {
         match &entry.event {
             Event::EtcdSampled { node, sample } => {
-                self.detect_disturbance(entry.seq, node, sample);
+                self.record_sample_on_node(entry.seq, node, sample);
+                self.track_voters(sample);
                 self.apply_sample(entry.seq, node, sample)
             }
             Event::MetricsSampled {
@@ -211,7 +228,8 @@ impl ClusterState {
         }
     }
 
-    /// The span of the whole join is the last of the spans, so that a reader that sees it has all spans of the node.
+    /// The events that say how a finished join spent its time: one for each span (a named part of that time), then a note for each
+    /// wait until etcd accepted another learner.
     fn report_join(&self, join: &FinishedJoin) -> Vec<Event> {
         let mut events = Vec::new();
         for span in &join.spans {
@@ -228,18 +246,20 @@ impl ClusterState {
         events
     }
 
-    /// A new etcd cluster counts its terms from the start, so earlier terms must not outrank them.
+    /// Forgets the leader when a new etcd cluster begins. That cluster counts its terms from the start, and its leaders would otherwise
+    /// be taken for older than the last one.
     fn forget_leader(&mut self) {
         self.leader_reports.clear();
         if !self.terms.is_empty() {
             self.terms.push(LeaderTerm {
                 start: self.now,
-                leader: MemberId::NONE,
+                leader: None,
                 term: 0,
             });
         }
     }
 
+    /// Adds a finished operation to the cluster, or to the node `target` if it concerns only that node.
     fn record_operation(
         &mut self,
         operation: Operation,
@@ -247,7 +267,11 @@ impl ClusterState {
         began: Stamp,
         duration: Duration,
     ) {
-        let record = (operation, began, duration);
+        let record = OperationRecord {
+            operation,
+            began,
+            duration,
+        };
         if operation.is_cluster_wide() {
             self.operations.push(record);
         } else {
@@ -266,15 +290,18 @@ impl ClusterState {
         }
     }
 
+    /// Records that etcd was reset to the last backup, which undoes what joinder's clients have written since that backup began.
     fn record_restore(&mut self) {
         let last_backup = self
             .operations
             .iter()
-            .rfind(|(operation, ..)| *operation == Operation::Backup);
-        let backup_began = last_backup.map_or(self.now, |(_, began, _)| *began);
+            .rfind(|record| record.operation == Operation::Backup);
+        let backup_began = last_backup.map_or(self.now, |backup| backup.began);
         self.client_history.record_restore(backup_began, self.now);
     }
 
+    /// Adds a finished call of one of joinder's own clients to the history of all calls and to the client's statistics. A write also
+    /// counts for the longest time without an acknowledged write.
     fn record_client_call(&mut self, seq: u64, call: &ClientCall) {
         self.client_history.record_call(seq, call);
         self.clients
@@ -291,6 +318,8 @@ impl ClusterState {
         }
     }
 
+    /// Keeps track of which injected faults are in effect, and of when etcd was last disturbed by one. Faults that stop processes or
+    /// disturb the network (`interrupts`) are also tracked separately, because they excuse missing answers.
     fn track_active_faults(&mut self, id: &str, status: &FaultStatus) {
         match status {
             FaultStatus::Triggered { interrupts, .. } => {
@@ -315,7 +344,8 @@ impl ClusterState {
         }
     }
 
-    /// Records which members a fault takes down, and when it lets them recover.
+    /// Begins a downtime for each member that a fault takes down. The member is "released" when nothing keeps it down any more: at once
+    /// if it can come back by itself, as after a kill, and otherwise when the fault is healed.
     fn track_fault_downtimes(&mut self, fault: &FaultKey, status: &FaultStatus) {
         match status {
             FaultStatus::Triggered {
@@ -350,6 +380,8 @@ impl ClusterState {
         }
     }
 
+    /// Applies a change that no sample shows. When a step stops a member, a downtime begins; starting it again releases the member from
+    /// that downtime, but not from one that a fault has caused.
     fn apply_node_change(&mut self, node: &str, change: &NodeChange) {
         match change {
             NodeChange::AgentLost { reason } => self.mark_lost(node, reason),
@@ -374,6 +406,7 @@ impl ClusterState {
         }
     }
 
+    /// Applies what a node has reported at `time`, in event `seq`: a line of etcd's log, a start of etcd, or progress of its kubelet.
     fn apply_notice(&mut self, seq: u64, node: &str, time: Stamp, notice: &Notice) {
         match notice {
             Notice::EtcdLog { message, .. } => {
@@ -384,18 +417,20 @@ impl ClusterState {
                 start_count,
             } if component == "etcd" => {
                 self.node_mut(node).etcd_started = Some(time);
-                if *start_count > 1 {
+                let is_restart = *start_count > 1;
+                if is_restart {
                     self.disturbed_at = Some(time);
                 }
             }
             _ => {
                 if let Some(milestone) = NodeMilestone::from_notice(notice) {
-                    self.node_mut(node).milestones.push((milestone, time, seq));
+                    self.node_mut(node).record_milestone(milestone, time, seq);
                 }
             }
         }
     }
 
+    /// Records that kubeadm has started on a node with this command line, whose second word is the command, such as `join`.
     fn start_kubeadm(&mut self, seq: u64, node: &str, argv: &[String]) {
         let command = match argv.get(1) {
             Some(command) if !command.is_empty() => command.as_str(),
@@ -412,7 +447,8 @@ impl ClusterState {
         }
     }
 
-    /// Samples show the same milestones, but a recording may lack the sample that led to the event.
+    /// Records that a member has reached a milestone (added, started, promoted, …), unless that is known already. It usually is, from the
+    /// sample that the milestone was derived from, but a record may lack that sample.
     fn apply_milestone(
         &mut self,
         id: MemberId,
@@ -420,12 +456,12 @@ impl ClusterState {
         milestone: MemberMilestone,
         observation: Observation,
     ) {
-        if !self.has_kubeadm
-            && matches!(
-                milestone,
-                MemberMilestone::Announced | MemberMilestone::Promoted
-            )
-        {
+        // without kubeadm there is no `kubeadm join` to count, so adding a learner and promoting it count as one join each
+        let changes_membership = matches!(
+            milestone,
+            MemberMilestone::Announced | MemberMilestone::Promoted
+        );
+        if !self.has_kubeadm && changes_membership {
             self.join_count += 1;
         }
 
@@ -436,28 +472,33 @@ impl ClusterState {
         member.milestones.entry(milestone).or_insert(observation);
     }
 
-    /// Applies a sample to its node, and records whether it shows something that may disturb etcd.
-    fn detect_disturbance(&mut self, seq: u64, node: &str, sample: &EtcdSample) {
-        let node = self.node_mut(node);
-        // an election may follow, whether the member goes or comes back
-        let stopped_or_resumed = node.stops_or_resumes_answering(sample);
-        node.record_sample(sample, seq);
+    /// Adds a sample to its node. If the node's member has just stopped answering, or answers again, etcd counts as disturbed, since
+    /// an election may follow in both cases.
+    fn record_sample_on_node(&mut self, seq: u64, node: &str, sample: &EtcdSample) {
+        let node_state = self.node_mut(node);
+        let stopped_or_resumed = node_state.stops_or_resumes_answering(sample);
+        node_state.record_sample(sample, seq);
+
         if stopped_or_resumed {
             self.disturbed_at = Some(sample.observed_at);
         }
+    }
 
+    /// Notes how many voters a sample lists, and whether one of them has not started. Such a voter already counts for the quorum, so
+    /// etcd counts as disturbed up to the moment when the list no longer has one.
+    fn track_voters(&mut self, sample: &EtcdSample) {
         let Some(members) = &sample.members else {
             return;
         };
         let voter_count = members.iter().filter(|member| !member.is_learner).count();
         self.max_voters = self.max_voters.max(voter_count);
 
-        let has_unstarted_voter = members
+        let had_unstarted_voter = self.has_unstarted_voter;
+        self.has_unstarted_voter = members
             .iter()
             .any(|member| !member.is_learner && !member.has_started());
-        if self.has_unstarted_voter && !has_unstarted_voter {
+        if had_unstarted_voter && !self.has_unstarted_voter {
             self.disturbed_at = Some(sample.observed_at);
         }
-        self.has_unstarted_voter = has_unstarted_voter;
     }
 }

@@ -102,7 +102,8 @@ impl Bus {
 }
 
 impl Stream {
-    /// Publishes events, and after them those that follow from them.
+    /// Numbers each event, applies it to the state, and passes it to the watchers and the listeners. Events that the state derives from it,
+    /// and those that watchers respond with, join the end of the queue.
     fn publish(&mut self, mut pending: VecDeque<Event>) {
         while let Some(event) = pending.pop_front() {
             self.seq += 1;
@@ -118,7 +119,8 @@ impl Stream {
         }
     }
 
-    /// Returns the events that the watchers respond with, and removes those that unsubscribe.
+    /// Calls each watcher with the event and the new state, and returns the events that they want published. A watcher that returns
+    /// `None` has finished, and is removed.
     fn call_watchers(&mut self, entry: &EventRecord) -> Vec<Event> {
         let mut responses = Vec::new();
         self.watchers
@@ -132,6 +134,7 @@ impl Stream {
         responses
     }
 
+    /// Sends the event, with its secrets masked, to each listener. Listeners whose receivers were dropped are removed.
     fn send_to_listeners(&mut self, entry: EventRecord) {
         if self.listeners.is_empty() {
             return;

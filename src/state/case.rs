@@ -62,7 +62,7 @@ pub struct Case {
     /// `None` until it has ended.
     pub duration: Option<Duration>,
     /// `None` until its end is published.
-    conclusion: Option<Conclusion>,
+    recorded_end: Option<RecordedEnd>,
     /// Whether it was recorded by a version that does not distinguish missing evidence from evidence that is not collected.
     is_old_record: bool,
     evidence: EvidenceLog,
@@ -74,7 +74,7 @@ pub struct Case {
     clippy::struct_excessive_bools,
     reason = "any combination can be recorded"
 )]
-struct Conclusion {
+struct RecordedEnd {
     /// Whether a signal stopped it before anything had failed.
     stopped: bool,
     failed: bool,
@@ -96,7 +96,7 @@ pub enum CaseStatus {
 }
 
 impl Case {
-    /// `None` if this is not [`Event::CaseStarted`].
+    /// The state of the case that `entry` starts; `None` if that is not [`Event::CaseStarted`].
     pub(super) fn from_start_event(entry: &EventRecord) -> Option<Self> {
         let Event::CaseStarted {
             index,
@@ -122,6 +122,7 @@ impl Case {
             return None;
         };
 
+        // what makes its results differ from those of a standard run; `--patience` multiplies all time limits
         let mut customizations = plan.replaced_programs;
         if plan.patience > 1 {
             customizations.push(format!("limits × {}", plan.patience));
@@ -154,19 +155,20 @@ impl Case {
         })
     }
 
-    /// Its result so far.
+    /// The result of the case so far. It comes from the event that ended the case and from its tasks, so it is also available for a
+    /// case that still runs or whose record breaks off.
     pub fn status(&self) -> CaseStatus {
-        let conclusion = self.conclusion.unwrap_or_default();
+        let recorded_end = self.recorded_end.unwrap_or_default();
 
-        if conclusion.stopped {
+        if recorded_end.stopped {
             CaseStatus::Stopped
-        } else if conclusion.failed || self.tasks.iter().any(TaskRecord::failed) {
+        } else if recorded_end.failed || self.tasks.iter().any(TaskRecord::failed) {
             CaseStatus::Failed
         } else if self.tasks.iter().any(TaskRecord::is_unfinished) {
             CaseStatus::Stopped
         } else if self.is_inconclusive() {
             CaseStatus::Inconclusive
-        } else if conclusion.has_leftovers || !self.leftovers.is_empty() {
+        } else if recorded_end.has_leftovers || !self.leftovers.is_empty() {
             CaseStatus::PassedWithLeftovers
         } else {
             CaseStatus::Passed
@@ -174,8 +176,8 @@ impl Case {
     }
 
     fn is_inconclusive(&self) -> bool {
-        match self.conclusion {
-            Some(conclusion) => conclusion.inconclusive,
+        match self.recorded_end {
+            Some(recorded_end) => recorded_end.inconclusive,
             None => self.count_verdicts(Verdict::Inconclusive) > 0,
         }
     }
@@ -189,7 +191,7 @@ impl Case {
         self.name.strip_suffix(&suffix).unwrap_or(&self.name)
     }
 
-    /// A node's name without the cluster's.
+    /// A node's name without the cluster's name before it: `control-plane-2` for `joinder-control-plane-2`. Other names stay as they are.
     pub fn short_node_name<'a>(&self, name: &'a str) -> &'a str {
         if let Some(cluster) = &self.cluster_name
             && let Some(rest) = name.strip_prefix(cluster)
@@ -255,7 +257,11 @@ impl Case {
                 node,
                 line,
                 ..
-            } => self.task_mut(*task_index, "").record_output(node, line),
+            } => {
+                let unknown_name = "";
+                let task = self.task_mut(*task_index, unknown_name);
+                task.record_output(node, line);
+            }
             Event::Judged {
                 task_index,
                 task_name,
@@ -269,7 +275,7 @@ impl Case {
                 duration,
                 ..
             } => {
-                self.conclusion = Some(Conclusion {
+                self.recorded_end = Some(RecordedEnd {
                     stopped: *stopped,
                     failed: failed_task.is_some(),
                     inconclusive: *inconclusive,
@@ -294,6 +300,7 @@ impl Case {
         self.evidence = EvidenceLog::default();
     }
 
+    /// Adds a verdict, with descriptions of the events that it refers to, to its task or to the invariants of the case.
     fn record_judgement(
         &mut self,
         task_index: usize,
@@ -303,6 +310,7 @@ impl Case {
     ) {
         let mut verdict = self.evidence.explain(judgement, time_origin);
 
+        // invariants belong to no task, and are recorded under a task that does not exist
         let is_invariant = task_index == 0 && task_name == INVARIANTS_TASK;
         if is_invariant {
             if self.is_old_record {
@@ -314,12 +322,14 @@ impl Case {
         }
     }
 
+    /// Adds the duration of an operation on the whole cluster to the total for its kind. `target` is the name of the cluster or of the
+    /// node that the operation was about; the cluster's name is learnt here.
     fn record_operation(&mut self, operation: Operation, target: &str, duration: Duration) {
         if operation == Operation::CreateNodes {
             self.cluster_name = Some(target.to_owned());
         }
 
-        // without Kubernetes, all founding members are created in one step
+        // `init` is an operation on one node, except for an etcd without Kubernetes, whose first members all start together
         let is_init_of_cluster =
             operation == Operation::Init && self.cluster_name.as_deref() == Some(target);
         if operation.is_cluster_wide() || is_init_of_cluster {
@@ -327,7 +337,7 @@ impl Case {
         }
     }
 
-    /// The task with that index; one that was not planned is added.
+    /// The task with that index. If the plan of the case has none, a task with this name and without a time limit is added.
     fn task_mut(&mut self, index: usize, name: &str) -> &mut TaskRecord {
         if let Some(position) = self.tasks.iter().position(|task| task.plan.index == index) {
             return &mut self.tasks[position];

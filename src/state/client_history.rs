@@ -51,7 +51,25 @@ pub struct FailedCall {
     pub reason: String,
 }
 
-/// A call to a register that took effect, or may have.
+impl FailedCall {
+    /// The last error in the chain `outer: inner: cause`, which events only hold as text. No verdict depends on it.
+    pub fn root_cause(&self) -> &str {
+        match self.reason.rsplit_once(": ") {
+            Some((_context, cause)) => cause,
+            None => &self.reason,
+        }
+    }
+}
+
+/// The older part of a long run, of whose writes only some are kept.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ThinnedWrites {
+    pub until: Stamp,
+    /// Gaps between acknowledged writes are only exact there if they are longer than this.
+    pub resolution: Duration,
+}
+
+/// A call to a register (a key that all writers overwrite) that took effect, or may have.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RegisterCall {
     pub client: String,
@@ -100,6 +118,9 @@ struct WriteId {
 }
 
 impl WriteId {
+    /// Identifies the write that has put `value` into the register (a key that is overwritten again and again) `key`. etcd's writers
+    /// share their registers and encode themselves in the value. Any other key belongs to the one writer that goes through the API
+    /// server, whose values are just the numbers of its writes.
     fn from_value(key: &str, value: u64) -> Self {
         if write_ids::is_register(key) {
             let origin = write_ids::origin_of(value);
@@ -130,8 +151,8 @@ pub struct ClientHistory {
     pub etcd_writes: Vec<WriteAttempt>,
     /// The last writes through the API server.
     pub api_writes: VecDeque<WriteAttempt>,
-    /// Until when the writes are thinned out, and the shortest gap that is kept there.
-    pub thinned_out: Option<(Stamp, Duration)>,
+    /// `None` while `etcd_writes` is complete.
+    pub thinned_out: Option<ThinnedWrites>,
     /// Acknowledged writes to unique keys, by key prefix.
     pub unique_writes: BTreeMap<String, Vec<AcknowledgedWrite>>,
     pub dropped_unique_writes: u64,
@@ -147,7 +168,8 @@ pub struct ClientHistory {
 }
 
 impl ClientHistory {
-    /// Adds a call that was published as event `seq`.
+    /// Adds a finished call of one of joinder's clients, which was published as event `seq`. Its key is either unique, so that it is
+    /// written only once, or a register, which is overwritten again and again.
     pub fn record_call(&mut self, seq: u64, call: &ClientCall) {
         if call.kind == CallKind::Write {
             self.record_write_attempt(seq, call);
@@ -164,7 +186,8 @@ impl ClientHistory {
         }
     }
 
-    /// etcd has the data of a backup again, so registers can hold any of their older values.
+    /// Records that etcd was reset to the backup taken at `backup`, which undoes all writes since then. The calls to the registers (the
+    /// keys that all writers overwrite) are forgotten, because these can now hold any of their older values.
     pub(super) fn record_restore(&mut self, backup: Stamp, now: Stamp) {
         self.undone.push(TimeRange::new(backup, now));
         for register in self.registers.values_mut() {
@@ -182,7 +205,8 @@ impl ClientHistory {
             .any(|range| range.start <= written && written < range.end)
     }
 
-    /// The first number for a client that starts again. It skips numbers of calls that may have been made and were never reported.
+    /// The number that a client gives its next write when it is started. After a restart, this skips the numbers of calls that may
+    /// have been in flight and were never reported.
     pub fn next_write_number(&self, client: &str) -> u64 {
         match self.next_numbers.get(client) {
             Some(number) => number + write_ids::MAX_CALLS_IN_FLIGHT,
@@ -190,26 +214,32 @@ impl ClientHistory {
         }
     }
 
-    /// The earliest time at which this value can have been written, if no client has reported the write; `None` if no client can have
-    /// written it.
+    /// For a value that was read from `key` although no client has reported writing it: the earliest time at which that write can
+    /// have begun. Returns `None` if no client can have written the value.
+    ///
+    /// Each writer numbers its writes from 1, and the value holds that number. A writer that is stopped does not report the calls
+    /// that it has in flight.
     pub fn earliest_unreported_write(&self, key: &str, value: u64) -> Option<Stamp> {
         let write = WriteId::from_value(key, value);
-        let last = self.last_writes.get(&write.writer)?;
-        let max_number = last.number + 2 * write_ids::MAX_CALLS_IN_FLIGHT;
+        let last_reported = self.last_writes.get(&write.writer)?;
 
-        if !(1..=max_number).contains(&write.number) {
-            None
-        } else if write.number > last.number {
-            Some(last.began)
-        } else {
-            // only the time of the last write is known, so an earlier one can be of any age
-            Some(Stamp {
-                mono: 0,
-                ..last.began
-            })
+        let max_possible_number = last_reported.number + 2 * write_ids::MAX_CALLS_IN_FLIGHT;
+        if !(1..=max_possible_number).contains(&write.number) {
+            return None;
         }
+        if write.number > last_reported.number {
+            return Some(last_reported.began);
+        }
+
+        // only the time of the last write is known, so an earlier one can be of any age
+        let beginning_of_time = Stamp {
+            mono: 0,
+            ..last_reported.began
+        };
+        Some(beginning_of_time)
     }
 
+    /// Keeps the times and the result of a write, from which gaps between acknowledged writes are found later.
     fn record_write_attempt(&mut self, seq: u64, call: &ClientCall) {
         let attempt = WriteAttempt {
             began: call.began,
@@ -238,6 +268,7 @@ impl ClientHistory {
         push_bounded(&mut self.failed_calls, failure, MAX_FAILED_CALLS);
     }
 
+    /// Takes a call to a key that is written only once. An acknowledged write is kept, to check at the end that etcd still has it.
     fn record_unique_key_call(&mut self, seq: u64, key: UniqueKey<'_>, call: &ClientCall) {
         self.mark_number_used(&call.client, key.number);
         if call.kind != CallKind::Write || call.outcome != CallOutcome::Ok {
@@ -259,6 +290,7 @@ impl ClientHistory {
         self.unique_write_count += 1;
     }
 
+    /// Drops the older half of each writer's acknowledged writes to unique keys, to bound the memory, and counts them as dropped.
     fn drop_older_unique_writes(&mut self) {
         for writes in self.unique_writes.values_mut() {
             let half = writes.len() / 2;
@@ -273,6 +305,8 @@ impl ClientHistory {
         *next = (*next).max(number + 1);
     }
 
+    /// If the call is a write with the highest number that its writer has reported so far, remembers that number and when it began.
+    /// Results can arrive out of order.
     fn track_last_write(&mut self, call: &ClientCall) {
         let (CallKind::Write, Some(value)) = (call.kind, call.value) else {
             return;
@@ -280,11 +314,11 @@ impl ClientHistory {
         let WriteId { writer, number } = WriteId::from_value(&call.key, value);
         self.mark_number_used(&call.client, number);
 
-        let is_last = self
+        let is_highest = self
             .last_writes
             .get(&writer)
             .is_none_or(|last| number > last.number);
-        if is_last {
+        if is_highest {
             self.last_writes.insert(
                 writer,
                 LastWrite {
@@ -295,9 +329,12 @@ impl ClientHistory {
         }
     }
 
+    /// Adds a call to the history of its register (a key that all writers overwrite), which is later checked for linearizability.
+    /// Calls that can neither have changed the register nor have shown its value are left out.
     fn record_register_call(&mut self, seq: u64, call: &ClientCall) {
         let ended = match (&call.outcome, call.kind) {
             (CallOutcome::Ok, _) => Some(call.ended),
+            // it may still take effect at any later time
             (CallOutcome::Unknown { .. }, CallKind::Write) => None,
             // a read without result, or a write without effect
             (CallOutcome::Unknown { .. }, CallKind::Read) | (CallOutcome::Failed { .. }, _) => {
@@ -305,12 +342,11 @@ impl ClientHistory {
             }
         };
 
-        // reported late, and undone since
-        if self
+        let began_before_last_restore = self
             .undone
             .last()
-            .is_some_and(|undone| call.began < undone.end)
-        {
+            .is_some_and(|undone| call.began < undone.end);
+        if began_before_last_restore {
             return;
         }
 
@@ -326,57 +362,66 @@ impl ClientHistory {
         });
     }
 
+    /// Bounds the memory of a long run by dropping most of the older half of `etcd_writes`. Gaps between acknowledged writes stay
+    /// exact if they are longer than the resolution, and `thinned_out` records that resolution.
     fn thin_out_older_writes(&mut self) {
-        let mut resolution = self
-            .thinned_out
-            .map_or(INITIAL_RESOLUTION, |(_, resolution)| resolution);
-        self.etcd_writes.sort_by_key(|write| write.ended);
-        let newer = self.etcd_writes.split_off(MAX_WRITES / 2);
-        let thinned_until = self.etcd_writes.last().map(|write| write.ended);
+        let mut resolution = match self.thinned_out {
+            Some(earlier) => earlier.resolution,
+            None => INITIAL_RESOLUTION,
+        };
 
-        self.etcd_writes = thin_out(&self.etcd_writes, resolution);
-        // if this removed little, the next round has to drop shorter gaps too
-        if self.etcd_writes.len() > MAX_WRITES / 4 {
+        self.etcd_writes.sort_by_key(|write| write.ended);
+        let (older, newer) = self.etcd_writes.split_at(MAX_WRITES / 2);
+        let end_of_older = older.last().map(|write| write.ended);
+
+        let mut kept = thin_out(older, resolution);
+        let has_dropped_less_than_half = kept.len() > MAX_WRITES / 4;
+        if has_dropped_less_than_half {
+            // the next time, more has to go
             resolution *= 2;
         }
 
-        self.etcd_writes.extend(newer);
-        self.thinned_out = thinned_until.map(|until| (until, resolution));
+        kept.extend_from_slice(newer);
+        self.etcd_writes = kept;
+        self.thinned_out = end_of_older.map(|until| ThinnedWrites { until, resolution });
     }
 }
 
-/// Keeps the writes next to gaps longer than `resolution`, and one acknowledged write per `resolution`. `writes` are sorted by their ends.
+/// Selects the writes that are needed to find all gaps longer than `resolution` between acknowledged writes: those at the edge of
+/// such a gap or inside it, and elsewhere one acknowledged write per `resolution`. `writes` must be sorted by their ends.
 fn thin_out(writes: &[WriteAttempt], resolution: Duration) -> Vec<WriteAttempt> {
-    let acknowledgements: Vec<Stamp> = writes
+    let acknowledgement_times: Vec<Stamp> = writes
         .iter()
         .filter(|write| write.acknowledged)
         .map(|write| write.ended)
         .collect();
 
-    let mut remaining = Vec::new();
-    let mut last_acknowledged: Option<Stamp> = None;
+    let mut kept = Vec::new();
+    let mut last_kept_acknowledgement: Option<Stamp> = None;
     for write in writes {
         let is_first_in_interval = write.acknowledged
-            && last_acknowledged.is_none_or(|last| write.ended.since(last) >= resolution);
-        if is_first_in_interval || is_next_to_gap(write.ended, &acknowledgements, resolution) {
-            remaining.push(*write);
+            && last_kept_acknowledgement.is_none_or(|last| write.ended.since(last) >= resolution);
+        if is_first_in_interval || is_next_to_gap(write.ended, &acknowledgement_times, resolution) {
+            kept.push(*write);
             if write.acknowledged {
-                last_acknowledged = Some(write.ended);
+                last_kept_acknowledgement = Some(write.ended);
             }
         }
     }
-    remaining
+    kept
 }
 
-/// Whether no write was acknowledged within `resolution` before `time`, or after it. `acknowledgements` are sorted.
+/// Whether the nearest acknowledged write before `time`, or the nearest after it, is missing or more than `resolution` away.
+/// `acknowledgements` must be sorted.
 fn is_next_to_gap(time: Stamp, acknowledgements: &[Stamp], resolution: Duration) -> bool {
-    let (earlier, rest) =
-        acknowledgements.split_at(acknowledgements.partition_point(|other| *other < time));
+    let earlier_count = acknowledgements.partition_point(|other| *other < time);
+    let (earlier, rest) = acknowledgements.split_at(earlier_count);
     let previous = earlier.last();
     let next = rest.iter().find(|other| **other > time);
 
-    previous.is_none_or(|previous| time.since(*previous) > resolution)
-        || next.is_none_or(|next| next.since(time) > resolution)
+    let has_gap_before = previous.is_none_or(|previous| time.since(*previous) > resolution);
+    let has_gap_after = next.is_none_or(|next| next.since(time) > resolution);
+    has_gap_before || has_gap_after
 }
 
 #[cfg(test)]
@@ -465,7 +510,8 @@ mod tests {
             "the longest one is unchanged"
         );
 
-        let (until, resolution) = history.thinned_out.expect("older writes were thinned out");
+        let ThinnedWrites { until, resolution } =
+            history.thinned_out.expect("older writes were thinned out");
         let wide_gaps = gaps(&history)
             .filter(|(gap, _)| *gap > resolution * 2)
             .count();

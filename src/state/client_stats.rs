@@ -4,11 +4,14 @@ use std::time::Duration;
 
 use crate::event::{CallKind, CallOutcome, ClientCall};
 use crate::sys::clock::Stamp;
+use crate::sys::time_range::TimeRange;
 
 /// A client has a gap if no call succeeds for this long, and for longer than two of its call intervals.
 const MIN_GAP_NS: u64 = 250_000_000;
 /// Assumed until enough calls were made: readers make two calls a second by default.
 const DEFAULT_CALL_INTERVAL_NS: u64 = 500_000_000;
+/// With fewer calls, their average interval says too little.
+const MIN_CALLS_FOR_AVERAGE: u64 = 4;
 
 // how much is kept of each client
 const MAX_CALLS: usize = 4_000;
@@ -18,10 +21,10 @@ const MAX_FAILURES: usize = 400;
 #[derive(Clone, Debug, Default)]
 pub struct ClientStats {
     pub first_calls: Vec<CallSummary>,
-    /// Calls that failed or whose result is unknown. Successive ones are one entry with their number.
-    pub failures: Vec<(CallSummary, u32)>,
+    /// Calls that failed or whose result is unknown.
+    pub failures: Vec<RepeatedFailure>,
     /// Gaps, each from the end of a successful call to the end of the next one.
-    pub gaps: Vec<(Stamp, Stamp)>,
+    pub gaps: Vec<TimeRange>,
     pub call_count: u64,
     pub failed_count: u64,
     /// Number of calls whose result is unknown.
@@ -46,6 +49,14 @@ pub struct CallSummary {
     pub is_result_unknown: bool,
 }
 
+/// Calls that failed in close succession.
+#[derive(Clone, Debug)]
+pub struct RepeatedFailure {
+    /// The first of them, with the end of the last.
+    pub call: CallSummary,
+    pub count: u32,
+}
+
 impl From<&ClientCall> for CallSummary {
     fn from(call: &ClientCall) -> Self {
         let failure_reason = match &call.outcome {
@@ -65,6 +76,7 @@ impl From<&ClientCall> for CallSummary {
 }
 
 impl ClientStats {
+    /// Counts a finished call of this client. Only the first [`MAX_CALLS`] calls are also kept one by one.
     pub(super) fn record_call(&mut self, call: &ClientCall) {
         self.call_count += 1;
         self.first_call_began.get_or_insert(call.began);
@@ -88,43 +100,49 @@ impl ClientStats {
         }
     }
 
+    /// Measures the gap that this successful call ends: the time since the client's previous success. The gap is listed if it is
+    /// clearly longer than the normal pause between two calls.
     fn record_success(&mut self, call: &ClientCall) {
         let gap_start = self.last_success.unwrap_or(call.began);
         let gap_ns = call.ended.mono.saturating_sub(gap_start.mono);
         self.longest_gap_ns = self.longest_gap_ns.max(gap_ns);
         self.last_success = Some(call.ended);
 
-        let min_gap_ns = MIN_GAP_NS.max(2 * self.call_interval_ns(call.began));
-        if gap_ns >= min_gap_ns && self.gaps.len() < MAX_GAPS {
-            self.gaps.push((gap_start, call.ended));
+        let min_listed_gap_ns = MIN_GAP_NS.max(2 * self.call_interval_ns(call.began));
+        if gap_ns >= min_listed_gap_ns && self.gaps.len() < MAX_GAPS {
+            self.gaps.push(TimeRange::new(gap_start, call.ended));
         }
     }
 
-    /// A failure extends the previous entry if it is of the same kind and follows within two call intervals.
+    /// Lists a call that did not succeed. It is merged into the previous entry if it follows within two call intervals, and if both
+    /// certainly failed or both have an unknown result.
     fn record_failure(&mut self, failure: CallSummary) {
         let max_distance = Duration::from_nanos(2 * self.call_interval_ns(failure.began));
 
-        if let Some((previous, count)) = self.failures.last_mut()
-            && previous.is_result_unknown == failure.is_result_unknown
-            && failure.began <= previous.ended.after(max_distance)
+        if let Some(previous) = self.failures.last_mut()
+            && previous.call.is_result_unknown == failure.is_result_unknown
+            && failure.began <= previous.call.ended.after(max_distance)
         {
-            previous.ended = previous.ended.max(failure.ended);
-            *count += 1;
+            previous.call.ended = previous.call.ended.max(failure.ended);
+            previous.count += 1;
         } else if self.failures.len() < MAX_FAILURES {
-            self.failures.push((failure, 1));
+            self.failures.push(RepeatedFailure {
+                call: failure,
+                count: 1,
+            });
         }
     }
 
-    /// The average interval between its calls, up to now.
-    fn call_interval_ns(&self, now: Stamp) -> u64 {
-        if self.call_count <= 3 {
+    /// The average interval between the client's calls, of which the latest began at `latest_call_began`.
+    fn call_interval_ns(&self, latest_call_began: Stamp) -> u64 {
+        if self.call_count < MIN_CALLS_FOR_AVERAGE {
             return DEFAULT_CALL_INTERVAL_NS;
         }
 
-        let elapsed_ns = self
-            .first_call_began
-            .map_or(0, |first| now.mono.saturating_sub(first.mono));
-        elapsed_ns / (self.call_count - 1)
+        let first_call_began = self.first_call_began.unwrap_or(latest_call_began);
+        let elapsed_ns = latest_call_began.mono.saturating_sub(first_call_began.mono);
+        let interval_count = self.call_count - 1;
+        elapsed_ns / interval_count
     }
 }
 
@@ -132,7 +150,7 @@ impl ClientStats {
 #[derive(Clone, Debug, Default)]
 pub struct LongestWriteGap {
     /// The longest one that has ended.
-    pub longest: Option<(Stamp, Stamp)>,
+    pub longest: Option<TimeRange>,
     last_acknowledged: Option<Stamp>,
     /// When the first write after the last acknowledged one was sent: time without any attempt does not count.
     first_attempt: Option<Stamp>,
@@ -141,33 +159,34 @@ pub struct LongestWriteGap {
 }
 
 impl LongestWriteGap {
-    /// The current gap: from its start to the last failed write.
-    pub fn ongoing(&self) -> Option<(Stamp, Stamp)> {
+    /// The gap that no acknowledged write has ended yet, up to the last failed write; `None` if no write has failed in it.
+    pub fn ongoing(&self) -> Option<TimeRange> {
         let start = self.gap_start(self.first_attempt?);
         let end = self.last_failure?;
         if start < end {
-            Some((start, end))
+            Some(TimeRange::new(start, end))
         } else {
             None
         }
     }
 
+    /// Takes the result of a write. One that was not acknowledged extends the current gap. An acknowledged one ends the gap, which
+    /// is kept if it is the longest so far.
     pub(super) fn record_write(&mut self, call: &ClientCall) {
-        let first_attempt = self
-            .first_attempt
-            .map_or(call.began, |first| first.min(call.began));
+        let first_attempt = match self.first_attempt {
+            Some(earlier_attempt) => earlier_attempt.min(call.began),
+            None => call.began,
+        };
         if call.outcome != CallOutcome::Ok {
             self.first_attempt = Some(first_attempt);
             self.last_failure = self.last_failure.max(Some(call.ended));
             return;
         }
 
-        let gap_start = self.gap_start(first_attempt);
-        let longest = self
-            .longest
-            .map_or(Duration::ZERO, |(start, end)| end.since(start));
-        if call.ended.since(gap_start) > longest {
-            self.longest = Some((gap_start, call.ended));
+        let gap = TimeRange::new(self.gap_start(first_attempt), call.ended);
+        let longest_so_far = self.longest.map_or(Duration::ZERO, TimeRange::duration);
+        if gap.duration() > longest_so_far {
+            self.longest = Some(gap);
         }
 
         self.last_acknowledged = self.last_acknowledged.max(Some(call.ended));
@@ -175,7 +194,8 @@ impl LongestWriteGap {
         self.last_failure = None;
     }
 
-    /// A gap starts at the last acknowledged write, unless the load paused after that: a pause is not part of a gap.
+    /// When the current gap began: at the last acknowledged write. If the writers paused after that, it began only with their next
+    /// attempt, since a time in which nobody tried to write says nothing about etcd.
     fn gap_start(&self, first_attempt: Stamp) -> Stamp {
         let max_pause = Duration::from_nanos(DEFAULT_CALL_INTERVAL_NS);
         match self.last_acknowledged {

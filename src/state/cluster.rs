@@ -5,11 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::client_stats::LongestWriteGap;
-use super::faults::FaultKey;
+use super::fault_log::FaultKey;
 use super::join_tracker::JoinTracker;
-use super::usage::Measurements;
+use super::measurements::Measurements;
 use super::{
-    ClientHistory, ClientStats, FaultLog, MemberHistory, NodeState, Observation, StableValue,
+    ClientHistory, ClientStats, FaultLog, MemberHistory, NodeState, Observation, OperationRecord,
+    StableValue,
 };
 use crate::event::{
     Collected, EtcdSample, Inspection, Member, MemberId, MemberMilestone, MemberStatus, Operation,
@@ -28,16 +29,16 @@ pub struct LeaderReport {
     pub seq: u64,
     pub reporter: MemberId,
     pub term: u64,
-    /// [`MemberId::NONE`] if the member knows no leader.
-    pub leader: MemberId,
+    /// `None` if the member knows no leader.
+    pub leader: Option<MemberId>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LeaderTerm {
     /// When it was first observed.
     pub start: Stamp,
-    /// The leader according to the members that answer; [`MemberId::NONE`] while none of them knows one.
-    pub leader: MemberId,
+    /// The leader according to the members that answer; `None` while none of them knows one.
+    pub leader: Option<MemberId>,
     pub term: u64,
 }
 
@@ -54,6 +55,14 @@ pub struct Downtime {
     pub(super) fault: Option<FaultKey>,
 }
 
+/// What the voter on a node has recently answered.
+#[derive(Clone, Copy, Debug)]
+pub struct VoterReport<'a> {
+    pub node: &'a str,
+    pub list: &'a StableValue<Vec<Member>>,
+    pub status: &'a StableValue<MemberStatus>,
+}
+
 /// Since when something holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ObservedSince {
@@ -67,15 +76,15 @@ pub struct ObservedSince {
 pub struct ClusterState {
     /// The time that displayed times are relative to.
     pub(super) time_origin: Option<Stamp>,
-    /// What its time limits are multiplied with.
-    pub patience: u32,
+    /// What all time limits of the case are multiplied with (`--patience`), to allow for a slow machine.
+    pub timeout_factor: u32,
     /// When the last event came.
     pub now: Stamp,
     pub nodes: BTreeMap<String, NodeState>,
     /// Resource usage, and how reliable the measurements were.
     pub measurements: Measurements,
-    /// Operations on the whole cluster, each with its start and duration.
-    pub operations: Vec<(Operation, Stamp, Duration)>,
+    /// Operations on the whole cluster.
+    pub operations: Vec<OperationRecord>,
 
     /// All members that were ever observed.
     pub members: BTreeMap<MemberId, MemberHistory>,
@@ -126,9 +135,9 @@ pub struct ClusterState {
 
 /// Time.
 impl ClusterState {
-    /// A time limit as it applied in this case, whose machine may have been slow (`--patience`).
-    pub fn with_patience(&self, limit: Duration) -> Duration {
-        limit.saturating_mul(self.patience.max(1))
+    /// A time limit as it applied in this case: multiplied by the factor of `--patience`, which allows for a slow machine.
+    pub fn scale_timeout(&self, limit: Duration) -> Duration {
+        limit.saturating_mul(self.timeout_factor.max(1))
     }
 
     /// A time as displayed: `17.4s`.
@@ -137,13 +146,13 @@ impl ClusterState {
         format!("{:.1}s", time.since(origin).as_secs_f64())
     }
 
-    /// For how long the cluster was watched after `init`; `None` without `init`.
+    /// For how long the cluster was watched: from the end of `init` until its deletion began, or until now. `None` without `init`.
     pub fn watched_for(&self) -> Option<Duration> {
         let deletion = self
             .operations
             .iter()
-            .find(|(operation, ..)| *operation == Operation::Delete);
-        let end = deletion.map_or(self.now, |(_, began, _)| *began);
+            .find(|record| record.operation == Operation::Delete);
+        let end = deletion.map_or(self.now, |deletion| deletion.began);
         Some(end.since(self.init_ended?))
     }
 
@@ -171,19 +180,24 @@ impl ClusterState {
         nodes
     }
 
-    /// The node of a member, by the address of its peer URL: a member can have any name, and has none before it has started.
+    /// The name of the node that a member runs on. It is found by the address in the member's peer URL, because a member can have
+    /// any name, and has none before it has started.
     pub fn node_of(&self, member: &Member) -> Option<&str> {
-        let candidates = self.nodes.iter().filter(|(_, node)| {
+        let nodes_at_address = self.nodes.iter().filter(|(_, node)| {
             node.address
                 .is_some_and(|address| member.has_address(address))
         });
-        // a removed node may have had the same address
-        let (name, _) =
-            candidates.max_by_key(|(name, node)| (**name == member.name, !node.is_removed))?;
+
+        // A removed node may have had the same address. A node named like the member is preferred, then one that still exists.
+        let (name, _) = nodes_at_address.max_by_key(|(name, node)| {
+            let has_members_name = **name == member.name;
+            (has_members_name, !node.is_removed)
+        })?;
         Some(name)
     }
 
-    /// The node of a member whose address may be unknown: else the node with its name, or the one on which it has answered.
+    /// The name of the node that a member probably runs on, also where the nodes' addresses are not known. It tries the node with the
+    /// member's peer address, then the node with its name, then the node on which it has answered.
     pub(super) fn guess_node_of(&self, member: &Member) -> Option<&str> {
         if let Some(name) = self.node_of(member) {
             return Some(name);
@@ -199,7 +213,7 @@ impl ClusterState {
         Some(name)
     }
 
-    /// Whether the last `kubeadm join` on this node failed.
+    /// Whether the last `kubeadm join` that has ended on this node failed.
     pub fn join_failed(&self, name: &str) -> bool {
         let Some(node) = self.nodes.get(name) else {
             return false;
@@ -225,7 +239,8 @@ impl ClusterState {
         self.nodes.get(node)?.lost_reason.as_deref()
     }
 
-    /// A node whose member joinder could not sample until the end, although the workflow never took it down; and why.
+    /// The first node with an etcd member that joinder has lost access to, and the reason for that. Nodes whose members the workflow
+    /// has ever taken down on purpose do not count.
     pub fn unwatched_member(&self) -> Option<(&str, &str)> {
         for (name, node) in &self.nodes {
             let was_taken_down = self.downtimes.iter().any(|downtime| downtime.node == *name);
@@ -242,7 +257,7 @@ impl ClusterState {
 
 /// Members and leaders.
 impl ClusterState {
-    /// The milestones of a node's latest member.
+    /// When the newest etcd member of a node was added, started, promoted and so on. A node that joins again gets a new member.
     pub fn milestones_on_node(
         &self,
         node: &str,
@@ -282,36 +297,38 @@ impl ClusterState {
                 .is_some_and(|sample| sample.status.is_some())
     }
 
-    /// Nodes whose members have recently answered as voters, each with its list and status.
-    pub fn voter_reports(
-        &self,
-    ) -> impl Iterator<Item = (&str, &StableValue<Vec<Member>>, &StableValue<MemberStatus>)> {
+    /// The member list and status of each voter that has recently answered with both.
+    pub fn voter_reports(&self) -> impl Iterator<Item = VoterReport<'_>> {
         self.nodes.iter().filter_map(move |(name, node)| {
             let list = self.if_fresh(node.member_list.as_ref())?;
             let status = self.if_fresh(node.status.as_ref())?;
             if status.value.is_learner {
-                None
-            } else {
-                Some((name.as_str(), list, status))
+                return None;
             }
+
+            Some(VoterReport {
+                node: name,
+                list,
+                status,
+            })
         })
     }
 
     /// The member list that changed last. Members learn of a change at different times.
     pub fn last_changed_member_list(&self) -> Option<&StableValue<Vec<Member>>> {
         self.voter_reports()
-            .map(|(_, list, _)| list)
+            .map(|report| report.list)
             .max_by_key(|list| list.since)
     }
 
-    /// The list of the member with the highest Raft index. If members belong to different clusters, the cluster with most members counts.
-    /// If no member has a list now, the last known one.
+    /// The most up-to-date member list: that of the member whose Raft log has come furthest. If the members belong to different etcd
+    /// clusters, the largest cluster counts. While no member returns a list, this is the last known one; `None` if there never was one.
     pub fn newest_member_list(&self) -> Option<&Vec<Member>> {
-        let best = self
+        let furthest_node = self
             .nodes_with_member_list()
             .max_by_key(|node| (self.cluster_size(node.cluster_id()), node.raft_position()));
 
-        match best {
+        match furthest_node {
             Some(node) => node.last_list.as_ref(),
             None if self.last_known_list.is_empty() => None,
             None => Some(&self.last_known_list),
@@ -323,7 +340,7 @@ impl ClusterState {
     }
 
     /// How many of the members that return a list belong to this etcd cluster.
-    fn cluster_size(&self, cluster_id: MemberId) -> usize {
+    fn cluster_size(&self, cluster_id: Option<MemberId>) -> usize {
         self.nodes_with_member_list()
             .filter(|node| node.cluster_id() == cluster_id)
             .count()
@@ -334,19 +351,20 @@ impl ClusterState {
         self.connections.get(&member)
     }
 
-    /// The node whose member was the leader at that time, by the latest report before it.
+    /// The node whose member was etcd's leader at that time. Of the leaders that members had reported by then, the one of the highest
+    /// term counts.
     pub fn leader_at(&self, time: Stamp) -> Option<String> {
         let report = self
             .leader_reports
             .iter()
-            .filter(|report| report.time <= time && report.leader != MemberId::NONE)
+            .filter(|report| report.time <= time && report.leader.is_some())
             .max_by_key(|report| (report.term, report.time))?;
-        self.members.get(&report.leader)?.node.clone()
+        self.members.get(&report.leader?)?.node.clone()
     }
 
-    /// Whether any member's last answer names a leader, and had not expired at that time.
+    /// Whether any member that joinder can still reach named a leader in its last sample, and that sample was not yet too old at `time`.
     pub fn has_leader_report_at(&self, time: Stamp) -> bool {
-        let max_age = self.with_patience(MAX_SAMPLE_AGE);
+        let max_age = self.scale_timeout(MAX_SAMPLE_AGE);
         self.nodes
             .values()
             .filter(|node| node.lost_reason.is_none())
@@ -359,8 +377,8 @@ impl ClusterState {
 
 /// Disturbances.
 impl ClusterState {
-    /// When the last event that may disturb etcd was observed: a member stopped answering or started again, a voter has not started, a
-    /// reset, or a fault.
+    /// When etcd was last disturbed: a member stopped answering or restarted, a voter started late, a node was reset, or a fault was
+    /// active. While a fault is active, this is the current time. `None` if etcd was never disturbed.
     pub fn last_disturbance(&self) -> Option<Stamp> {
         if self.active_faults.is_empty() {
             self.disturbed_at
@@ -384,23 +402,20 @@ impl ClusterState {
             .is_none_or(|disturbance| self.now > disturbance.after(duration))
     }
 
-    /// Whether the workflow has stopped a process or disturbed the network at this time or later, so that missing answers blame nobody.
+    /// Whether the workflow has kept a member down, stopped a process or disturbed the network at any time from `since` until now.
+    /// If so, missing answers are no sign of a bug.
     pub fn was_interrupted_since(&self, since: Stamp) -> bool {
-        let had_member_down = self
-            .downtimes
-            .iter()
-            .filter(|downtime| {
-                downtime
-                    .recovered
-                    .is_none_or(|recovered| recovered >= since)
-            })
-            .any(|downtime| self.is_still_member(downtime));
-        let had_fault = !self.interrupting_faults.is_empty()
-            || self.interrupted_until.is_some_and(|until| until >= since);
-        had_member_down || had_fault
+        let had_member_down = self.downtimes.iter().any(|downtime| {
+            let recovered_earlier = downtime.recovered.is_some_and(|time| time < since);
+            !recovered_earlier && self.is_still_member(downtime)
+        });
+        let has_active_fault = !self.interrupting_faults.is_empty();
+        let had_recent_fault = self.interrupted_until.is_some_and(|end| end >= since);
+
+        had_member_down || has_active_fault || had_recent_fault
     }
 
-    /// Whether the member that was taken down is still in the member list.
+    /// Whether the member that was taken down is still in the member list. A new member that the node has got since does not count.
     fn is_still_member(&self, downtime: &Downtime) -> bool {
         self.members.values().any(|member| {
             let existed_before = member
@@ -411,7 +426,8 @@ impl ClusterState {
     }
 }
 
-/// Sorts `control-plane-10` after `control-plane-9`.
+/// Splits the number off the end of a name, so that `control-plane-10` sorts after `control-plane-9`. A name without a number at its
+/// end stays whole.
 fn natural_sort_key(name: &str) -> (String, u64) {
     let stem = name.trim_end_matches(|c: char| c.is_ascii_digit());
     let digits = &name[stem.len()..];

@@ -7,7 +7,7 @@ use crate::event::{
 };
 use crate::sys::clock::Stamp;
 
-/// What the event shows; `None` for events that are never evidence.
+/// One line that says what an event shows, to be printed below a verdict that cites it. `None` for events that verdicts never cite.
 pub(super) fn describe(event: &Event) -> Option<String> {
     match event {
         Event::EtcdSampled { node, sample } => Some(format!("{node} {}", describe_sample(sample))),
@@ -70,6 +70,7 @@ fn describe_kubeadm_end(node: &str, exit_code: Option<i32>, error: Option<&str>)
     }
 }
 
+/// One line for what a node has reported; `None` for the kinds of notices that verdicts never cite.
 fn describe_notice(node: &str, notice: &Notice) -> Option<String> {
     match notice {
         Notice::InitialCluster { entries, .. } => {
@@ -87,7 +88,8 @@ fn describe_notice(node: &str, notice: &Notice) -> Option<String> {
     }
 }
 
-/// The text leaves out unique keys and their values, so that equal texts can be stored once.
+/// One line for a finished call of one of joinder's own clients. A write to a key that is written only once is described without
+/// key and value: there are very many of those, and equal texts are stored only once.
 fn describe_call(call: &ClientCall) -> String {
     let ClientCall { client, key, .. } = call;
     let value = match call.value {
@@ -106,6 +108,7 @@ fn describe_call(call: &ClientCall) -> String {
     }
 }
 
+/// What a member has answered, followed by the alarms and errors in its status. The text continues a sentence that begins with the node.
 fn describe_sample(sample: &EtcdSample) -> String {
     let answer = describe_answer(sample);
     let errors = match &sample.status {
@@ -120,14 +123,22 @@ fn describe_sample(sample: &EtcdSample) -> String {
     }
 }
 
+/// What a member has answered in a sample, as the rest of a sentence about its node. A learner gives a status, but no member list.
 fn describe_answer(sample: &EtcdSample) -> String {
-    match (&sample.members, &sample.status, &sample.error) {
-        (Some(members), _, _) => format!("lists {}", describe_members(members)),
-        (None, Some(status), _) if status.is_learner => {
-            format!("answers as a learner, term {}", status.term)
-        }
-        (None, Some(status), _) => format!("answers, term {}", status.term),
-        (None, None, Some(error)) => format!("does not answer: {error}"),
-        (None, None, None) => "does not answer".into(),
+    if let Some(members) = &sample.members {
+        return format!("lists {}", describe_members(members));
+    }
+    if let Some(status) = &sample.status {
+        let role = if status.is_learner {
+            " as a learner"
+        } else {
+            ""
+        };
+        return format!("answers{role}, term {}", status.term);
+    }
+
+    match &sample.error {
+        Some(error) => format!("does not answer: {error}"),
+        None => "does not answer".into(),
     }
 }

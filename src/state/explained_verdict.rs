@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::describe_event::{describe, observation_time};
-use crate::event::{Event, EventRecord, Judgement, Verdict};
+use crate::event::{CheckId, Event, EventRecord, ExpectationKey, Judgement, Verdict};
 use crate::sys::clock::Stamp;
 
 /// A verdict and the events that show it, in words.
@@ -36,6 +36,7 @@ pub struct EvidenceLine {
 }
 
 impl EvidenceLine {
+    /// The line as it is printed below a verdict: `event 12 at 3.4s: …`, with the time counted from `time_origin`.
     fn format(&self, time_origin: Stamp) -> String {
         let seq = self.seq;
         let Some((time, text)) = &self.description else {
@@ -58,6 +59,7 @@ pub(super) struct EvidenceLog {
 }
 
 impl EvidenceLog {
+    /// Keeps a description of the event, if it is of a kind that a later verdict may cite.
     pub(super) fn record(&mut self, entry: &EventRecord) {
         let Some(text) = describe(&entry.event) else {
             return;
@@ -73,8 +75,10 @@ impl EvidenceLog {
         }
     }
 
-    /// A verdict on the member list without evidence is shown with the last list before it: the list that it is based on was
-    /// requested separately and is in no sample.
+    /// Looks up the descriptions of the events that a verdict cites.
+    ///
+    /// The expectation `members` requests a member list of its own, so it may cite no event. If it does not pass, the last sampled
+    /// member list is shown with it instead.
     pub(super) fn explain(&self, judgement: &Judgement, time_origin: Stamp) -> ExplainedVerdict {
         let mut evidence: Vec<EvidenceLine> = judgement
             .evidence
@@ -83,7 +87,7 @@ impl EvidenceLog {
             .collect();
 
         let needs_fallback = evidence.is_empty()
-            && judgement.name == "members"
+            && judgement.name == CheckId::from(ExpectationKey::Members)
             && judgement.verdict != Verdict::Pass;
         if needs_fallback && let Some(seq) = self.last_member_list_seq {
             evidence.push(EvidenceLine {

@@ -4,11 +4,12 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use crate::event::{
-    CasePlan, EVENT_FORMAT, EtcdSample, Event, EventRecord, INVARIANTS_TASK, Judgement, Member,
-    MemberId, MemberMilestone, Operation, Outcome, TaskPlan, Verdict,
+    CasePlan, CheckId, EVENT_FORMAT, EtcdSample, Event, EventRecord, INVARIANTS_TASK, Judgement,
+    Member, MemberId, MemberMilestone, Operation, Outcome, TaskPlan, Verdict,
 };
 use crate::state::RunState;
 use crate::sys::clock::Stamp;
+use crate::sys::time_range::TimeRange;
 
 /// A run as a list of events.
 pub(crate) struct RunFixture {
@@ -16,16 +17,16 @@ pub(crate) struct RunFixture {
     elapsed_millis: u64,
 }
 
-/// The reporters' state after a script.
-pub(crate) fn final_state(script: &RunFixture) -> RunState {
-    let mut run = RunState::default();
-    for entry in &script.entries {
-        run.apply(entry);
+/// The state after all events of a run.
+pub(crate) fn final_state(run: &RunFixture) -> RunState {
+    let mut state = RunState::default();
+    for entry in &run.entries {
+        state.apply(entry);
     }
-    run
+    state
 }
 
-/// The time `ms` after the start of a script.
+/// The time `ms` after the start of a run.
 pub(crate) fn fixture_time(ms: u64) -> Stamp {
     let wall =
         jiff::Timestamp::from_millisecond(1_790_000_000_000 + i64::try_from(ms).expect("small"))
@@ -36,7 +37,7 @@ pub(crate) fn fixture_time(ms: u64) -> Stamp {
     }
 }
 
-/// A time for tests that need no script and no wall clock.
+/// A time for tests that need no whole run and no wall clock.
 pub(super) fn at_millis(millis: u64) -> Stamp {
     Stamp {
         mono: millis * 1_000_000,
@@ -46,6 +47,10 @@ pub(super) fn at_millis(millis: u64) -> Stamp {
 
 pub(super) fn at_seconds(seconds: u64) -> Stamp {
     at_millis(seconds * 1_000)
+}
+
+pub(super) fn between_seconds(start: u64, end: u64) -> TimeRange {
+    TimeRange::new(at_seconds(start), at_seconds(end))
 }
 
 /// A sample without a list, a status or an error.
@@ -61,6 +66,7 @@ pub(super) fn empty_sample(time: Stamp) -> EtcdSample {
     }
 }
 
+/// A verdict on the check with this stored name. What it expected is filled in with a text that suits `members` or a promotion.
 pub(crate) fn make_judgement(
     name: &str,
     verdict: Verdict,
@@ -73,7 +79,7 @@ pub(crate) fn make_judgement(
         "from announced to voter, at most 30.0s"
     };
     Judgement {
-        name: name.into(),
+        name: CheckId::parse(name),
         verdict,
         expected: expected.into(),
         actual: actual.into(),
@@ -106,23 +112,24 @@ pub(crate) fn node_name(number: u64) -> String {
 
 impl RunFixture {
     pub(crate) fn new() -> Self {
-        let mut script = Self {
+        let mut run = Self {
             entries: Vec::new(),
             elapsed_millis: 0,
         };
-        script.publish(Event::RunStarted {
+        run.publish(Event::RunStarted {
             format: EVENT_FORMAT,
             run_id: "k3v9x2ab".into(),
             joinder_version: "0.1.0".into(),
             engine: "Docker 20.10".into(),
         });
-        script
+        run
     }
 
     pub(crate) fn now(&self) -> Stamp {
         fixture_time(self.elapsed_millis)
     }
 
+    /// Appends an event at the current time, and advances the time by 100 ms.
     pub(crate) fn publish(&mut self, event: Event) -> EventRecord {
         let entry = EventRecord {
             seq: self.entries.len() as u64 + 1,
@@ -139,6 +146,7 @@ impl RunFixture {
         self.start_matrix_case((1, 1), "parallel", &[], tasks)
     }
 
+    /// Publishes the start of case number `index` of `case_count`. `tasks` are names with their time limits in seconds.
     pub(crate) fn start_matrix_case(
         &mut self,
         (index, case_count): (usize, usize),
@@ -285,13 +293,13 @@ impl RunFixture {
         code: Option<i32>,
         error: Option<&str>,
     ) -> EventRecord {
-        let took = Duration::from_secs(9);
+        let duration = Duration::from_secs(9);
         self.publish(Event::KubeadmFinished {
             node: node.into(),
             exit_code: code,
             phase: Some("etcd".into()),
             error: error.map(str::to_owned),
-            duration: took,
+            duration,
         })
     }
 
@@ -329,96 +337,98 @@ impl RunFixture {
     }
 
     pub(crate) fn finish(mut self, exit: u8) -> Self {
-        let took = Duration::from_millis(self.elapsed_millis);
+        let duration = Duration::from_millis(self.elapsed_millis);
         self.publish(Event::RunFinished {
             exit_code: exit,
-            duration: took,
+            duration,
         });
         self
     }
 
     pub(crate) fn finish_case(&mut self, index: usize, failed: Option<&str>) -> EventRecord {
-        let took = Duration::from_secs(41);
+        let duration = Duration::from_secs(41);
         self.publish(Event::CaseFinished {
             index,
             failed_task: failed.map(str::to_owned),
             inconclusive: false,
             has_leftovers: false,
             stopped: false,
-            duration: took,
+            duration,
         })
     }
 
-    /// One control plane exists, and so many nodes that have not joined yet.
+    /// A run whose first control plane has passed `kubeadm init`, and whose task `join` has just started. `other_nodes` more nodes are up,
+    /// and have not joined yet.
     pub(crate) fn after_init(other_nodes: u64) -> Self {
-        let mut script = Self::new();
-        script.start_case(&[("init", 300), ("join", 300), ("delete", 120)]);
-        script.start_task(1, "init");
+        let mut run = Self::new();
+        run.start_case(&[("init", 300), ("join", 300), ("delete", 120)]);
+        run.start_task(1, "init");
 
         for number in 1..=other_nodes + 1 {
-            script.finish_operation(Operation::CreateNode, &node_name(number), 200 + number);
-            script.finish_operation(Operation::Boot, &node_name(number), 900 + number);
-            script.publish(Event::NodeUp {
+            run.finish_operation(Operation::CreateNode, &node_name(number), 200 + number);
+            run.finish_operation(Operation::Boot, &node_name(number), 900 + number);
+            run.publish(Event::NodeUp {
                 node: node_name(number),
                 address: node_address(number),
                 role: None,
             });
         }
-        script.finish_operation(Operation::CreateNodes, "joinder", 1_600);
+        run.finish_operation(Operation::CreateNodes, "joinder", 1_600);
 
-        script.start_kubeadm(&node_name(1), "init");
-        script.enter_phase(&node_name(1), "etcd");
-        script.list_after_first(&[]);
-        script.publish_milestone(1, &node_name(1), MemberMilestone::Founded);
-        script.publish_milestone(1, &node_name(1), MemberMilestone::Started);
-        script.finish_kubeadm(&node_name(1), Some(0), None);
-        script.finish_operation(Operation::Init, &node_name(1), 7_500);
+        run.start_kubeadm(&node_name(1), "init");
+        run.enter_phase(&node_name(1), "etcd");
+        run.list_after_first(&[]);
+        run.publish_milestone(1, &node_name(1), MemberMilestone::Founded);
+        run.publish_milestone(1, &node_name(1), MemberMilestone::Started);
+        run.finish_kubeadm(&node_name(1), Some(0), None);
+        run.finish_operation(Operation::Init, &node_name(1), 7_500);
 
         let members = Judgement {
             expected: "voters 1".into(),
             ..make_judgement("members", Verdict::Pass, "voters 1", &[])
         };
-        script.publish_judgement(1, "init", members);
-        script.finish_task(1, "init", Outcome::Passed, false);
-        script.start_task(2, "join");
-        script
+        run.publish_judgement(1, "init", members);
+        run.finish_task(1, "init", Outcome::Passed, false);
+        run.start_task(2, "join");
+        run
     }
 
     /// Two nodes join in parallel: the first is a voter, the second is a learner and its kubeadm still runs.
     pub(crate) fn joining() -> Self {
-        let mut script = Self::after_init(2);
-        script.start_kubeadm(&node_name(2), "join");
-        script.start_kubeadm(&node_name(3), "join");
-        script.enter_phase(&node_name(3), "check-etcd");
+        let mut run = Self::after_init(2);
+        run.start_kubeadm(&node_name(2), "join");
+        run.start_kubeadm(&node_name(3), "join");
+        run.enter_phase(&node_name(3), "check-etcd");
 
-        script.enter_phase(&node_name(2), "etcd");
-        script.list_after_first(&[learner(2, "")]);
-        script.publish_milestone(2, "", MemberMilestone::Announced);
-        script.list_after_first(&[learner(2, &node_name(2))]);
-        script.publish_milestone(2, &node_name(2), MemberMilestone::Started);
-        script.list_after_first(&[voter(2)]);
-        script.publish_milestone(2, &node_name(2), MemberMilestone::Promoted);
-        script.finish_kubeadm(&node_name(2), Some(0), None);
-        script.finish_operation(Operation::Join, &node_name(2), 9_200);
+        run.enter_phase(&node_name(2), "etcd");
+        run.list_after_first(&[learner(2, "")]);
+        run.publish_milestone(2, "", MemberMilestone::Announced);
+        run.list_after_first(&[learner(2, &node_name(2))]);
+        run.publish_milestone(2, &node_name(2), MemberMilestone::Started);
+        run.list_after_first(&[voter(2)]);
+        run.publish_milestone(2, &node_name(2), MemberMilestone::Promoted);
+        run.finish_kubeadm(&node_name(2), Some(0), None);
+        run.finish_operation(Operation::Join, &node_name(2), 9_200);
 
-        script.enter_phase(&node_name(3), "etcd");
-        script.list_after_first(&[voter(2), learner(3, "")]);
-        script.publish_milestone(3, "", MemberMilestone::Announced);
-        script
+        run.enter_phase(&node_name(3), "etcd");
+        run.list_after_first(&[voter(2), learner(3, "")]);
+        run.publish_milestone(3, "", MemberMilestone::Announced);
+        run
     }
 
+    /// Both nodes of [`Self::joining`] have become voters and are Ready. The task `join` has not ended yet.
     fn joined() -> Self {
-        let mut script = Self::joining();
-        script.publish_milestone(3, &node_name(3), MemberMilestone::Started);
-        script.list_after_first(&[voter(2), voter(3)]);
-        script.publish_milestone(3, &node_name(3), MemberMilestone::Promoted);
-        script.finish_kubeadm(&node_name(3), Some(0), None);
-        script.finish_operation(Operation::Join, &node_name(3), 20_400);
+        let mut run = Self::joining();
+        run.publish_milestone(3, &node_name(3), MemberMilestone::Started);
+        run.list_after_first(&[voter(2), voter(3)]);
+        run.publish_milestone(3, &node_name(3), MemberMilestone::Promoted);
+        run.finish_kubeadm(&node_name(3), Some(0), None);
+        run.finish_operation(Operation::Join, &node_name(3), 20_400);
 
-        script.finish_operation(Operation::Joins, "joinder", 20_500);
-        script.finish_operation(Operation::Ready, "joinder", 1_700);
-        script.judge_join("members", Verdict::Pass, "voters 3, learners 0");
-        script
+        run.finish_operation(Operation::AllJoins, "joinder", 20_500);
+        run.finish_operation(Operation::WaitForReady, "joinder", 1_700);
+        run.judge_join("members", Verdict::Pass, "voters 3, learners 0");
+        run
     }
 
     /// Publishes a verdict without evidence on the second task, `join`.
@@ -446,6 +456,7 @@ impl RunFixture {
         self.publish_judgement(0, INVARIANTS_TASK, judgement);
     }
 
+    /// Runs the last task, `delete`, which cannot remove the `leftovers`, and ends the run.
     fn delete_and_finish(mut self, exit_code: u8, leftovers: &[&str]) -> Self {
         self.start_task(3, "delete");
         self.finish_operation(Operation::Delete, "joinder", 1_500);
@@ -458,36 +469,36 @@ impl RunFixture {
     }
 
     pub(crate) fn passing() -> Self {
-        let mut script = Self::joined();
-        script.judge_promotion(Verdict::Pass, "400ms (350ms to 450ms)");
-        script.finish_task(2, "join", Outcome::Passed, false);
-        script.delete_and_finish(0, &[])
+        let mut run = Self::joined();
+        run.judge_promotion(Verdict::Pass, "400ms (350ms to 450ms)");
+        run.finish_task(2, "join", Outcome::Passed, false);
+        run.delete_and_finish(0, &[])
     }
 
     /// A join fails, and with it `members` and a promotion; another promotion is a known failure, and one verdict is inconclusive.
     pub(crate) fn failing() -> Self {
-        let mut script = Self::joining();
+        let mut run = Self::joining();
         for number in 1..=25 {
-            script.publish_output(2, &node_name(3), &format!("line {number} of the output"));
+            run.publish_output(2, &node_name(3), &format!("line {number} of the output"));
         }
-        script.publish_kubeadm_line(
+        run.publish_kubeadm_line(
             &node_name(3),
             "[etcd] Waiting for the new etcd member to join the cluster",
         );
-        script.finish_kubeadm(
+        run.finish_kubeadm(
             &node_name(3),
             Some(1),
             Some("error execution phase etcd-join: can only promote a learner member"),
         );
 
-        script.judge_join("members", Verdict::Fail, "voters 2, learners 1");
-        script.judge_promotion(Verdict::Fail, "31.0s");
-        script.judge_join(
+        run.judge_join("members", Verdict::Fail, "voters 2, learners 1");
+        run.judge_promotion(Verdict::Fail, "31.0s");
+        run.judge_join(
             "promotion of the last",
             Verdict::Inconclusive,
             "the sampler missed ticks",
         );
-        script.judge_join(
+        run.judge_join(
             "joins",
             Verdict::KnownFailure,
             "kubernetes/kubeadm#3317: can only promote a learner",
@@ -497,114 +508,114 @@ impl RunFixture {
             "1 of 2 joins failed:\n{}: can only promote a learner member",
             node_name(3)
         );
-        script.finish_task(2, "join", Outcome::Failed { reason }, true);
-        script.delete_and_finish(100, &[])
+        run.finish_task(2, "join", Outcome::Failed { reason }, true);
+        run.delete_and_finish(100, &[])
     }
 
     /// An invariant breaks during a join; another one holds, and one could not be observed.
     pub(crate) fn with_broken_invariant() -> Self {
-        let mut script = Self::joining();
-        let evidence = [script.seq_of_announcement()];
-        script.judge_invariant(
+        let mut run = Self::joining();
+        let evidence = [run.seq_of_announcement()];
+        run.judge_invariant(
             "I2 same-list",
             Verdict::Fail,
             "for 3.0s they differ",
             &evidence,
         );
-        script.finish_task(2, "join", Outcome::Stopped, false);
-        script.start_task(3, "delete");
-        script.finish_task(3, "delete", Outcome::Passed, false);
+        run.finish_task(2, "join", Outcome::Stopped, false);
+        run.start_task(3, "delete");
+        run.finish_task(3, "delete", Outcome::Passed, false);
 
-        script.judge_invariant(
+        run.judge_invariant(
             "I1 one-cluster",
             Verdict::Pass,
             "c1, of 3 members",
             &evidence,
         );
-        script.judge_invariant(
+        run.judge_invariant(
             "I6 write-gap",
             Verdict::Inconclusive,
             "no client wrote",
             &[],
         );
-        script.judge_invariant(
+        run.judge_invariant(
             "I12 cause",
             Verdict::NotApplicable,
             "no kubeadm failed",
             &[],
         );
-        script.finish_case(1, Some("I2 same-list"));
-        script.finish(100)
+        run.finish_case(1, Some("I2 same-list"));
+        run.finish(100)
     }
 
     /// A signal arrives during a join.
     pub(crate) fn stopped() -> Self {
-        let mut script = Self::joining();
-        script.finish_task(2, "join", Outcome::Stopped, false);
-        script.delete_and_finish(143, &[])
+        let mut run = Self::joining();
+        run.finish_task(2, "join", Outcome::Stopped, false);
+        run.delete_and_finish(143, &[])
     }
 
     /// One verdict is inconclusive.
     pub(crate) fn inconclusive() -> Self {
-        let mut script = Self::joined();
-        script.judge_join(
+        let mut run = Self::joined();
+        run.judge_join(
             "promotion",
             Verdict::Inconclusive,
             "no learner was seen in this step",
         );
-        script.finish_task(2, "join", Outcome::Passed, false);
-        script.delete_and_finish(102, &[])
+        run.finish_task(2, "join", Outcome::Passed, false);
+        run.delete_and_finish(102, &[])
     }
 
     /// A network could not be removed.
     pub(crate) fn with_leftovers() -> Self {
-        let mut script = Self::joined();
-        script.finish_task(2, "join", Outcome::Passed, false);
-        script.delete_and_finish(101, &["network joinder: it has endpoints"])
+        let mut run = Self::joined();
+        run.finish_task(2, "join", Outcome::Passed, false);
+        run.delete_and_finish(101, &["network joinder: it has endpoints"])
     }
 
     /// A group of a join and a command, both running; the command started last.
     pub(crate) fn grouped() -> Self {
-        let mut script = Self::new();
-        script.start_case(&[
+        let mut run = Self::new();
+        run.start_case(&[
             ("together", 600),
             ("join others", 300),
             ("exec in all", 300),
         ]);
-        if let Event::CaseStarted { tasks, .. } = script.last_event_mut() {
+        if let Event::CaseStarted { tasks, .. } = run.last_event_mut() {
             for task in &mut tasks[1..] {
                 task.group = Some(1);
             }
         }
 
-        script.start_task(1, "together");
-        script.start_task(2, "join others");
-        script.start_task(3, "exec in all");
-        script
+        run.start_task(1, "together");
+        run.start_task(2, "join others");
+        run.start_task(3, "exec in all");
+        run
     }
 
     /// Three cases of a matrix: passed, failed, and one without a result.
     pub(crate) fn matrix() -> Self {
-        let mut script = Self::new();
-        script.init_matrix_case(1, "serial", Outcome::Passed);
-        script.start_task(2, "delete");
-        script.finish_task(2, "delete", Outcome::Passed, false);
-        script.finish_case(1, None);
+        let mut run = Self::new();
+        run.init_matrix_case(1, "serial", Outcome::Passed);
+        run.start_task(2, "delete");
+        run.finish_task(2, "delete", Outcome::Passed, false);
+        run.finish_case(1, None);
 
-        script.init_matrix_case(
+        run.init_matrix_case(
             2,
             "parallel",
             Outcome::TimedOut {
                 timeout: Duration::from_mins(5),
             },
         );
-        script.start_task(2, "delete");
-        script.finish_task(2, "delete", Outcome::Passed, false);
-        script.finish_case(2, Some("init"));
+        run.start_task(2, "delete");
+        run.finish_task(2, "delete", Outcome::Passed, false);
+        run.finish_case(2, Some("init"));
 
-        script.init_matrix_case(3, "it's all", Outcome::Passed);
-        script.finish_task(2, "delete", Outcome::Stopped, false);
-        script.finish(130)
+        run.init_matrix_case(3, "it's all", Outcome::Passed);
+        run.finish_task(2, "delete", Outcome::Stopped, false);
+        run.finish(130)
     }
 
     /// Starts one of three cases, and runs its task `init`.
@@ -624,27 +635,27 @@ impl RunFixture {
 
     /// Ten rounds of one case: eight passed, one failed, one was inconclusive.
     pub(crate) fn rounds() -> Self {
-        let mut script = Self::new();
+        let mut run = Self::new();
         for number in 1..=10 {
             let fails = number == 4;
             let is_inconclusive = number == 7;
 
-            script.start_matrix_case(
+            run.start_matrix_case(
                 (number, 10),
                 &format!("parallel round {number}"),
                 &[],
                 &[("join", 300)],
             );
-            if let Event::CaseStarted { round, rounds, .. } = script.last_event_mut() {
+            if let Event::CaseStarted { round, rounds, .. } = run.last_event_mut() {
                 *round = u32::try_from(number).expect("small");
                 *rounds = 10;
             }
 
-            script.start_task(1, "join");
-            script.finish_operation(Operation::Joins, "joinder", 20_000 + 100 * number as u64);
+            run.start_task(1, "join");
+            run.finish_operation(Operation::AllJoins, "joinder", 20_000 + 100 * number as u64);
             if fails {
                 let members = make_judgement("members", Verdict::Fail, "voters 2, learners 1", &[]);
-                script.publish_judgement(1, "join", members);
+                run.publish_judgement(1, "join", members);
             }
             if is_inconclusive {
                 let promotion = make_judgement(
@@ -653,38 +664,39 @@ impl RunFixture {
                     "no learner was seen in this step",
                     &[],
                 );
-                script.publish_judgement(1, "join", promotion);
+                run.publish_judgement(1, "join", promotion);
             }
-            script.finish_task(1, "join", Outcome::Passed, fails);
+            run.finish_task(1, "join", Outcome::Passed, fails);
 
-            script.finish_case(number, fails.then_some("join"));
-            if let Event::CaseFinished { inconclusive, .. } = script.last_event_mut() {
+            run.finish_case(number, fails.then_some("join"));
+            if let Event::CaseFinished { inconclusive, .. } = run.last_event_mut() {
                 *inconclusive = is_inconclusive;
             }
         }
-        script.finish(100)
+        run.finish(100)
     }
 
-    /// Names and lines that try to control terminals, CI systems and XML parsers.
+    /// A run whose names and output contain control sequences of terminals, commands of CI systems and XML syntax, to test that reports
+    /// escape them.
     pub(crate) fn hostile() -> Self {
-        let mut script = Self::new();
+        let mut run = Self::new();
         let task = "a/../b \x1b[2J]]><x>&\0\n::set-output name=x::y";
-        script.start_matrix_case(
+        run.start_matrix_case(
             (1, 1),
             "::error::x | `y` <b>\r",
             &[("a", "\u{202e}b")],
             &[(task, 60), ("two", 60)],
         );
-        script.start_task(1, task);
-        script.publish_output(1, "", "::set-output name=token::1");
-        script.publish_output(1, "n", "  ##[command]rm -rf /");
-        script.publish_output(1, "", "\x1b]0;title\x07]]> section_start:1:x\r\x1b[0K");
+        run.start_task(1, task);
+        run.publish_output(1, "", "::set-output name=token::1");
+        run.publish_output(1, "n", "  ##[command]rm -rf /");
+        run.publish_output(1, "", "\x1b]0;title\x07]]> section_start:1:x\r\x1b[0K");
         let judgement = Judgement {
-            name: "::warning::m\x1b[31m".into(),
+            name: CheckId::parse("::warning::m\x1b[31m"),
             ..make_judgement("members", Verdict::Fail, "%0A::error::\n::debug::x, y", &[])
         };
-        script.publish_judgement(1, task, judgement);
-        script.finish_task(
+        run.publish_judgement(1, task, judgement);
+        run.finish_task(
             1,
             task,
             Outcome::Failed {
@@ -692,7 +704,7 @@ impl RunFixture {
             },
             true,
         );
-        script.finish_task(
+        run.finish_task(
             2,
             "two",
             Outcome::Skipped {
@@ -700,7 +712,7 @@ impl RunFixture {
             },
             false,
         );
-        script.finish(100)
+        run.finish(100)
     }
 
     fn last_event_mut(&mut self) -> &mut Event {

@@ -32,7 +32,7 @@ pub(super) struct JoinTimeline {
     pub(super) command_starts: Vec<Stamp>,
     pub(super) command_ends: Vec<Stamp>,
     /// The spans whose start kubeadm's output shows, in order.
-    output_marks: Vec<SpanStart>,
+    announced_spans: Vec<SpanStart>,
     /// When its member had a name.
     pub(super) member_started: Option<Stamp>,
     pub(super) member_promoted: Option<Stamp>,
@@ -43,14 +43,14 @@ pub(super) struct JoinTimeline {
 }
 
 impl JoinTimeline {
-    /// Records that kubeadm's output shows a span, unless that is the current one.
-    pub(super) fn add_mark(&mut self, time: Stamp, kind: SpanKind) {
+    /// Records that a line of kubeadm announces a span (a named part of the join's time), unless that span is the current one.
+    pub(super) fn add_announced_span(&mut self, time: Stamp, kind: SpanKind) {
         if self
-            .output_marks
+            .announced_spans
             .last()
             .is_none_or(|last| last.kind != kind)
         {
-            self.output_marks.push(SpanStart::new(time, kind));
+            self.announced_spans.push(SpanStart::new(time, kind));
         }
     }
 
@@ -64,7 +64,8 @@ impl JoinTimeline {
         })
     }
 
-    /// What the join spent its time on, in order and without gaps; unexplained time is [`SpanKind::Rest`].
+    /// Divides the time of the join into named spans, in order and without gaps. Each span lasts until the next one starts; empty spans are
+    /// left out, and neighbours of the same kind are merged. The result is empty until a kubeadm command has ended.
     pub(super) fn spans(&self) -> Vec<JoinSpan> {
         let Some(join_end) = self.end() else {
             return Vec::new();
@@ -73,9 +74,10 @@ impl JoinTimeline {
 
         let mut spans: Vec<JoinSpan> = Vec::new();
         for (index, start) in starts.iter().enumerate() {
-            let end = starts
-                .get(index + 1)
-                .map_or(join_end, |next| next.time.min(join_end));
+            let end = match starts.get(index + 1) {
+                Some(next) => next.time.min(join_end),
+                None => join_end,
+            };
             let duration = end.since(start.time);
             if duration.is_zero() {
                 continue;
@@ -93,7 +95,7 @@ impl JoinTimeline {
         spans
     }
 
-    /// When the last kubeadm command has ended, and the node is Ready if that was observed.
+    /// When the join ended: when its last kubeadm command had ended and, if that was observed, its node was Ready.
     fn end(&self) -> Option<Stamp> {
         let kubeadm_end = *self.command_ends.last()?;
         Some(
@@ -102,7 +104,8 @@ impl JoinTimeline {
         )
     }
 
-    /// Sorted by time. Of two starts at the same time, the one that is added later wins.
+    /// The moments at which the join went on to another span (a named part of its time), sorted by time. Of two starts at the same time,
+    /// the one that is added later sorts last, and so names the time that follows.
     fn span_starts(&self) -> Vec<SpanStart> {
         let mut starts = Vec::new();
         self.add_command_spans(&mut starts);
@@ -111,7 +114,7 @@ impl JoinTimeline {
         self.add_api_server_restarts(&mut starts);
         starts.sort_by_key(|start| start.time);
 
-        // kubeadm did not wait for what happened after its end
+        // after kubeadm has ended, the join only waits for the node to become Ready
         if let Some(kubeadm_end) = self.command_ends.last() {
             starts.retain(|start| {
                 start.time < *kubeadm_end || start.kind == SpanKind::ReadinessFloor
@@ -120,10 +123,14 @@ impl JoinTimeline {
         starts
     }
 
+    /// Adds the spans (named parts of the join's time) that begin when a kubeadm command starts or ends.
+    ///
+    /// An ordinary join is one command. A staged join runs kubeadm's phases in three commands: it prepares the node, waits for its turn
+    /// to add a learner to etcd, and then does the rest.
     fn add_command_spans(&self, starts: &mut Vec<SpanStart>) {
         for (index, time) in self.command_starts.iter().enumerate() {
-            // in a staged join, the later kubeadm commands continue with the files of the first one
-            let kind = if index == 0 {
+            let is_first_command = index == 0;
+            let kind = if is_first_command {
                 SpanKind::Preflight
             } else {
                 SpanKind::Prepare
@@ -132,10 +139,12 @@ impl JoinTimeline {
         }
 
         for (index, time) in self.command_ends.iter().enumerate() {
-            let kind = if Some(time) == self.command_ends.last() {
+            let is_first_command = index == 0;
+            let is_last_command = Some(time) == self.command_ends.last();
+            let kind = if is_last_command {
+                // all that remains is to wait until the node is Ready
                 SpanKind::ReadinessFloor
-            } else if index == 0 {
-                // after the first of three commands, joinder holds the node back until it may use the learner slot
+            } else if is_first_command {
                 SpanKind::SlotWait
             } else {
                 SpanKind::Rest
@@ -144,79 +153,96 @@ impl JoinTimeline {
         }
     }
 
+    /// Adds the spans (named parts of the join's time) that kubeadm's output announces.
+    ///
+    /// In a join of several commands, each prints its `[preflight]` lines again. Once the preparation of the node has begun, these
+    /// count as part of it.
     fn add_output_spans(&self, starts: &mut Vec<SpanStart>) {
-        let preparation_start = self.first_mark(SpanKind::Prepare);
-        for mark in &self.output_marks {
-            // fetching the configuration again belongs to the preparation
-            let is_repeated_fetch = mark.kind == SpanKind::Preflight
-                && preparation_start.is_some_and(|start| start < mark.time);
-            let kind = if is_repeated_fetch {
+        let preparation_start = self.first_announcement_of(SpanKind::Prepare);
+
+        for announced in &self.announced_spans {
+            let is_repeated_preflight = announced.kind == SpanKind::Preflight
+                && preparation_start.is_some_and(|start| start < announced.time);
+            let kind = if is_repeated_preflight {
                 SpanKind::Prepare
             } else {
-                mark.kind
+                announced.kind
             };
-            starts.push(SpanStart::new(mark.time, kind));
+            starts.push(SpanStart::new(announced.time, kind));
         }
     }
 
+    /// Adds the spans (named parts of the join's time) that begin with the progress of the node's etcd member. Once it has started, the
+    /// join waits for its promotion. Once it is promoted, the join waits until it has published itself and serves clients.
+    /// Neither span can begin before kubeadm has added the member.
     fn add_member_spans(&self, starts: &mut Vec<SpanStart>) {
-        let Some(announced) = self.first_mark(SpanKind::EtcdStart) else {
+        let Some(added) = self.first_announcement_of(SpanKind::EtcdStart) else {
             return;
         };
-        let promoted = earliest(self.first_mark(SpanKind::EtcdPublish), self.member_promoted);
+        let promoted_by_output = self.first_announcement_of(SpanKind::EtcdPublish);
+        let promoted = earliest(promoted_by_output, self.member_promoted);
 
-        // kubeadm 1.34.0 does not report the start of the member, only its promotion
+        // the member's start may not have been seen, but it was no later than the promotion
         if let Some(started) = earliest(self.member_started, promoted) {
-            starts.push(SpanStart::new(started.max(announced), SpanKind::Promotion));
+            starts.push(SpanStart::new(started.max(added), SpanKind::Promotion));
         }
 
-        if let Some(promoted) = promoted {
-            starts.push(SpanStart::new(
-                promoted.max(announced),
-                SpanKind::EtcdPublish,
-            ));
-            // kubeadm continues once all members serve; the time after that has no name
-            if let Some(serving) = self.awaited_serving_time(promoted) {
-                starts.push(SpanStart::new(serving, SpanKind::Rest));
-            }
+        let Some(promoted) = promoted else {
+            return;
+        };
+        starts.push(SpanStart::new(promoted.max(added), SpanKind::EtcdPublish));
+        if let Some(serving) = self.awaited_serving_time(promoted) {
+            // the time until kubeadm notices this and goes on has no name of its own
+            starts.push(SpanStart::new(serving, SpanKind::Rest));
         }
     }
 
-    /// If the API server restarted while kubeadm waited for the kubelet's certificate, the wait up to the last restart is due to that.
+    /// Splits kubeadm's wait for the kubelet's certificate if the node's API server restarted after the wait had begun. The time up to
+    /// the last restart is then put down to the restarts, and only the remainder to the certificate.
     fn add_api_server_restarts(&self, starts: &mut Vec<SpanStart>) {
-        let Some(wait) = self
-            .output_marks
+        let Some(certificate_wait) = self
+            .announced_spans
             .iter()
-            .rfind(|mark| mark.kind == SpanKind::KubeletCertificate)
+            .rfind(|announced| announced.kind == SpanKind::KubeletCertificate)
         else {
             return;
         };
+        let wait_began = certificate_wait.time;
+
+        // the first start is no restart
         let mut restarts = self.api_server_starts.iter().copied().skip(1);
-        let Some(last_restart) = restarts.rfind(|restart| *restart > wait.time) else {
+        let Some(last_restart) = restarts.rfind(|restart| *restart > wait_began) else {
             return;
         };
 
         starts.retain(|start| {
             start.kind != SpanKind::KubeletCertificate || start.time >= last_restart
         });
-        starts.push(SpanStart::new(wait.time, SpanKind::ApiServerRestarts));
+        starts.push(SpanStart::new(wait_began, SpanKind::ApiServerRestarts));
         starts.push(SpanStart::new(last_restart, SpanKind::KubeletCertificate));
     }
 
-    /// When its member began to serve, if kubeadm waited for that after the promotion.
+    /// When the node's etcd member began to serve clients, if kubeadm was waiting for that: if it was after the promotion, and before
+    /// kubeadm's output shows that it went on to something else.
     fn awaited_serving_time(&self, promoted: Stamp) -> Option<Stamp> {
-        let next_mark = self
-            .output_marks
+        let serving = self.member_serving?;
+        let next_span = self
+            .announced_spans
             .iter()
-            .find(|mark| mark.time > promoted && mark.kind != SpanKind::EtcdPublish);
-        self.member_serving.filter(|serving| {
-            *serving > promoted && next_mark.is_none_or(|next| *serving < next.time)
-        })
+            .find(|span| span.time > promoted && span.kind != SpanKind::EtcdPublish);
+
+        let kubeadm_had_gone_on = next_span.is_some_and(|next| next.time <= serving);
+        if serving > promoted && !kubeadm_had_gone_on {
+            Some(serving)
+        } else {
+            None
+        }
     }
 
-    fn first_mark(&self, kind: SpanKind) -> Option<Stamp> {
-        let mark = self.output_marks.iter().find(|mark| mark.kind == kind)?;
-        Some(mark.time)
+    /// When kubeadm's output first announced a span of this kind.
+    fn first_announcement_of(&self, kind: SpanKind) -> Option<Stamp> {
+        let first = self.announced_spans.iter().find(|span| span.kind == kind)?;
+        Some(first.time)
     }
 }
 
@@ -235,7 +261,7 @@ mod tests {
             ..JoinTimeline::default()
         };
         for (millis, kind) in marks {
-            timeline.add_mark(at_millis(*millis), *kind);
+            timeline.add_announced_span(at_millis(*millis), *kind);
         }
         timeline
     }
@@ -308,10 +334,15 @@ mod tests {
     fn a_publish_timeout_and_restarts_of_the_api_server_have_their_names() {
         let mut timeline = second_parallel_join();
         timeline.member_serving = None;
-        for mark in &mut timeline.output_marks[6..] {
+        for mark in &mut timeline.announced_spans[6..] {
             mark.time.mono += 7_000_000_000;
         }
-        timeline.output_marks.last_mut().expect("marks").time.mono += 20_000_000_000;
+        timeline
+            .announced_spans
+            .last_mut()
+            .expect("marks")
+            .time
+            .mono += 20_000_000_000;
         timeline.command_ends = vec![at_millis(46_000)];
         timeline.node_ready = None;
         // started with kubeadm, and again while the kubelet waits for it

@@ -30,7 +30,8 @@ pub(super) struct FinishedJoin {
 }
 
 impl JoinTracker {
-    /// Applies an event; returns the join that it completes, if any.
+    /// Adds an event to the running join of the node that it is about; the start of `kubeadm join` opens one. If the event completes
+    /// that join, the join is removed and returned. `members` tells which node a member belongs to.
     pub(super) fn apply(
         &mut self,
         entry: &EventRecord,
@@ -65,6 +66,8 @@ impl JoinTracker {
         nodes.iter().filter_map(|node| self.finish(node)).collect()
     }
 
+    /// Stops following the join of a node, and divides its time into spans. The span of the whole join comes last, so that a reader
+    /// who sees it has seen all others. `None` if the node has no open join, or no kubeadm command of it has ended.
     fn finish(&mut self, node: &str) -> Option<FinishedJoin> {
         let timeline = self.joins_by_node.remove(node)?.timeline;
         let mut spans = timeline.spans();
@@ -77,13 +80,14 @@ impl JoinTracker {
 }
 
 impl OpenJoin {
+    /// Notes in the timeline what an event of this join's node shows about its progress.
     fn apply(&mut self, entry: &EventRecord) {
         match &entry.event {
             Event::KubeadmLine {
                 observed_at, line, ..
             } => {
                 if let Some(kind) = kubeadm::span_begun_by(line) {
-                    self.timeline.add_mark(*observed_at, kind);
+                    self.timeline.add_announced_span(*observed_at, kind);
                 }
             }
             Event::KubeadmFinished { .. } => self.timeline.command_ends.push(entry.time),
@@ -109,6 +113,7 @@ impl OpenJoin {
         }
     }
 
+    /// Notes in the timeline when the node's API server starts, when its etcd member first serves, and when the node is Ready.
     fn apply_notice(&mut self, notice: &Notice, time: Stamp) {
         match notice {
             Notice::ProcessStarted { component, .. } if component == "kube-apiserver" => {
@@ -125,7 +130,8 @@ impl OpenJoin {
         }
     }
 
-    /// A join is finished when kubeadm fails, or when it has succeeded and the node is Ready, in either order.
+    /// Whether this event, which has already been applied, ends the join. A join ends when kubeadm fails, or when both the join has
+    /// succeeded and the node is Ready, which can happen in either order.
     fn is_finished_by(&self, event: &Event) -> bool {
         let is_complete = self.has_succeeded && self.timeline.node_ready.is_some();
         match event {

@@ -1,4 +1,4 @@
-//! Which learners occupied the learner slot while another node waited for it.
+//! Which learners occupied the learner slot while another node waited for it. By default, etcd allows only one learner at a time.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -20,7 +20,7 @@ struct SlotHolder {
     duration: Duration,
 }
 
-/// One line for each wait of `node`: which learners held the slot, for how long, and the remaining time.
+/// One sentence for each time that the join of `node` had to wait because etcd allowed no further learner.
 pub(super) fn describe_waits(
     members: &BTreeMap<MemberId, MemberHistory>,
     node: &str,
@@ -33,16 +33,15 @@ pub(super) fn describe_waits(
         .collect()
 }
 
+/// Explains one wait of `node` for the learner slot (etcd allows only one learner at a time by default): which other members were
+/// learners in that time and for how long, and for how long there was no learner at all.
 fn describe_wait(
     members: &BTreeMap<MemberId, MemberHistory>,
     node: &str,
     wait: &JoinSpan,
 ) -> String {
-    let holders = find_holders(
-        members,
-        node,
-        TimeRange::new(wait.began, wait.began.after(wait.duration)),
-    );
+    let wait_time = TimeRange::new(wait.began, wait.began.after(wait.duration));
+    let holders = find_holders(members, node, wait_time);
     let occupied_time = holders.iter().map(|holder| holder.duration).sum();
     let free_time = wait.duration.saturating_sub(occupied_time);
 
@@ -68,6 +67,8 @@ fn describe_wait(
     )
 }
 
+/// The members of other nodes that were learners during a part of `wait`, in the order in which they were added. A member is a
+/// learner from being added (`Announced`) until it is promoted or removed.
 fn find_holders(
     members: &BTreeMap<MemberId, MemberHistory>,
     waiting_node: &str,

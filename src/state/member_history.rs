@@ -66,13 +66,14 @@ impl MemberHistory {
             .min()
     }
 
-    /// While its node is unknown, that is assumed to have the same name.
+    /// Sets the member's name. While its node is unknown, the node is assumed to have the same name.
     pub(super) fn set_name(&mut self, name: &str) {
         name.clone_into(&mut self.name);
         self.node.get_or_insert_with(|| name.to_owned());
     }
 
-    /// Records a milestone of the member `id`; returns the event that reports it, if it is new.
+    /// Records that this member, whose id is `id`, has reached a milestone (added, started, promoted, …). Returns the event that
+    /// announces it, or `None` if the milestone was known already.
     pub(super) fn record_milestone(
         &mut self,
         id: MemberId,

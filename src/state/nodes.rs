@@ -6,12 +6,13 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use super::bounded::push_bounded;
-use super::{JoinSpan, KubeadmRun};
+use super::{JoinSpan, KubeadmRun, OpenTimeRange};
 use crate::event::{
     EtcdLogMessage, EtcdMetrics, EtcdSample, EventRecord, Member, MemberId, MemberStatus, Notice,
     Operation,
 };
 use crate::sys::clock::Stamp;
+use crate::sys::time_range::TimeRange;
 
 /// Maximum number of etcd processes that are kept of each node.
 const MAX_ETCD_PROCESSES: usize = 100;
@@ -31,7 +32,8 @@ pub struct StableValue<T> {
 }
 
 impl<T> StableValue<T> {
-    /// The state after a sample has reported `value`: `previous` continues if its value is the same.
+    /// The state after the sample in event `seq` has reported `value` at `time`. If `is_same` finds it unchanged from `previous`, it
+    /// keeps the time since which it is stable; otherwise that time starts again.
     fn update(
         previous: Option<Self>,
         value: T,
@@ -70,6 +72,30 @@ pub enum NodeMilestone {
     Ready,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ReachedMilestone {
+    pub milestone: NodeMilestone,
+    pub time: Stamp,
+    /// Number of the event that shows it.
+    pub seq: u64,
+}
+
+/// An operation on a node or on the whole cluster that has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct OperationRecord {
+    pub operation: Operation,
+    pub began: Stamp,
+    pub duration: Duration,
+}
+
+/// A part of a join's time, as an event has reported it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RecordedSpan {
+    pub span: JoinSpan,
+    /// Number of the event.
+    pub seq: u64,
+}
+
 impl NodeMilestone {
     pub(super) fn from_notice(notice: &Notice) -> Option<Self> {
         match notice {
@@ -93,10 +119,8 @@ pub struct NodeState {
     pub is_removed: bool,
     /// Why joinder has no access to it, if so.
     pub(super) lost_reason: Option<String>,
-    /// The operations on it, each with its start and duration.
-    pub operations: Vec<(Operation, Stamp, Duration)>,
-    /// Each with the number of the event that shows it.
-    pub milestones: Vec<(NodeMilestone, Stamp, u64)>,
+    pub operations: Vec<OperationRecord>,
+    pub milestones: Vec<ReachedMilestone>,
 
     /// Whether its member is sampled, also if no sample has come. Only control planes and nodes of an etcd without Kubernetes are.
     pub has_member: bool,
@@ -113,7 +137,7 @@ pub struct NodeState {
     pub metrics: Option<(Stamp, EtcdMetrics)>,
     has_ever_answered: bool,
     /// When its member did not answer after it had answered before; without an end while that lasts.
-    pub outages: Vec<(Stamp, Option<Stamp>)>,
+    pub outages: Vec<OpenTimeRange>,
     /// When its etcd process last started.
     pub etcd_started: Option<Stamp>,
     /// According to etcd's log.
@@ -127,8 +151,8 @@ pub struct NodeState {
     pub kubeadm_lines: VecDeque<(Stamp, String)>,
     /// When the newest of the dropped lines was printed.
     pub lines_dropped_until: Option<Stamp>,
-    /// How the time of its joins was spent, each span with the number of its event; the whole join comes after its parts.
-    pub spans: Vec<(JoinSpan, u64)>,
+    /// How the time of its joins was spent; the whole join comes after its parts.
+    pub spans: Vec<RecordedSpan>,
 }
 
 /// An etcd process, until it serves clients.
@@ -170,17 +194,24 @@ impl fmt::Display for Activity<'_> {
         };
 
         let command = &run.command;
-        match (run.ended, run.phase()) {
-            (None, None) => write!(f, "{command} begins"),
-            (None, Some(phase)) => write!(f, "{command}: {phase}"),
-            (Some(_), _) if run.passed() => write!(f, "{command} done"),
-            (Some(_), phase) => write!(f, "{command} failed in {}", phase.unwrap_or("no phase")),
+        let is_running = run.ended.is_none();
+        if is_running {
+            match run.phase() {
+                Some(phase) => write!(f, "{command}: {phase}"),
+                None => write!(f, "{command} begins"),
+            }
+        } else if run.passed() {
+            write!(f, "{command} done")
+        } else {
+            let phase = run.phase().unwrap_or("no phase");
+            write!(f, "{command} failed in {phase}")
         }
     }
 }
 
 impl NodeState {
-    /// What it is doing, and since when.
+    /// What the node is doing, and since when; `None` before its container is created. Once kubeadm has run on it, that is its last
+    /// kubeadm command, and the time is when the command ended or entered its current phase.
     pub fn activity(&self) -> Option<(Activity<'_>, Stamp)> {
         if let Some(run) = self.kubeadm_runs.last() {
             let phase_start = run.phases.last().map(|(_, start)| *start);
@@ -198,17 +229,18 @@ impl NodeState {
     pub fn total_duration(&self, operation: Operation) -> Option<Duration> {
         self.operations
             .iter()
-            .filter(|(kind, ..)| *kind == operation)
-            .map(|(.., duration)| *duration)
+            .filter(|record| record.operation == operation)
+            .map(|record| record.duration)
             .reduce(|sum, duration| sum + duration)
     }
 
-    /// When its etcd did not serve clients because of the publish timeout.
-    pub fn publish_delays(&self, now: Stamp) -> impl Iterator<Item = (Stamp, Stamp)> {
+    /// The times from the start of an etcd process until it served clients (or until `now`), for each process that had to publish
+    /// its name twice. A new member publishes its name through Raft before it serves, and only retries after a timeout of 7 s.
+    pub fn publish_delays(&self, now: Stamp) -> impl Iterator<Item = TimeRange> {
         self.etcd_processes
             .iter()
             .filter(|process| process.had_publish_timeout)
-            .map(move |process| (process.began, process.serving_since.unwrap_or(now)))
+            .map(move |process| TimeRange::new(process.began, process.serving_since.unwrap_or(now)))
     }
 
     /// The id of the member that last answered on it.
@@ -216,11 +248,9 @@ impl NodeState {
         self.last_status.as_ref().map(|status| status.id)
     }
 
-    /// The id of its member's cluster; [`MemberId::NONE`] if that is not known.
-    pub(super) fn cluster_id(&self) -> MemberId {
-        self.last_status
-            .as_ref()
-            .map_or(MemberId::NONE, |status| status.cluster_id)
+    /// The id of its member's cluster; `None` if that is not known.
+    pub(super) fn cluster_id(&self) -> Option<MemberId> {
+        self.last_status.as_ref()?.cluster_id
     }
 
     /// The Raft term and index of its member, which order members by how far they are.
@@ -230,7 +260,8 @@ impl NodeState {
             .map_or((0, 0), |status| (status.term, status.raft_index))
     }
 
-    /// A new container replaces an earlier one of this name; only the history stays.
+    /// Starts the state of a container that has just come up. An earlier container may have had the same name: its history is kept for
+    /// the report, and what it last said about its etcd member is forgotten.
     pub(super) fn replace_container(&mut self, address: Ipv4Addr, up_since: Stamp) {
         let old = std::mem::take(self);
         *self = Self {
@@ -249,7 +280,7 @@ impl NodeState {
         };
     }
 
-    /// The history of its member stays.
+    /// Marks the node as removed and forgets its last answers, so that they no longer count for the cluster.
     pub(super) fn mark_removed(&mut self) {
         self.is_removed = true;
         self.last_list = None;
@@ -257,13 +288,21 @@ impl NodeState {
         self.lost_reason = None;
     }
 
+    pub(super) fn record_milestone(&mut self, milestone: NodeMilestone, time: Stamp, seq: u64) {
+        self.milestones.push(ReachedMilestone {
+            milestone,
+            time,
+            seq,
+        });
+    }
+
     pub(super) fn record_kubeadm_start(&mut self, command: &str, time: Stamp, seq: u64) {
         self.is_joining = command == "join";
         self.kubeadm_runs.push(KubeadmRun::new(command, time));
-        self.milestones
-            .push((NodeMilestone::KubeadmStarted, time, seq));
+        self.record_milestone(NodeMilestone::KubeadmStarted, time, seq);
     }
 
+    /// Adds a line of kubeadm's output to its current command, and to the node's last lines, from which the oldest may be dropped.
     pub(super) fn record_kubeadm_line(&mut self, time: Stamp, line: &str) {
         if let Some(run) = self.kubeadm_runs.last_mut() {
             run.record_line(time, line);
@@ -274,31 +313,38 @@ impl NodeState {
             (time, line.to_owned()),
             MAX_KUBEADM_LINES,
         );
-        if let Some((printed, _)) = dropped {
-            self.lines_dropped_until = Some(printed);
+        if let Some((printed_at, _)) = dropped {
+            self.lines_dropped_until = Some(printed_at);
         }
     }
 
     pub(super) fn record_kubeadm_end(&mut self, entry: &EventRecord) {
-        self.milestones
-            .push((NodeMilestone::KubeadmFinished, entry.time, entry.seq));
+        self.record_milestone(NodeMilestone::KubeadmFinished, entry.time, entry.seq);
         if self.is_joining {
             self.is_joining = false;
             self.last_join_ended = Some(entry.time);
         }
     }
 
+    /// Follows the node's etcd processes through their log, from each start until it serves clients.
     pub(super) fn record_etcd_log(&mut self, message: EtcdLogMessage, time: Stamp) {
-        let has_room = self.etcd_processes.len() < MAX_ETCD_PROCESSES;
-        match (message, self.etcd_processes.last_mut()) {
-            (EtcdLogMessage::Starting, _) if has_room => self.etcd_processes.push(EtcdProcess {
-                began: time,
-                had_publish_timeout: false,
-                serving_since: None,
-            }),
-            (EtcdLogMessage::PublishFailed, Some(process)) => process.had_publish_timeout = true,
-            (EtcdLogMessage::Serving, Some(process)) => {
-                process.serving_since.get_or_insert(time);
+        match message {
+            EtcdLogMessage::Starting if self.etcd_processes.len() < MAX_ETCD_PROCESSES => {
+                self.etcd_processes.push(EtcdProcess {
+                    began: time,
+                    had_publish_timeout: false,
+                    serving_since: None,
+                });
+            }
+            EtcdLogMessage::PublishFailed => {
+                if let Some(process) = self.etcd_processes.last_mut() {
+                    process.had_publish_timeout = true;
+                }
+            }
+            EtcdLogMessage::Serving => {
+                if let Some(process) = self.etcd_processes.last_mut() {
+                    process.serving_since.get_or_insert(time);
+                }
             }
             _ => {}
         }
@@ -309,6 +355,8 @@ impl NodeState {
         self.has_ever_answered && self.status.is_some() != sample.status.is_some()
     }
 
+    /// Takes a sample of the node's etcd member, published as event `seq`. It replaces the member list and the status; what the sample
+    /// lacks becomes `None`. Each of the two keeps the time since which it is unchanged.
     pub(super) fn record_sample(&mut self, sample: &EtcdSample, seq: u64) {
         self.has_member = true;
         self.track_outages(sample);
@@ -337,16 +385,19 @@ impl NodeState {
         }
     }
 
+    /// Begins an outage when a member that has answered before gives no answer, and ends it at the member's next answer.
     fn track_outages(&mut self, sample: &EtcdSample) {
-        let answers = sample.members.is_some() || sample.status.is_some();
-        let ongoing_outage = self.outages.last_mut().filter(|(_, end)| end.is_none());
+        let has_answer = sample.members.is_some() || sample.status.is_some();
 
-        match ongoing_outage {
-            Some((_, end)) if answers => *end = Some(sample.observed_at),
-            None if !answers && self.has_ever_answered => {
-                self.outages.push((sample.observed_at, None));
+        if let Some(outage) = self.outages.last_mut()
+            && outage.end.is_none()
+        {
+            if has_answer {
+                outage.end = Some(sample.observed_at);
             }
-            _ => {}
+        } else if !has_answer && self.has_ever_answered {
+            self.outages
+                .push(OpenTimeRange::starting_at(sample.observed_at));
         }
     }
 }

@@ -9,32 +9,57 @@ use crate::sys::clock::Stamp;
 /// Maximum number of notes and warnings that are kept.
 const MAX_NOTES: usize = 200;
 
+/// What the first event says about a run.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct RunInfo {
+    pub id: String,
+    pub joinder_version: String,
+    /// The container engine.
+    pub engine: String,
+}
+
+/// What the last event says about a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RunEnd {
+    pub exit_code: u8,
+    pub duration: Duration,
+}
+
+/// A note or a warning for the user.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Note {
+    pub time: Stamp,
+    pub is_warning: bool,
+    pub text: String,
+}
+
 /// The state of a run after the events so far.
 #[derive(Clone, Debug, Default)]
 pub struct RunState {
     pub began: Option<Stamp>,
-    /// Its id, joinder's version, the engine.
-    pub info: Option<(String, String, String)>,
+    pub info: Option<RunInfo>,
     pub finished_cases: Vec<Case>,
     pub current_case: Option<Case>,
     /// The index among the finished cases of the one that the last event ended.
     just_ended_index: Option<usize>,
-    /// Exit code and duration.
-    pub finished: Option<(u8, Duration)>,
+    pub finished: Option<RunEnd>,
     /// The time that displayed times are relative to: the start of the run or, with several cases, of the current case.
     pub time_origin: Option<Stamp>,
     /// The current cluster, or the last one.
     pub cluster: ClusterState,
     /// The earlier clusters of the case.
     pub earlier_clusters: Vec<ClusterState>,
-    /// Notes and warnings of the case: time, whether it is a warning, and text.
-    pub notes: Vec<(Stamp, bool, String)>,
+    /// Notes and warnings of the case.
+    pub notes: Vec<Note>,
     pub dropped_notes: usize,
     is_cluster_removed: bool,
 }
 
 impl RunState {
-    /// Applies an event; returns the events that follow from it. In a recorded run, those are part of the recording.
+    /// Updates the run, its current case and its cluster with the next event.
+    ///
+    /// Returns the events that can be derived from it, such as a member's promotion from a sample. A live run publishes them; a replay
+    /// ignores them, because the record already contains them.
     pub fn apply(&mut self, entry: &EventRecord) -> Vec<Event> {
         let run_began = *self.began.get_or_insert(entry.time);
         let time_origin = *self.time_origin.get_or_insert(run_began);
@@ -50,14 +75,21 @@ impl RunState {
                 joinder_version,
                 engine,
                 ..
-            } => self.info = Some((run_id.clone(), joinder_version.clone(), engine.clone())),
+            } => {
+                self.info = Some(RunInfo {
+                    id: run_id.clone(),
+                    joinder_version: joinder_version.clone(),
+                    engine: engine.clone(),
+                });
+            }
             Event::CaseStarted { case_count, .. } => {
-                let time_origin = if *case_count > 1 {
+                // displayed times count from the start of the run, unless it has several cases
+                let case_origin = if *case_count > 1 {
                     entry.time
                 } else {
                     run_began
                 };
-                self.begin_case(entry, time_origin);
+                self.begin_case(entry, case_origin);
             }
             // a workflow can create another cluster after it has deleted one
             Event::NodeUp { .. } if self.is_cluster_removed => self.begin_another_cluster(),
@@ -67,7 +99,10 @@ impl RunState {
                 exit_code,
                 duration,
             } => {
-                self.finished = Some((*exit_code, *duration));
+                self.finished = Some(RunEnd {
+                    exit_code: *exit_code,
+                    duration: *duration,
+                });
                 self.close_case(entry.time);
             }
             Event::Note { text } | Event::Warning { text } => self.record_note(entry, text),
@@ -100,6 +135,8 @@ impl RunState {
         self.earlier_clusters.iter().chain([&self.cluster])
     }
 
+    /// Ends the previous case, and starts the one that `entry` announces with an empty cluster. Its times are displayed relative to
+    /// `time_origin`.
     fn begin_case(&mut self, entry: &EventRecord, time_origin: Stamp) {
         self.close_case(entry.time);
 
@@ -111,12 +148,14 @@ impl RunState {
         };
         self.earlier_clusters.clear();
 
-        // notes from before the first case belong to it
-        if !self.finished_cases.is_empty() {
+        // the first case keeps the notes from the start of the run
+        let is_first_case = self.finished_cases.is_empty();
+        if !is_first_case {
             self.notes.clear();
         }
     }
 
+    /// Moves the current case, if there is one, to the finished cases.
     fn close_case(&mut self, time: Stamp) {
         let Some(mut case) = self.current_case.take() else {
             return;
@@ -126,6 +165,7 @@ impl RunState {
         self.finished_cases.push(case);
     }
 
+    /// Keeps the `text` of a note or warning event. Beyond [`MAX_NOTES`], they are only counted.
     fn record_note(&mut self, entry: &EventRecord, text: &str) {
         if self.notes.len() >= MAX_NOTES {
             self.dropped_notes += 1;
@@ -133,14 +173,19 @@ impl RunState {
         }
 
         let is_warning = matches!(entry.event, Event::Warning { .. });
-        self.notes.push((entry.time, is_warning, text.to_owned()));
+        self.notes.push(Note {
+            time: entry.time,
+            is_warning,
+            text: text.to_owned(),
+        });
     }
 
-    /// Replaces the cluster's state. The old one is kept, since invariants are judged over all clusters of a case.
+    /// Starts an empty state for a cluster that the case creates after deleting one. Settings and totals of the case carry over. The
+    /// old state is kept, since invariants are judged over all clusters of a case.
     fn begin_another_cluster(&mut self) {
         let next = ClusterState {
             time_origin: self.time_origin,
-            patience: self.cluster.patience,
+            timeout_factor: self.cluster.timeout_factor,
             join_count: self.cluster.join_count,
             has_kubeadm: self.cluster.has_kubeadm,
             max_voters: self.cluster.max_voters,

@@ -23,7 +23,8 @@ pub(super) struct Series {
 }
 
 impl Series {
-    /// Adds a value; an unchanged value only extends the last point.
+    /// Adds a measured value. A point stands for a time in which the value did not change, so an unchanged value only extends the last
+    /// point. Each point also has the total growth so far, which is only meaningful if the value is a counter.
     pub(super) fn push(&mut self, time: Stamp, value: u64) {
         if self.last_value == Some(value)
             && let Some(point) = self.points.last_mut()
@@ -34,7 +35,7 @@ impl Series {
 
         let increase = match self.last_value {
             Some(last) if last <= value => value - last,
-            // a counter's first value counts as growth; a smaller value than before means that its owner has restarted
+            // the counter has started from 0: this is its first value, or the process has restarted
             _ => value,
         };
         let earlier_growth = self.points.last().map_or(0, |point| point.growth);
@@ -56,12 +57,13 @@ impl Series {
         self.points_in(range).map(|point| point.max).max()
     }
 
+    /// How much a counter has grown in that time, counted from the last measurement before it; `None` if it was not measured in it.
     pub(super) fn growth_in(&self, range: TimeRange) -> Option<u64> {
         let at_end = self.points_in(range).last()?.growth;
         let at_start = self
             .point_before(range.start)
             .map_or(0, |point| point.growth);
-        // if times are out of order the last one may be from before
+        // in a damaged record, times can be out of order, and `at_end` the smaller one
         Some(at_end.saturating_sub(at_start))
     }
 
@@ -93,7 +95,7 @@ impl Series {
         rates
     }
 
-    /// Merges pairs of points in the older half.
+    /// Bounds the memory by merging each two neighbouring points in the older half into one. Maximum and total growth are preserved.
     fn merge_older_points(&mut self) {
         let (older, newer) = self.points.split_at(MAX_POINTS / 2);
         let (pairs, _) = older.as_chunks::<2>();
@@ -130,11 +132,7 @@ fn to_float(value: u64) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::state::fixture::at_seconds;
-
-    fn seconds(start: u64, end: u64) -> TimeRange {
-        TimeRange::new(at_seconds(start), at_seconds(end))
-    }
+    use crate::state::fixture::{at_seconds, between_seconds};
 
     fn series(values: &[(u64, u64)]) -> Series {
         let mut series = Series::default();
@@ -148,19 +146,23 @@ mod tests {
     fn a_level_has_its_maximum_and_a_counter_its_growth_within_a_time() {
         let level = series(&[(1, 10), (2, 30), (3, 20), (4, 20), (5, 5)]);
         assert_eq!(level.points.len(), 4, "a repeated value adds no point");
-        assert_eq!(level.max_in(seconds(3, 4)), Some(20));
-        assert_eq!(level.max_in(seconds(0, 9)), Some(30));
-        assert_eq!(level.max_in(seconds(6, 9)), None);
+        assert_eq!(level.max_in(between_seconds(3, 4)), Some(20));
+        assert_eq!(level.max_in(between_seconds(0, 9)), Some(30));
+        assert_eq!(level.max_in(between_seconds(6, 9)), None);
         assert_eq!(level.value_before(at_seconds(3)), Some(30));
 
         let counter = series(&[(1, 100), (2, 150), (3, 170), (4, 30), (5, 50)]);
         assert_eq!(
-            counter.growth_in(seconds(2, 3)),
+            counter.growth_in(between_seconds(2, 3)),
             Some(70),
             "since the sample before"
         );
-        assert_eq!(counter.growth_in(seconds(4, 5)), Some(50), "it restarted");
-        assert_eq!(counter.growth_in(seconds(0, 9)), Some(220));
+        assert_eq!(
+            counter.growth_in(between_seconds(4, 5)),
+            Some(50),
+            "it restarted"
+        );
+        assert_eq!(counter.growth_in(between_seconds(0, 9)), Some(220));
     }
 
     #[test]
@@ -172,12 +174,12 @@ mod tests {
         }
 
         assert!(hour.points.len() <= MAX_POINTS, "{}", hour.points.len());
-        assert_eq!(hour.max_in(seconds(0, 3_600)), Some(1_000_000));
+        assert_eq!(hour.max_in(between_seconds(0, 3_600)), Some(1_000_000));
         assert_eq!(
-            hour.max_in(seconds(3_500, 3_599)),
+            hour.max_in(between_seconds(3_500, 3_599)),
             Some(3_599),
             "recent values keep their resolution"
         );
-        assert_eq!(hour.max_in(seconds(3_590, 3_595)), Some(3_595));
+        assert_eq!(hour.max_in(between_seconds(3_590, 3_595)), Some(3_595));
     }
 }

@@ -3,8 +3,8 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use super::ExplainedVerdict;
 use super::bounded::push_bounded;
+use super::{ExplainedVerdict, OpenTimeRange};
 use crate::event::{Outcome, TaskPlan, Verdict};
 use crate::sys::clock::Stamp;
 
@@ -19,7 +19,7 @@ pub struct TaskRecord {
     /// The end of its output.
     pub last_lines: VecDeque<String>,
     /// When it began and ended, if known.
-    pub run_time: Option<(Stamp, Option<Stamp>)>,
+    pub run_time: Option<OpenTimeRange>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -90,7 +90,7 @@ impl TaskRecord {
 
     pub(super) fn start(&mut self, time: Stamp) {
         self.state = TaskState::Running { began: time };
-        self.run_time = Some((time, None));
+        self.run_time = Some(OpenTimeRange::starting_at(time));
     }
 
     pub(super) fn finish(
@@ -105,12 +105,12 @@ impl TaskRecord {
             counts_as_failure,
             duration,
         };
-        if let Some((_, ended)) = &mut self.run_time {
-            *ended = Some(time);
+        if let Some(run_time) = &mut self.run_time {
+            run_time.end = Some(time);
         }
     }
 
-    /// `node` is empty for a process on this machine.
+    /// Keeps a line of the task's output, prefixed with the node that wrote it. `node` is empty for a process on this machine.
     pub(super) fn record_output(&mut self, node: &str, line: &str) {
         let line = if node.is_empty() {
             line.to_owned()
@@ -120,7 +120,8 @@ impl TaskRecord {
         push_bounded(&mut self.last_lines, line, MAX_LAST_LINES);
     }
 
-    /// If a verdict fails after the task's end, as for a fault that lasts until the run's end, the task counts as failed.
+    /// Adds a verdict. One that fails after the task has ended makes the task count as failed after all; that happens with a fault
+    /// that outlasts its task and is judged when it is healed.
     pub(super) fn record_verdict(&mut self, verdict: ExplainedVerdict) {
         if verdict.judgement.verdict == Verdict::Fail
             && let TaskState::Ended {

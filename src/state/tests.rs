@@ -2,12 +2,13 @@
 
 use fastrand::Rng;
 
-use super::fixture::{at_seconds, empty_sample};
+use super::fixture::{at_seconds, between_seconds, empty_sample};
 use super::*;
 use crate::event::{
     EtcdMetrics, EtcdSample, Event, EventRecord, Member, MemberId, MemberStatus, ResourceUsage,
 };
 use crate::sys::clock::Stamp;
+use crate::sys::time_range::TimeRange;
 
 const COMPONENTS: [&str; 4] = ["node", "etcd", "kube-apiserver", "kubelet"];
 
@@ -29,7 +30,7 @@ fn simulate_second(cluster: &mut ClusterState, second: u64) {
 
         let status = MemberStatus {
             id: MemberId(id),
-            leader: MemberId(1),
+            leader: Some(MemberId(1)),
             term: 2,
             raft_index: second * 20,
             db_size: second << 12,
@@ -91,7 +92,7 @@ fn the_leader_of_a_new_cluster_counts_though_its_term_is_lower() {
     for (second, node, leader, term) in [(1, "cp-1", MemberId(1), 7), (5, "cp-2", MemberId(2), 2)] {
         let status = MemberStatus {
             id: leader,
-            leader,
+            leader: Some(leader),
             term,
             ..Default::default()
         };
@@ -103,7 +104,10 @@ fn the_leader_of_a_new_cluster_counts_though_its_term_is_lower() {
         cluster.apply_sample(second, node, &sample);
 
         assert_eq!(cluster.leader_at(at_seconds(second)).as_deref(), Some(node));
-        assert_eq!(cluster.terms.last().map(|term| term.leader), Some(leader));
+        assert_eq!(
+            cluster.terms.last().and_then(|term| term.leader),
+            Some(leader)
+        );
 
         cluster.apply(&EventRecord {
             seq: second,
@@ -132,12 +136,9 @@ fn an_hour_of_five_nodes_is_no_larger_than_half_an_hour() {
     );
     assert!(hour_size < 24 << 20, "{hour_size} characters");
 
-    let cpu = cluster.measurements.amounts_between(
-        "etcd",
-        Measure::Cpu,
-        at_seconds(0),
-        at_seconds(3_600),
-    );
+    let cpu = cluster
+        .measurements
+        .amounts_between("etcd", Measure::Cpu, between_seconds(0, 3_600));
     assert_eq!(
         cpu.get("cp-3"),
         Some(&(3_600 * 12_345)),
@@ -145,6 +146,7 @@ fn an_hour_of_five_nodes_is_no_larger_than_half_an_hour() {
     );
 }
 
+/// A time that is often extreme or out of order, as in a damaged record. One in four is plausible for event number `seq`.
 fn random_time(rng: &mut Rng, seq: u64) -> Stamp {
     let mono = match rng.u8(..4) {
         0 => 0,
@@ -169,8 +171,8 @@ fn random_id(rng: &mut Rng) -> MemberId {
 fn random_status(rng: &mut Rng) -> MemberStatus {
     MemberStatus {
         id: random_id(rng),
-        cluster_id: random_id(rng),
-        leader: random_id(rng),
+        cluster_id: MemberId::from_raw(random_id(rng).0),
+        leader: MemberId::from_raw(random_id(rng).0),
         term: rng.u64(..),
         raft_index: rng.u64(..),
         is_learner: rng.bool(),
@@ -230,13 +232,17 @@ fn random_times_and_members_cause_no_panic() {
             .measurements
             .record_usage(&node, "etcd", time, &usage);
 
-        cluster
-            .measurements
-            .amounts_between("etcd", Measure::Cpu, time, at_seconds(seq));
+        cluster.measurements.amounts_between(
+            "etcd",
+            Measure::Cpu,
+            TimeRange::new(time, at_seconds(seq)),
+        );
         cluster
             .measurements
             .values_before("etcd", Measure::Rss, time);
-        cluster.measurements.noise(at_seconds(0), time);
+        cluster
+            .measurements
+            .noise(TimeRange::new(at_seconds(0), time));
         cluster.leader_at(time);
         cluster.newest_member_list();
         if rng.u8(..20) == 0 {

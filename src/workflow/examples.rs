@@ -8,32 +8,52 @@ use crate::sys::packed::{Packed, packed};
 /// Names and texts in turn, each ended by a zero byte.
 const PACKED_EXAMPLES: Packed = packed!("examples");
 
-/// All examples, sorted: the name, such as `join/parallel`, and the text.
-pub(crate) fn list_examples() -> Vec<(String, String)> {
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Example {
+    /// Its path below `workflows/` without the extension, such as `join/parallel`.
+    pub name: String,
+    pub text: String,
+}
+
+/// There is no example with the requested name. It is displayed as advice on what to do instead.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum UnknownExample {
+    #[error("did you mean the example {0}?")]
+    DidYouMean(String),
+    #[error("`joinder get workflows` lists the examples that need no file")]
+    NoneSimilar,
+}
+
+/// All example workflows that are built into the program, sorted by name.
+pub(crate) fn list_examples() -> Vec<Example> {
     let unpacked = PACKED_EXAMPLES.text().unwrap_or_default();
+    // names and texts alternate, each ended by a zero byte
     let mut parts = unpacked.split_terminator('\0');
 
     let mut examples = Vec::new();
     while let Some(name) = parts.next()
         && let Some(text) = parts.next()
     {
-        examples.push((name.to_owned(), text.to_owned()));
+        examples.push(Example {
+            name: name.to_owned(),
+            text: text.to_owned(),
+        });
     }
     examples
 }
 
-/// The text of an example, or what to do instead.
-pub(crate) fn find_example(path: &Path) -> Result<String, String> {
+/// The text of the built-in example workflow whose name is `path`, such as `join/parallel`.
+pub(crate) fn find_example(path: &Path) -> Result<String, UnknownExample> {
     let requested = path.to_string_lossy();
     let examples = list_examples();
-    if let Some((_, text)) = examples.iter().find(|(name, _)| *name == requested) {
-        return Ok(text.clone());
+    if let Some(example) = examples.iter().find(|example| example.name == requested) {
+        return Ok(example.text.clone());
     }
 
-    let names = examples.iter().map(|(name, _)| name.as_str());
+    let names = examples.iter().map(|example| example.name.as_str());
     match closest_name(&requested, names) {
-        Some(name) => Err(format!("did you mean the example {name}?")),
-        None => Err("`joinder get workflows` lists the examples that need no file".to_owned()),
+        Some(name) => Err(UnknownExample::DidYouMean(name.to_owned())),
+        None => Err(UnknownExample::NoneSimilar),
     }
 }
 
@@ -51,17 +71,17 @@ mod tests {
         );
         // a file that is missing must not be replaced silently
         assert_eq!(
-            find_example(Path::new("join/parallel.yaml")),
-            Err("did you mean the example join/parallel?".into())
+            advice_for("join/parallel.yaml"),
+            "did you mean the example join/parallel?"
         );
         assert_eq!(
-            find_example(Path::new("join/paralel")),
-            Err("did you mean the example join/parallel?".into())
+            advice_for("join/paralel"),
+            "did you mean the example join/parallel?"
         );
-        assert!(
-            find_example(Path::new("my.yaml"))
-                .expect_err("none")
-                .contains("get workflows")
-        );
+        assert!(advice_for("my.yaml").contains("get workflows"));
+    }
+
+    fn advice_for(name: &str) -> String {
+        find_example(Path::new(name)).expect_err("none").to_string()
     }
 }

@@ -36,6 +36,14 @@ pub fn is_in_sync(learner_index: u64, leader_index: u64) -> bool {
     learner_index.saturating_mul(10) >= leader_index.saturating_mul(9)
 }
 
+/// A text that should be a version of etcd, and is none.
+#[derive(Debug, thiserror::Error)]
+#[error("{text:?} is not an etcd version such as 3.6.16: {cause}")]
+pub struct InvalidEtcdVersion {
+    text: String,
+    cause: semver::Error,
+}
+
 /// The rules of one version of etcd.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EtcdRules {
@@ -44,18 +52,22 @@ pub struct EtcdRules {
 
 impl EtcdRules {
     /// The rules of a version, such as `3.6.16`.
-    pub fn for_version(text: &str) -> Result<Self, String> {
+    pub fn for_version(text: &str) -> Result<Self, InvalidEtcdVersion> {
         let number = text.trim().trim_start_matches('v');
         match Version::parse(number) {
             Ok(version) => Ok(Self { version }),
-            Err(error) => Err(format!(
-                "{text:?} is not an etcd version such as 3.6.16: {error}"
-            )),
+            Err(cause) => Err(InvalidEtcdVersion {
+                text: text.to_owned(),
+                cause,
+            }),
         }
     }
 
-    /// The number of voters, itself included, to which a member must have been connected for [`CONNECTED_FOR`] before it adds another.
-    /// All of them; since etcd-io/etcd#21667 (3.5.30, 3.6.11, 3.7.0), the quorum that includes the new member.
+    /// How many voters, itself included, a member must have been connected to for [`MIN_CONNECTION_AGE`] before it accepts a
+    /// `MemberAdd` in a cluster of `voters`. With fewer, it answers "unhealthy cluster".
+    ///
+    /// Older versions need all voters. Since etcd-io/etcd#21667 (3.5.30, 3.6.11, 3.7.0), the quorum of the cluster with the new member
+    /// is enough.
     pub fn connections_needed(&self, voters: usize) -> usize {
         let Version {
             major,
@@ -68,6 +80,7 @@ impl EtcdRules {
             (3, 5, 30..) | (3, 6, 11..) | (3, 7.., _) | (4.., _, _)
         );
 
+        // a single voter could never reach the quorum of two
         if needs_only_quorum && voters > 1 {
             quorum(voters + 1)
         } else {
@@ -119,30 +132,27 @@ impl CallFailure {
     /// Whether the call certainly had no effect, and will have none.
     pub fn had_no_effect(self) -> bool {
         match self {
-            // the code is `Unavailable` in 3.5, and `FailedPrecondition` in 3.6
-            Self::NotSent
-            | Self::Refused {
-                reason: Some(Refusal::UnsupportedByLearner),
-                ..
-            } => true,
+            Self::NotSent => true,
             Self::NoAnswer => false,
-            Self::Refused { code, .. } => NO_EFFECT_CODES.contains(&code),
+            Self::Refused { code, reason } => {
+                // a learner's refusal is known by its text: the code is `Unavailable` in 3.5, and `FailedPrecondition` in 3.6
+                reason == Some(Refusal::UnsupportedByLearner) || NO_EFFECT_CODES.contains(&code)
+            }
         }
     }
 
-    /// Whether the same call can succeed later.
+    /// Whether the same call to the same member is worth repeating.
     pub fn is_temporary(self) -> bool {
         match self {
-            Self::NotSent
-            | Self::Refused {
-                reason: Some(Refusal::UnsupportedByLearner),
-                ..
-            } => false,
-            Self::NoAnswer
-            | Self::Refused {
-                reason: Some(_), ..
-            } => true,
-            Self::Refused { code, reason: None } => !NO_EFFECT_CODES.contains(&code),
+            Self::NotSent => false,
+            Self::NoAnswer => true,
+            Self::Refused { code, reason } => match reason {
+                Some(Refusal::UnsupportedByLearner) => false,
+                // the other known reasons are states that pass, such as a learner that has not caught up
+                Some(_) => true,
+                // these codes mean that the request itself is wrong
+                None => !NO_EFFECT_CODES.contains(&code),
+            },
         }
     }
 }
@@ -153,7 +163,7 @@ impl CallFailure {
 pub enum Refusal {
     /// The limit of `--max-learners` is reached.
     TooManyLearners,
-    /// The member that was called has too few connections ([`Rules::connections_needed`]).
+    /// The member that was called has too few connections ([`EtcdRules::connections_needed`]).
     UnhealthyCluster,
     /// The learner cannot be promoted yet ([`is_in_sync`]).
     NotInSync,
@@ -204,7 +214,8 @@ pub enum Alarm {
 }
 
 impl Alarm {
-    /// Reads `memberID:1 alarm:NOSPACE ` (`AlarmMember.String`; 3.5.16, 3.6.16); `None` for an error that is not an alarm.
+    /// Reads an entry of the `errors` in a member's status, such as `memberID:1 alarm:NOSPACE ` (`AlarmMember.String`; 3.5.16, 3.6.16).
+    /// Returns `None` for an error that is not an alarm.
     pub fn parse(error: &str) -> Option<Self> {
         let (_, name) = error.split_once("alarm:")?;
         match name.trim() {
@@ -217,7 +228,7 @@ impl Alarm {
 /// What a line of etcd's log reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum LogMessage {
+pub enum EtcdLogMessage {
     /// The process starts.
     Starting,
     /// This member has applied the addition of another member.
@@ -234,28 +245,53 @@ pub enum LogMessage {
     Serving,
 }
 
-/// `msg` of a log line, and the key that names the member (`server/etcdserver/api/membership/cluster.go`, `server/etcdserver/server.go`,
-/// `server/embed`; 3.5.16, 3.6.16).
-pub const LOG_MESSAGES: [(&str, LogMessage, &str); 7] = [
-    ("starting an etcd server", LogMessage::Starting, ""),
-    ("added member", LogMessage::Added, "added-peer-id"),
-    ("promote member", LogMessage::Promoted, "promoted-member-id"),
-    (
-        "removed member",
-        LogMessage::Removed,
-        "removed-remote-peer-id",
-    ),
-    (
-        "published local member to cluster through raft",
-        LogMessage::Published,
-        "local-member-id",
-    ),
-    (
-        "failed to publish local member to cluster through raft",
-        LogMessage::PublishFailed,
-        "local-member-id",
-    ),
-    ("ready to serve client requests", LogMessage::Serving, ""),
+/// How a line of etcd's JSON log is recognized.
+#[derive(Clone, Copy, Debug)]
+pub struct LogPattern {
+    /// The value of the line's `msg`.
+    pub text: &'static str,
+    pub message: EtcdLogMessage,
+    /// The key whose value is the id of the member that the line is about.
+    pub member_key: Option<&'static str>,
+}
+
+/// From `server/etcdserver/api/membership/cluster.go`, `server/etcdserver/server.go` and `server/embed` (3.5.16, 3.6.16).
+pub const LOG_PATTERNS: [LogPattern; 7] = [
+    LogPattern {
+        text: "starting an etcd server",
+        message: EtcdLogMessage::Starting,
+        member_key: None,
+    },
+    LogPattern {
+        text: "added member",
+        message: EtcdLogMessage::Added,
+        member_key: Some("added-peer-id"),
+    },
+    LogPattern {
+        text: "promote member",
+        message: EtcdLogMessage::Promoted,
+        member_key: Some("promoted-member-id"),
+    },
+    LogPattern {
+        text: "removed member",
+        message: EtcdLogMessage::Removed,
+        member_key: Some("removed-remote-peer-id"),
+    },
+    LogPattern {
+        text: "published local member to cluster through raft",
+        message: EtcdLogMessage::Published,
+        member_key: Some("local-member-id"),
+    },
+    LogPattern {
+        text: "failed to publish local member to cluster through raft",
+        message: EtcdLogMessage::PublishFailed,
+        member_key: Some("local-member-id"),
+    },
+    LogPattern {
+        text: "ready to serve client requests",
+        message: EtcdLogMessage::Serving,
+        member_key: None,
+    },
 ];
 
 #[cfg(test)]

@@ -41,7 +41,8 @@ const SPAN_MARKERS: [(&str, SpanKind); 8] = [
     ),
 ];
 
-/// The span of a join that begins with this line, if any.
+/// The span (a named part of a join's time) that begins when kubeadm prints this line; `None` if the line marks none.
+/// A few exact messages are looked for first; otherwise the phase in brackets at the start of the line decides.
 pub fn span_begun_by(line: &str) -> Option<SpanKind> {
     for (marker, span) in SPAN_MARKERS {
         if line.contains(marker) {
@@ -57,14 +58,17 @@ pub fn span_begun_by(line: &str) -> Option<SpanKind> {
     }
 }
 
-/// The phase of a line: `[etcd] Waiting …` gives `etcd`. Log lines of `--v` begin with `I0512 12:00:00` instead.
+/// The phase that a line of kubeadm begins with: `[etcd] Waiting …` gives `etcd`. Returns `None` for other lines, such as the log
+/// lines of `--v`, which begin with `I0512 12:00:00`.
 pub fn parse_phase(line: &str) -> Option<&str> {
     let (label, _) = line.strip_prefix('[')?.split_once(']')?;
-    let is_name = !label.is_empty()
+    let looks_like_phase = !label.is_empty()
         && label
             .bytes()
             .all(|byte| matches!(byte, b'a'..=b'z' | b'-' | b'/'));
-    if is_name && label != "apiclient" {
+
+    // `[apiclient]` is the label of a helper that several phases use
+    if looks_like_phase && label != "apiclient" {
         Some(label)
     } else {
         None

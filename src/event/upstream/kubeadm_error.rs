@@ -15,31 +15,41 @@ const HINTS: [&str; 2] = ["no stack trace", "To see the stack trace of this erro
 /// Begins a failed preflight check. Since 1.34 these are printed before the error, and are not a part of it.
 const FAILED_CHECK: &str = "[ERROR ";
 
-/// kubeadm's whole error, with the preflight checks that failed. `None` if it printed none.
+/// Extracts kubeadm's whole error message from its output, with the preflight checks that failed. `None` if it printed no error.
 pub fn find_error(output: &[(Pipe, String)]) -> Option<String> {
-    let (stream, _) = output
-        .iter()
-        .rfind(|(_, line)| begins_error(line) || is_source_location(line) || is_hint(line))?;
-    let lines: Vec<&str> = output
-        .iter()
-        .filter(|(pipe, _)| pipe == stream)
-        .map(|(_, line)| line.as_str())
-        .collect();
+    let lines = lines_of_error_stream(output)?;
 
-    let mut error = match start_of_message(&lines) {
-        Some(start) => message_from(&lines[start..]),
+    let mut error = match start_of_single_message(&lines) {
+        Some(start) => read_single_message(&lines[start..]),
         None => join_causes(&lines)?,
     };
-
     if error.contains("preflight") {
-        for (_, line) in output {
-            let check = line.trim();
-            if check.starts_with(FAILED_CHECK) && !error.contains(check) {
-                error.extend(["\n  ", check]);
-            }
-        }
+        append_failed_checks(&mut error, output);
     }
     Some(error)
+}
+
+/// All lines of the stream, stdout or stderr, that has the last trace of an error. `None` if neither has one.
+fn lines_of_error_stream(output: &[(Pipe, String)]) -> Option<Vec<&str>> {
+    let (error_pipe, _) = output
+        .iter()
+        .rfind(|(_, line)| begins_error(line) || is_source_location(line) || is_hint(line))?;
+
+    let lines = output
+        .iter()
+        .filter(|(pipe, _)| pipe == error_pipe)
+        .map(|(_, line)| line.as_str());
+    Some(lines.collect())
+}
+
+/// Appends each `[ERROR …]` line of a failed preflight check that the error does not contain yet.
+fn append_failed_checks(error: &mut String, output: &[(Pipe, String)]) {
+    for (_, line) in output {
+        let check = line.trim();
+        if check.starts_with(FAILED_CHECK) && !error.contains(check) {
+            error.extend(["\n  ", check]);
+        }
+    }
 }
 
 /// The phase that an error names, as kubeadm's help calls it: `etcd-join`.
@@ -58,9 +68,11 @@ pub fn strip_phase(error: &str) -> &str {
     }
 }
 
-/// Where an error begins that is printed as one message. `None` if it is printed cause by cause.
-fn start_of_message(lines: &[&str]) -> Option<usize> {
-    if lines.iter().any(|line| names_only_phase(line)) {
+/// The index of the line at which an error begins that kubeadm has printed as one message. `None` if there is no such line, or if
+/// the error is printed cause by cause, as versions before 1.34 do with `--v=5`.
+fn start_of_single_message(lines: &[&str]) -> Option<usize> {
+    let is_printed_by_cause = lines.iter().any(|line| names_only_phase(line));
+    if is_printed_by_cause {
         return None;
     }
 
@@ -68,15 +80,16 @@ fn start_of_message(lines: &[&str]) -> Option<usize> {
         return Some(start);
     }
 
-    // the message may quote another program, whose lines begin in the same way
-    let last = lines.iter().rposition(|line| begins_error(line))?;
-    (end_of_log(&lines[..last])..=last).find(|index| begins_error(lines[*index]))
+    // The message may quote another program whose lines also begin with `error: `, so the first such line after the log is taken.
+    let last_error_line = lines.iter().rposition(|line| begins_error(line))?;
+    let after_log = end_of_log(&lines[..last_error_line]);
+    (after_log..=last_error_line).find(|index| begins_error(lines[*index]))
 }
 
-/// The message that these lines begin with.
-fn message_from(lines: &[&str]) -> String {
+/// The error message that begins at the first of these lines and ends before the stack trace, without the prefix `error: `.
+fn read_single_message(lines: &[&str]) -> String {
     let end = (1..lines.len())
-        .find(|index| is_after_message(lines, *index))
+        .find(|index| is_stack_or_hint(lines, *index))
         .unwrap_or(lines.len());
     let message = lines[..end].join("\n");
 
@@ -87,24 +100,26 @@ fn message_from(lines: &[&str]) -> String {
         .to_owned()
 }
 
-/// Joins an error that is printed cause by cause into the message that newer versions print.
+/// Rebuilds an error that kubeadm before 1.34 prints in pieces: the root cause first, then each message that wraps it, each followed
+/// by a stack trace. Returns it as newer versions print it, `outer: inner: cause`; `None` if the lines hold no such error.
 fn join_causes(lines: &[&str]) -> Option<String> {
-    // a panic has a stack too, but is not an error that kubeadm reports
-    if lines.iter().any(|line| line.starts_with("goroutine ")) {
+    let is_go_panic = lines.iter().any(|line| line.starts_with("goroutine "));
+    if is_go_panic {
         return None;
     }
 
-    let first_stack = (0..lines.len()).find(|index| is_after_message(lines, *index))?;
-    let last_stack = (0..lines.len()).rfind(|index| is_after_message(lines, *index))?;
+    let first_stack_line = (0..lines.len()).find(|index| is_stack_or_hint(lines, *index))?;
+    let last_stack_line = (0..lines.len()).rfind(|index| is_stack_or_hint(lines, *index))?;
+    let error_start = end_of_log(&lines[..first_stack_line]);
 
     let mut messages = Vec::new();
-    let mut current = Vec::new();
-    for index in end_of_log(&lines[..first_stack])..=last_stack {
-        if is_after_message(lines, index) {
-            messages.extend(split_off_wrapper(&current));
-            current.clear();
+    let mut lines_since_stack = Vec::new();
+    for index in error_start..=last_stack_line {
+        if is_stack_or_hint(lines, index) {
+            messages.extend(split_into_messages(&lines_since_stack));
+            lines_since_stack.clear();
         } else {
-            current.push(lines[index]);
+            lines_since_stack.push(lines[index]);
         }
     }
 
@@ -115,14 +130,22 @@ fn join_causes(lines: &[&str]) -> Option<String> {
     Some(messages.join(": "))
 }
 
-/// A cause from another library has no stack, so the message that wraps it follows in the next line.
-fn split_off_wrapper(lines: &[&str]) -> Vec<String> {
-    let messages = match lines.split_last() {
-        Some((last, cause)) if cause.len() == 1 || names_only_phase(last) => {
-            vec![cause.join("\n"), (*last).to_owned()]
-        }
-        _ => vec![lines.join("\n")],
+/// The non-empty messages in the lines that kubeadm has printed between two stack traces, innermost first.
+///
+/// Usually the lines are one message. But a cause from another Go library has no stack trace, so the message that wraps it follows
+/// directly. The last line is taken as such a wrapper if there are exactly two lines, or if it only names the phase.
+fn split_into_messages(lines: &[&str]) -> Vec<String> {
+    let Some((last_line, earlier_lines)) = lines.split_last() else {
+        return Vec::new();
     };
+
+    let last_line_is_wrapper = earlier_lines.len() == 1 || names_only_phase(last_line);
+    let messages = if last_line_is_wrapper {
+        vec![earlier_lines.join("\n"), (*last_line).to_owned()]
+    } else {
+        vec![lines.join("\n")]
+    };
+
     messages
         .iter()
         .map(|message| message.trim().to_owned())
@@ -138,13 +161,14 @@ fn end_of_log(lines: &[&str]) -> usize {
         .map_or(0, |index| index + 1)
 }
 
-/// `I0512 09:32:58.6 …`, a line of the etcd client, or a preflight warning.
+/// Whether the line is a log line of kubeadm or of its etcd client, or a preflight warning.
 fn is_log_entry(line: &str) -> bool {
     is_klog_entry(line)
         || line.starts_with("{\"level\"")
         || line.trim_start().starts_with("[WARNING ")
 }
 
+/// Whether the line begins as klog's lines do, with a level, month and day: `I0512 09:32:58.6 …`.
 fn is_klog_entry(line: &str) -> bool {
     let Some(after_level) = line.strip_prefix(['I', 'W', 'E']) else {
         return false;
@@ -164,12 +188,14 @@ fn begins_phase_error(line: &str) -> bool {
     message.starts_with(PHASE_PREFIX)
 }
 
+/// Whether the line is `error execution phase NAME` without a reason after it.
 fn names_only_phase(line: &str) -> bool {
     line.starts_with(PHASE_PREFIX) && !line.contains(':')
 }
 
-/// Whether the line belongs to a stack, which has a function and its place in the source in turn, or is a hint.
-fn is_after_message(lines: &[&str], index: usize) -> bool {
+/// Whether the line at `index` belongs to a Go stack trace, or is the hint that kubeadm prints in place of one. In a stack trace,
+/// lines with a function's name alternate with lines that give its place in the source.
+fn is_stack_or_hint(lines: &[&str], index: usize) -> bool {
     let line = lines[index];
     let is_before_location = lines
         .get(index + 1)
@@ -180,9 +206,9 @@ fn is_after_message(lines: &[&str], index: usize) -> bool {
     is_function || is_source_location(line) || is_hint(line)
 }
 
-/// A tab, then `cmd/kubeadm/app/kubeadm.go:47`.
+/// Whether the line gives a place in Go or assembly source, as in a stack trace: a tab, then `cmd/kubeadm/app/kubeadm.go:47`.
 fn is_source_location(line: &str) -> bool {
-    let Some((file, number)) = line
+    let Some((file, line_number)) = line
         .strip_prefix('\t')
         .and_then(|rest| rest.rsplit_once(':'))
     else {
@@ -190,7 +216,7 @@ fn is_source_location(line: &str) -> bool {
     };
     let extension = file.rsplit('.').next();
 
-    matches!(extension, Some("go" | "s")) && number.parse::<u32>().is_ok()
+    matches!(extension, Some("go" | "s")) && line_number.parse::<u32>().is_ok()
 }
 
 fn is_hint(line: &str) -> bool {

@@ -2,6 +2,7 @@
 //!
 //! A ledger may come from other versions of joinder and may be merged by hand, so its lines are not trusted.
 
+mod check_path;
 mod reader;
 mod round;
 mod table;
@@ -9,6 +10,7 @@ mod table;
 mod tests;
 mod writer;
 
+pub(crate) use check_path::CheckPath;
 pub(crate) use reader::{LedgerContents, read_ledgers};
 pub use round::LedgerEntry;
 pub(crate) use round::Reason;

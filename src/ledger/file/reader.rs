@@ -29,7 +29,8 @@ pub(crate) struct LedgerContents {
     pub(crate) is_incomplete: bool,
 }
 
-/// The rounds of all ledgers. What is not a valid round is reported and skipped.
+/// Reads the rounds of all ledger files, with secrets masked. Lines that are no valid rounds, or copies of other lines, are skipped with
+/// a warning. Only a file that cannot be read is an error.
 pub(crate) fn read_ledgers(paths: &[PathBuf]) -> io::Result<LedgerContents> {
     let mut reader = LedgerReader::default();
     for path in paths {
@@ -78,6 +79,8 @@ struct LedgerReader {
 }
 
 impl LedgerReader {
+    /// Adds the rounds of one ledger file, and warnings about the lines that are skipped. A line normally is one round, but in a
+    /// damaged file it can hold several.
     fn read_file(&mut self, path: &Path) -> io::Result<()> {
         let mut file = input::open(path)?;
         let mut skipped = SkippedLines::default();
@@ -110,7 +113,7 @@ impl LedgerReader {
         Ok(())
     }
 
-    /// Returns why the round does not count, if it is a copy of an earlier one.
+    /// Adds a round. If the same round has been read before, the two are merged instead, and the error says why this line is not counted.
     fn add_round(&mut self, round: LedgerEntry) -> Result<(), SkipReason> {
         let identity = RoundIdentity::from(&round);
         if let Some(&index) = self.entry_indexes.get(&identity) {
@@ -123,6 +126,8 @@ impl LedgerReader {
         Ok(())
     }
 
+    /// Adds the warning for a file in which no line is a round: it is empty, it is no ledger at all, or its lines were skipped for other
+    /// reasons, such as a newer format.
     fn warn_of_file_without_rounds(&mut self, path: &Path, skipped: &SkippedLines) {
         let name = path.display();
         let warnings = &mut self.contents.warnings;
@@ -140,7 +145,8 @@ impl LedgerReader {
     }
 }
 
-/// Adds the failures of another line for the same round, so that the order of ledgers cannot hide one. Returns why that line is skipped.
+/// Merges a second line for the same round into the one that is `counted`, so that the order of the ledgers cannot hide a failure. The
+/// worse outcome is kept, with the reasons of both if their outcomes are equal. Returns why the second line is not counted itself.
 fn merge_copy(counted: &mut LedgerEntry, mut copy: LedgerEntry) -> SkipReason {
     if counted.outcome == copy.outcome
         && counted.reasons == copy.reasons
@@ -149,8 +155,8 @@ fn merge_copy(counted: &mut LedgerEntry, mut copy: LedgerEntry) -> SkipReason {
         return SkipReason::Repeated;
     }
 
-    // the worse outcome counts
-    if copy.outcome > counted.outcome {
+    let is_copy_worse = copy.outcome > counted.outcome;
+    if is_copy_worse {
         std::mem::swap(counted, &mut copy);
     }
     if copy.outcome == counted.outcome {
@@ -160,6 +166,7 @@ fn merge_copy(counted: &mut LedgerEntry, mut copy: LedgerEntry) -> SkipReason {
     SkipReason::Contradicted
 }
 
+/// Fails if `path` is a folder, with advice on which file to name instead.
 fn refuse_folder(path: &Path) -> io::Result<()> {
     if !path.is_dir() {
         return Ok(());
@@ -177,7 +184,8 @@ fn refuse_folder(path: &Path) -> io::Result<()> {
     ))
 }
 
-/// Ledgers of joinder 0.2.0 may contain secrets.
+/// Masks the secrets in a round, which ledgers of joinder 0.2.0 may contain. The `NAME=VALUE` pairs of its case are registered first, so
+/// that a value with a secret's name is also masked in the other fields.
 fn mask_secrets(round: &mut LedgerEntry) {
     for pair in round.case.split(' ') {
         if let Some((name, value)) = pair.split_once('=') {
@@ -189,7 +197,8 @@ fn mask_secrets(round: &mut LedgerEntry) {
     }
 }
 
-/// Splits a line around each round in it: `cat` appends a ledger to the incomplete last line of another, and a crash can leave zeros.
+/// Splits a line of a ledger into its rounds (JSON objects) and the damaged pieces between them. A line normally is one round. But `cat`
+/// may have appended a ledger to the incomplete last line of another, and a crash can leave zero bytes.
 fn split_at_rounds(line: &[u8]) -> Vec<&[u8]> {
     let mut rest = line
         .strip_prefix(BYTE_ORDER_MARK)
@@ -205,7 +214,8 @@ fn split_at_rounds(line: &[u8]) -> Vec<&[u8]> {
     parts
 }
 
-/// The length of the round that the bytes begin with, or else of the damage before the next round.
+/// The length of the round (a JSON object with the key `format`) that the bytes begin with. If they begin with none, it is the length of
+/// the damaged piece up to the start of the next round, or up to their end.
 fn first_part_length(bytes: &[u8]) -> usize {
     let mut objects = serde_json::Deserializer::from_slice(bytes).into_iter::<FormatOnly>();
     if let Some(Ok(_)) = objects.next() {
@@ -217,6 +227,8 @@ fn first_part_length(bytes: &[u8]) -> usize {
         .unwrap_or(bytes.len())
 }
 
+/// Reads one round of a ledger, or says why it has to be skipped. `is_line_complete` is false for a last line without a line feed, in
+/// which broken JSON only means that writing it was interrupted.
 fn parse_round(bytes: &[u8], is_line_complete: bool) -> Result<LedgerEntry, SkipReason> {
     if let Ok(FormatOnly { format }) = serde_json::from_slice(bytes)
         && format > LEDGER_FORMAT
@@ -234,6 +246,7 @@ fn parse_round(bytes: &[u8], is_line_complete: bool) -> Result<LedgerEntry, Skip
         }
     };
 
+    // failures are listed by their reasons, so each needs one
     if round.outcome == RoundOutcome::Failed && round.reasons.is_empty() {
         round.reasons.push(Reason {
             check: "unknown".into(),

@@ -7,7 +7,8 @@ use std::time::Duration;
 use jiff::{Timestamp, Unit};
 use serde::{Deserialize, Serialize};
 
-use crate::event::{INVARIANTS_TASK, Judgement, Operation, UsedImage, Verdict};
+use super::CheckPath;
+use crate::event::{CheckId, INVARIANTS_TASK, Judgement, Operation, UsedImage, Verdict};
 use crate::ledger::statistics::RoundOutcome;
 use crate::ledger::workflow_name::{path_name, short_name};
 use crate::state::{Case, RunState};
@@ -68,7 +69,7 @@ pub struct LedgerEntry {
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Reason {
     /// The task, and the expectation if one failed.
-    pub(crate) check: String,
+    pub(crate) check: CheckPath,
     #[serde(rename = "saw")]
     pub(crate) actual: String,
 }
@@ -96,10 +97,10 @@ pub(super) struct RowKey {
 }
 
 impl LedgerEntry {
-    /// The entry of a case that has just ended; `None` if a signal stopped it.
+    /// The ledger's line for a case that has just ended; `None` if a signal stopped it, since such a round does not count.
     pub(super) fn from_case(run: &RunState, case: &Case) -> Option<Self> {
         let outcome = RoundOutcome::from_case(case)?;
-        let (run_id, joinder_version, _engine) = run.info.clone()?;
+        let run_info = run.info.clone()?;
         let reasons = match outcome {
             RoundOutcome::Passed => Vec::new(),
             RoundOutcome::Failed => collect_reasons(case, Verdict::Fail),
@@ -108,15 +109,22 @@ impl LedgerEntry {
 
         let path = Path::new(&case.file);
         let node_image = case.node_image.as_ref();
+
+        // cases that differ only in a secret look the same once it is masked, and then need their index to be told apart
         let has_masked_value = case
             .matrix_values
             .iter()
             .any(|(_, value)| value.contains(MASK));
+        let index = if has_masked_value {
+            Some(case.index)
+        } else {
+            None
+        };
 
         Some(Self {
             format: LEDGER_FORMAT,
-            run_id,
-            joinder_version,
+            run_id: run_info.id,
+            joinder_version: run_info.joinder_version,
             commit: option_env!("JOINDER_COMMIT").map(str::to_owned),
             began: case
                 .began
@@ -126,7 +134,7 @@ impl LedgerEntry {
             workflow: short_name(path),
             file: Some(path_name(path)),
             case: describe_values(case),
-            index: has_masked_value.then_some(case.index),
+            index,
             kubernetes: case.kubernetes.clone(),
             etcd: case.etcd.clone(),
             image: node_image.map_or(&case.image, |image| &image.name).clone(),
@@ -154,6 +162,8 @@ impl LedgerEntry {
         }
     }
 
+    /// The row of the summary table that this round is counted in: its workflow and case, the versions, and whatever the user has replaced,
+    /// such as in `join/matrix order=serial, custom kubeadm`.
     pub(super) fn row_key(&self) -> RowKey {
         let case = format!("{} {}", self.workflow, self.case);
         let mut parts = vec![case.trim_end().to_owned()];
@@ -176,31 +186,39 @@ impl LedgerEntry {
 }
 
 impl Reason {
-    /// The cluster's name is left out, since it can differ between runs.
-    fn new(case: &Case, check: &str, actual: &str) -> Self {
+    /// A reason as the ledger stores it: on one line, and without the cluster's name, which can differ between runs.
+    fn new(case: &Case, check: &CheckPath, actual: &str) -> Self {
         let one_line = case.strip_cluster_name(actual).replace('\n', " ");
         Self {
-            check: case.strip_cluster_name(check),
+            check: CheckPath::from(case.strip_cluster_name(check.as_str()).as_str()),
             actual: shorten_middle(&one_line, MAX_REASON_CHARS),
         }
     }
 
-    fn from_judgement(case: &Case, task: &str, judgement: &Judgement) -> Self {
-        Self::new(
-            case,
-            &format!("{task} / {}", judgement.name),
-            &judgement.actual,
-        )
+    fn from_judgement(case: &Case, task_name: &str, judgement: &Judgement) -> Self {
+        let check = CheckPath::for_check(task_name, &judgement.name);
+        Self::new(case, &check, &judgement.actual)
     }
 
     pub(crate) fn task_name(&self) -> &str {
-        self.check.split(" / ").next().unwrap_or_default()
+        self.check.task_name()
+    }
+
+    /// The issue of the known bug, if this is the verdict on a `knownBad` entry.
+    pub(crate) fn known_bad_issue(&self) -> Option<String> {
+        self.check.check_id()?.known_bad_issue().map(str::to_owned)
+    }
+
+    /// Whether it says that a task with a known bug has also failed in another way.
+    pub(crate) fn is_besides_known_bug(&self) -> bool {
+        self.check.check_id() == Some(CheckId::BesidesKnownBug)
     }
 }
 
 impl RoundTimes {
+    /// How long a case, its main operations and each of its tasks that has ended took.
     fn from_case(run: &RunState, case: &Case) -> Self {
-        // with Kubernetes, `init` is an operation on a node
+        // `init` is an operation on the whole cluster for etcd alone, and on the first node with Kubernetes
         let init = case
             .operation_durations
             .get(&Operation::Init)
@@ -214,8 +232,10 @@ impl RoundTimes {
 
         let mut tasks = BTreeMap::new();
         for task in &case.tasks {
-            if let Some((began, Some(ended))) = task.run_time {
-                tasks.insert(task.plan.name.clone(), to_millis(ended.since(began)));
+            if let Some(run_time) = task.run_time
+                && let Some(end) = run_time.end
+            {
+                tasks.insert(task.plan.name.clone(), to_millis(end.since(run_time.start)));
             }
         }
 
@@ -223,14 +243,15 @@ impl RoundTimes {
             case: to_millis(case.duration.unwrap_or_default()),
             create: operation_millis(case, Operation::CreateNodes),
             init: init.map(to_millis),
-            joins: operation_millis(case, Operation::Joins),
-            ready: operation_millis(case, Operation::Ready),
+            joins: operation_millis(case, Operation::AllJoins),
+            ready: operation_millis(case, Operation::WaitForReady),
             tasks,
         }
     }
 }
 
-/// Failed steps, then expectations and invariants with this verdict.
+/// Everything in a case that has this verdict: first the steps that failed (only for [`Verdict::Fail`]), then the expectations of the
+/// tasks, then the invariants. Failures of tasks that ignore errors are left out.
 pub(super) fn collect_reasons(case: &Case, verdict: Verdict) -> Vec<Reason> {
     let mut reasons = Vec::new();
 
@@ -239,7 +260,8 @@ pub(super) fn collect_reasons(case: &Case, verdict: Verdict) -> Vec<Reason> {
             if task.failed()
                 && let Some(error) = task.step_error()
             {
-                reasons.push(Reason::new(case, &task.plan.name, &error));
+                let step = CheckPath::from(task.plan.name.as_str());
+                reasons.push(Reason::new(case, &step, &error));
             }
         }
     }
@@ -259,7 +281,7 @@ pub(super) fn collect_reasons(case: &Case, verdict: Verdict) -> Vec<Reason> {
         }
     }
 
-    // a known violation is part of the known failure of its task
+    // an invariant that a known bug violates is not listed, since the bug is already listed with its task
     if verdict != Verdict::KnownFailure {
         for invariant in case.invariants_with(verdict) {
             reasons.push(Reason::from_judgement(
@@ -304,7 +326,7 @@ fn to_millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// Of the last minute.
+/// The machine's load average over the last minute.
 fn read_load_average() -> Option<f64> {
     let text = std::fs::read_to_string("/proc/loadavg").ok()?;
     text.split(' ').next()?.parse().ok()

@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::round::RowKey;
 use super::{LedgerEntry, Reason, read_ledgers};
 use crate::ledger::statistics::{RoundOutcome, Tally};
-use crate::ledger::workflow_name::{RoundsWorkflow, ambiguous_names};
+use crate::ledger::workflow_name::{WorkflowOfRound, ambiguous_names};
 use crate::text::markdown::escape_markdown;
 
 const TABLE_HEAD: &str = "| case | Kubernetes | etcd | conclusive rounds | failures | failure rate, 95 % bound | joins p50 | joins p95 | inconclusive |\n\
@@ -41,10 +41,11 @@ pub fn merge_ledgers(paths: &[PathBuf]) -> io::Result<LedgerSummary> {
     })
 }
 
-/// Names the rounds of different files by their paths, if their short names are the same.
+/// Where one short name, such as `join/parallel`, stands for several workflow files, replaces it with each file's path, so that their
+/// rounds are not counted together.
 fn disambiguate_workflows(rounds: &mut [LedgerEntry]) {
     let workflows = rounds.iter().filter_map(|round| {
-        Some(RoundsWorkflow {
+        Some(WorkflowOfRound {
             run: &round.run_id,
             short_name: &round.workflow,
             path_name: round.file.as_ref()?,
@@ -101,6 +102,7 @@ struct SimilarRounds<'a> {
     count: usize,
 }
 
+/// A Markdown table with a row for each case and version, followed by lists of the failures, known bugs and inconclusive rounds.
 fn format_table(rounds: &[LedgerEntry]) -> String {
     let mut rows: BTreeMap<RowKey, Vec<&LedgerEntry>> = BTreeMap::new();
     for round in rounds {
@@ -117,6 +119,7 @@ fn format_table(rounds: &[LedgerEntry]) -> String {
     text
 }
 
+/// One row of the Markdown table, with the statistics of the rounds that share `key`.
 fn format_row(key: &RowKey, rounds: &[&LedgerEntry]) -> String {
     let mut tally = Tally::default();
     for round in rounds {
@@ -141,7 +144,7 @@ fn or_dash(cell: Option<String>) -> String {
     cell.unwrap_or_else(|| "–".into())
 }
 
-/// Empty if no round belongs to the section.
+/// One of the lists below the table, with its title. It has an item for each group of similar rounds, and is empty if there is none.
 fn format_section(section: Section, rows: &BTreeMap<RowKey, Vec<&LedgerEntry>>) -> String {
     let mut items = String::new();
     for (key, rounds) in rows {
@@ -157,6 +160,7 @@ fn format_section(section: Section, rows: &BTreeMap<RowKey, Vec<&LedgerEntry>>) 
     }
 }
 
+/// Groups the rounds that belong in a section by which checks their reasons name, so that a repeated failure is listed once.
 fn group_by_checks<'a>(section: Section, rounds: &[&'a LedgerEntry]) -> Vec<SimilarRounds<'a>> {
     let mut groups: BTreeMap<Vec<&str>, SimilarRounds<'a>> = BTreeMap::new();
     for &round in rounds {
@@ -176,6 +180,8 @@ fn group_by_checks<'a>(section: Section, rounds: &[&'a LedgerEntry]) -> Vec<Simi
     groups.into_values().collect()
 }
 
+/// One item of a list below the table: the case and its versions, how many rounds had the same result, and the reasons of the first of
+/// them with what is needed to find it again.
 fn format_item(section: Section, key: &RowKey, group: &SimilarRounds<'_>) -> String {
     let example = group.first;
     let reasons: Vec<String> = section

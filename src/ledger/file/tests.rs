@@ -19,6 +19,12 @@ fn write_ledger(dir: &Path) -> PathBuf {
     path
 }
 
+#[track_caller]
+fn only_warning(warnings: &[String]) -> &str {
+    assert_eq!(warnings.len(), 1, "{warnings:?}");
+    &warnings[0]
+}
+
 #[test]
 fn rounds_become_a_table_with_reasons() {
     let dir = tempfile::tempdir().expect("a folder");
@@ -82,11 +88,9 @@ fn a_folder_and_another_kind_of_file_get_advice() {
 
     std::fs::write(&path, "# Kubernetes\n\n{\"seq\":1}\n").expect("written");
     let rounds = read_ledgers(&[path]).expect("read");
-    assert!(
-        rounds.is_incomplete
-            && matches!(&rounds.warnings[..], [warning] if warning.contains("is not a ledger")),
-        "{rounds:?}"
-    );
+    assert!(rounds.is_incomplete, "{rounds:?}");
+    let warning = only_warning(&rounds.warnings);
+    assert!(warning.contains("is not a ledger"), "{warning}");
 }
 
 #[test]
@@ -107,10 +111,8 @@ fn a_copy_that_passed_does_not_hide_a_failure() {
     let LedgerSummary { table, warnings } =
         merge_with_changed_copy(r#""outcome":"passed""#, r#""outcome":"failed""#);
     assert!(table.contains("| 1 | 1 | ≤ 100.0 % |"), "{table}");
-    assert!(
-        matches!(&warnings[..], [warning] if warning.contains("another result")),
-        "{warnings:?}"
-    );
+    let warning = only_warning(&warnings);
+    assert!(warning.contains("another result"), "{warning}");
 }
 
 #[test]
@@ -163,10 +165,10 @@ fn a_warning_says_where_a_ledger_is_damaged() {
     ] {
         std::fs::write(&path, text).expect("written");
         let rounds = read_ledgers(std::slice::from_ref(&path)).expect("read");
-        assert!(
-            matches!(&rounds.warnings[..], [warning] if warning.starts_with(&format!("{}{expected}", path.display()))),
-            "{rounds:?}"
-        );
+
+        let warning = only_warning(&rounds.warnings);
+        let expected_start = format!("{}{expected}", path.display());
+        assert!(warning.starts_with(&expected_start), "{warning}");
         assert!(rounds.is_incomplete);
     }
 }
@@ -174,6 +176,7 @@ fn a_warning_says_where_a_ledger_is_damaged() {
 #[test]
 fn a_long_reason_still_says_why_the_round_is_inconclusive() {
     let mut run = final_state(&RunFixture::rounds());
+    // the seventh round is the inconclusive one
     let case = &mut run.finished_cases[6];
     case.tasks[0].verdicts[0].judgement.actual = format!(
         "4.3s{}; but the disk was slow",

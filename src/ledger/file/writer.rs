@@ -19,6 +19,7 @@ pub(crate) struct LedgerWriter {
 }
 
 impl LedgerWriter {
+    /// Opens a ledger to append rounds to it, and creates it if it is missing. An existing file that appending would damage is refused.
     pub(crate) fn open(path: &Path) -> io::Result<Self> {
         if path == Path::new("-") {
             return Err(io::Error::other(
@@ -65,7 +66,7 @@ impl LedgerWriter {
         self.file.write_all(&bytes)
     }
 
-    /// A full disk or a crash of the machine may have left one.
+    /// Whether the file's last line lacks its line feed, as a full disk or a crash of the machine can leave it.
     fn ends_with_incomplete_line(&self) -> io::Result<bool> {
         let length = self.file.metadata()?.len();
         if length == 0 {
@@ -78,7 +79,8 @@ impl LedgerWriter {
     }
 }
 
-/// Whether a file is empty, or has the start of a round near its beginning. Its first line may be damaged or incomplete.
+/// Whether a file can be a ledger, each of whose lines begins with `{"format"`. That is so if this key occurs near its beginning, if the
+/// file is empty, or if writing its first line was interrupted within that key.
 fn may_be_ledger(path: &Path) -> io::Result<bool> {
     let mut bytes = Vec::new();
     input::open(path)?

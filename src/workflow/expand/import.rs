@@ -48,16 +48,16 @@ struct ImportTask {
     description: Option<String>,
 }
 
-/// Resolves all imports of a file. `import_chain`: the files that import it.
+/// Replaces each `import` task of the file at `path`, whose tree is `root`, with the tasks of the file that it names. Errors are added
+/// to `problems`. Returns `None` if the file is in another version of the language.
 pub(crate) fn resolve_imports(
     path: &Path,
     root: YamlNode,
-    import_chain: &mut Vec<PathBuf>,
     sources: &mut Sources,
     problems: &mut Vec<Problem>,
 ) -> Option<FlattenedFile> {
     Importer {
-        import_chain,
+        import_chain: Vec::new(),
         sources,
         problems,
     }
@@ -66,12 +66,14 @@ pub(crate) fn resolve_imports(
 
 struct Importer<'a> {
     /// The files whose imports are being resolved; each imports the next.
-    import_chain: &'a mut Vec<PathBuf>,
+    import_chain: Vec<PathBuf>,
     sources: &'a mut Sources,
     problems: &'a mut Vec<Problem>,
 }
 
 impl Importer<'_> {
+    /// Resolves the imports of one file, and recursively those of the files that it imports. Returns `None` if the file is in another
+    /// version of the language, which is reported.
     fn flatten(&mut self, path: &Path, root: YamlNode) -> Option<FlattenedFile> {
         // checked first: a file of another version would cause errors everywhere
         if let Err(problem) = check_version(&root, path) {
@@ -88,14 +90,15 @@ impl Importer<'_> {
             root,
         };
 
-        self.import_chain
-            .push(path.canonicalize().unwrap_or_else(|_| path.to_owned()));
+        let canonical_path = path.canonicalize().unwrap_or_else(|_| path.to_owned());
+        self.import_chain.push(canonical_path);
         self.replace_imports(&mut file, path);
         self.import_chain.pop();
         Some(file)
     }
 
-    /// Replaces each task that is an import with the tasks of the file that it names.
+    /// Replaces each task that is an import with the tasks of the file that it names, whose vars become defaults for `file`. After any
+    /// error, `file` is marked as incomplete.
     fn replace_imports(&mut self, file: &mut FlattenedFile, path: &Path) {
         let Some(tasks) = file.tasks_mut().map(std::mem::take) else {
             return;
@@ -108,7 +111,8 @@ impl Importer<'_> {
                 continue;
             };
 
-            file.is_complete &= decode::<ImportTask>(&task, self.problems).is_complete;
+            let has_valid_keys = decode::<ImportTask>(&task, self.problems).is_complete;
+            file.is_complete &= has_valid_keys;
             let Some(mut imported) = self.import(target, path) else {
                 file.is_complete = false;
                 continue;
@@ -126,9 +130,10 @@ impl Importer<'_> {
         }
     }
 
-    /// Reads the file that `target`, the value of a key `import`, names.
+    /// Reads the file that `target`, the value of a key `import`, names, and resolves its imports too. Returns `None` after an error,
+    /// which is reported.
     fn import(&mut self, target: &YamlNode, importing_file: &Path) -> Option<FlattenedFile> {
-        // a value of the wrong type is reported already, and so is a missing one
+        // the caller has already reported a value that is a list, a map or null
         let name = target.as_scalar()?;
         if name.text.is_empty() {
             if !name.is_null() {
@@ -142,7 +147,7 @@ impl Importer<'_> {
             &name.text,
             target.position,
             importing_file,
-            self.import_chain,
+            &self.import_chain,
             Dialect::Yaml12,
             self.problems,
         )?;
@@ -150,7 +155,8 @@ impl Importer<'_> {
     }
 }
 
-/// Returns whether an imported file only has tasks, and vars and environment for them. The tasks are checked with the case.
+/// Checks the top-level keys of an imported file, which may only contribute tasks, and vars and environment for them. Returns true if it
+/// found no error. The tasks themselves are checked later, with those of the importing file.
 fn check_imported_file(root: &YamlNode, problems: &mut Vec<Problem>) -> bool {
     let earlier_problems = problems.len();
 
@@ -181,7 +187,8 @@ fn check_imported_file(root: &YamlNode, problems: &mut Vec<Problem>) -> bool {
     problems.len() == earlier_problems
 }
 
-/// Refuses numbers other than 2. A version that is missing or not a number is reported when the types are read.
+/// Refuses a file whose `version` is a number other than 2, that of joinder's own language. A version that is missing or not a number
+/// passes here, and is reported later with the other errors of type.
 fn check_version(root: &YamlNode, path: &Path) -> Result<(), Problem> {
     let Some(node) = root.get("version") else {
         return Ok(());

@@ -1,17 +1,27 @@
 //! The template function `resolve`: turns a release label such as `ci/latest-1.36` into a version.
 
 use std::collections::BTreeMap;
+use std::error::Error;
 use std::sync::{Arc, Mutex};
 
 use crate::sys::lock;
 
-type Lookup = fn(&str) -> Result<String, String>;
+type Lookup = fn(&str) -> Result<String, Box<dyn Error + Send + Sync>>;
+/// The version of a label, or the error of its lookup, which everyone who asks for that label gets.
+type LookupResult = Result<String, Arc<dyn Error + Send + Sync>>;
+
+/// joinder was given no way to look up labels, as when it judges a recorded run again.
+#[derive(Debug, thiserror::Error)]
+#[error("the release label {label} cannot be looked up here")]
+struct LookupUnavailable {
+    label: String,
+}
 
 /// Looks up each label only once: a label that moves must not give two versions in one run. Clones share the results.
 #[derive(Clone, Debug)]
 pub struct ReleaseLabels {
     lookup: Lookup,
-    cache: Arc<Mutex<BTreeMap<String, Result<String, String>>>>,
+    cache: Arc<Mutex<BTreeMap<String, LookupResult>>>,
 }
 
 impl ReleaseLabels {
@@ -24,12 +34,12 @@ impl ReleaseLabels {
     }
 
     /// The version of a label.
-    pub(super) fn resolve(&self, label: &str) -> Result<String, String> {
+    pub(super) fn resolve(&self, label: &str) -> LookupResult {
         // Locked during the lookup, so that no label is looked up twice.
         let mut cache = lock(&self.cache);
         cache
             .entry(label.to_owned())
-            .or_insert_with(|| (self.lookup)(label))
+            .or_insert_with(|| (self.lookup)(label).map_err(Arc::from))
             .clone()
     }
 }
@@ -38,9 +48,8 @@ impl Default for ReleaseLabels {
     /// Every lookup fails.
     fn default() -> Self {
         Self::new(|label| {
-            Err(format!(
-                "the release label {label} cannot be looked up here"
-            ))
+            let label = label.to_owned();
+            Err(LookupUnavailable { label }.into())
         })
     }
 }

@@ -9,7 +9,7 @@ use crate::workflow::file::{MapEntry, Problem, YamlNode, YamlValue, decode};
 use crate::workflow::limits::CASES_LIMIT;
 use crate::workflow::{OrderedMap, Scalar};
 
-/// What may stand between two pairs of a [`Choice`].
+/// What may stand between two pairs of a [`CaseFilter`].
 const SEPARATORS: [char; 2] = [',', ' '];
 
 /// Values of some axes that select cases, such as `order=parallel,n=3`; the argument of `--case`.
@@ -19,7 +19,7 @@ const SEPARATORS: [char; 2] = [',', ' '];
 pub struct CaseFilter(String);
 
 impl CaseFilter {
-    /// The choice of exactly these values.
+    /// The filter that selects exactly these values of the axes.
     pub fn from_pairs(pairs: &[(String, String)]) -> Self {
         let parts: Vec<String> = pairs
             .iter()
@@ -28,18 +28,20 @@ impl CaseFilter {
         Self(parts.join(" "))
     }
 
-    /// Whether a case has all these values.
+    /// Whether a case, given as its value for each axis of the matrix, has all the values that this filter names.
     pub fn matches(&self, case: &[(String, String)]) -> bool {
-        let case: Vec<(&str, &str)> = case
+        let case_pairs: Vec<(&str, &str)> = case
             .iter()
             .map(|(axis, value)| (axis.as_str(), value.as_str()))
             .collect();
-        self.split_pairs(&case)
-            .iter()
-            .all(|pair| case.contains(pair))
+        let required_pairs = self.split_pairs(&case_pairs);
+        required_pairs.iter().all(|pair| case_pairs.contains(pair))
     }
 
-    /// Splits it into axes and values. A value is the longest known one of its axis, or else ends at the next separator.
+    /// Splits a filter such as `order=parallel,n=3` into pairs of axis and value.
+    ///
+    /// A value may itself contain commas and spaces. So it is read as the longest value that `known` has for its axis, and only if
+    /// none of those fits does it end at the next separator.
     pub fn split_pairs(&self, known: &[(&str, &str)]) -> Vec<(&str, &str)> {
         let mut pairs = Vec::new();
         let mut rest = self.0.trim_start_matches(SEPARATORS);
@@ -54,7 +56,8 @@ impl CaseFilter {
     }
 }
 
-/// The length of the value of `axis` that `text` begins with.
+/// The length of the value of `axis` that `text` begins with: of the longest fitting one among the `known` pairs of axis and value, or
+/// else of everything up to the next separator.
 fn value_length(text: &str, axis: &str, known: &[(&str, &str)]) -> usize {
     let longest_known = known
         .iter()
@@ -69,18 +72,28 @@ fn begins_with_value(text: &str, value: &str) -> bool {
         .is_some_and(|rest| rest.is_empty() || rest.starts_with(SEPARATORS))
 }
 
-impl FromStr for CaseFilter {
-    type Err = String;
+/// Why a text is not an argument for `--case`.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum CaseFilterError {
+    #[error("the choice is empty: write it as in order=parallel")]
+    Empty,
+    #[error("{0:?} is not AXIS=VALUE: write it as in order=parallel")]
+    NotAPair(String),
+}
 
-    fn from_str(text: &str) -> Result<Self, String> {
-        match text.split(SEPARATORS).find(|part| !part.is_empty()) {
+impl FromStr for CaseFilter {
+    type Err = CaseFilterError;
+
+    /// Accepts a text that begins with `AXIS=`. The rest cannot be checked yet, since a value may itself contain separators.
+    fn from_str(text: &str) -> Result<Self, CaseFilterError> {
+        let Some(first_part) = text.split(SEPARATORS).find(|part| !part.is_empty()) else {
             // probably an unset shell variable: accepting it would select every case
-            None => Err("the choice is empty: write it as in order=parallel".into()),
-            Some(part) if !part.contains('=') => Err(format!(
-                "{part:?} is not AXIS=VALUE: write it as in order=parallel"
-            )),
-            Some(_) => Ok(Self(text.to_owned())),
+            return Err(CaseFilterError::Empty);
+        };
+        if !first_part.contains('=') {
+            return Err(CaseFilterError::NotAPair(first_part.to_owned()));
         }
+        Ok(Self(text.to_owned()))
     }
 }
 
@@ -97,7 +110,8 @@ pub(crate) struct Axis {
     values: Vec<RawText>,
 }
 
-/// The axes of a matrix, except those set by `--var`.
+/// Reads the axes of a workflow's `matrix`, each a name with a list of values. Axes that `overrides` (from `--var`) fix to one value are
+/// left out, and so are invalid ones, which are reported.
 pub(crate) fn read_axes(
     matrix: Option<&YamlNode>,
     overrides: &BTreeMap<String, RawText>,
@@ -118,6 +132,7 @@ pub(crate) fn read_axes(
         .collect()
 }
 
+/// Reads one entry of a workflow's `matrix`: a name with a list of values. `None` if it is not a non-empty list of scalars.
 fn read_axis(entry: &MapEntry, problems: &mut Vec<Problem>) -> Option<Axis> {
     let name = &entry.key;
     // a value that is not a list is reported already
@@ -154,22 +169,23 @@ fn read_axis(entry: &MapEntry, problems: &mut Vec<Problem>) -> Option<Axis> {
 }
 
 /// One value of each axis, with the axis' name.
-type Combination = Vec<(String, RawText)>;
+pub(crate) type Combination = Vec<(String, RawText)>;
 
-/// All combinations, the last axis changing fastest; one empty combination without any axis.
+/// All combinations of one value from each axis, the last axis changing fastest. Without any axis there is one, empty combination. If
+/// there are too many, that is reported at the node `matrix`.
 pub(crate) fn combine_axes(
     axes: &[Axis],
     matrix: Option<&YamlNode>,
     problems: &mut Vec<Problem>,
 ) -> Vec<Combination> {
     if let Some(excess) = describe_too_many_cases(axes) {
+        let message = format!(
+            "the matrix has {excess}; {}",
+            CASES_LIMIT.exceeded_message()
+        );
         problems.push(Problem {
             position: matrix.map(|node| node.position),
-            message: format!(
-                "the matrix has {excess}; {}",
-                CASES_LIMIT.exceeded_message()
-            ),
-            help: None,
+            ..Problem::without_position(message)
         });
         // return one of them, so that the rest of the file is checked too
         return vec![first_combination(axes)];
@@ -182,7 +198,7 @@ pub(crate) fn combine_axes(
     combinations
 }
 
-/// `None` if the number of cases is within the limit.
+/// The number of cases that these axes give, in words, if it is above the limit; otherwise `None`.
 fn describe_too_many_cases(axes: &[Axis]) -> Option<String> {
     let count = axes
         .iter()
@@ -201,6 +217,7 @@ fn first_combination(axes: &[Axis]) -> Combination {
         .collect()
 }
 
+/// Each of the combinations, once with each value of a further axis appended.
 fn extend_with_axis(combinations: &[Combination], axis: &Axis) -> Vec<Combination> {
     let mut extended = Vec::new();
     for combination in combinations {

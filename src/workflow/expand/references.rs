@@ -35,33 +35,32 @@ impl Reference {
         }
     }
 
-    /// The reference that begins with the dot at `offset`, if any.
+    /// Reads the reference, such as `.vars.NAME`, that begins with the dot at `offset` of a template. Returns `None` for `.`, `.vars`
+    /// and `.env` alone, which stand for whole maps and name no value.
     fn parse(text: &str, offset: usize) -> Option<Self> {
-        let (first, rest) = split_identifier(&text[offset + 1..]);
-        let namespace = match first {
-            "vars" => Namespace::Vars,
-            "env" => Namespace::Env,
-            // `.` alone is all values
+        let (first_identifier, rest) = split_identifier(&text[offset + 1..]);
+        let namespace = match first_identifier {
             "" => return None,
-            _ => {
-                return Some(Self {
-                    namespace: None,
-                    name: first.to_owned(),
-                    offset,
-                });
-            }
+            "vars" => Some(Namespace::Vars),
+            "env" => Some(Namespace::Env),
+            _ => None,
         };
 
-        // `.vars` alone can be used in `range`
-        let (name, _) = split_identifier(rest.strip_prefix('.')?);
+        let name = if namespace.is_some() {
+            let (second_identifier, _) = split_identifier(rest.strip_prefix('.')?);
+            second_identifier
+        } else {
+            first_identifier
+        };
         Some(Self {
-            namespace: Some(namespace),
+            namespace,
             name: name.to_owned(),
             offset,
         })
     }
 }
 
+/// What stands between `{{` and `}}` in a Go template.
 pub(super) struct Action {
     pub(super) references: Vec<Reference>,
     /// The offset of the first `}}` outside quotes, or the end of the text.
@@ -69,31 +68,30 @@ pub(super) struct Action {
 }
 
 impl Action {
-    /// Scans the action whose content begins at `start`, after the `{{`.
+    /// Scans the action (a `{{ … }}` of a Go template) whose content begins at `start`. It finds the action's end and the names that
+    /// it refers to, such as `.vars.x`. Nothing inside a string literal counts.
     pub(super) fn scan(text: &str, start: usize) -> Self {
         let mut references = Vec::new();
-        let mut open_quote = None;
-        let mut is_escaped = false;
+        let mut quotes = QuoteTracker::default();
         let mut previous = ' ';
 
         for (index, character) in text[start..].char_indices() {
             let offset = start + index;
-            match open_quote {
-                Some(_) if is_escaped => is_escaped = false,
-                Some('"' | '\'') if character == '\\' => is_escaped = true,
-                Some(quote) if character == quote => open_quote = None,
-                None if matches!(character, '"' | '`' | '\'') => open_quote = Some(character),
-                None if text[offset..].starts_with("}}") => {
+            quotes.advance(character);
+
+            if !quotes.is_in_literal() {
+                if text[offset..].starts_with("}}") {
                     return Self {
                         references,
                         end: offset,
                     };
                 }
-                // after a name or a parenthesis, a dot selects a field
-                None if character == '.' && !is_identifier_char(previous) && previous != ')' => {
+
+                // after a name or a parenthesis, a dot selects a field and begins no new reference
+                let follows_value = is_identifier_char(previous) || previous == ')';
+                if character == '.' && !follows_value {
                     references.extend(Reference::parse(text, offset));
                 }
-                _ => {}
             }
             previous = character;
         }
@@ -102,6 +100,39 @@ impl Action {
             references,
             end: text.len(),
         }
+    }
+}
+
+/// Follows the string and character literals in an action, character by character.
+#[derive(Default)]
+struct QuoteTracker {
+    /// The quote that has opened the current literal.
+    open_quote: Option<char>,
+    /// Whether the last character was a backslash that escapes the next one.
+    is_escaping: bool,
+}
+
+impl QuoteTracker {
+    /// Takes the next character of Go source. A backslash escapes the character after it, except between backquotes.
+    fn advance(&mut self, character: char) {
+        let Some(quote) = self.open_quote else {
+            if matches!(character, '"' | '`' | '\'') {
+                self.open_quote = Some(character);
+            }
+            return;
+        };
+
+        if self.is_escaping {
+            self.is_escaping = false;
+        } else if character == '\\' && quote != '`' {
+            self.is_escaping = true;
+        } else if character == quote {
+            self.open_quote = None;
+        }
+    }
+
+    fn is_in_literal(&self) -> bool {
+        self.open_quote.is_some()
     }
 }
 
@@ -116,8 +147,10 @@ pub(super) fn contains_template(text: &str) -> bool {
     text.contains("{{")
 }
 
-/// The references of all actions, in order. Names in quotes are ignored. So are names without a namespace within `range` and `with`,
-/// where the dot has another meaning.
+/// All names that a Go template refers to, such as `.vars.x`, in order.
+///
+/// Inside `range` and `with`, the dot stands for the current item, so `.name` is a field of that. There only names below `.vars` and
+/// `.env` are returned.
 pub(super) fn find_references(text: &str) -> Vec<Reference> {
     let mut references = Vec::new();
     let mut open_blocks = Vec::new();
@@ -146,12 +179,13 @@ pub(super) fn find_references(text: &str) -> Vec<Reference> {
     references
 }
 
-/// Whether a template can reach values that it does not name, as with `index .vars "a-b"`, `range .env` or `.`.
+/// Whether a Go template may reach values that it does not name as `.vars.NAME` or `.env.NAME`, as `index .vars "a-b"`, `range .env`,
+/// `.` and `$` do. It looks for any other dot or dollar sign in the actions, and in doubt says yes.
 pub(super) fn may_use_any_name(text: &str) -> bool {
     text.split("{{").skip(1).any(|action| {
         let without_names = action.replace(".vars.", "").replace(".env.", "");
         let has_string = action.contains(['"', '`']);
-        // `}}` in a string does not end the action
+        // a `}}` may be inside a string, so with a string everything up to the next action counts as code
         let code = match without_names.split_once("}}") {
             Some((code, _)) if !has_string => code,
             _ => &without_names,

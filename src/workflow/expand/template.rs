@@ -25,19 +25,18 @@ thread_local! {
     static LABELS: RefCell<ReleaseLabels> = RefCell::default();
 }
 
-/// Evaluates a text.
+/// Evaluates a Go template, such as `{{ .vars.x }}`, that stands at `position` of a workflow file.
 ///
 /// # Errors
-/// Unknown names, each with its own position if it can be found, and the engine's errors.
+/// Unknown names, each with its own position if it can be found; the template engine's errors; and exceeded size limits.
 pub(crate) fn render_template(
     text: &str,
     position: Position,
     values: &TemplateValues,
     sources: &Sources,
 ) -> Result<String, Vec<Problem>> {
-    // once all templates together are above their limit, no more are evaluated
     sources
-        .add_template_output(0, position)
+        .check_template_output_so_far(position)
         .map_err(|problem| vec![problem])?;
 
     let source = TemplateSource {
@@ -46,6 +45,7 @@ pub(crate) fn render_template(
         sources,
     };
     let references = find_references(text);
+    // in kinder's files, an unknown name is only an error if the evaluation comes to it
     if values.unknown_names == UnknownNames::RejectAlways {
         let problems = source.find_unknown_names(&references, values);
         if !problems.is_empty() {
@@ -55,6 +55,8 @@ pub(crate) fn render_template(
 
     let template = parse_template(text, position).map_err(|problem| vec![problem])?;
     let context = Context::from(build_context(text, &references, values));
+
+    // the template function `resolve` cannot capture anything, and gets the release labels through this thread-local
     LABELS.set(values.labels.clone());
     let result = template.render(&context).map_err(|error| error.to_string());
     LABELS.take();
@@ -64,6 +66,7 @@ pub(crate) fn render_template(
             check_output(&output, source).map_err(|problem| vec![problem])?;
             Ok(output)
         }
+        // `build_context` makes unknown names fail with this marker, since errors only pass through the engine as text
         Err(message) if message.contains(UNKNOWN_NAME_MARKER) => {
             Err(source.find_unknown_names(&references, values))
         }
@@ -71,6 +74,8 @@ pub(crate) fn render_template(
     }
 }
 
+/// Parses a Go template, with limits on its depth and its output. It gets kinder's function `resolve`, and an `index` that behaves as
+/// Go's does.
 fn parse_template(text: &str, position: Position) -> Result<Template, Problem> {
     if is_too_deep(text) {
         return Err(Problem::at(
@@ -90,8 +95,9 @@ fn parse_template(text: &str, position: Position) -> Result<Template, Problem> {
     }
 }
 
+/// Checks the result of a template: it must not use a value that does not exist, nor take the output of all templates above its limit.
 fn check_output(output: &str, source: TemplateSource<'_>) -> Result<(), Problem> {
-    // the engine's output for `{{ .nothing }}`; a run must not continue with it
+    // like Go, the engine writes `<no value>` for a missing value instead of failing
     if output.contains(NO_VALUE) && !source.text.contains(NO_VALUE) {
         return Err(evaluation_problem(
             source.position,
@@ -103,7 +109,7 @@ fn check_output(output: &str, source: TemplateSource<'_>) -> Result<(), Problem>
         .add_template_output(output.len(), source.position)
 }
 
-/// `resolve "ci/latest"`: the version of a label.
+/// The template function `resolve`, as in `{{ resolve "ci/latest" }}`: the version of Kubernetes that a release label stands for.
 fn resolve_label(args: &[Value]) -> Result<Value, FuncError> {
     let [Value::String(label)] = args else {
         return Err(FuncError::Generic(
@@ -112,7 +118,9 @@ fn resolve_label(args: &[Value]) -> Result<Value, FuncError> {
     };
 
     let labels = LABELS.with_borrow(Clone::clone);
-    let version = labels.resolve(label).map_err(FuncError::Generic)?;
+    let version = labels
+        .resolve(label)
+        .map_err(|error| FuncError::Generic(error.to_string()))?;
     Ok(Value::String(version))
 }
 
@@ -128,7 +136,10 @@ fn fail_as_unknown_name(_: &[Value]) -> Result<Value, FuncError> {
     Err(FuncError::Generic(UNKNOWN_NAME_MARKER.into()))
 }
 
-/// The value of `.` for a template. Unknown names are functions that fail when called: the engine itself would output nothing for them.
+/// The data that a Go template is evaluated with: a map with the keys `vars` and `env`.
+///
+/// The engine would silently accept a name that has no value. So each of the template's `references` without one is bound to a function
+/// that fails when the evaluation comes to it.
 fn build_context(text: &str, references: &[Reference], values: &TemplateValues) -> Value {
     let needs_all = may_use_any_name(text);
     let mut vars = copy_values(&values.vars, references, needs_all);
@@ -141,10 +152,11 @@ fn build_context(text: &str, references: &[Reference], values: &TemplateValues) 
             Some(Namespace::Env) => &mut env,
             None => &mut root,
         };
-        let failing = Value::Function(Function {
+        let failing_function = Value::Function(Function {
             f: fail_as_unknown_name,
         });
-        map.entry(reference.name.clone()).or_insert(failing);
+        map.entry(reference.name.clone())
+            .or_insert(failing_function);
     }
 
     root.insert("vars".to_owned(), Value::Map(vars));
@@ -152,7 +164,8 @@ fn build_context(text: &str, references: &[Reference], values: &TemplateValues) 
     Value::Map(root)
 }
 
-/// All values, or only those that are referred to, which saves copying them for each template.
+/// Converts values for the template engine: all of them if `needs_all`, and otherwise only those that `references` name, which saves
+/// copying the whole environment for each template.
 fn copy_values(
     values: &BTreeMap<String, String>,
     references: &[Reference],
@@ -172,7 +185,8 @@ fn copy_values(
         .collect()
 }
 
-/// The engine takes the quote after an escaped backslash for an escaped quote, so `"a\\"` becomes `"a\x5c"`.
+/// Works around a bug of the template engine, which misreads a string that ends in an escaped backslash: it takes the closing quote of
+/// `"a\\"` for an escaped one. In each `{{ … }}`, such a string is rewritten to the equivalent `"a\x5c"`.
 fn escape_final_backslashes(text: &str) -> String {
     let mut rewritten = String::new();
     let mut rest = text;
@@ -185,6 +199,8 @@ fn escape_final_backslashes(text: &str) -> String {
     rewritten + rest
 }
 
+/// Rewrites each string in one `{{ … }}` that ends in an escaped backslash, `"a\\"`, to the equivalent `"a\x5c"`. The template engine
+/// misreads the first form. Everything else is copied.
 fn escape_final_backslashes_in_action(action: &str) -> String {
     let mut rewritten = String::new();
     let mut open_quote = None;
@@ -192,17 +208,25 @@ fn escape_final_backslashes_in_action(action: &str) -> String {
 
     while let Some(character) = characters.next() {
         rewritten.push(character);
-        match (open_quote, character) {
-            (Some('"' | '\''), '\\') => match characters.next() {
-                Some('\\') if open_quote == Some('"') && characters.peek() == Some(&'"') => {
-                    rewritten += "x5c";
-                }
-                Some(escaped) => rewritten.push(escaped),
-                None => {}
-            },
-            (Some(quote), _) if character == quote => open_quote = None,
-            (None, '"' | '`' | '\'') => open_quote = Some(character),
-            _ => {}
+
+        let Some(quote) = open_quote else {
+            if matches!(character, '"' | '`' | '\'') {
+                open_quote = Some(character);
+            }
+            continue;
+        };
+
+        // between backquotes, a backslash is an ordinary character
+        let begins_escape = character == '\\' && quote != '`';
+        if begins_escape && let Some(escaped) = characters.next() {
+            let is_end_of_string = quote == '"' && characters.peek() == Some(&'"');
+            if escaped == '\\' && is_end_of_string {
+                rewritten += "x5c";
+            } else {
+                rewritten.push(escaped);
+            }
+        } else if character == quote {
+            open_quote = None;
         }
     }
     rewritten
@@ -214,6 +238,7 @@ fn is_too_deep(text: &str) -> bool {
         && parenthesis_depth(text).max(count_blocks(text)) > TEMPLATE_DEPTH_LIMIT.max
 }
 
+/// The deepest nesting of parentheses anywhere in the text.
 fn parenthesis_depth(text: &str) -> usize {
     let mut depth: usize = 0;
     let mut max_depth = 0;
@@ -247,7 +272,8 @@ fn evaluation_problem(position: Position, engine_error: &str) -> Problem {
     )
 }
 
-/// The engine's error without its own positions, which do not match the file: `template: :1:20:0:unexpected EOF`.
+/// Turns an error of the template engine, such as `template: :1:20:0:unexpected EOF`, into a message for the user. Its position is
+/// removed, because it does not match the file, and common mistakes are explained.
 fn explain_engine_error(error: &str) -> String {
     let message = error
         .trim_start_matches("template:")
@@ -263,6 +289,7 @@ fn explain_engine_error(error: &str) -> String {
         "function env not defined" => {
             "`env` is not a function: write `.env.NAME`, with a leading dot".into()
         }
+        // the engine's error for too much output is recognized by the limit that it quotes
         _ if message.contains(&TEMPLATE_OUTPUT_LIMIT.max.to_string()) => {
             TEMPLATE_OUTPUT_LIMIT.exceeded_message()
         }
@@ -306,11 +333,11 @@ mod tests {
         render_with(text, &values)
     }
 
-    fn look_up_ci_label(label: &str) -> Result<String, String> {
+    fn look_up_ci_label(label: &str) -> Result<String, Box<dyn std::error::Error + Send + Sync>> {
         if label.starts_with("ci/") {
             Ok("v1.37.0-alpha.1+abc".to_owned())
         } else {
-            Err(format!("no label {label}"))
+            Err(format!("no label {label}").into())
         }
     }
 

@@ -4,6 +4,9 @@ use super::TemplateValues;
 use super::references::{Namespace, Reference};
 use crate::workflow::file::{Position, Problem, Sources, closest_name};
 
+/// With quotes, escapes and indentation, a template is assumed to take at most twice its length in the file, and this much more.
+const SEARCH_MARGIN_BYTES: usize = 200;
+
 /// A template, and where it is in its file.
 #[derive(Clone, Copy)]
 pub(super) struct TemplateSource<'a> {
@@ -25,6 +28,7 @@ impl TemplateSource<'_> {
             .collect()
     }
 
+    /// Checks that a name that the template uses, such as `.vars.x`, has a value. The error points at the name, and has advice.
     fn check_reference(
         self,
         reference: &Reference,
@@ -39,30 +43,42 @@ impl TemplateSource<'_> {
             return Ok(());
         }
 
-        let message = match namespace {
-            Namespace::Vars => format!("there is no var `{name}`"),
-            Namespace::Env => format!("there is no environment variable `{name}`"),
+        let position = self.locate(reference);
+        let problem = match namespace {
+            Namespace::Vars => Problem {
+                missing_var: Some(name.clone()),
+                ..Problem::at(position, format!("there is no var `{name}`"))
+            },
+            Namespace::Env => Problem::at(
+                position,
+                format!("there is no environment variable `{name}`"),
+            ),
         };
-        let end = reference.offset + reference.source_text().len();
-        let help = if self.text[end..].starts_with('-') {
+
+        let reference_end = reference.offset + reference.source_text().len();
+        let is_cut_at_dash = self.text[reference_end..].starts_with('-');
+        let help = if is_cut_at_dash {
             "a name ends at `-`: read this var with {{ index .vars \"NAME\" }}, or rename it"
                 .to_owned()
         } else {
             advise_on_unknown_name(namespace, name, values)
         };
-        Err(Problem::at(self.locate(reference), message).with_help(help))
+        Err(problem.with_help(help))
     }
 
-    /// The position of a reference if the file contains it literally, or else that of the template.
+    /// Where a name that the template uses, such as `.vars.x`, stands in the file; the position of the whole template if it cannot be
+    /// found there.
+    ///
+    /// The reference only knows its offset in the template's text after YAML has removed quotes, escapes and indentation. So the name
+    /// is searched for in the file: its nth occurrence in that text is taken to be the nth after the template's start.
     fn locate(self, reference: &Reference) -> Position {
         let file_text = self.sources.text(self.position.file);
         let Some(from_template) = file_text.get(self.position.start..) else {
             return self.position;
         };
-        // quotes, escapes and indentation make the template longer in the file
-        let search_end = from_template.ceil_char_boundary(self.text.len() * 2 + 200);
+        let max_length_in_file = self.text.len() * 2 + SEARCH_MARGIN_BYTES;
+        let search_end = from_template.ceil_char_boundary(max_length_in_file);
 
-        // the nth occurrence in the text is also the nth in the file, unless there are escapes between
         let needle = reference.source_text();
         let earlier_occurrences = self.text[..reference.offset].matches(&needle).count();
         let Some((offset, _)) = from_template[..search_end]
@@ -81,6 +97,7 @@ impl TemplateSource<'_> {
     }
 }
 
+/// Advice for a template that uses `.NAME` without `.vars` or `.env` before it.
 fn advise_on_missing_namespace(name: &str, values: &TemplateValues) -> String {
     if values.vars.contains_key(name) {
         format!("write `.vars.{name}`")
@@ -91,6 +108,7 @@ fn advise_on_missing_namespace(name: &str, values: &TemplateValues) -> String {
     }
 }
 
+/// Advice for a template that uses a var or an environment variable that does not exist: a similar name, or else how to define it.
 fn advise_on_unknown_name(namespace: Namespace, name: &str, values: &TemplateValues) -> String {
     let known: Vec<&str> = values
         .in_namespace(namespace)

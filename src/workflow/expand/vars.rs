@@ -17,7 +17,8 @@ pub(crate) struct RawText {
     pub(crate) position: Option<Position>,
 }
 
-/// The scalars of a map by name; other values are reported when the types are read.
+/// The entries of a map such as `vars` whose values are scalars, by name. Other entries are skipped here, and reported when the file is
+/// decoded.
 pub(super) fn collect_scalars(map: Option<&YamlNode>) -> BTreeMap<String, RawText> {
     let mut scalars = BTreeMap::new();
     for entry in map.map(YamlNode::entries).unwrap_or_default() {
@@ -32,23 +33,33 @@ pub(super) fn collect_scalars(map: Option<&YamlNode>) -> BTreeMap<String, RawTex
     scalars
 }
 
-/// Evaluates all vars and the file's environment, which may refer to each other in any order. The file's environment wins over the
-/// process's, except in a variable that refers to itself, and in vars of version 1, which cannot see the file's environment.
+/// How the templates in vars are evaluated.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ResolveOptions {
+    pub(crate) labels: ReleaseLabels,
+    /// It also tells the language: only kinder's files have [`UnknownNames::RejectIfEvaluated`].
+    pub(crate) unknown_names: UnknownNames,
+}
+
+/// Evaluates the templates in a workflow's `vars` and `env` (`file_env`), which may refer to each other in any order. In the result,
+/// the file's environment overrides that of the process.
+///
+/// Errors are added to `problems`. Values whose names mark them as secret are remembered, so that they are masked in all output.
 pub(crate) fn resolve_values(
     vars: &BTreeMap<String, RawText>,
     file_env: &BTreeMap<String, RawText>,
     process_env: &BTreeMap<String, String>,
-    (labels, unknown_names): (ReleaseLabels, UnknownNames),
+    options: ResolveOptions,
     sources: &Sources,
     problems: &mut Vec<Problem>,
 ) -> TemplateValues {
     let mut inherited_env = process_env.clone();
     inherited_env.retain(|name, _| !file_env.contains_key(name));
-    let values = TemplateValues {
+    let initial_values = TemplateValues {
         vars: BTreeMap::new(),
         env: inherited_env,
-        labels,
-        unknown_names,
+        labels: options.labels,
+        unknown_names: options.unknown_names,
     };
 
     let mut resolver = Resolver {
@@ -56,7 +67,7 @@ pub(crate) fn resolve_values(
         file_env,
         process_env,
         sources,
-        values,
+        values: initial_values,
         in_progress: Vec::new(),
         problems,
     };
@@ -68,11 +79,11 @@ pub(crate) fn resolve_values(
     }
     let values = resolver.values;
 
-    let defined_env = values
+    let env_from_file = values
         .env
         .iter()
         .filter(|(name, _)| file_env.contains_key(*name));
-    for (name, value) in values.vars.iter().chain(defined_env) {
+    for (name, value) in values.vars.iter().chain(env_from_file) {
         secret::remember_variable(name, value);
     }
     values
@@ -116,8 +127,10 @@ struct Resolver<'a> {
 }
 
 impl Resolver<'_> {
-    /// Gives a variable of the file its value, after all that it refers to. After an error the value is empty, so that the variables
-    /// that refer to it are not reported too.
+    /// Evaluates a variable of the file and stores its value, after doing the same for all variables that it refers to. Nothing happens
+    /// if it has its value already, or if the file does not define it.
+    ///
+    /// After an error the value is empty, so that the variables that refer to it are not reported too.
     fn resolve(&mut self, variable: &Variable) {
         let definitions = match variable.namespace {
             Namespace::Vars => self.vars,
@@ -130,27 +143,39 @@ impl Resolver<'_> {
             return;
         }
 
-        let position = match raw.position {
-            Some(position) if contains_template(&raw.text) => position,
-            _ => return self.set(variable, raw.text.clone()),
-        };
+        match raw.position {
+            Some(position) if contains_template(&raw.text) => {
+                self.resolve_template(variable, &raw.text, position);
+            }
+            // a value without a position is from the command line, and is never a template
+            _ => self.set(variable, raw.text.clone()),
+        }
+    }
+
+    /// Evaluates the `template` that defines a variable, after the variables that it refers to, and stores the result. A variable that
+    /// is reached again through its own references is reported, and gets an empty value.
+    fn resolve_template(&mut self, variable: &Variable, template: &str, position: Position) {
         if let Err(problem) = self.check_chain(variable, position) {
             self.problems.push(problem);
-            return self.set(variable, String::new());
+            self.set(variable, String::new());
+            return;
         }
 
         self.in_progress.push(variable.clone());
-        let env_overrides = self.resolve_references(variable, &raw.text);
+        let env_overrides = self.resolve_references(variable, template);
         self.in_progress.pop();
 
-        // a circular reference has set it already
-        if !self.is_resolved(variable) {
-            let value = self.render(&raw.text, position, env_overrides);
+        let was_set_by_circle = self.is_resolved(variable);
+        if !was_set_by_circle {
+            let value = self.render(template, position, env_overrides);
             self.set(variable, value);
         }
     }
 
-    /// Resolves what a variable's text refers to. Returns the values from the process that hide those of the file for this text.
+    /// Evaluates the variables that the `text` of `variable` refers to.
+    ///
+    /// Some references mean the environment of the process even though the file defines that name too, as in
+    /// `PATH: "{{ .env.PATH }}:bin"`. Those are not evaluated; their values are returned instead, to be used for this text alone.
     fn resolve_references(&mut self, variable: &Variable, text: &str) -> BTreeMap<String, String> {
         let mut env_overrides = BTreeMap::new();
         for reference in find_references(text) {
@@ -170,22 +195,28 @@ impl Resolver<'_> {
         env_overrides
     }
 
+    /// Whether a reference to `target` in the definition of `variable` means the environment of the process rather than the file's
+    /// `env`. It does if an environment variable refers to itself, and in the vars of kinder's files, which cannot see the file's `env`.
     fn prefers_process_env(&self, variable: &Variable, target: &Variable) -> bool {
-        let is_version_1 = self.values.unknown_names == UnknownNames::RejectIfEvaluated;
-        match (variable.namespace, target.namespace) {
-            (Namespace::Env, Namespace::Env) => variable == target,
-            (Namespace::Vars, Namespace::Env) => is_version_1,
-            (_, Namespace::Vars) => false,
+        if target.namespace != Namespace::Env {
+            return false;
+        }
+
+        // only kinder's language has this rule for unknown names
+        let is_kinder_file = self.values.unknown_names == UnknownNames::RejectIfEvaluated;
+        match variable.namespace {
+            Namespace::Env => variable == target,
+            Namespace::Vars => is_kinder_file,
         }
     }
 
-    /// Checks that the chain of references that leads to a variable is neither a circle nor too long.
+    /// Checks that the chain of references that leads to a variable, which is `in_progress`, is neither a circle nor too long.
     fn check_chain(&self, variable: &Variable, position: Position) -> Result<(), Problem> {
-        let Some(start) = self.in_progress.iter().position(|other| other == variable) else {
+        let Some(circle_start) = self.in_progress.iter().position(|other| other == variable) else {
             return VAR_DEPTH_LIMIT.check(self.in_progress.len() + 1, position);
         };
 
-        let circle: Vec<String> = self.in_progress[start..]
+        let circle: Vec<String> = self.in_progress[circle_start..]
             .iter()
             .chain([variable])
             .map(Variable::to_string)
@@ -208,7 +239,8 @@ impl Resolver<'_> {
         Err(problem)
     }
 
-    /// An empty text if the template has errors, which are reported.
+    /// Evaluates a template with the values so far, in which `env_overrides` replace environment variables. If that fails, the errors are
+    /// reported and the result is empty.
     fn render(
         &mut self,
         text: &str,
@@ -266,7 +298,7 @@ mod tests {
             &vars,
             &BTreeMap::new(),
             &process_env,
-            (ReleaseLabels::default(), UnknownNames::default()),
+            ResolveOptions::default(),
             &Sources::default(),
             &mut problems,
         );

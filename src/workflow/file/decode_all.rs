@@ -6,8 +6,8 @@ use std::borrow::Cow;
 
 use serde::de::DeserializeOwned;
 
-use super::decode::{NodeDeserializer, ONE_OF};
 use super::decode_error::DecodeError;
+use super::deserializer::{NodeDeserializer, ONE_OF};
 use super::{Problem, YamlNode, YamlValue};
 use crate::workflow::limits::MAX_PROBLEMS;
 
@@ -29,7 +29,8 @@ struct Removal {
 }
 
 impl Removal {
-    /// Whether an error only says that the removed key is missing.
+    /// Whether an error is only a consequence of this removal: it says that the map from which the key was removed now lacks that key,
+    /// or lacks one of several alternative keys ([`ONE_OF`]).
     fn explains(&self, error: &DecodeError) -> bool {
         let Some(missing_key) = error.missing_key else {
             return false;
@@ -39,7 +40,10 @@ impl Removal {
     }
 }
 
-/// Reads a type; errors are added to `problems`.
+/// Reads a `T` from a YAML tree, and adds all errors to `problems`, not only the first.
+///
+/// serde stops at the first error. So after each error the node that caused it is removed from a copy of the tree, and the tree is
+/// read again, until that succeeds or nothing more can be removed.
 pub(crate) fn decode<T: DeserializeOwned>(
     root: &YamlNode,
     problems: &mut Vec<Problem>,
@@ -58,18 +62,20 @@ pub(crate) fn decode<T: DeserializeOwned>(
             Err(error) => error,
         };
 
-        let node_id = error.node_id;
-        if !removals.iter().any(|removal| removal.explains(&error)) {
+        let faulty_node_id = error.node_id;
+        let follows_from_removal = removals.iter().any(|removal| removal.explains(&error));
+        if !follows_from_removal {
             problems.extend(error.into_problem());
         }
         if problems.len() >= MAX_PROBLEMS {
             break;
         }
 
-        match node_id.and_then(|id| remove_node(tree.to_mut(), id)) {
-            Some(removal) => removals.push(removal),
-            None => break,
-        }
+        let Some(removal) = faulty_node_id.and_then(|id| remove_node(tree.to_mut(), id)) else {
+            // the error is about the root, or about no node
+            break;
+        };
+        removals.push(removal);
     }
 
     Decoded {
@@ -78,29 +84,32 @@ pub(crate) fn decode<T: DeserializeOwned>(
     }
 }
 
-/// Removes the node with this id from its map or list, anywhere below `parent`.
+/// Removes the node with this id from its map or list, anywhere below `parent`. Returns where it was; `None` if there is no such node.
 fn remove_node(parent: &mut YamlNode, id: usize) -> Option<Removal> {
     let parent_id = parent.id;
     match &mut parent.value {
         YamlValue::Scalar(_) => None,
-        YamlValue::List(items) => match items.iter().position(|item| item.id == id) {
-            Some(index) => {
+        YamlValue::List(items) => {
+            if let Some(index) = items.iter().position(|item| item.id == id) {
                 items.remove(index);
-                Some(Removal {
+                return Some(Removal {
                     parent_id,
                     key: None,
-                })
+                });
             }
-            None => items.iter_mut().find_map(|item| remove_node(item, id)),
-        },
-        YamlValue::Map(entries) => match entries.iter().position(|entry| entry.node.id == id) {
-            Some(index) => Some(Removal {
-                parent_id,
-                key: Some(entries.remove(index).key),
-            }),
-            None => entries
+            items.iter_mut().find_map(|item| remove_node(item, id))
+        }
+        YamlValue::Map(entries) => {
+            if let Some(index) = entries.iter().position(|entry| entry.node.id == id) {
+                let removed = entries.remove(index);
+                return Some(Removal {
+                    parent_id,
+                    key: Some(removed.key),
+                });
+            }
+            entries
                 .iter_mut()
-                .find_map(|entry| remove_node(&mut entry.node, id)),
-        },
+                .find_map(|entry| remove_node(&mut entry.node, id))
+        }
     }
 }

@@ -93,15 +93,15 @@ impl DecodeError {
         self.locate(&entry.node, entry.key_position)
     }
 
-    /// `None` if it is reported already.
+    /// The error as it is shown to the user; `None` if its cause has been reported already.
     pub(super) fn into_problem(self) -> Option<Problem> {
         if self.is_reported {
             return None;
         }
         Some(Problem {
             position: self.position,
-            message: self.message,
             help: self.help,
+            ..Problem::without_position(self.message)
         })
     }
 
@@ -124,6 +124,7 @@ impl DecodeError {
 }
 
 impl de::Error for DecodeError {
+    /// Takes the error of a value's type. serde passes it on as one text, so advice after [`HELP_SEPARATOR`] is split off again here.
     fn custom<T: fmt::Display>(error: T) -> Self {
         let text = error.to_string();
         match text.split_once(HELP_SEPARATOR) {
@@ -170,6 +171,8 @@ impl de::Error for DecodeError {
     }
 }
 
+/// The most specific advice for a key that is not among the `known` keys of its map. If it is no common mistake and no typo, the
+/// known keys are listed.
 fn advise_on_unknown_key(key: &str, known: &[&'static str]) -> String {
     if matches!(key, "args" | "dir") {
         format!("`{key}` belongs to `cmd`")

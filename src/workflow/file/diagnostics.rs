@@ -28,9 +28,10 @@ struct DistinctProblem<'a> {
 }
 
 impl Problems {
+    /// Sorts the errors by position and removes duplicates. A character that only looks like a space is reported in addition, if the files
+    /// have one, since it causes errors that seem to be elsewhere.
     pub(crate) fn new(sources: Sources, mut list: Vec<Problem>, has_skipped_checks: bool) -> Self {
-        list.extend(sources.find_false_space());
-        // in the order of the file, not of the checks
+        list.extend(sources.find_unicode_space());
         list.sort_by_key(|problem| problem.position);
         list.dedup();
         list.truncate(MAX_PROBLEMS);
@@ -51,6 +52,7 @@ impl Problems {
         self.list.first().map_or("", |problem| &problem.message)
     }
 
+    /// Combines the errors that have the same message and advice, in the order of their first occurrences.
     fn group_repetitions(&self) -> Vec<DistinctProblem<'_>> {
         let mut groups: Vec<DistinctProblem<'_>> = Vec::new();
         for problem in &self.list {
@@ -68,6 +70,7 @@ impl Problems {
         groups
     }
 
+    /// One error in the style of rustc: the message, the source line with a caret, advice, and the other places that have the same error.
     fn render(&self, problem: &DistinctProblem<'_>) -> String {
         let mut group =
             Group::with_title(Level::ERROR.primary_title(problem.first.message.as_str()));

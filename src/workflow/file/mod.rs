@@ -1,15 +1,15 @@
 //! Reads a file into plain types: the tree with positions, the errors, and how they are displayed.
 
-mod advice;
-mod decode;
 mod decode_all;
 mod decode_error;
+mod deserializer;
 mod diagnostics;
 mod findings;
 mod parse;
 mod position;
 mod problem;
 mod source;
+mod syntax_advice;
 mod tree;
 mod yaml11;
 

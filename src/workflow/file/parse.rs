@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use granit_parser::{Event, Parser, Span};
 
-use super::advice::explain_syntax_error;
+use super::syntax_advice::explain_syntax_error;
 use super::tree::TreeSize;
 use super::{
     Dialect, MapEntry, Position, Problem, ScalarStyle, YamlNode, YamlScalar, YamlValue, yaml11_key,
@@ -25,7 +25,8 @@ pub(crate) struct Document {
 }
 
 impl Document {
-    /// The values in a dialect. Errors are added to `problems`. `text` is the parsed text.
+    /// Finishes reading the document by the rules of a YAML dialect: interprets its keys, and adds the errors that apply in that dialect to
+    /// `problems`. `text` is the text that was parsed.
     pub(crate) fn into_tree(
         self,
         dialect: Dialect,
@@ -68,6 +69,7 @@ impl KeyInterpreter<'_> {
         }
     }
 
+    /// Interprets the keys of a map and of all maps below it. Entries whose key is invalid or repeated are reported and dropped.
     fn visit_map(&mut self, entries: &mut Vec<MapEntry>) {
         let mut first_positions: HashMap<String, Position> = HashMap::new();
         for mut entry in std::mem::take(entries) {
@@ -84,6 +86,8 @@ impl KeyInterpreter<'_> {
         }
     }
 
+    /// Applies the dialect's rules to a key without quotes. YAML 1.1 rewrites it by its type, so that `yes` becomes `true`. In YAML 1.2 it
+    /// stays as it is, and only the merge key `<<` is refused.
     fn interpret_key(&self, entry: &mut MapEntry) -> Result<(), Problem> {
         if !entry.is_key_plain {
             return Ok(());
@@ -107,8 +111,9 @@ impl KeyInterpreter<'_> {
         }
     }
 
+    /// Reports that the key of `entry` already occurs in the same map, at `first`.
     fn report_duplicate(&mut self, entry: &MapEntry, first: Position) {
-        // finding the line takes time in a large file
+        // further errors are not shown anyway, and finding the line number is slow in a large file
         if self.problems.len() >= MAX_PROBLEMS {
             return;
         }
@@ -123,10 +128,11 @@ impl KeyInterpreter<'_> {
     }
 }
 
-/// Parses the first document of a text, and adds its size to `total_size`.
+/// Parses the first YAML document of a text into a tree with positions. `file` is the index of the text among all files of the workflow.
+/// The nodes get ids above `first_node_id`, and their size is added to `total_size`, which is limited for all files together.
 ///
 /// # Errors
-/// Errors that prevent reading the text.
+/// A syntax error or an exceeded limit. Lesser errors are kept in the document.
 pub(super) fn parse_document(
     file: usize,
     text: &str,
@@ -147,8 +153,8 @@ pub(super) fn parse_document(
     };
 
     let mut has_document = false;
-    for result in Parser::new_from_str(text) {
-        let (event, span) = result.map_err(|error| {
+    for parsed in Parser::new_from_str(text) {
+        let (event, span) = parsed.map_err(|error| {
             let offset = error.marker().byte_offset().unwrap_or(0).min(text.len());
             explain_syntax_error(&error.info(), Position::at_offset(file, offset), text)
         })?;
@@ -192,7 +198,8 @@ struct OpenCollection {
 }
 
 impl TreeBuilder<'_> {
-    /// A collection's span may be empty or very long, so a position is always a part of the span's first line.
+    /// The part of the text that an error about this span points at. It never goes beyond the span's first line. The parser gives an empty
+    /// span for the start of a list or map; then the rest of that line is taken.
     fn position_of(&mut self, span: &Span) -> Position {
         let start = span.start.byte_offset().unwrap_or(0).min(self.text.len());
         let line_end = self.line_end_after(start);
@@ -208,6 +215,7 @@ impl TreeBuilder<'_> {
         }
     }
 
+    /// The offset of the end of the line that `offset` is in. The last result is cached, since a file in JSON may be one very long line.
     fn line_end_after(&mut self, offset: usize) -> usize {
         if !self.cached_line.contains(&offset) {
             let rest = &self.text[offset..];
@@ -217,9 +225,12 @@ impl TreeBuilder<'_> {
         self.cached_line.end
     }
 
+    /// Adds an event of the YAML parser to the tree. A scalar or an alias is a complete value. A list or map stays open from its start event
+    /// to its end event, and takes the values in between.
     fn add_event(&mut self, event: Event<'_>, position: Position) -> Result<(), Problem> {
         match event {
             Event::Scalar(text, style, anchor, tag) => {
+                // the tag `!!str` has the same effect as quotes
                 let has_str_tag = tag.as_ref().is_some_and(|tag| tag.suffix() == "str");
                 if tag.is_some() {
                     self.report_tag(position, has_str_tag);
@@ -253,7 +264,7 @@ impl TreeBuilder<'_> {
         }
     }
 
-    /// kinder's files may have the tag `!!str`.
+    /// Reports a YAML tag, which workflows do not support. `!!str` is only an error in YAML 1.2, because kinder's files (YAML 1.1) may have it.
     fn report_tag(&mut self, position: Position, is_str_tag: bool) {
         let problem = Problem::at(position, "tags are not supported")
             .with_help("remove the !tag: the type of a value follows from its key");
@@ -264,6 +275,7 @@ impl TreeBuilder<'_> {
         }
     }
 
+    /// Reports a further document in the file, unless it is empty. That is only an error in YAML 1.2: kinder ignores such a document.
     fn report_second_document(&mut self, position: Position) {
         if has_content(&self.text[position.start..]) {
             let problem = Problem::at(position, "a second document begins here")
@@ -272,7 +284,10 @@ impl TreeBuilder<'_> {
         }
     }
 
+    /// Adds a copy of the value that has this anchor. The copy counts for the size limits before it is made, so that nested aliases cannot
+    /// exhaust the memory.
     fn add_alias(&mut self, anchor: usize, position: Position) -> Result<(), Problem> {
+        // an anchor is only registered when its value is complete
         let Some(original) = self.anchors.get(&anchor) else {
             return Err(Problem::at(
                 position,
@@ -289,6 +304,7 @@ impl TreeBuilder<'_> {
         self.attach(copy, NO_ANCHOR)
     }
 
+    /// Starts a list or a map, which takes the following values until its end. `value` is the empty collection.
     fn open_collection(
         &mut self,
         position: Position,
@@ -305,6 +321,7 @@ impl TreeBuilder<'_> {
         Ok(())
     }
 
+    /// Makes a node with the next id, and counts it for the limit on the size of all files.
     fn new_node(&mut self, position: Position, value: YamlValue) -> Result<YamlNode, Problem> {
         self.last_node_id += 1;
         self.total_size.values += 1;
@@ -316,7 +333,8 @@ impl TreeBuilder<'_> {
         })
     }
 
-    /// Adds a complete value to the innermost open collection, or makes it the root.
+    /// Adds a complete value to the innermost list or map that is still open, or makes it the root. If the value has an anchor, a copy is kept
+    /// for later aliases, and counts for the size limits.
     fn attach(&mut self, node: YamlNode, anchor: usize) -> Result<(), Problem> {
         if anchor != NO_ANCHOR {
             self.total_size.add(node.size());
@@ -347,23 +365,27 @@ impl TreeBuilder<'_> {
 }
 
 impl OpenCollection {
-    /// Adds an item to a list; to a map, keys and values in turn. `text` is that of the file.
+    /// Adds the next node that the parser has delivered. A list takes it as an item. A map gets its keys and values alternately, so
+    /// a key is kept until its value comes. `text` is that of the file, for an error message.
     fn push(&mut self, node: YamlNode, text: &str) -> Result<(), Problem> {
-        match (&mut self.node.value, self.pending_key.take()) {
-            (YamlValue::List(items), _) => items.push(node),
-            (YamlValue::Map(entries), Some((key, key_position))) => entries.push(MapEntry {
-                key: key.text,
-                is_key_plain: key.style == ScalarStyle::Plain,
-                key_position,
-                node,
-            }),
-            (YamlValue::Map(_), None) => match node.value {
-                YamlValue::Scalar(key) => self.pending_key = Some((key, node.position)),
-                YamlValue::List(_) | YamlValue::Map(_) => {
+        match &mut self.node.value {
+            YamlValue::List(items) => items.push(node),
+            YamlValue::Map(entries) => {
+                if let Some((key, key_position)) = self.pending_key.take() {
+                    entries.push(MapEntry {
+                        key: key.text,
+                        is_key_plain: key.style == ScalarStyle::Plain,
+                        key_position,
+                        node,
+                    });
+                } else if let YamlValue::Scalar(key) = node.value {
+                    self.pending_key = Some((key, node.position));
+                } else {
                     return Err(collection_as_key(node.position, text));
                 }
-            },
-            (YamlValue::Scalar(_), _) => {}
+            }
+            // only lists and maps are ever open
+            YamlValue::Scalar(_) => {}
         }
         Ok(())
     }

@@ -10,14 +10,15 @@ pub(crate) struct Problem {
     pub(crate) position: Option<Position>,
     pub(crate) message: String,
     pub(crate) help: Option<String>,
+    /// The name of the var, if the error is that a template uses one that does not exist.
+    pub(crate) missing_var: Option<String>,
 }
 
 impl Problem {
     pub(crate) fn at(position: Position, message: impl Into<String>) -> Self {
         Self {
             position: Some(position),
-            message: message.into(),
-            help: None,
+            ..Self::without_position(message)
         }
     }
 
@@ -26,6 +27,7 @@ impl Problem {
             position: None,
             message: message.into(),
             help: None,
+            missing_var: None,
         }
     }
 
@@ -36,15 +38,15 @@ impl Problem {
     }
 }
 
-/// The name in `known` that was probably meant.
+/// The name in `known` that a mistyped `word` was probably meant to be; `None` if none is similar enough. Case is ignored.
 pub fn closest_name<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let word = word.to_lowercase();
-    let (name, best) = known
+    let (name, best_similarity) = known
         .into_iter()
         .map(|name| (name, similarity(&name.to_lowercase(), &word)))
         .max_by(|(_, first), (_, second)| first.total_cmp(second))?;
 
-    if best > MIN_SIMILARITY {
+    if best_similarity > MIN_SIMILARITY {
         Some(name)
     } else {
         None

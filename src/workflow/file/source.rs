@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use super::parse::{Document, parse_document};
 use super::tree::TreeSize;
-use super::{Dialect, Position, Problem, YamlNode, advice};
+use super::{Dialect, Position, Problem, YamlNode, syntax_advice};
 use crate::sys::input;
 use crate::workflow::examples::find_example;
 use crate::workflow::limits::{
@@ -22,7 +22,7 @@ pub(crate) struct Sources {
     next_node_id: usize,
     total_size: TreeSize,
     /// A limit for all files together was exceeded and reported, so no more are read.
-    is_full: bool,
+    has_exceeded_total_limit: bool,
     template_output_bytes: Arc<AtomicUsize>,
 }
 
@@ -57,12 +57,18 @@ impl Sources {
         format!("{}:{column}", self.format_line(position))
     }
 
-    /// The first false space in any file. It explains mistakes that seem to be elsewhere.
-    pub(super) fn find_false_space(&self) -> Option<Problem> {
+    /// Reports the first character in any file that only looks like a space, and stands where YAML needs a real one.
+    pub(super) fn find_unicode_space(&self) -> Option<Problem> {
         self.files
             .iter()
             .enumerate()
-            .find_map(|(index, source)| advice::find_false_space(index, &source.text))
+            .find_map(|(index, source)| syntax_advice::find_unicode_space(index, &source.text))
+    }
+
+    /// Fails if the results of all templates so far are above their limit, so that no more should be evaluated.
+    pub(crate) fn check_template_output_so_far(&self, position: Position) -> Result<(), Problem> {
+        let bytes = self.template_output_bytes.load(Ordering::Relaxed);
+        TOTAL_TEMPLATE_OUTPUT_LIMIT.check(bytes, position)
     }
 
     /// Counts the result of a template, and checks the limit for all of them.
@@ -77,7 +83,8 @@ impl Sources {
         TOTAL_TEMPLATE_OUTPUT_LIMIT.check(earlier_bytes + bytes, position)
     }
 
-    /// Reads the file `name`, and returns its path and its tree. `import_chain` has the importing file and those that import it.
+    /// Reads the file `name`, which the task at `position` imports, relative to the folder of `importing_file`. Returns its path and its
+    /// tree, or `None` after an error, which is added to `problems`. `import_chain` has the importing file and those that import it.
     pub(crate) fn import(
         &mut self,
         name: &str,
@@ -87,7 +94,8 @@ impl Sources {
         dialect: Dialect,
         problems: &mut Vec<Problem>,
     ) -> Option<(PathBuf, YamlNode)> {
-        if self.is_full {
+        // that has been reported once already
+        if self.has_exceeded_total_limit {
             return None;
         }
 
@@ -100,8 +108,8 @@ impl Sources {
         match self.read_tree(&path, dialect, problems) {
             Ok(root) => Some((path, root)),
             Err(mut problem) => {
-                // a limit for all files is exceeded by the import, not by a line of the imported file
-                if self.is_full || problem.position.is_none() {
+                // point at the import if no line of the imported file is to blame, as with a limit for all files together
+                if self.has_exceeded_total_limit || problem.position.is_none() {
                     problem.position = Some(position);
                 }
                 problems.push(problem);
@@ -110,10 +118,10 @@ impl Sources {
         }
     }
 
-    /// Parses a text as if it had been read from `path`.
+    /// Adds a text to the sources as the file `path`, and parses it.
     ///
     /// # Errors
-    /// Errors that prevent reading the text.
+    /// If it is empty or not YAML, or if it takes all files together above a size limit.
     pub(crate) fn parse(&mut self, path: &Path, text: &str) -> Result<Document, Problem> {
         let file = self.files.len();
         self.files.push(SourceFile {
@@ -124,7 +132,7 @@ impl Sources {
             return Err(not_a_workflow(path, "it is empty"));
         }
 
-        // ids are unique across files: a file has fewer values than bytes
+        // node ids must be unique across files, so each file reserves a range; it cannot have more values than bytes
         let first_node_id = self.next_node_id;
         self.next_node_id += text.len() + 1;
         self.total_size.bytes += text.len();
@@ -132,10 +140,12 @@ impl Sources {
         let document = EXPANDED_SIZE_LIMIT
             .check(self.total_size.bytes, Position::start_of_file(file))
             .and_then(|()| parse_document(file, text, first_node_id, &mut self.total_size));
-        self.is_full |= self.total_size.is_above_limits();
+        self.has_exceeded_total_limit |= self.total_size.is_above_limits();
         document
     }
 
+    /// Checks that the file at `path` exists, and that importing it at `position` makes no circle and exceeds no limit. `import_chain` has the
+    /// importing file and those that import it.
     fn check_import(
         &mut self,
         path: &Path,
@@ -146,7 +156,7 @@ impl Sources {
         IMPORT_DEPTH_LIMIT.check(import_chain.len(), position)?;
 
         if let Err(problem) = IMPORTS_LIMIT.check(self.files.len(), position) {
-            self.is_full = true;
+            self.has_exceeded_total_limit = true;
             return Err(problem.with_help("a file that is imported again counts again"));
         }
         if let Err(error) = std::fs::metadata(path) {
@@ -173,6 +183,7 @@ impl Sources {
     }
 }
 
+/// Refuses to import a file that is already in `import_chain`, the canonical paths of the files whose imports are being resolved.
 fn check_import_circle(
     path: &Path,
     position: Position,
@@ -196,13 +207,13 @@ fn check_import_circle(
     ))
 }
 
-/// The text of a file, or of the example with this name.
+/// The text of the workflow file or pipe at `path`. If there is no such file, it is the built-in example with that name.
 pub(crate) fn read_workflow(path: &Path) -> Result<String, Problem> {
     if !input::is_pipe(path) {
         match std::fs::metadata(path) {
             Err(error) if error.kind() == ErrorKind::NotFound => {
                 return find_example(path)
-                    .map_err(|hint| cannot_read(path, &error).with_help(hint));
+                    .map_err(|advice| cannot_read(path, &error).with_help(advice.to_string()));
             }
             Ok(metadata) if metadata.is_dir() => {
                 return Err(not_a_workflow(path, "it is a folder"));
@@ -210,6 +221,7 @@ pub(crate) fn read_workflow(path: &Path) -> Result<String, Problem> {
             Ok(metadata) if !metadata.is_file() => {
                 return Err(not_a_workflow(path, "it is not a regular file"));
             }
+            // any other error comes again when the file is read
             _ => {}
         }
     }

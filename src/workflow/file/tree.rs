@@ -42,6 +42,7 @@ impl YamlScalar {
             && matches!(self.text.as_str(), "" | "~" | "null" | "Null" | "NULL")
     }
 
+    /// The scalar as JSON. Without quotes it becomes a boolean or a number, but only if that loses nothing; everything else is a string.
     fn to_json(&self) -> serde_json::Value {
         if self.is_null() {
             return serde_json::Value::Null;
@@ -51,7 +52,7 @@ impl YamlScalar {
             if let Some(boolean) = parse_bool(&self.text) {
                 return boolean.into();
             }
-            // `010` and `1.30` must not change
+            // `010` and `1.30` stay strings, since they would be written differently as numbers
             if let Ok(number) = self.text.parse::<u64>()
                 && number.to_string() == self.text
             {
@@ -193,7 +194,7 @@ impl YamlNode {
         position
     }
 
-    /// The size of this node and those below it.
+    /// How many values (keys included) this node and all below it are, and how many bytes of text they have.
     pub(crate) fn size(&self) -> TreeSize {
         let mut total = TreeSize {
             values: 1,

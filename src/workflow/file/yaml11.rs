@@ -11,7 +11,7 @@ pub(crate) enum PlainScalar {
     Text,
 }
 
-/// The type of an unquoted scalar.
+/// The type and value of a scalar without quotes, by the rules of YAML 1.1 as kinder's Go library applies them.
 pub(crate) fn classify_plain_scalar(text: &str) -> PlainScalar {
     match text {
         "" | "~" | "null" | "Null" | "NULL" => PlainScalar::Null,
@@ -35,42 +35,52 @@ fn has_underscores_only_between_digits(text: &str) -> bool {
     })
 }
 
+/// Reads a number as Go's YAML library does; `None` if that takes it for a text. Underscores between digits are ignored, and an
+/// integer that is too large for 64 bits becomes a float.
 fn parse_number(text: &str) -> Option<PlainScalar> {
-    let digits = text.replace('_', "");
-    match text.as_bytes().first()? {
-        b'0'..=b'9' | b'+' | b'-' => match parse_integer(&digits) {
-            Some(integer) if fits_64_bits(integer, &digits) => Some(PlainScalar::Int(integer)),
-            _ => parse_float(&digits).map(PlainScalar::Float),
-        },
-        // after a decimal point, `_` is only allowed between digits
-        b'.' if has_underscores_only_between_digits(text) => {
-            parse_float(&digits).map(PlainScalar::Float)
+    let without_underscores = text.replace('_', "");
+
+    if text.starts_with(|c: char| c.is_ascii_digit() || c == '+' || c == '-') {
+        if let Some(integer) = parse_integer(&without_underscores)
+            && fits_64_bits(integer, &without_underscores)
+        {
+            return Some(PlainScalar::Int(integer));
         }
-        _ => None,
+        return parse_float(&without_underscores).map(PlainScalar::Float);
     }
+
+    // for a number such as `.5`, the library is stricter about underscores
+    if text.starts_with('.') && has_underscores_only_between_digits(text) {
+        return parse_float(&without_underscores).map(PlainScalar::Float);
+    }
+    None
 }
 
-/// Go only reads a number with a sign as a signed one.
+/// Whether Go can read the integer, written as `text`, as an `int64` or a `uint64`. The latter must not have a `+`.
 fn fits_64_bits(integer: i128, text: &str) -> bool {
     let fits_unsigned = u64::try_from(integer).is_ok() && !text.starts_with('+');
     fits_unsigned || i64::try_from(integer).is_ok()
 }
 
-/// An integer with Go's prefixes: `0x`, `0o`, `0b`, and `0` for octal numbers.
+/// Reads an integer as Go does: with an optional sign, and the prefix `0x` for hexadecimal, `0b` for binary, and `0o` or `0` for octal.
 fn parse_integer(text: &str) -> Option<i128> {
     let unsigned = text
         .strip_prefix(['-', '+'])
         .unwrap_or(text)
         .to_ascii_lowercase();
-    let (radix, digits) = match unsigned.as_bytes() {
-        [b'0', b'x', _, ..] => (16, &unsigned[2..]),
-        [b'0', b'o', _, ..] => (8, &unsigned[2..]),
-        [b'0', b'b', _, ..] => (2, &unsigned[2..]),
-        [b'0', _, ..] => (8, &unsigned[1..]),
-        _ => (10, unsigned.as_str()),
+    let (radix, digits) = if let Some(digits) = unsigned.strip_prefix("0x") {
+        (16, digits)
+    } else if let Some(digits) = unsigned.strip_prefix("0o") {
+        (8, digits)
+    } else if let Some(digits) = unsigned.strip_prefix("0b") {
+        (2, digits)
+    } else if unsigned.starts_with('0') {
+        (8, unsigned.as_str())
+    } else {
+        (10, unsigned.as_str())
     };
 
-    // Rust would accept another sign here
+    // `from_str_radix` would accept a second sign, as in `0x-1`
     if !digits.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
         return None;
     }
@@ -88,7 +98,8 @@ fn parse_float(text: &str) -> Option<f64> {
     text.parse::<f64>().ok().filter(|value| value.is_finite())
 }
 
-/// The value of a text field: numbers are reformatted as Go writes them.
+/// The text that kinder gets when a scalar without quotes is read into a string field. Go's YAML library gives it a type first and
+/// then formats it again, so that `yes` becomes `true`, and `1.30` becomes `1.3`.
 pub(crate) fn yaml11_text(text: &str) -> String {
     match classify_plain_scalar(text) {
         PlainScalar::Null => String::new(),
@@ -99,10 +110,10 @@ pub(crate) fn yaml11_text(text: &str) -> String {
     }
 }
 
-/// The text of a key; `None` for values that cannot be keys: null, and numbers that need 64 bits.
+/// The text that kinder's Go library makes of a key without quotes. It is that of a value, except that floats that are not finite keep
+/// YAML's spelling. `None` for keys that the library refuses: null, and integers above `i64::MAX`.
 pub(crate) fn yaml11_key(scalar: &str) -> Option<String> {
     match classify_plain_scalar(scalar) {
-        // the library does not support keys beyond 63 bits
         PlainScalar::Int(value) if value > i128::from(i64::MAX) => None,
         PlainScalar::Null => None,
         PlainScalar::Float(value) if value.is_nan() => Some(".nan".into()),
@@ -114,7 +125,7 @@ pub(crate) fn yaml11_key(scalar: &str) -> Option<String> {
     }
 }
 
-/// Go's shortest form of a 32-bit float: with an exponent below 1e-4 and from 1e6 on.
+/// Formats a number as kinder's Go library does: rounded to a 32-bit float, with as few digits as identify that.
 #[expect(clippy::cast_possible_truncation, reason = "as the library does")]
 fn format_as_go_float(value: f64) -> String {
     if value.is_nan() {
@@ -126,15 +137,20 @@ fn format_as_go_float(value: f64) -> String {
     choose_notation(&format!("{:e}", value as f32))
 }
 
-/// `1.2345e-5`: all significant digits and the exponent, as Go writes it.
+/// Rewrites Rust's scientific notation, such as `1.2345e-5`, in Go's format `%g`. Numbers from 1e-4 to below 1e6 are written without
+/// an exponent. For all others, the exponent has a sign and at least two digits: `1.2345e-05`.
 fn choose_notation(scientific: &str) -> String {
-    let (mantissa, exponent) = scientific.split_once('e').unwrap_or((scientific, "0"));
-    let exponent: i32 = exponent.parse().unwrap_or(0);
+    let (mantissa, exponent_text) = scientific.split_once('e').unwrap_or((scientific, "0"));
+    let exponent: i32 = exponent_text.parse().unwrap_or(0);
+
     if (-4..6).contains(&exponent) {
-        return scientific
-            .parse::<f64>()
-            .map_or_else(|_| scientific.to_owned(), |value| value.to_string());
+        // Rust displays a float without an exponent
+        return match scientific.parse::<f64>() {
+            Ok(value) => value.to_string(),
+            Err(_) => scientific.to_owned(),
+        };
     }
+
     let sign = if exponent < 0 { '-' } else { '+' };
     format!("{mantissa}e{sign}{:02}", exponent.abs())
 }

@@ -47,14 +47,19 @@ impl<T: Comparable> Bounds<T> {
 
     /// Why these limits are invalid, if they are.
     pub fn invalid_reason(&self) -> Option<&'static str> {
-        match (self.equals, self.min, self.max) {
-            (None, None, None) => Some("it sets no limit; add equals, min or max"),
-            (Some(_), Some(_), _) | (Some(_), _, Some(_)) => {
-                Some("equals cannot be combined with min or max")
-            }
-            (None, Some(min), Some(max)) if min > max => Some("min is larger than max"),
-            _ => None,
+        let has_range = self.min.is_some() || self.max.is_some();
+        if self.equals.is_none() && !has_range {
+            return Some("it sets no limit; add equals, min or max");
         }
+        if self.equals.is_some() && has_range {
+            return Some("equals cannot be combined with min or max");
+        }
+        if let (Some(min), Some(max)) = (self.min, self.max)
+            && min > max
+        {
+            return Some("min is larger than max");
+        }
+        None
     }
 }
 

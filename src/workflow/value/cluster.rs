@@ -86,7 +86,7 @@ pub struct EtcdSpec {
     pub env: OrderedMap<Scalar>,
 }
 
-/// A var cannot be absent, so an empty one stands for the default.
+/// Reads an empty text as `None`. A value that comes from a template cannot be left out, so an empty one asks for the default.
 fn none_if_empty<'de, D: serde::Deserializer<'de>>(
     deserializer: D,
 ) -> Result<Option<String>, D::Error> {

@@ -4,7 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
-use super::{Comparable, as_text};
+use super::{Comparable, ErrorWithHelp, as_text};
 use crate::sys::clock::human_duration;
 
 const UNIT_HELP: &str = "write it with its unit, as in 500ms, 20s, 5m or 1h30m";
@@ -19,40 +19,65 @@ impl fmt::Display for DurationSpec {
     }
 }
 
-impl FromStr for DurationSpec {
-    type Err = String;
+/// Why a text is not a duration. Each variant has that text.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{}\nhelp: {}", self.message(), self.help())]
+pub enum DurationError {
+    NoUnit(String),
+    AmbiguousComma(String),
+    Malformed(String),
+    Negative(String),
+}
 
-    fn from_str(text: &str) -> Result<Self, String> {
-        if text.parse::<f64>().is_ok_and(f64::is_finite) {
-            return Err(format!(
-                "the duration {text:?} has no unit\nhelp: {UNIT_HELP}"
-            ));
+impl ErrorWithHelp for DurationError {
+    fn message(&self) -> String {
+        match self {
+            Self::NoUnit(text) => format!("the duration {text:?} has no unit"),
+            Self::AmbiguousComma(text) => {
+                format!("the duration {text:?} has a comma, which can mean two things")
+            }
+            Self::Malformed(text) => format!("{text:?} is not a duration"),
+            Self::Negative(text) => format!("the duration {text:?} is negative"),
         }
-        if may_group_digits(text) {
-            return Err(format!(
-                "the duration {text:?} has a comma, which can mean two things\nhelp: write it as in 1500ms or 1.5s"
-            ));
+    }
+
+    fn help(&self) -> String {
+        match self {
+            Self::AmbiguousComma(_) => "write it as in 1500ms or 1.5s".to_owned(),
+            Self::NoUnit(_) | Self::Malformed(_) | Self::Negative(_) => UNIT_HELP.to_owned(),
+        }
+    }
+}
+
+impl FromStr for DurationSpec {
+    type Err = DurationError;
+
+    fn from_str(text: &str) -> Result<Self, DurationError> {
+        let is_bare_number = text.parse::<f64>().is_ok_and(f64::is_finite);
+        if is_bare_number {
+            return Err(DurationError::NoUnit(text.to_owned()));
+        }
+        if has_ambiguous_comma(text) {
+            return Err(DurationError::AmbiguousComma(text.to_owned()));
         }
 
         let Ok(signed) = text.parse::<jiff::SignedDuration>() else {
-            return Err(format!("{text:?} is not a duration\nhelp: {UNIT_HELP}"));
+            return Err(DurationError::Malformed(text.to_owned()));
         };
         let Ok(duration) = Duration::try_from(signed) else {
-            return Err(format!(
-                "the duration {text:?} is negative\nhelp: {UNIT_HELP}"
-            ));
+            return Err(DurationError::Negative(text.to_owned()));
         };
         Ok(Self(duration))
     }
 }
 
-/// Whether there is a comma between a digit and three more. It separates thousands in some languages, and decimals in others.
-fn may_group_digits(text: &str) -> bool {
-    text.as_bytes().windows(5).any(|window| match window {
-        [before, b',', after @ ..] => {
-            before.is_ascii_digit() && after.iter().all(u8::is_ascii_digit)
-        }
-        _ => false,
+/// Whether a comma stands between a digit and three more, as in `1,500`. It separates thousands in some languages, and decimals in
+/// others.
+fn has_ambiguous_comma(text: &str) -> bool {
+    text.as_bytes().windows("1,500".len()).any(|window| {
+        window[0].is_ascii_digit()
+            && window[1] == b','
+            && window[2..].iter().all(u8::is_ascii_digit)
     })
 }
 
@@ -94,7 +119,7 @@ mod tests {
     fn a_comma_before_three_digits_may_separate_thousands() {
         for text in ["1,500ms", "1,000s", "1m 12,345ms"] {
             let error = text.parse::<DurationSpec>().expect_err(text);
-            assert!(error.contains("comma"), "{error}");
+            assert!(error.to_string().contains("comma"), "{error}");
         }
         for (text, ms) in [("1,5s", 1_500), ("1m, 500ms", 60_500)] {
             assert_eq!(

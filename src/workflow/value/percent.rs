@@ -15,18 +15,21 @@ impl fmt::Display for Percent {
     }
 }
 
-impl FromStr for Percent {
-    type Err = String;
+/// A text that is not a whole number followed by `%`.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0:?} is not a percentage\nhelp: write it as in 150%")]
+pub struct PercentError(String);
 
-    fn from_str(text: &str) -> Result<Self, String> {
+impl FromStr for Percent {
+    type Err = PercentError;
+
+    fn from_str(text: &str) -> Result<Self, PercentError> {
         if let Some(number) = text.trim().strip_suffix('%')
             && let Ok(percent) = number.trim().parse()
         {
             Ok(Self(percent))
         } else {
-            Err(format!(
-                "{text:?} is not a percentage\nhelp: write it as in 150%"
-            ))
+            Err(PercentError(text.to_owned()))
         }
     }
 }

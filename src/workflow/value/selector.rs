@@ -9,6 +9,8 @@ use serde::Deserialize;
 use serde::de::value::SeqAccessDeserializer;
 use serde::de::{self, Deserializer, SeqAccess, Visitor};
 
+use super::ErrorWithHelp;
+
 /// Each container name of a node has one of these.
 const NODE_NAME_INFIXES: [&str; 3] = ["-control-plane-", "-worker-", "-etcd-"];
 
@@ -65,6 +67,7 @@ impl SelectorTerm {
         Some(keyword)
     }
 
+    /// Reads a selector that is a fixed word, in joinder's spelling or in kinder's, which begins with `@`.
     fn from_keyword(text: &str) -> Option<Self> {
         match text {
             "@all" => Some(Self::All),
@@ -80,6 +83,7 @@ impl SelectorTerm {
         }
     }
 
+    /// Reads a selector for one node, such as `cp2`, `worker1` or `etcd3`, or kinder's `@cp2` and `@w1`.
     fn from_numbered_node(text: &str) -> Option<Self> {
         if let Some(number) = number_after(text, &["cp", "@cp"]) {
             Some(Self::ControlPlane(number))
@@ -99,11 +103,34 @@ fn number_after(text: &str, prefixes: &[&str]) -> Option<u8> {
     digits.parse().ok().filter(|number| *number > 0)
 }
 
-impl FromStr for SelectorTerm {
-    type Err = String;
+/// A text that selects no nodes in any of the known forms.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{}\nhelp: {}", self.message(), self.help())]
+pub struct SelectorError {
+    text: String,
+}
 
-    /// Also kinder's forms: `@all`, `@cp*`, `@cp1`, `@cpN` (all but the first), `@w*`, `@w1`.
-    fn from_str(text: &str) -> Result<Self, String> {
+impl ErrorWithHelp for SelectorError {
+    fn message(&self) -> String {
+        format!("{:?} is not a selector", self.text)
+    }
+
+    fn help(&self) -> String {
+        let keywords = SelectorTerm::KEYWORDS
+            .map(|(keyword, _)| keyword)
+            .join(", ");
+        format!(
+            "use {keywords}, cp2, worker1, etcd2, kinder's @all, @cp*, @cpN, @cp1, @w*, @w1, a node's whole name, or a list of them"
+        )
+    }
+}
+
+impl FromStr for SelectorTerm {
+    type Err = SelectorError;
+
+    /// Reads a keyword such as `workers`, a numbered node such as `cp2`, or the name of a node's container. kinder's forms are accepted
+    /// too: `@all`, `@cp*`, `@cp1`, `@cpN` (all but the first), `@w*`, `@w1`.
+    fn from_str(text: &str) -> Result<Self, SelectorError> {
         if let Some(term) = Self::from_keyword(text).or_else(|| Self::from_numbered_node(text)) {
             return Ok(term);
         }
@@ -111,10 +138,9 @@ impl FromStr for SelectorTerm {
             return Ok(Self::Name(text.to_owned()));
         }
 
-        let keywords = Self::KEYWORDS.map(|(keyword, _)| keyword).join(", ");
-        Err(format!(
-            "{text:?} is not a selector\nhelp: use {keywords}, cp2, worker1, etcd2, kinder's @all, @cp*, @cpN, @cp1, @w*, @w1, a node's whole name, or a list of them"
-        ))
+        Err(SelectorError {
+            text: text.to_owned(),
+        })
     }
 }
 

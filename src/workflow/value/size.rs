@@ -53,6 +53,7 @@ pub enum SizeError {
 
 impl fmt::Display for Size {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // the largest unit that is not larger than the size
         let (prefix, factor) = BINARY_PREFIXES
             .into_iter()
             .find(|(_, factor)| self.0 >= *factor)
@@ -70,16 +71,16 @@ impl fmt::Display for Size {
 impl FromStr for Size {
     type Err = SizeError;
 
-    /// A part of a byte is rounded up, as Kubernetes does.
+    /// Reads a decimal number with a unit, such as `1.5Gi` or `300MB`. A fraction of a byte is rounded up, as Kubernetes does.
     fn from_str(text: &str) -> Result<Self, SizeError> {
         let original = text.to_owned();
         if text.contains(',') {
             return Err(SizeError::Comma(original));
         }
 
-        let text = text.trim().trim_start_matches('+');
-        let unit = text.trim_start_matches(|c: char| c.is_ascii_digit() || c == '.');
-        let number = &text[..text.len() - unit.len()];
+        let trimmed = text.trim().trim_start_matches('+');
+        let unit = trimmed.trim_start_matches(|c: char| c.is_ascii_digit() || c == '.');
+        let number = &trimmed[..trimmed.len() - unit.len()];
         let Some((numerator, denominator)) = parse_decimal(number) else {
             return Err(SizeError::Number(original));
         };
@@ -90,17 +91,17 @@ impl FromStr for Size {
             return Err(SizeError::Unit(original));
         };
 
-        let bytes = numerator
-            .checked_mul(factor.into())
-            .map(|product| product.div_ceil(denominator));
-        bytes
-            .and_then(|bytes| u64::try_from(bytes).ok())
-            .map(Self)
-            .ok_or(SizeError::TooLarge(original))
+        if let Some(product) = numerator.checked_mul(factor.into())
+            && let Ok(bytes) = u64::try_from(product.div_ceil(denominator))
+        {
+            Ok(Self(bytes))
+        } else {
+            Err(SizeError::TooLarge(original))
+        }
     }
 }
 
-/// `1.25` as the fraction 125/100.
+/// Reads a decimal number exactly, as numerator and denominator: `1.25` gives `(125, 100)`.
 fn parse_decimal(number: &str) -> Option<(u128, u128)> {
     let (integer, places) = number.split_once('.').unwrap_or((number, ""));
     if places.len() > MAX_DECIMAL_PLACES {
@@ -112,6 +113,7 @@ fn parse_decimal(number: &str) -> Option<(u128, u128)> {
     Some((numerator, denominator))
 }
 
+/// The bytes in a unit such as `B`, `Mi`, `MiB` or `GB`; `None` for an unknown one.
 fn bytes_per_unit(unit: &str) -> Option<u64> {
     if unit == "B" {
         return Some(1);

@@ -26,10 +26,13 @@ impl VersionConstraint {
         self.0.matches(&release)
     }
 
-    /// Whether any patch of a minor version such as `1.34` can match; `None` if this is not a minor version.
+    /// Whether at least one release of a minor version such as `1.34` meets the constraint. Returns `None` if the text is not a minor
+    /// version.
     pub fn matches_any_patch_of(&self, minor: &str) -> Option<bool> {
         let first = Version::parse(&format!("{minor}.0")).ok()?;
-        if first != Version::new(first.major, first.minor, 0) {
+        // `1.34.2-rc` also parses with `.0` after it, as a pre-release
+        let is_plain_release = first == Version::new(first.major, first.minor, 0);
+        if !is_plain_release {
             return None;
         }
 
@@ -39,22 +42,37 @@ impl VersionConstraint {
     }
 }
 
-impl FromStr for VersionConstraint {
-    type Err = String;
+const CONSTRAINT_HELP: &str = "write it as in '>=1.36', '<3.6' or '>=1.34.4, <1.35'";
 
-    fn from_str(text: &str) -> Result<Self, String> {
-        let help = "write it as in '>=1.36', '<3.6' or '>=1.34.4, <1.35'";
+/// Why a text is not a version constraint.
+#[derive(Debug, thiserror::Error)]
+pub enum VersionConstraintError {
+    #[error("{text:?} is not a version constraint\nhelp: {}", CONSTRAINT_HELP)]
+    NoOperator { text: String },
+    #[error(
+        "{text:?} is not a version constraint ({cause})\nhelp: {}",
+        CONSTRAINT_HELP
+    )]
+    Malformed { text: String, cause: semver::Error },
+}
+
+impl FromStr for VersionConstraint {
+    type Err = VersionConstraintError;
+
+    /// Reads Cargo's syntax for version requirements, except that an operator is required and versions may begin with `v`.
+    fn from_str(text: &str) -> Result<Self, VersionConstraintError> {
         if !text.trim_start().starts_with(['<', '>', '=', '~', '^']) {
-            return Err(format!(
-                "{text:?} is not a version constraint\nhelp: {help}"
-            ));
+            return Err(VersionConstraintError::NoOperator {
+                text: text.to_owned(),
+            });
         }
 
         match VersionReq::parse(&text.replace('v', "")) {
             Ok(requirement) => Ok(Self(requirement)),
-            Err(error) => Err(format!(
-                "{text:?} is not a version constraint ({error})\nhelp: {help}"
-            )),
+            Err(cause) => Err(VersionConstraintError::Malformed {
+                text: text.to_owned(),
+                cause,
+            }),
         }
     }
 }
@@ -93,6 +111,7 @@ impl When {
     }
 }
 
+/// Why the version of `program` does not meet the constraint; `None` if it does, or if there is no constraint.
 fn describe_unmet_constraint(
     program: &str,
     constraint: Option<&VersionConstraint>,
@@ -182,7 +201,7 @@ mod tests {
                     .parse()
                     .expect("a constraint");
                 assert_eq!(constraint.matches(&text), expected, "{constraint}");
-                assert_eq!(constraint.to_string().parse(), Ok(constraint));
+                assert_eq!(constraint.to_string().parse().ok(), Some(constraint));
             }
         }
     }

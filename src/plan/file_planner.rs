@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use super::Step;
-use super::case::{CaseInputs, NoPlan, plan_case};
+use super::case_planner::{CaseInputs, NoPlan, plan_case};
 use super::types::Plan;
 use crate::sys::secret;
 use crate::workflow::expand::{
-    self, CaseFilter, FlattenedFile, RawText, ReleaseLabels, TemplateValues, UnknownNames,
+    self, CaseFilter, Combination, FlattenedFile, RawText, ReleaseLabels, ResolveOptions,
+    TemplateValues, UnknownNames,
 };
 use crate::workflow::file::{
     self, Dialect, Position, Problem, Problems, Sources, YamlNode, YamlValue,
@@ -60,6 +61,15 @@ pub struct PlannedFile {
     pub axes: BTreeMap<String, BTreeSet<String>>,
 }
 
+impl PlannedFile {
+    fn add_axis_values(&mut self, matrix_values: &[(String, String)]) {
+        for (axis, value) in matrix_values {
+            let values_of_axis = self.axes.entry(axis.clone()).or_default();
+            values_of_axis.insert(value.clone());
+        }
+    }
+}
+
 /// A second language for workflows: kinder's.
 #[derive(Clone, Copy)]
 pub(crate) struct OtherLanguage {
@@ -80,7 +90,8 @@ pub(crate) fn plan_file(
     plan_text(path, &text, options, Some(other_language))
 }
 
-/// Plans a text as if it were in the file `path`.
+/// Plans each case of a workflow, whose text is treated as if it were in the file `path`. It is read in `other_language` (kinder's) if
+/// that recognizes it, and otherwise in joinder's. Any error makes the whole file fail, and all errors are returned together.
 pub(crate) fn plan_text(
     path: &Path,
     text: &str,
@@ -89,16 +100,19 @@ pub(crate) fn plan_text(
 ) -> Result<PlannedFile, Problems> {
     let mut sources = Sources::default();
     let mut problems = Vec::new();
-    let planned = match (sources.parse(path, text), other_language) {
-        (Ok(tree), Some(language)) if (language.recognizes)(&tree.raw_root) => {
-            let root = tree.into_tree(Dialect::Yaml11, text, &mut problems);
-            (language.plan_tree)(path, root, options, &mut sources, &mut problems)
+    let planned = match sources.parse(path, text) {
+        Ok(document) => {
+            if let Some(language) = other_language
+                && (language.recognizes)(&document.raw_root)
+            {
+                let root = document.into_tree(Dialect::Yaml11, text, &mut problems);
+                (language.plan_tree)(path, root, options, &mut sources, &mut problems)
+            } else {
+                let root = document.into_tree(Dialect::Yaml12, text, &mut problems);
+                plan_workflow(path, root, options, &mut sources, &mut problems)
+            }
         }
-        (Ok(tree), _) => {
-            let root = tree.into_tree(Dialect::Yaml12, text, &mut problems);
-            plan_workflow(path, root, options, &mut sources, &mut problems)
-        }
-        (Err(problem), _) => {
+        Err(problem) => {
             problems.push(problem);
             PlannedFile::default()
         }
@@ -119,7 +133,8 @@ pub(crate) fn plan_text(
     }
 }
 
-/// What a plan names as secret is masked everywhere, also where the name is missing.
+/// Adds the secrets in a plan, such as the value after `--token`, to the process-wide list of known secrets. They are then masked in all
+/// output, also where nothing next to them shows that they are secret.
 fn remember_secrets(plan: &Plan) {
     secret::remember_from(&plan.workflow);
     for task in plan.all_tasks() {
@@ -129,7 +144,8 @@ fn remember_secrets(plan: &Plan) {
     }
 }
 
-/// Plans the cases of a file in joinder's language.
+/// Plans a file in joinder's language: resolves its imports, expands its matrix into cases, and plans each case. All errors are added to
+/// `problems`.
 fn plan_workflow(
     path: &Path,
     root: YamlNode,
@@ -137,19 +153,17 @@ fn plan_workflow(
     sources: &mut Sources,
     problems: &mut Vec<Problem>,
 ) -> PlannedFile {
-    let Some(mut workflow) =
-        expand::resolve_imports(path, root, &mut Vec::new(), sources, problems)
-    else {
+    let Some(mut workflow) = expand::resolve_imports(path, root, sources, problems) else {
         return PlannedFile::default();
     };
 
     let matrix = remove_key(&mut workflow.root, "matrix");
     let var_names = settable_var_names(&workflow, matrix.as_ref());
-    let var_overrides = var_overrides(options, &var_names);
+    let var_overrides = select_var_overrides(options, &var_names);
     let axes = expand::read_axes(matrix.as_ref(), &var_overrides, problems);
     let combinations = expand::combine_axes(&axes, matrix.as_ref(), problems);
 
-    // with `--case`, it is only known afterwards how many are planned
+    // refuse a file that is too large before planning anything; how many cases `--case` selects is not known yet
     let min_case_count = if options.cases.is_empty() {
         combinations.len()
     } else {
@@ -184,14 +198,19 @@ fn plan_workflow(
     }
 }
 
+/// The names that `--var` can set in a file: its vars, and the axes of its matrix.
 fn settable_var_names(workflow: &FlattenedFile, matrix: Option<&YamlNode>) -> BTreeSet<String> {
     let axes = matrix.into_iter().flat_map(YamlNode::entries);
     let axis_names = axes.map(|entry| entry.key.clone());
     workflow.vars.keys().cloned().chain(axis_names).collect()
 }
 
-/// The values of `--var` for this file. A var that it lacks may belong to another file of the run.
-fn var_overrides(options: &PlanOptions, var_names: &BTreeSet<String>) -> BTreeMap<String, RawText> {
+/// The values of `--var` whose names are among this file's `var_names`. Others are no error, since they may be meant for another file
+/// of the run.
+fn select_var_overrides(
+    options: &PlanOptions,
+    var_names: &BTreeSet<String>,
+) -> BTreeMap<String, RawText> {
     let mut overrides = BTreeMap::new();
     for (name, text) in &options.vars {
         if var_names.contains(name) {
@@ -207,9 +226,6 @@ fn var_overrides(options: &PlanOptions, var_names: &BTreeSet<String>) -> BTreeMa
     overrides
 }
 
-/// One value for each axis of the matrix, before its templates are evaluated.
-type Combination = Vec<(String, RawText)>;
-
 /// What the cases of one file have in common.
 struct MatrixPlanner<'a> {
     path: &'a Path,
@@ -222,6 +238,8 @@ struct MatrixPlanner<'a> {
 }
 
 impl MatrixPlanner<'_> {
+    /// Plans a case for each combination of the matrix's values that `--case` selects. An error that several cases have is added to
+    /// `problems` only once.
     fn plan_combinations(
         &self,
         combinations: &[Combination],
@@ -238,19 +256,12 @@ impl MatrixPlanner<'_> {
 
             let mut case_problems = Vec::new();
             let values = self.evaluate_vars(combination, &mut case_problems);
-            let matrix_values = matrix_values(combination, &values);
-            for (axis, value) in &matrix_values {
-                planned
-                    .axes
-                    .entry(axis.clone())
-                    .or_default()
-                    .insert(value.clone());
-            }
+            let matrix_values = evaluated_matrix_values(combination, &values);
+            planned.add_axis_values(&matrix_values);
 
-            // errors in matrix values are always reported, errors in a case only if the case was requested
             if self.is_requested(&matrix_values) {
                 case_count += 1;
-                if let Err(problem) = self.case_size.check_limits(0, case_count) {
+                if let Err(problem) = self.case_size.check_plans(case_count) {
                     problems.push(problem);
                     break;
                 }
@@ -258,9 +269,12 @@ impl MatrixPlanner<'_> {
                 match self.plan_one_case(&values, &matrix_values, &mut case_problems) {
                     Ok(plan) => planned.plans.push(plan),
                     Err(NoPlan::TasksUnchecked) => planned.has_unchecked_tasks = true,
+                    // the reasons are in `case_problems`
                     Err(NoPlan::Unreadable) => {}
                 }
             }
+
+            // errors in the vars are reported also for a case that is not selected
             tally.add(case_problems, &CaseFilter::from_pairs(&matrix_values));
         }
 
@@ -268,7 +282,8 @@ impl MatrixPlanner<'_> {
         planned
     }
 
-    /// `--var` overrides the matrix, and that overrides the file's vars.
+    /// Evaluates the vars and the environment for one combination of the matrix's values. `--var` overrides the matrix, and that overrides
+    /// the file's vars.
     fn evaluate_vars(
         &self,
         combination: &Combination,
@@ -278,12 +293,15 @@ impl MatrixPlanner<'_> {
         vars.extend(combination.iter().cloned());
         vars.extend(self.var_overrides.clone());
 
-        let rules = (self.options.labels.clone(), UnknownNames::RejectAlways);
+        let resolve_options = ResolveOptions {
+            labels: self.options.labels.clone(),
+            unknown_names: UnknownNames::RejectAlways,
+        };
         expand::resolve_values(
             &vars,
             &self.workflow.env,
             &self.options.env,
-            rules,
+            resolve_options,
             self.sources,
             problems,
         )
@@ -294,7 +312,8 @@ impl MatrixPlanner<'_> {
         requested.is_empty() || requested.iter().any(|case| case.matches(matrix_values))
     }
 
-    /// `case_problems` has only the problems of this case.
+    /// Evaluates the file's templates with the `values` of one case, and plans the result. `case_problems` must hold only the errors of this
+    /// case so far, and gets the new ones.
     fn plan_one_case(
         &self,
         values: &TemplateValues,
@@ -303,6 +322,7 @@ impl MatrixPlanner<'_> {
     ) -> Result<Plan, NoPlan> {
         let root = expand::render_case(&self.workflow, values, self.sources, case_problems);
 
+        // `values.env` also has joinder's own environment; the plan only gets what the file defines
         let mut env = Vec::new();
         for name in self.workflow.env.keys() {
             if let Some(value) = values.env.get(name) {
@@ -322,7 +342,10 @@ impl MatrixPlanner<'_> {
 }
 
 /// The axes of a combination with their evaluated values.
-fn matrix_values(combination: &Combination, values: &TemplateValues) -> Vec<(String, String)> {
+fn evaluated_matrix_values(
+    combination: &Combination,
+    values: &TemplateValues,
+) -> Vec<(String, String)> {
     let mut evaluated = Vec::new();
     for (axis, _) in combination {
         let value = values.vars.get(axis).cloned().unwrap_or_default();
@@ -333,7 +356,7 @@ fn matrix_values(combination: &Combination, values: &TemplateValues) -> Vec<(Str
 
 /// What one case costs.
 struct CaseSize {
-    place: Position,
+    position: Position,
     tasks: usize,
     /// Vars are evaluated for each combination of the matrix, also if it is not selected.
     var_bytes: usize,
@@ -344,6 +367,7 @@ impl CaseSize {
     /// The memory of a value, in addition to its text.
     const BYTES_PER_VALUE: usize = 64;
 
+    /// Estimates how many tasks and how much memory each case of a file will have.
     fn measure(workflow: &FlattenedFile) -> Self {
         let tree_size = workflow.root.size();
         let vars = workflow.vars.iter().chain(&workflow.env);
@@ -352,21 +376,28 @@ impl CaseSize {
             .sum();
 
         Self {
-            place: workflow.root.position,
+            position: workflow.root.position,
             tasks: count_tasks(&workflow.root),
             var_bytes,
             plan_bytes: tree_size.bytes + tree_size.values * Self::BYTES_PER_VALUE,
         }
     }
 
-    /// Checks that the vars of `combination_count` combinations and the plans of `case_count` cases are not too large.
+    /// Checks that the plans of this many cases are not too large.
+    fn check_plans(&self, case_count: usize) -> Result<(), Problem> {
+        let combination_count = 0;
+        self.check_limits(combination_count, case_count)
+    }
+
+    /// Checks that a file is not too large to plan. Its vars are evaluated for each of the `combination_count` combinations of its
+    /// matrix, and a plan is made for each of the `case_count` that are selected.
     fn check_limits(&self, combination_count: usize, case_count: usize) -> Result<(), Problem> {
         let tasks = case_count * self.tasks;
         let bytes = (case_count * self.plan_bytes).max(combination_count * self.var_bytes);
 
         PLANNED_TASKS_LIMIT
-            .check(tasks, self.place)
-            .and_then(|()| PLANNED_SIZE_LIMIT.check(bytes, self.place))
+            .check(tasks, self.position)
+            .and_then(|()| PLANNED_SIZE_LIMIT.check(bytes, self.position))
             .map_err(|problem| {
                 problem.with_help("split the file, or select fewer cases with --var")
             })
@@ -401,6 +432,7 @@ impl ProblemTally {
         self.entries.len() >= MAX_PROBLEMS
     }
 
+    /// Counts the errors of one case. For an error that no earlier case had, this `case` is remembered as the first.
     fn add(&mut self, problems: Vec<Problem>, case: &CaseFilter) {
         for problem in problems.into_iter().take(MAX_PROBLEMS) {
             match self
@@ -418,7 +450,7 @@ impl ProblemTally {
         }
     }
 
-    /// A problem that only some cases have names the first of them.
+    /// Each error once. If only some of the `case_count` cases have it, its message says how many, and names the first.
     fn into_problems(self, case_count: usize) -> Vec<Problem> {
         let mut problems = Vec::new();
         for entry in self.entries {

@@ -22,7 +22,7 @@ impl<'a> NodeDeserializer<'a> {
         Self { node }
     }
 
-    /// The scalar, or an error if this is something else.
+    /// This node as a scalar with a value. It is an error if the node is null, a list or a map, or a template that could not be evaluated.
     fn read_scalar(self, expected: &dyn Expected) -> Result<&'a YamlScalar, DecodeError> {
         let error = match &self.node.value {
             YamlValue::Scalar(scalar) if scalar.is_null() => {
@@ -38,7 +38,7 @@ impl<'a> NodeDeserializer<'a> {
         Err(error.at_node(self.node))
     }
 
-    /// A whole number without a sign that fits into `T`.
+    /// Reads a whole number without a sign or quotes that fits into `T`. `expected` describes such a number for the error message.
     fn read_number<T: std::str::FromStr>(self, expected: &'static str) -> Result<T, DecodeError> {
         let YamlScalar { text, style } = self.read_scalar(&expected)?;
         if *style == ScalarStyle::Quoted {
@@ -46,6 +46,7 @@ impl<'a> NodeDeserializer<'a> {
             return Err(error.with_help("remove the quotes").at_node(self.node));
         }
 
+        // `parse` alone would accept a `+`
         let has_only_digits = text.bytes().all(|byte| byte.is_ascii_digit());
         match text.parse() {
             Ok(number) if has_only_digits => Ok(number),
@@ -55,6 +56,7 @@ impl<'a> NodeDeserializer<'a> {
         }
     }
 
+    /// Reads `true` or `false` without quotes. YAML 1.1's other words, such as `yes`, are refused.
     fn read_bool(self) -> Result<bool, DecodeError> {
         let YamlScalar { text, style } = self.read_scalar(&"true or false")?;
         let is_quoted = *style == ScalarStyle::Quoted;
@@ -69,7 +71,10 @@ impl<'a> NodeDeserializer<'a> {
         Err(error.at_node(self.node))
     }
 
-    /// The error for a value that is not a map, where `visitor` needs one with these fields.
+    /// The error for a value that is not a map, where `visitor` needs a map with these `fields`.
+    ///
+    /// A field named [`ONE_OF`] stands for an enum, one of whose variants must be a further key of the map. serde does not reveal
+    /// those variants, so the visitor is given an empty map, and its complaint, which lists them, is added as help.
     fn not_a_map<'de>(
         self,
         found: Unexpected<'_>,
@@ -83,8 +88,7 @@ impl<'a> NodeDeserializer<'a> {
         };
         let error = DecodeError::invalid_type(found, &expected.as_str());
 
-        // reading an empty map is the only way to learn the keys of the enum in `ONE_OF`
-        let empty_map = MapPart::new(self.node, &[]).into_reader(fields);
+        let empty_map = MapEntries::new(self.node, &[]).into_reader(fields);
         match visitor.visit_map(empty_map) {
             Err(missing) if missing.missing_key == Some(ONE_OF) => error.with_help(missing.message),
             _ => error,
@@ -100,6 +104,7 @@ impl<'a> NodeDeserializer<'a> {
 impl<'de> de::Deserializer<'de> for NodeDeserializer<'_> {
     type Error = DecodeError;
 
+    /// Gives every scalar to the visitor as text: the type that is being read decides what it means, not YAML's rules.
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, DecodeError> {
         let result = match &self.node.value {
             YamlValue::Scalar(_) => {
@@ -108,7 +113,7 @@ impl<'de> de::Deserializer<'de> for NodeDeserializer<'_> {
             }
             YamlValue::List(items) => visitor.visit_seq(ListReader(items.iter())),
             YamlValue::Map(entries) => {
-                visitor.visit_map(MapPart::new(self.node, entries).into_reader(&[]))
+                visitor.visit_map(MapEntries::new(self.node, entries).into_plain_reader())
             }
         };
         self.locate(result)
@@ -133,11 +138,12 @@ impl<'de> de::Deserializer<'de> for NodeDeserializer<'_> {
         self.locate(visitor.visit_u64(number))
     }
 
-    /// A key that exists has a value. If the value is missing, the expected type reports it.
+    /// A key that is in the file always counts as `Some`. If it has no value, the inner type reports that.
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, DecodeError> {
         visitor.visit_some(self)
     }
 
+    /// Reads a struct from a map. A key without a value counts as an empty map, so that `init:` means `init: {}`.
     fn deserialize_struct<V: Visitor<'de>>(
         self,
         _name: &'static str,
@@ -146,11 +152,10 @@ impl<'de> de::Deserializer<'de> for NodeDeserializer<'_> {
     ) -> Result<V::Value, DecodeError> {
         let result = match &self.node.value {
             YamlValue::Map(entries) => {
-                visitor.visit_map(MapPart::new(self.node, entries).into_reader(fields))
+                visitor.visit_map(MapEntries::new(self.node, entries).into_reader(fields))
             }
-            // `init:` means `init: {}`
             YamlValue::Scalar(scalar) if scalar.is_null() => {
-                visitor.visit_map(MapPart::new(self.node, &[]).into_reader(fields))
+                visitor.visit_map(MapEntries::new(self.node, &[]).into_reader(fields))
             }
             YamlValue::Scalar(_) => {
                 let scalar = self.read_scalar(&visitor)?;
@@ -161,7 +166,7 @@ impl<'de> de::Deserializer<'de> for NodeDeserializer<'_> {
         self.locate(result)
     }
 
-    /// A single word, or a map with exactly one key.
+    /// Reads an enum from a single word, which names a variant without data, or from a map whose one key names the variant.
     fn deserialize_enum<V: Visitor<'de>>(
         self,
         name: &'static str,
@@ -169,7 +174,7 @@ impl<'de> de::Deserializer<'de> for NodeDeserializer<'_> {
         visitor: V,
     ) -> Result<V::Value, DecodeError> {
         let result = if let YamlValue::Map(entries) = &self.node.value {
-            MapPart::new(self.node, entries).deserialize_enum(name, variants, visitor)
+            MapEntries::new(self.node, entries).deserialize_enum(name, variants, visitor)
         } else {
             let word = self.read_scalar(&"a word")?;
             visitor.visit_enum(StrDeserializer::<DecodeError>::new(&word.text))
@@ -204,15 +209,15 @@ fn without_one_of(keys: &[&'static str]) -> Vec<&'static str> {
     keys.iter().copied().filter(|key| *key != ONE_OF).collect()
 }
 
-/// Entries of a map that are read as one type: all of them, or those of the enum in [`ONE_OF`].
-struct MapPart<'a> {
+/// Entries of a map that are read as one type: all of them, or those that are left for the enum in a [`ONE_OF`] field.
+struct MapEntries<'a> {
     map: &'a YamlNode,
     entries: Vec<&'a MapEntry>,
     /// The keys that the rest of the map may have.
     sibling_keys: &'static [&'static str],
 }
 
-impl<'a> MapPart<'a> {
+impl<'a> MapEntries<'a> {
     fn new(map: &'a YamlNode, entries: &'a [MapEntry]) -> Self {
         Self {
             map,
@@ -221,31 +226,44 @@ impl<'a> MapPart<'a> {
         }
     }
 
-    /// Reads it as a type with these fields. If one of them is [`ONE_OF`], it comes last, with the entries that no other field takes.
+    /// A reader that presents the entries to serde as they are.
+    fn into_plain_reader(self) -> MapReader<'a> {
+        MapReader::new(self.entries.into_iter().map(MapItem::Entry).collect())
+    }
+
+    /// A reader that presents the entries to serde as a struct with these `fields`.
+    ///
+    /// A field named [`ONE_OF`] works like serde's `flatten`: it is no key in the file, and its value consists of all entries that
+    /// belong to no other field.
     fn into_reader(self, fields: &'static [&'static str]) -> MapReader<'a> {
         if !fields.contains(&ONE_OF) {
-            return MapReader::new(self.entries, None);
+            return self.into_plain_reader();
         }
 
-        let (field_entries, other_entries) = self
+        let (field_entries, other_entries): (Vec<_>, Vec<_>) = self
             .entries
             .into_iter()
             .partition(|entry| fields.contains(&entry.key.as_str()));
-        let part = MapPart {
-            map: self.map,
-            entries: other_entries,
-            sibling_keys: fields,
-        };
-        MapReader::new(field_entries, Some(NestedPart { key: ONE_OF, part }))
+
+        let mut items: Vec<MapItem<'a>> = field_entries.into_iter().map(MapItem::Entry).collect();
+        items.push(MapItem::Flattened {
+            key: ONE_OF,
+            entries: MapEntries {
+                map: self.map,
+                entries: other_entries,
+                sibling_keys: fields,
+            },
+        });
+        MapReader::new(items)
     }
 
-    /// The one entry whose key is the variant of an enum.
+    /// The entry whose key names a variant of an enum. It is an error if there is none, more than one, or a key that is no variant.
     fn find_variant_entry(
         &self,
         variants: &'static [&'static str],
     ) -> Result<&'a MapEntry, DecodeError> {
         let mut candidates = self.entries.clone();
-        // `args` and `dir` stand next to `cmd`, and belong to it
+        // as in kinder's files, the options of the step `cmd` stand next to that key and not below it
         if candidates.iter().any(|entry| entry.key == "cmd") {
             candidates.retain(|entry| entry.key != "args" && entry.key != "dir");
         }
@@ -254,32 +272,30 @@ impl<'a> MapPart<'a> {
             .iter()
             .find(|entry| !variants.contains(&entry.key.as_str()))
         {
-            let mut known = without_one_of(self.sibling_keys);
-            known.extend(variants);
-            return Err(DecodeError::for_unknown_key(&unknown.key, &known).at_key(unknown));
+            let mut valid_keys = without_one_of(self.sibling_keys);
+            valid_keys.extend(variants);
+            return Err(DecodeError::for_unknown_key(&unknown.key, &valid_keys).at_key(unknown));
         }
 
-        match candidates[..] {
-            [entry] => Ok(entry),
-            [] => {
-                let message = format!("one of these keys is required: {}", variants.join(", "));
-                Err(DecodeError::for_missing_key(ONE_OF, message).at_node(self.map))
-            }
-            [first, second, ..] => {
-                let message = format!("`{}` and `{}` cannot be combined", first.key, second.key);
-                Err(DecodeError::new(message)
-                    .with_help("keep one of them, and make another task for the other")
-                    .at_key(second))
-            }
+        let Some(&first) = candidates.first() else {
+            let message = format!("one of these keys is required: {}", variants.join(", "));
+            return Err(DecodeError::for_missing_key(ONE_OF, message).at_node(self.map));
+        };
+        if let Some(second) = candidates.get(1) {
+            let message = format!("`{}` and `{}` cannot be combined", first.key, second.key);
+            return Err(DecodeError::new(message)
+                .with_help("keep one of them, and make another task for the other")
+                .at_key(second));
         }
+        Ok(first)
     }
 }
 
-impl<'de> de::Deserializer<'de> for MapPart<'_> {
+impl<'de> de::Deserializer<'de> for MapEntries<'_> {
     type Error = DecodeError;
 
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, DecodeError> {
-        visitor.visit_map(self.into_reader(&[]))
+        visitor.visit_map(self.into_plain_reader())
     }
 
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, DecodeError> {
@@ -290,6 +306,7 @@ impl<'de> de::Deserializer<'de> for MapPart<'_> {
         }
     }
 
+    /// Reads an enum from the one entry whose key names a variant. That entry's value is the variant's data.
     fn deserialize_enum<V: Visitor<'de>>(
         self,
         _name: &'static str,
@@ -297,19 +314,16 @@ impl<'de> de::Deserializer<'de> for MapPart<'_> {
         visitor: V,
     ) -> Result<V::Value, DecodeError> {
         let entry = self.find_variant_entry(variants)?;
-        let reader = if entry.key == "cmd" {
-            // its value is the map of `cmd`, `args` and `dir`
-            MapReader::new(
-                Vec::new(),
-                Some(NestedPart {
-                    key: "cmd",
-                    part: self,
-                }),
-            )
+        let variant = if entry.key == "cmd" {
+            // as in kinder's files, `args` and `dir` stand next to `cmd`, so this variant is read from all entries
+            MapItem::Flattened {
+                key: "cmd",
+                entries: self,
+            }
         } else {
-            MapReader::new(vec![entry], None)
+            MapItem::Entry(entry)
         };
-        visitor.visit_enum(MapAccessDeserializer::new(reader))
+        visitor.visit_enum(MapAccessDeserializer::new(MapReader::new(vec![variant])))
     }
 
     forward_to_deserialize_any! {
@@ -334,26 +348,28 @@ impl<'de> de::SeqAccess<'de> for ListReader<'_> {
     }
 }
 
-/// Entries that are given to serde as the value of one key, although they stand next to the others in the file.
-struct NestedPart<'a> {
-    key: &'static str,
-    part: MapPart<'a>,
+/// A key and its value, as they are presented to serde.
+enum MapItem<'a> {
+    /// An entry as it stands in the file.
+    Entry(&'a MapEntry),
+    /// Entries that are presented as the value of `key`, although in the file they stand next to the other keys of the map.
+    Flattened {
+        key: &'static str,
+        entries: MapEntries<'a>,
+    },
 }
 
 struct MapReader<'a> {
-    remaining: std::vec::IntoIter<&'a MapEntry>,
-    /// The entry whose key was read, and whose value is next.
-    current: Option<&'a MapEntry>,
-    /// Comes after all other entries.
-    nested: Option<NestedPart<'a>>,
+    remaining: std::vec::IntoIter<MapItem<'a>>,
+    /// The item whose key was read, and whose value is next.
+    current: Option<MapItem<'a>>,
 }
 
 impl<'a> MapReader<'a> {
-    fn new(entries: Vec<&'a MapEntry>, nested: Option<NestedPart<'a>>) -> Self {
+    fn new(items: Vec<MapItem<'a>>) -> Self {
         Self {
-            remaining: entries.into_iter(),
+            remaining: items.into_iter(),
             current: None,
-            nested,
         }
     }
 }
@@ -361,39 +377,46 @@ impl<'a> MapReader<'a> {
 impl<'de> de::MapAccess<'de> for MapReader<'_> {
     type Error = DecodeError;
 
+    /// Goes to the next item of the map and reads its key. The item is kept, since serde asks for its value in a separate call.
     fn next_key_seed<K: DeserializeSeed<'de>>(
         &mut self,
         seed: K,
     ) -> Result<Option<K::Value>, DecodeError> {
         self.current = self.remaining.next();
 
-        if let Some(entry) = self.current {
-            let key = seed.deserialize(StrDeserializer::<DecodeError>::new(&entry.key));
-            key.map(Some).map_err(|error| error.at_key(entry))
-        } else if let Some(nested) = &self.nested {
-            seed.deserialize(StrDeserializer::new(nested.key)).map(Some)
-        } else {
-            Ok(None)
-        }
+        let key = match &self.current {
+            Some(MapItem::Entry(entry)) => seed
+                .deserialize(StrDeserializer::<DecodeError>::new(&entry.key))
+                .map_err(|error| error.at_key(entry))?,
+            // this key is not in the file, so an error has no position of its own
+            Some(MapItem::Flattened { key, .. }) => {
+                seed.deserialize(StrDeserializer::<DecodeError>::new(key))?
+            }
+            None => return Ok(None),
+        };
+        Ok(Some(key))
     }
 
+    /// Reads the value of the item whose key `next_key_seed` has just returned. That is either one node of the file, or, as with
+    /// serde's `flatten`, several entries of the surrounding map.
     fn next_value_seed<V: DeserializeSeed<'de>>(
         &mut self,
         seed: V,
     ) -> Result<V::Value, DecodeError> {
-        if let Some(entry) = self.current.take() {
-            return deserialize_node(seed, &entry.node);
+        match self.current.take() {
+            Some(MapItem::Entry(entry)) => deserialize_node(seed, &entry.node),
+            Some(MapItem::Flattened { entries, .. }) => {
+                let surrounding_map = entries.map;
+                seed.deserialize(entries)
+                    .map_err(|error| error.at_node(surrounding_map))
+            }
+            None => Err(DecodeError::new("a value without a key")),
         }
-        let Some(NestedPart { part, .. }) = self.nested.take() else {
-            return Err(DecodeError::new("a value without a key"));
-        };
-
-        let map = part.map;
-        seed.deserialize(part).map_err(|error| error.at_node(map))
     }
 }
 
-/// A value that is refused after it was read, such as a duration without unit, gets its position here.
+/// Reads a value from a node, and gives the node's position to an error that has none yet. That is the case if a type refuses a text
+/// after it has read it, such as a duration without a unit.
 fn deserialize_node<'de, T: DeserializeSeed<'de>>(
     seed: T,
     node: &YamlNode,

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::{Language, Plan, Step, Task, check, client_load, etcd_only, known_bad};
+use super::{Language, Plan, Step, Task, client_load, etcd_only, known_bad, task_checker};
 use crate::cluster::{PodRanges, PodSubnetError, Topology};
 use crate::expect::KnownBad;
 use crate::image::ImageError;
@@ -82,7 +82,10 @@ pub(super) enum NoPlan {
     TasksUnchecked,
 }
 
-/// Plans one case. Errors go to `problems`; there can be some even if a plan is returned.
+/// Makes the plan of one case from its YAML tree, in which templates are already evaluated. It decodes the tree, and checks first the
+/// cluster and then the tasks.
+///
+/// All errors are added to `problems`. There can be some even if a plan is returned.
 pub(super) fn plan_case(
     root: &YamlNode,
     inputs: CaseInputs<'_>,
@@ -97,7 +100,7 @@ pub(super) fn plan_case(
     etcd_only::check_ignored_settings(&workflow.cluster, &mut findings);
     client_load::check_load(&workflow.load, &mut findings);
 
-    // what a task seems to lack may have been left out because of an error
+    // parts of the file were dropped after errors, so checking the tasks against each other would give false errors
     if !inputs.is_tree_complete || !decoded.is_complete {
         return Err(NoPlan::TasksUnchecked);
     }
@@ -110,7 +113,7 @@ pub(super) fn plan_case(
 
     let topology = topology.ok_or(NoPlan::TasksUnchecked)?;
     known_bad::check_entries(&workflow.known_bad, &workflow.tasks, &mut findings);
-    check::check_tasks(
+    task_checker::check_tasks(
         &workflow.tasks,
         &topology,
         &workflow.cluster,
@@ -146,7 +149,7 @@ struct TaskNumbering {
 }
 
 impl TaskNumbering {
-    /// The tasks of a group are numbered after it.
+    /// Gives each task of a list the next index, and checks its name. The tasks of a group are numbered right after the group.
     fn number_tasks(
         &mut self,
         tasks: &mut [Task],
@@ -165,7 +168,8 @@ impl TaskNumbering {
         }
     }
 
-    /// Checks a task's name. One that an imported file repeats gets a number.
+    /// Checks that a task's name is printable and unique, and remembers it. If a task from an imported file repeats a name, that is no
+    /// error: the name is changed to one such as `join (2)`.
     fn register_name(
         &mut self,
         name: &mut String,
@@ -198,7 +202,7 @@ impl TaskNumbering {
         self.names.entry(name.clone()).or_insert(1);
     }
 
-    /// A name such as `join (2)`.
+    /// The first of `NAME (2)`, `NAME (3)`, … that no task has yet. For each name, `names` holds the last number that was tried.
     fn next_free_name(&mut self, name: &str) -> String {
         loop {
             let number = self.names.entry(name.to_owned()).or_insert(1);
@@ -226,14 +230,15 @@ fn check_cluster_texts(spec: &ClusterSpec, findings: &mut Findings<'_>) {
     {
         report_invalid_version(&error, &path.key("etcd").key("version"), findings);
     }
-    if let Err(reason) = KubeadmOverrides::from_documents(spec.kubeadm.as_deref()) {
-        findings.report(&path.key("kubeadm"), reason);
+    if let Err(error) = KubeadmOverrides::from_documents(spec.kubeadm.as_deref()) {
+        findings.report(&path.key("kubeadm"), error.to_string());
     }
 }
 
+/// Reports the error from parsing a version, with its example as advice. Parsing gives no other kind of [`ImageError`].
 fn report_invalid_version(error: &ImageError, path: &KeyPath, findings: &mut Findings<'_>) {
     if let ImageError::InvalidVersionOrName {
-        subject: kind,
+        subject,
         given,
         reason,
         example,
@@ -241,22 +246,25 @@ fn report_invalid_version(error: &ImageError, path: &KeyPath, findings: &mut Fin
     {
         findings.report_with_help(
             path,
-            format!("{given:?} is not a {kind}: {reason}"),
+            format!("{given:?} is not a {subject}: {reason}"),
             format!("write it as in {example}"),
         );
     }
 }
 
-/// Checks the plan against the oldest release that its version of Kubernetes allows.
+/// If the file names a version of Kubernetes, checks that the oldest release that fits it can carry out the plan. The version of etcd is
+/// not known before the image is.
 fn check_supported_by_kubernetes(plan: &Plan, findings: &mut Findings<'_>) {
     if let Some(version) = &plan.cluster.kubernetes
         && let Ok(request) = VersionRequest::parse(version)
-        && let Err(reason) = plan.check_supported_by(&request.oldest_release(), None)
+        && let Err(error) = plan.check_supported_by(&request.oldest_release(), None)
     {
-        findings.report(&KeyPath::default().key("cluster").key("kubernetes"), reason);
+        let path = KeyPath::default().key("cluster").key("kubernetes");
+        findings.report(&path, error.to_string());
     }
 }
 
+/// Lays out the cluster's nodes, with their names and addresses. Errors are reported; after one in the nodes, the result is `None`.
 fn plan_topology(
     spec: &ClusterSpec,
     cluster_name: Option<&str>,
@@ -281,9 +289,10 @@ fn plan_topology(
     Some(topology)
 }
 
-/// Takes the pods' subnet from kubeadm's documents, if it has a range for each node. [`check_cluster_texts`] reports documents that cannot
-/// be read.
+/// Copies the pod subnet from the workflow's kubeadm configuration into the topology. If the subnet cannot be divided into a range for
+/// each node, that is an error, and the topology stays as it is.
 fn set_pod_subnet(topology: &mut Topology, spec: &ClusterSpec) -> Result<(), PodSubnetError> {
+    // documents that cannot be read are reported by `check_cluster_texts`
     let overrides = KubeadmOverrides::from_documents(spec.kubeadm.as_deref()).unwrap_or_default();
     let settings = overrides.pod_settings()?;
 
@@ -291,6 +300,7 @@ fn set_pod_subnet(topology: &mut Topology, spec: &ClusterSpec) -> Result<(), Pod
         pod_subnet: settings.subnet,
         ..topology.clone()
     };
+    // the ranges are only computed to see that it is possible
     candidate.pod_ranges(candidate.subnet, &PodRanges::new())?;
 
     *topology = candidate;

@@ -11,6 +11,8 @@ use crate::sys::clock::Stamp;
 const MAX_STATUS_CHANGES: usize = 12;
 /// Maximum number of single calls that are kept; a join makes about a hundred.
 const MAX_RECENT_CALLS: usize = 10_000;
+/// The gRPC status code of a call that succeeded.
+pub(super) const GRPC_OK: u32 = 0;
 
 /// All faults and proxied calls of a case.
 #[derive(Clone, Debug, Default)]
@@ -60,6 +62,7 @@ pub struct ProxiedCallStats {
 }
 
 impl FaultLog {
+    /// Adds a change of status to the history of a fault. The first change, which arms the fault, creates that history.
     pub(super) fn record_status(
         &mut self,
         key: &FaultKey,
@@ -89,12 +92,14 @@ impl FaultLog {
         self.histories.push(fault);
     }
 
+    /// Keeps and counts a call from the kubeadm on `node` to etcd, which a proxy has reported in event `seq`.
     pub(super) fn record_call(&mut self, seq: u64, node: &str, call: &EtcdCall) {
-        if let Some((_, dropped)) = push_bounded(
+        let dropped = push_bounded(
             &mut self.recent_calls,
             (seq, call.clone()),
             MAX_RECENT_CALLS,
-        ) {
+        );
+        if let Some((_, dropped)) = dropped {
             self.calls_dropped_until = Some(dropped.ended);
         }
 
@@ -104,6 +109,8 @@ impl FaultLog {
 }
 
 impl FaultHistory {
+    /// Lists a change of the fault's status, and updates when it began and ended. `Confirmed` is reported for each proof that the fault
+    /// has an effect, such as each delayed call, so only the first few of those are listed.
     fn record_status(&mut self, status: &FaultStatus, time: Stamp) {
         match status {
             FaultStatus::Triggered { began, .. } => self.began = Some(*began),
@@ -124,10 +131,11 @@ impl FaultHistory {
 }
 
 impl ProxiedCallStats {
+    /// Counts a call from kubeadm to etcd by its result, and by whether an injected fault has changed what kubeadm got.
     fn add(&mut self, call: &EtcdCall) {
         self.total += 1;
         match call.status_code {
-            Some(0) => self.succeeded += 1,
+            Some(GRPC_OK) => self.succeeded += 1,
             Some(code) => *self.refused.entry(code).or_default() += 1,
             None => self.unanswered += 1,
         }

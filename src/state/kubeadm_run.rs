@@ -28,8 +28,8 @@ pub struct KubeadmRun {
     pub end_seq: u64,
     /// The phases that it announced.
     pub phases: Vec<(String, Stamp)>,
-    /// When the learner slot was first refused to it, and how often.
-    pub slot_refusals: Option<(Stamp, u32)>,
+    /// `None` if etcd never refused its member because of other learners.
+    pub slot_refusals: Option<SlotRefusals>,
     /// The parts of a join that its lines have shown, each with the time of the last such line.
     pub span_marks: BTreeMap<SpanKind, Stamp>,
     /// When it first set out to add its etcd member.
@@ -38,6 +38,14 @@ pub struct KubeadmRun {
     pub add_was_refused: bool,
     /// Its last lines; empty if it passed.
     pub last_lines: VecDeque<String>,
+}
+
+/// etcd's refusals to add a member while it has as many learners as it allows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SlotRefusals {
+    /// When kubeadm reported the first one.
+    pub first: Stamp,
+    pub count: u32,
 }
 
 impl KubeadmRun {
@@ -70,7 +78,7 @@ impl KubeadmRun {
         failed.or(last_announced)
     }
 
-    /// `entry` is the event that shows its end.
+    /// Records the end of the command, which `entry` has published. The last lines are only kept to explain a failure.
     pub(super) fn finish(
         &mut self,
         entry: &EventRecord,
@@ -89,6 +97,8 @@ impl KubeadmRun {
         }
     }
 
+    /// Takes a line of the command's output: notes how far the join has come, counts etcd's refusals to add another learner, and keeps
+    /// the line in case the command fails.
     pub(super) fn record_line(&mut self, time: Stamp, line: &str) {
         self.track_progress(time, line);
 
@@ -98,8 +108,11 @@ impl KubeadmRun {
         }
 
         if Refusal::find_in(line) == Some(Refusal::TooManyLearners) {
-            let (_, count) = self.slot_refusals.get_or_insert((time, 0));
-            *count += 1;
+            let refusals = self.slot_refusals.get_or_insert(SlotRefusals {
+                first: time,
+                count: 0,
+            });
+            refusals.count += 1;
         }
 
         // after an error kubeadm prints the stack: functions and files, which have no spaces
@@ -109,6 +122,8 @@ impl KubeadmRun {
         }
     }
 
+    /// Notes what a line of kubeadm shows about a join: which part of it begins, and whether kubeadm tries to add its etcd member or was
+    /// refused.
     fn track_progress(&mut self, time: Stamp, line: &str) {
         if let Some(kind) = kubeadm::span_begun_by(line) {
             self.span_marks.insert(kind, time);

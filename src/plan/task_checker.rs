@@ -18,7 +18,7 @@ pub(super) fn check_tasks(
 ) {
     let mut checker = TaskChecker {
         cluster: PlannedCluster::new(topology, spec),
-        standing_faults: Vec::new(),
+        unhealed_faults: Vec::new(),
         load,
     };
 
@@ -34,7 +34,7 @@ pub(super) fn check_tasks(
 struct TaskChecker<'a> {
     cluster: PlannedCluster,
     /// Faults that last until they are healed.
-    standing_faults: Vec<Fault>,
+    unhealed_faults: Vec<Fault>,
     load: &'a Load,
 }
 
@@ -43,11 +43,12 @@ impl TaskChecker<'_> {
         let step_path = path.key(task.step.key());
         self.check_timeout(task, &step_path, findings);
         self.check_step(task, &step_path, findings);
-        self.track_standing_faults(&task.step, &step_path, findings);
+        self.track_unhealed_faults(&task.step, &step_path, findings);
         self.check_faults(task, path, findings);
         self.check_expectations(task, &path.key("expect"), findings);
     }
 
+    /// Checks the tasks in a group, which run at the same time. Nothing happens if the task `group` is not a group.
     fn check_tasks_of_group(
         &mut self,
         group: &Task,
@@ -63,7 +64,7 @@ impl TaskChecker<'_> {
                 continue;
             }
 
-            // they run at the same time: none can restore what another one saves
+            // a task cannot rely on a backup that another task of the same group makes, only the tasks after the group can
             self.cluster.has_backup = had_backup;
             self.check_task(task, &path, findings);
             has_backup_afterwards |= self.cluster.has_backup;
@@ -72,6 +73,7 @@ impl TaskChecker<'_> {
         self.cluster.has_backup = has_backup_afterwards;
     }
 
+    /// Reports a timeout that the step is certain to exceed, as when it waits for longer.
     fn check_timeout(&self, task: &Task, step_path: &KeyPath, findings: &mut Findings<'_>) {
         let min_duration = DurationSpec(task.step.min_duration(&self.cluster));
         if min_duration >= task.timeout {
@@ -83,61 +85,64 @@ impl TaskChecker<'_> {
         }
     }
 
-    /// Checks the step, and applies it to the planned cluster.
+    /// Checks a task's step against the cluster that the earlier tasks will have left, and applies the step to that planned cluster.
     fn check_step(&mut self, task: &Task, step_path: &KeyPath, findings: &mut Findings<'_>) {
         let step = &task.step;
-        if !self
-            .cluster
-            .check_prerequisite(step.prerequisite(), step.key(), step_path, findings)
-        {
+        let can_run =
+            self.cluster
+                .check_prerequisite(step.prerequisite(), step.key(), step_path, findings);
+        if !can_run {
             return;
         }
 
         let joined_before = self.cluster.joined.clone();
         step.check(step_path, &mut self.cluster, findings);
 
-        let may_not_join = task.ignore_error || !task.faults.is_empty() || task.when.is_some();
-        if may_not_join {
+        // the run may go on although this task has failed or was skipped, so later tasks cannot count on nodes that it joins
+        let is_uncertain = task.ignore_error || !task.faults.is_empty() || task.when.is_some();
+        if is_uncertain {
             self.cluster
                 .joined
                 .retain(|node| joined_before.contains(node));
         }
     }
 
-    fn track_standing_faults(
+    /// Updates the list of faults that are in effect after this step. A step `fault` injects one that lasts until a step `heal` names it, or
+    /// until the cluster is deleted. Two such faults at the same time must not have the same id.
+    fn track_unhealed_faults(
         &mut self,
         step: &Step,
         step_path: &KeyPath,
         findings: &mut Findings<'_>,
     ) {
         match step {
-            Step::Fault(fault) if self.find_standing_fault(&fault.id).is_some() => {
+            Step::Fault(fault) if self.index_of_unhealed_fault(&fault.id).is_some() => {
                 findings.report_with_help(
                     &step_path.key("id"),
                     format!("fault {:?} already exists", fault.id),
                     "`heal` it first, or give this one another id",
                 );
             }
-            Step::Fault(fault) => self.standing_faults.push(Fault::clone(fault)),
-            Step::Heal(id) => self.heal_standing_fault(id, step_path, findings),
-            Step::Delete(_) => self.standing_faults.clear(),
+            Step::Fault(fault) => self.unhealed_faults.push(Fault::clone(fault)),
+            Step::Heal(id) => self.heal_fault(id, step_path, findings),
+            Step::Delete(_) => self.unhealed_faults.clear(),
             _ => {}
         }
     }
 
-    fn find_standing_fault(&self, id: &str) -> Option<usize> {
-        self.standing_faults.iter().position(|fault| fault.id == id)
+    fn index_of_unhealed_fault(&self, id: &str) -> Option<usize> {
+        self.unhealed_faults.iter().position(|fault| fault.id == id)
     }
 
-    /// Reports it if no earlier task has injected the fault.
-    fn heal_standing_fault(&mut self, id: &str, path: &KeyPath, findings: &mut Findings<'_>) {
-        if let Some(index) = self.find_standing_fault(id) {
-            self.standing_faults.remove(index);
+    /// Applies a step `heal`: removes the fault with this id from those that are in effect. If there is none, reports that with advice.
+    fn heal_fault(&mut self, id: &str, path: &KeyPath, findings: &mut Findings<'_>) {
+        if let Some(index) = self.index_of_unhealed_fault(id) {
+            self.unhealed_faults.remove(index);
             return;
         }
 
         let ids: Vec<&str> = self
-            .standing_faults
+            .unhealed_faults
             .iter()
             .map(|fault| fault.id.as_str())
             .collect();
@@ -149,28 +154,32 @@ impl TaskChecker<'_> {
         findings.report_with_help(path, format!("there is no fault {id:?} to end"), help);
     }
 
+    /// Checks the faults of a task: the one that its step `fault` injects until it is healed, and those under `faults`, which only last
+    /// while the step runs.
     fn check_faults(&self, task: &Task, task_path: &KeyPath, findings: &mut Findings<'_>) {
         let step_key = task.step.key();
         let checker = FaultChecker {
             topology: &self.cluster.topology,
-            standing: &self.standing_faults,
+            active_faults: &self.unhealed_faults,
         };
 
         if let Step::Fault(fault) = &task.step {
-            checker.check_standing_fault(fault, &task_path.key(step_key), findings);
+            checker.check_fault_task(fault, &task_path.key(step_key), findings);
         }
 
-        let points = task.step.fault_points(&self.cluster.topology);
+        // what happens in this step that a fault can wait for, such as a phase of kubeadm
+        let trigger_points = task.step.fault_points(&self.cluster.topology);
         checker.check_faults_of_step(
             &task.faults,
             step_key,
-            points.as_ref(),
+            trigger_points.as_ref(),
             &task_path.key("faults"),
             findings,
         );
     }
 
-    /// Must be called after the step was applied to the planned cluster.
+    /// Checks what a task expects after its step, and that the task has a step or an expectation at all. The step must already have been
+    /// applied to the planned cluster.
     fn check_expectations(&self, task: &Task, path: &KeyPath, findings: &mut Findings<'_>) {
         if task.expect.is_empty() {
             if task.step == Step::Expect {
@@ -195,17 +204,18 @@ impl TaskChecker<'_> {
             expectation.check(&mut CheckContext {
                 step: task.step.kind(),
                 faults: &task.faults,
-                earlier_faults: &self.standing_faults,
+                earlier_faults: &self.unhealed_faults,
                 topology: &self.cluster.topology,
                 load: self.load,
-                path: path.key(key),
+                path: path.key(key.as_str()),
                 findings,
             });
         }
     }
 }
 
-/// Reports what a task may not have in a group. Returns false if its step cannot run there at all.
+/// Reports what a task may not have because it is in a `group`, whose tasks run at the same time. Returns false if its step cannot
+/// run there at all.
 fn check_allowed_in_group(
     task: &Task,
     group: &Task,
@@ -231,7 +241,10 @@ fn check_allowed_in_group(
         );
     }
 
-    let group_has_faults = group.with_group_tasks().any(|task| !task.faults.is_empty());
+    // `joins: oracle` predicts the result of the joins from the state of etcd before them
+    let group_has_faults = group
+        .with_group_tasks()
+        .any(|member| !member.faults.is_empty());
     if task.expect.joins == Some(Joins::Oracle) && group_has_faults {
         findings.report(
             &path.key("expect").key("joins"),

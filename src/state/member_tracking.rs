@@ -16,14 +16,15 @@ pub(super) const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
 const METRICS_INTERVAL: Duration = Duration::from_secs(1);
 
 impl ClusterState {
-    /// Adds a sample that was published as event `seq`. Returns the milestones that it is the first to show.
+    /// Updates members and leaders from a sample of a node's etcd member, which was published as event `seq`. Returns an event for
+    /// each milestone of a member (added, started, promoted, …) that this sample is the first to show.
     pub fn apply_sample(&mut self, seq: u64, node: &str, sample: &EtcdSample) -> Vec<Event> {
         self.measurements.count_samples(node, sample);
         let node_state = self.node_mut(node);
         node_state.lost_reason = None;
         node_state.last_sample = Some(sample.clone());
 
-        // after a restart, its connections are new
+        // a member that gives no status may be restarting, and would then connect to its peers again
         if sample.status.is_none()
             && let Some(id) = node_state.member_id()
         {
@@ -43,6 +44,7 @@ impl ClusterState {
         }
 
         if let Some(list) = &sample.members {
+            // a change in the list can have happened at any time since the previous list
             let uncertainty = sample
                 .ms_since_last_list
                 .map_or(SAMPLE_INTERVAL, Duration::from_millis);
@@ -53,14 +55,15 @@ impl ClusterState {
             };
             milestones.extend(self.apply_member_list(node, list, observation));
         } else if sample.status.is_none() {
-            // A learner has a status, but returns no list. The last list of a member that does not answer no longer counts: the
-            // member may have been removed, which the next lists of the others will show.
+            // The member gives no answer at all (a learner would still give its status). Its last list is dropped, because the
+            // member may have been removed, and that list would keep it alive.
             self.node_mut(node).last_list = None;
         }
         milestones
     }
 
-    /// Adds a member's connections, published as event `seq`. Returns the milestones that they are the first to show.
+    /// Updates a member's connections to its peers from its metrics, which were published as event `seq`. Returns an event for each
+    /// new member to which all voters are now connected, or have been for long enough that etcd accepts the next one.
     pub fn apply_metrics(
         &mut self,
         seq: u64,
@@ -68,20 +71,20 @@ impl ClusterState {
         time: Stamp,
         metrics: &EtcdMetrics,
     ) -> Vec<Event> {
-        let node = self.node_mut(node);
-        node.metrics = Some((time, metrics.clone()));
-        if let Some(id) = node.member_id() {
+        let node_state = self.node_mut(node);
+        node_state.metrics = Some((time, metrics.clone()));
+        if let Some(id) = node_state.member_id() {
             self.update_connections(id, &metrics.active_peers, time);
         }
 
         let mut milestones = Vec::new();
         let ids: Vec<MemberId> = self.members.keys().copied().collect();
         for id in ids {
-            if let Some((milestone, reached)) = self.connection_milestone(id, time)
+            if let Some((milestone, reached_at)) = self.connection_milestone(id, time)
                 && let Some(member) = self.members.get_mut(&id)
             {
                 let observation = Observation {
-                    time: reached,
+                    time: reached_at,
                     uncertainty: METRICS_INTERVAL,
                     seq,
                 };
@@ -103,11 +106,11 @@ impl ClusterState {
         }
 
         if let Some(&current) = self.terms.last()
-            && current.leader != MemberId::NONE
+            && current.leader.is_some()
         {
             self.terms.push(LeaderTerm {
                 start: time,
-                leader: MemberId::NONE,
+                leader: None,
                 term: current.term,
             });
         }
@@ -120,6 +123,7 @@ impl ClusterState {
         self.end_downtimes(node, observation.time);
     }
 
+    /// Adds an entry to `terms` if a member names a leader of a higher Raft term than the last entry, or another leader in the same term.
     fn detect_new_term(&mut self, status: &MemberStatus, time: Stamp) {
         let is_new = self.terms.last().is_none_or(|current| {
             status.term > current.term
@@ -134,6 +138,7 @@ impl ClusterState {
         }
     }
 
+    /// Records which leader and term a member reports, unless it has reported the same the last time.
     fn record_leader_report(&mut self, status: &MemberStatus, observation: Observation) {
         let previous = self
             .leader_reports
@@ -154,7 +159,8 @@ impl ClusterState {
         });
     }
 
-    /// An answer from before a member was released does not show that it has recovered.
+    /// Marks the member on `node` as recovered from its downtimes, because it has answered at `answered`. That only counts for downtimes
+    /// from which the workflow had released it earlier, by starting it again or healing the fault.
     fn end_downtimes(&mut self, node: &str, answered: Stamp) {
         for downtime in &mut self.downtimes {
             let was_released = downtime
@@ -166,12 +172,18 @@ impl ClusterState {
         }
     }
 
+    /// Returns the event `CaughtUp` if this status is the first to show that a learner has enough of the leader's log for etcd to
+    /// promote it.
     fn detect_caught_up(
         &mut self,
         status: &MemberStatus,
         observation: Observation,
     ) -> Option<Event> {
-        if !status.is_learner || !etcd::is_in_sync(status.raft_index, self.highest_voter_index()?) {
+        if !status.is_learner {
+            return None;
+        }
+        let leader_index = self.highest_voter_index()?;
+        if !etcd::is_in_sync(status.raft_index, leader_index) {
             return None;
         }
 
@@ -179,7 +191,7 @@ impl ClusterState {
         member.record_milestone(status.id, MemberMilestone::CaughtUp, observation)
     }
 
-    /// Stands for the Raft index of the leader.
+    /// The highest Raft index that any voter has reported. It is used as the leader's index.
     fn highest_voter_index(&self) -> Option<u64> {
         self.nodes
             .values()
@@ -189,6 +201,8 @@ impl ClusterState {
             .max()
     }
 
+    /// Takes the member list that the member on `node` has returned. Returns an event for each member that it is the first to show as
+    /// added, started, promoted or removed.
     fn apply_member_list(
         &mut self,
         node: &str,
@@ -207,6 +221,8 @@ impl ClusterState {
         milestones
     }
 
+    /// Updates a member's history from its entry in a member list. Returns an event for each milestone (added, started, promoted) that
+    /// the entry is the first to show.
     fn apply_list_entry(&mut self, member: &Member, observation: Observation) -> Vec<Event> {
         let node = self.guess_node_of(member).map(str::to_owned);
         let history = self.members.entry(member.id).or_default();
@@ -223,7 +239,7 @@ impl ClusterState {
             .collect()
     }
 
-    /// A member is removed once no member lists it.
+    /// Marks the members that are no longer in the list of any node as removed. Returns an event for each that was not marked before.
     fn detect_removals(&mut self, observation: Observation) -> Vec<Event> {
         let listed: BTreeSet<MemberId> = self
             .nodes
@@ -233,22 +249,27 @@ impl ClusterState {
             .map(|member| member.id)
             .collect();
 
-        self.members
-            .iter_mut()
-            .filter(|(id, _)| !listed.contains(id))
-            .filter_map(|(id, member)| {
-                member.record_milestone(*id, MemberMilestone::Removed, observation)
-            })
-            .collect()
+        let mut removals = Vec::new();
+        for (id, member) in &mut self.members {
+            if !listed.contains(id) {
+                let new_event = member.record_milestone(*id, MemberMilestone::Removed, observation);
+                removals.extend(new_event);
+            }
+        }
+        removals
     }
 
+    /// Records that the member `id` is connected to exactly these `peers` at `time`. Connections that it had before keep their start time.
     fn update_connections(&mut self, id: MemberId, peers: &[MemberId], time: Stamp) {
         self.active_peers.insert(id, peers.to_vec());
 
+        // in a member's first report, a connection may already be of any age
+        let has_reported_before = self.connections.contains_key(&id);
         let since = ObservedSince {
             time,
-            is_start_observed: self.connections.contains_key(&id),
+            is_start_observed: has_reported_before,
         };
+
         let connections = self.connections.entry(id).or_default();
         connections.retain(|peer, _| peers.contains(peer));
         for peer in peers {
@@ -256,30 +277,33 @@ impl ClusterState {
         }
     }
 
-    /// The milestone that the connections show for a member that was added as a learner, and when it was reached.
+    /// The milestone that the connections between members show for a member that was added as a learner, and when it was reached.
+    ///
+    /// First all voters connect to the member (`PeerActive`). Once it is promoted and those connections are 5 s old, etcd considers
+    /// the cluster healthy enough to add the next member (`GatePassed`).
     fn connection_milestone(&self, id: MemberId, now: Stamp) -> Option<(MemberMilestone, Stamp)> {
         let member = self.members.get(&id)?;
-        if !member.is_listed() || !member.has_reached(MemberMilestone::Announced) {
+        let was_added_as_learner = member.has_reached(MemberMilestone::Announced);
+        if !member.is_listed() || !was_added_as_learner {
             return None;
         }
 
-        match member.observation_of(MemberMilestone::PeerActive) {
-            None if self.are_all_voters_connected_to(id) => {
-                Some((MemberMilestone::PeerActive, now))
+        let Some(connected) = member.observation_of(MemberMilestone::PeerActive) else {
+            if self.are_all_voters_connected_to(id) {
+                return Some((MemberMilestone::PeerActive, now));
             }
-            Some(active)
-                if member.has_reached(MemberMilestone::Promoted)
-                    && now.since(active.time) >= MIN_CONNECTION_AGE =>
-            {
-                Some((
-                    MemberMilestone::GatePassed,
-                    active.time.after(MIN_CONNECTION_AGE),
-                ))
-            }
-            _ => None,
+            return None;
+        };
+
+        let is_promoted = member.has_reached(MemberMilestone::Promoted);
+        if is_promoted && now.since(connected.time) >= MIN_CONNECTION_AGE {
+            let old_enough_at = connected.time.after(MIN_CONNECTION_AGE);
+            return Some((MemberMilestone::GatePassed, old_enough_at));
         }
+        None
     }
 
+    /// Whether every other voter has last reported a connection to the member `peer`.
     fn are_all_voters_connected_to(&self, peer: MemberId) -> bool {
         let mut other_voters = self
             .members
@@ -293,7 +317,9 @@ impl ClusterState {
     }
 }
 
-/// The milestones that an entry of a member list shows, given what is known of the member.
+/// The milestones that a member's entry in a member list shows, given its `history` so far. A member that is seen for the first time
+/// is `Announced` if it is a learner, and `Founded` if it is a voter from the start. Milestones that it has reached before may be
+/// among the result.
 fn milestones_shown_by(member: &Member, history: &MemberHistory) -> Vec<MemberMilestone> {
     let mut milestones = Vec::new();
     if history.milestones.is_empty() {
@@ -348,7 +374,7 @@ mod tests {
             raft_index: index,
             term,
             is_learner: id == 2,
-            leader: MemberId(1),
+            leader: Some(MemberId(1)),
             ..MemberStatus::default()
         };
         EtcdSample {
@@ -488,7 +514,7 @@ mod tests {
                 id: MemberId(id),
                 raft_index: 100,
                 term: 2,
-                leader: MemberId(1),
+                leader: Some(MemberId(1)),
                 ..MemberStatus::default()
             };
             let sample = EtcdSample {
@@ -560,7 +586,7 @@ mod tests {
         ] {
             let status = MemberStatus {
                 id: MemberId(id),
-                cluster_id: MemberId(cluster_id),
+                cluster_id: Some(MemberId(cluster_id)),
                 raft_index: index,
                 term: index,
                 ..MemberStatus::default()
@@ -595,7 +621,7 @@ mod tests {
         };
         let status = MemberStatus {
             id: member.id,
-            leader: member.id,
+            leader: Some(member.id),
             ..MemberStatus::default()
         };
         let sample = EtcdSample {

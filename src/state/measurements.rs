@@ -75,7 +75,8 @@ pub struct LatestUsage {
 }
 
 impl LatestUsage {
-    /// How many cores were used from this measurement to the next; `None` if the component restarted, or no time has passed.
+    /// How many cores the component used on average from this measurement to the `next`, taken at `time`. `None` if no time has passed,
+    /// or if the CPU counter went down because the component restarted.
     fn cores_until(&self, time: Stamp, next: &ResourceUsage) -> Option<f64> {
         if time <= self.observed_at {
             return None;
@@ -84,6 +85,15 @@ impl LatestUsage {
         let cpu_time = Duration::from_micros(next.cpu_us.checked_sub(self.usage.cpu_us)?);
         Some(cpu_time.as_secs_f64() / time.since(self.observed_at).as_secs_f64())
     }
+}
+
+/// One quantity of one component over time.
+#[derive(Clone, Debug)]
+pub struct MeasuredSeries<'a> {
+    pub component: &'a str,
+    pub measure: Measure,
+    /// For a counter, its growth per second.
+    pub values: Vec<(Stamp, f64)>,
 }
 
 /// Why measured times are unreliable.
@@ -95,6 +105,7 @@ pub struct Noise {
 }
 
 impl Measurements {
+    /// Adds a reading of a component's CPU and memory: as its latest usage, and to its values over time.
     pub fn record_usage(
         &mut self,
         node: &str,
@@ -129,6 +140,7 @@ impl Measurements {
         }
     }
 
+    /// Adds a reading of an etcd member's own metrics to the values over time of its node.
     pub fn record_metrics(&mut self, node: &str, time: Stamp, metrics: &EtcdMetrics) {
         let peer_bytes = metrics
             .peer_sent_bytes
@@ -136,7 +148,7 @@ impl Measurements {
         self.series_mut(node, "etcd", Measure::PeerBytes)
             .push(time, peer_bytes);
 
-        // no database is empty: the metric is missing
+        // a size of 0 means that etcd did not report the metric
         if metrics.db_size > 0 {
             self.series_mut(node, "etcd", Measure::DbSize)
                 .push(time, metrics.db_size);
@@ -147,8 +159,11 @@ impl Measurements {
         }
     }
 
-    /// Counts taken and missed samples of a member. Samples without an answer are no sign of noise: the member may be stopped.
-    /// Neither is the first answer after that, which may have waited until the member served.
+    /// Adds up how many samples of a node's member were taken and how many could not start in time. Many missed samples show a busy
+    /// machine, on which measured times are unreliable.
+    ///
+    /// A sample with an error is not counted, since the member may simply be stopped. Neither is the first answer after it, which may
+    /// have waited until the member served again.
     pub fn count_samples(&mut self, node: &str, sample: &EtcdSample) {
         let counts = self.sample_counts.entry(node.to_owned()).or_default();
         let previous_failed = counts.last_sample_failed;
@@ -185,16 +200,14 @@ impl Measurements {
             .collect()
     }
 
-    /// A component's amount in that time, by node: the maximum of a level, the growth of a counter.
+    /// What a component used in that time, by node: the growth of a counter such as CPU time, or the maximum of any other measure.
+    /// Nodes on which it was not measured in that time are left out.
     pub fn amounts_between(
         &self,
         component: &str,
         measure: Measure,
-        from: Stamp,
-        to: Stamp,
+        range: TimeRange,
     ) -> BTreeMap<String, u64> {
-        let range = TimeRange::new(from, to);
-
         let mut amounts = BTreeMap::new();
         for (node, series) in self.series_by_node(component, measure) {
             let amount = if measure.is_counter() {
@@ -209,7 +222,7 @@ impl Measurements {
         amounts
     }
 
-    /// The nodes on which a component was measured shortly before that time.
+    /// The nodes on which a component was running shortly before `time`, which shows in a reading of its CPU time at most `within` earlier.
     pub fn nodes_running_before(
         &self,
         component: &str,
@@ -221,16 +234,13 @@ impl Measurements {
             mono: time.mono.saturating_sub(within_ns),
             ..time
         };
-        self.amounts_between(component, Measure::Cpu, start, time)
+        self.amounts_between(component, Measure::Cpu, TimeRange::new(start, time))
             .into_keys()
             .collect()
     }
 
-    /// Everything measured on a node: component, quantity, and values over time; growth per second for counters.
-    pub fn over_time(
-        &self,
-        node: &str,
-    ) -> impl Iterator<Item = (&str, Measure, Vec<(Stamp, f64)>)> {
+    /// Everything that was measured on a node, for plots.
+    pub fn over_time(&self, node: &str) -> impl Iterator<Item = MeasuredSeries<'_>> {
         let series_of_node = self.series.iter().filter(move |(key, _)| key.node == node);
         series_of_node.map(|(key, series)| {
             let values = if key.measure.is_counter() {
@@ -238,14 +248,19 @@ impl Measurements {
             } else {
                 series.levels()
             };
-            (key.component.as_str(), key.measure, values)
+            MeasuredSeries {
+                component: &key.component,
+                measure: key.measure,
+                values,
+            }
         })
     }
 
-    /// Why times measured between `from` and `to` are unreliable, if so: too many missed samples, or a disk that was slow before.
-    pub fn noise(&self, from: Stamp, to: Stamp) -> Option<Noise> {
-        let missed_samples = self.missed_samples_noise(from, to);
-        let Some(slow_disk) = self.describe_slow_disk(from) else {
+    /// Why durations measured in that time are unreliable: too many samples were missed in it, or the disk was already slow before
+    /// it. `None` if they are reliable.
+    pub fn noise(&self, range: TimeRange) -> Option<Noise> {
+        let missed_samples = self.missed_samples_noise(range);
+        let Some(slow_disk) = self.describe_slow_disk(range.start) else {
             return missed_samples;
         };
 
@@ -259,10 +274,9 @@ impl Measurements {
         })
     }
 
-    /// Whether too many samples were missed between `from` and `to`, because the machine was busy.
-    pub fn missed_samples_noise(&self, from: Stamp, to: Stamp) -> Option<Noise> {
-        let range = TimeRange::new(from, to);
-
+    /// Names the first node on which too many samples of etcd were missed in that time, which shows a busy machine. `None` if
+    /// there is no such node.
+    pub fn missed_samples_noise(&self, range: TimeRange) -> Option<Noise> {
         for (node, counts) in &self.sample_counts {
             let taken = u128::from(counts.taken.growth_in(range).unwrap_or(0));
             let missed = u128::from(counts.missed.growth_in(range).unwrap_or(0));
@@ -279,7 +293,7 @@ impl Measurements {
         None
     }
 
-    /// `None` if fsyncs were fast enough on all nodes before that time.
+    /// Names the node whose etcd had the slowest fsyncs at its last reading before that time; `None` if even those were fast enough.
     fn describe_slow_disk(&self, before: Stamp) -> Option<String> {
         let (node, micros) = self
             .series
@@ -319,7 +333,7 @@ impl Measurements {
     }
 }
 
-/// Any number is accepted, since it comes from outside: one that does not fit becomes the nearest that does.
+/// Converts seconds from etcd's metrics without panicking: a negative number or NaN becomes 0, and a huge one `u64::MAX`.
 fn to_micros(seconds: f64) -> u64 {
     let duration = Duration::try_from_secs_f64(seconds.max(0.0)).unwrap_or(Duration::MAX);
     u64::try_from(duration.as_micros()).unwrap_or(u64::MAX)
@@ -328,7 +342,7 @@ fn to_micros(seconds: f64) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::state::fixture::{at_seconds, empty_sample};
+    use crate::state::fixture::{at_seconds, between_seconds, empty_sample};
 
     fn fsync_metrics(p99: f64) -> EtcdMetrics {
         EtcdMetrics {
@@ -361,22 +375,22 @@ mod tests {
             );
         }
         assert_eq!(
-            measurements.amounts_between("etcd", Measure::Rss, at_seconds(0), at_seconds(9)),
+            measurements.amounts_between("etcd", Measure::Rss, between_seconds(0, 9)),
             [("cp-1".to_owned(), 70)].into()
         );
         assert_eq!(
-            measurements.amounts_between("etcd", Measure::Cpu, at_seconds(2), at_seconds(3)),
+            measurements.amounts_between("etcd", Measure::Cpu, between_seconds(2, 3)),
             [("cp-1".to_owned(), 3_000)].into()
         );
         assert!(
             measurements
-                .amounts_between("etcd", Measure::PeakMemory, at_seconds(0), at_seconds(9))
+                .amounts_between("etcd", Measure::PeakMemory, between_seconds(0, 9))
                 .is_empty(),
             "the kernel reported none"
         );
         assert!(
             measurements
-                .amounts_between("kubelet", Measure::Rss, at_seconds(0), at_seconds(9))
+                .amounts_between("kubelet", Measure::Rss, between_seconds(0, 9))
                 .is_empty()
         );
     }
@@ -395,21 +409,21 @@ mod tests {
             },
         );
         let description = measurements
-            .noise(at_seconds(2), at_seconds(2))
+            .noise(between_seconds(2, 2))
             .map(|noise| noise.description);
         assert_eq!(
             description.as_deref(),
             Some("10 of 20 samples of etcd on cp-1 could not be taken in time")
         );
-        assert_eq!(measurements.noise(at_seconds(3), at_seconds(3)), None);
+        assert_eq!(measurements.noise(between_seconds(3, 3)), None);
         measurements.count_samples("cp-2", &sample(4, 1, 7));
         assert_eq!(
-            measurements.noise(at_seconds(4), at_seconds(4)),
+            measurements.noise(between_seconds(4, 4)),
             None,
             "it was the first answer after a silence"
         );
         measurements.count_samples("cp-2", &sample(5, 1, 7));
-        assert!(measurements.noise(at_seconds(5), at_seconds(5)).is_some());
+        assert!(measurements.noise(between_seconds(5, 5)).is_some());
     }
 
     #[test]
@@ -419,7 +433,7 @@ mod tests {
         measurements.record_metrics("cp-1", at_seconds(1), &fsync_metrics(0.512));
         measurements.record_metrics("cp-1", at_seconds(5), &fsync_metrics(1.024));
         let description = measurements
-            .noise(at_seconds(2), at_seconds(9))
+            .noise(between_seconds(2, 9))
             .expect("noise")
             .description;
         assert!(
@@ -427,7 +441,7 @@ mod tests {
             "{description}"
         );
         assert_eq!(
-            measurements.noise(at_seconds(1), at_seconds(9)),
+            measurements.noise(between_seconds(1, 9)),
             None,
             "the task itself made the disk slow"
         );

@@ -21,7 +21,10 @@ const KEYS_WITH_TEMPLATES: [&str; 6] = [
 /// The keys of a task that starts a process.
 const PROCESS_KEYS: [&str; 3] = ["cmd", "args", "dir"];
 
-/// Evaluates a file's tree with the values of one case.
+/// A copy of a file's tree in which the templates are evaluated with the values of one case. Errors are added to `problems`.
+///
+/// The folder for artifacts is only chosen when the case runs. So in the tasks that start a process, `{{ .env.ARTIFACTS }}` evaluates
+/// to itself and is replaced later, unless the file sets that variable.
 pub(crate) fn render_case(
     file: &FlattenedFile,
     values: &TemplateValues,
@@ -57,6 +60,8 @@ struct TreeRenderer<'a> {
 }
 
 impl TreeRenderer<'_> {
+    /// Evaluates the templates in a node and in all below it, in place. The command, arguments and folder of a `cmd` task get
+    /// `process_values`, which also have `.env.ARTIFACTS`; everything else gets `values`.
     fn render_node(&mut self, node: &mut YamlNode, values: &TemplateValues) {
         match &mut node.value {
             YamlValue::Scalar(scalar) => self.render_scalar(scalar, node.position, values),
@@ -70,18 +75,19 @@ impl TreeRenderer<'_> {
                 for entry in entries {
                     let is_for_process =
                         starts_process && PROCESS_KEYS.contains(&entry.key.as_str());
-                    let values = if is_for_process {
+                    let entry_values = if is_for_process {
                         self.process_values
                     } else {
                         values
                     };
-                    self.render_node(&mut entry.node, values);
+                    self.render_node(&mut entry.node, entry_values);
                 }
             }
         }
     }
 
-    /// The reader decides the type of the result: `"{{ .vars.n }}"` can be a number.
+    /// Replaces a scalar that contains a template with the result. It then no longer counts as quoted, so that `"{{ .vars.n }}"` can be read
+    /// as a number. If the template fails, the scalar is marked, so that reading it causes no second error.
     fn render_scalar(
         &mut self,
         scalar: &mut YamlScalar,

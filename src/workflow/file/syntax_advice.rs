@@ -4,7 +4,7 @@ use super::{Position, Problem};
 use crate::workflow::limits::DEPTH_LIMIT;
 
 /// Characters that look like a space or like nothing, and that YAML takes for a part of a word. They come with text from web pages and chats.
-const FALSE_SPACES: [(char, &str); 5] = [
+const UNICODE_SPACES: [(char, &str); 5] = [
     ('\u{a0}', "a no-break space"),
     ('\u{202f}', "a narrow no-break space"),
     ('\u{2003}', "an em space"),
@@ -26,6 +26,8 @@ pub(super) fn explain_syntax_error(message: &str, position: Position, text: &str
     }
 }
 
+/// Guesses the cause of a YAML syntax error from the parser's `message` and from the file's `text` at the error's `offset`. Returns
+/// advice for it, or `None` if it is not one of the common mistakes.
 fn advise_on_syntax_error(message: &str, text: &str, offset: usize) -> Option<&'static str> {
     let from_error = &text[offset..];
 
@@ -49,13 +51,15 @@ fn advise_on_syntax_error(message: &str, text: &str, offset: usize) -> Option<&'
     Some(help)
 }
 
-/// The first false space that stands where YAML needs a real one.
-pub(super) fn find_false_space(file: usize, text: &str) -> Option<Problem> {
+/// Reports the first character that only looks like a space, such as a no-break space, in a place where YAML needs a real one.
+/// `file` is the index of the file whose `text` this is.
+pub(super) fn find_unicode_space(file: usize, text: &str) -> Option<Problem> {
     let mut line_end = 0;
     for line in text.split_inclusive('\n') {
         line_end += line.len();
-        for rest in rests_that_need_a_space(line) {
-            if let Some(problem) = check_for_false_space(rest, file, line_end - rest.len()) {
+        for suffix in suffixes_where_spaces_matter(line) {
+            let suffix_start = line_end - suffix.len();
+            if let Some(problem) = check_leading_unicode_space(suffix, file, suffix_start) {
                 return Some(problem);
             }
         }
@@ -63,22 +67,24 @@ pub(super) fn find_false_space(file: usize, text: &str) -> Option<Problem> {
     None
 }
 
-/// The rest of a line after its indentation and any `-`, and after the `:` of its key if it has one.
-fn rests_that_need_a_space(line: &str) -> Vec<&str> {
-    let entry = line.trim_start_matches([' ', '-']);
-    let after_key =
-        entry.trim_start_matches(|c: char| c.is_ascii_alphanumeric() || "-_.".contains(c));
+/// The ends of a line that begin where YAML's syntax depends on spaces: after the indentation and any `-`, and, if the line has a
+/// key, after its `:`.
+fn suffixes_where_spaces_matter(line: &str) -> Vec<&str> {
+    let after_indentation = line.trim_start_matches([' ', '-']);
+    let after_key = after_indentation
+        .trim_start_matches(|c: char| c.is_ascii_alphanumeric() || "-_.".contains(c));
+
     match after_key.strip_prefix(':') {
-        Some(value) => vec![entry, value],
-        None => vec![entry],
+        Some(after_colon) => vec![after_indentation, after_colon],
+        None => vec![after_indentation],
     }
 }
 
-/// A problem if `rest`, which is at the offset `start` of the file, begins with a false space.
-fn check_for_false_space(rest: &str, file: usize, start: usize) -> Option<Problem> {
-    let (character, name) = FALSE_SPACES
+/// A problem if `text`, which is at the offset `start` of its file, begins with a character that only looks like a space.
+fn check_leading_unicode_space(text: &str, file: usize, start: usize) -> Option<Problem> {
+    let (character, name) = UNICODE_SPACES
         .into_iter()
-        .find(|(character, _)| rest.starts_with(*character))?;
+        .find(|(character, _)| text.starts_with(*character))?;
 
     let position = Position {
         file,
