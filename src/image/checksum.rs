@@ -58,7 +58,7 @@ impl Algorithm {
         }
     }
 
-    /// Returns the digest in hexadecimal.
+    /// Reads a file in chunks, and returns its digest in hexadecimal.
     pub(super) fn hash_file(self, path: &Path) -> io::Result<String> {
         let mut file = File::open(path)?;
         let mut hasher = self.hasher();
@@ -92,7 +92,8 @@ pub(super) struct Checksum {
 }
 
 impl Checksum {
-    /// `text` is the digest, optionally followed by the file's name.
+    /// Parses the `text` of a checksum file, as `sha256sum` writes it: the digest in hexadecimal, optionally followed
+    /// by the file's name. `checksum_file` is the path or URL for errors.
     pub(super) fn parse(
         algorithm: Algorithm,
         checksum_file: &str,
@@ -102,7 +103,8 @@ impl Checksum {
         let digest = without_bom.split_whitespace().next().unwrap_or_default();
 
         let expected_digits = algorithm.hasher().output_size() * 2;
-        if digest.len() != expected_digits || !digest.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+        let is_hexadecimal = digest.bytes().all(|byte| byte.is_ascii_hexdigit());
+        if digest.len() != expected_digits || !is_hexadecimal {
             return Err(ChecksumError::Malformed {
                 checksum_file: checksum_file.to_owned(),
                 algorithm,
@@ -121,7 +123,7 @@ impl Checksum {
         self.digest == digest
     }
 
-    /// `file` is only for the error.
+    /// Fails unless `digest`, which was computed from a file, is the expected one. `file` names that file in the error.
     pub(super) fn verify(&self, file: &str, digest: &str) -> Result<(), ChecksumError> {
         if self.matches(digest) {
             return Ok(());

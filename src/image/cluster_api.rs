@@ -18,18 +18,35 @@ use super::version::Version;
 use crate::engine::ContainerEngine;
 use crate::sys::stop::Stop;
 
-/// The folder in the image.
+/// The folder in the image that has the managers and their manifests.
 pub const CLUSTER_API_HOME: &str = "/cluster-api";
 
-/// The managers, and the folder of each in the source. Before 1.14 the core manager is in the root folder.
-pub const CLUSTER_API_MANAGERS: [(&str, &str); 3] = [
-    ("core", "core"),
-    ("bootstrap", "bootstrap/kubeadm"),
-    ("control-plane", "controlplane/kubeadm"),
+/// One of Cluster API's controller programs.
+#[derive(Clone, Copy, Debug)]
+pub struct ClusterApiManager {
+    /// The name of its program, and of the folder with its manifests, in the image.
+    pub name: &'static str,
+    /// Its Go package in Cluster API's source. Before 1.14 the core manager is in the root folder instead.
+    source_subfolder: &'static str,
+}
+
+pub const CLUSTER_API_MANAGERS: [ClusterApiManager; 3] = [
+    ClusterApiManager {
+        name: "core",
+        source_subfolder: "core",
+    },
+    ClusterApiManager {
+        name: "bootstrap",
+        source_subfolder: "bootstrap/kubeadm",
+    },
+    ClusterApiManager {
+        name: "control-plane",
+        source_subfolder: "controlplane/kubeadm",
+    },
 ];
 
 const MODULE: &str = "sigs.k8s.io/cluster-api";
-/// Names and contents.
+/// Further files for that folder: their names and contents.
 const EMBEDDED_FILES: [(&str, &str); 2] = [
     ("start", include_str!("../../images/cluster-api/start")),
     (
@@ -40,7 +57,10 @@ const EMBEDDED_FILES: [(&str, &str); 2] = [
 /// For Go's cache and three programs.
 const REQUIRED_DISK_BYTES: u64 = 2 << 30;
 
-/// Compiles the managers, and adds them to the default node image. The tag is the version, or `dev` for a folder.
+/// Compiles Cluster API's managers (its controller programs), and builds an image that is the default node image plus
+/// those programs.
+///
+/// The image's tag is the version of Cluster API, or `dev` if the source is a local checkout.
 pub async fn build_cluster_api_image(
     source: &BinarySource,
     engine: &dyn ContainerEngine,
@@ -48,19 +68,19 @@ pub async fn build_cluster_api_image(
     stop: &Stop,
     on_progress: &OnProgress<'_>,
 ) -> Result<BuiltImage, ImageError> {
-    let source = ManagerSource::resolve(source)?;
-    let tag = source.image_tag();
+    let manager_source = ManagerSource::resolve(source)?;
+    let tag = manager_source.image_tag();
     let name = full_name(&format!("{CLUSTER_API_REPOSITORY}:{tag}"))?;
 
-    // a folder may have changed since the last build
-    if let ManagerSource::Release(_) = source
+    // The image of a release is built only once. A checkout is always built, because it may have changed.
+    if let ManagerSource::Release(_) = manager_source
         && let Ok(Some(_)) = engine.inspect_image(&name).await
     {
         return Ok(BuiltImage::existing(name));
     }
 
     let provider = ImageProvider::new(engine, stop, on_progress)?;
-    let base = provider.node_image(None, None).await?;
+    let base = provider.default_node_image().await?;
 
     let cache = Cache::open(cache_dir)?;
     let requirements = Requirements {
@@ -83,7 +103,7 @@ pub async fn build_cluster_api_image(
             stop,
             on_progress,
         },
-        source,
+        source: manager_source,
         work_dir: work_dir.path(),
     };
     let result = build
@@ -126,6 +146,7 @@ struct ManagerBuild<'a> {
 }
 
 impl ManagerBuild<'_> {
+    /// Gets the source code, compiles the managers, and builds the image `name` by adding them to the image `base`.
     async fn build_image(
         &self,
         name: String,
@@ -139,9 +160,8 @@ impl ManagerBuild<'_> {
         } = self.session;
         let source_dir = match &self.source {
             ManagerSource::Release(version) => {
-                download_module(MODULE, version, self.work_dir, stop)
-                    .await?
-                    .dir
+                let module = download_module(MODULE, version, self.work_dir, stop).await?;
+                module.dir
             }
             ManagerSource::Checkout(folder) => {
                 folder.canonicalize().path_context("read", folder)?
@@ -152,31 +172,32 @@ impl ManagerBuild<'_> {
             "{name}: compiling the managers in {}",
             source_dir.display()
         ));
-        let paths = self.prepare_files(&source_dir).await?;
+        let copied_paths = self.prepare_files(&source_dir).await?;
 
         let request = VariantRequest {
             name,
             base_image: base.to_owned(),
-            copied_paths: paths,
+            copied_paths,
             ..VariantRequest::default()
         };
         build_variant(&request, engine, cache_dir, stop, on_progress).await
     }
 
-    /// Compiles the managers; returns everything that the image needs.
+    /// Compiles the managers, and returns all that has to be copied into the image: their programs, their manifests
+    /// (the folder `config`), and the [`EMBEDDED_FILES`].
     async fn prepare_files(&self, source_dir: &Path) -> Result<Vec<CopiedPath>, ImageError> {
         if let ManagerSource::Release(version) = &self.source {
             self.write_module_files(source_dir, version)?;
         }
 
         let mut paths = Vec::new();
-        for (manager, subfolder) in CLUSTER_API_MANAGERS {
-            let package_dir = find_manager_package(source_dir, subfolder)?;
+        for manager in CLUSTER_API_MANAGERS {
+            let package_dir = find_manager_package(source_dir, manager.source_subfolder)?;
             let program = self
-                .compile_manager(manager, source_dir, &package_dir)
+                .compile_manager(manager.name, source_dir, &package_dir)
                 .await?;
-            paths.push(copy_to_home(program, &format!("bin/{manager}")));
-            paths.push(copy_to_home(package_dir.join("config"), manager));
+            paths.push(copy_to_home(program, &format!("bin/{}", manager.name)));
+            paths.push(copy_to_home(package_dir.join("config"), manager.name));
         }
 
         for (name, text) in EMBEDDED_FILES {
@@ -187,7 +208,10 @@ impl ManagerBuild<'_> {
         Ok(paths)
     }
 
-    /// A released module lacks the folder of its second module, so it needs a `go.mod` that names that module's release.
+    /// Writes a `go.mod` and a `go.sum` with which a downloaded release can be compiled into the work folder.
+    ///
+    /// Upstream's `go.mod` takes the module `api` from the subfolder `./api`. A download does not contain that folder,
+    /// so the copy names the released version of that module instead.
     fn write_module_files(&self, source_dir: &Path, version: &Version) -> Result<(), ImageError> {
         let original =
             fs::read_to_string(source_dir.join("go.mod")).path_context("read", source_dir)?;
@@ -204,7 +228,8 @@ impl ManagerBuild<'_> {
             .path_context("write", &go_sum)
     }
 
-    /// Returns the path of the program.
+    /// Runs `go build` for the package of one manager, and returns the path of the program, which is in the work
+    /// folder.
     async fn compile_manager(
         &self,
         manager: &str,
@@ -227,21 +252,25 @@ impl ManagerBuild<'_> {
         };
 
         let program = self.work_dir.join(manager);
-        let output = program.display().to_string();
-        let package = package_dir.display().to_string();
+        let program_arg = program.display().to_string();
+        let package_arg = package_dir.display().to_string();
         go_build
-            .args(&["-o", &output, &package])
+            .args(&["-o", &program_arg, &package_arg])
             .run(self.session.stop)
             .await?;
         Ok(program)
     }
 }
 
+/// The folder with a manager's `main.go` and manifests. It is `subfolder`, except that before Cluster API 1.14 the
+/// core manager is in the root of the source.
 fn find_manager_package(source_dir: &Path, subfolder: &str) -> Result<PathBuf, ImageError> {
-    let mut folder = source_dir.join(subfolder);
-    if !folder.join("main.go").exists() {
-        source_dir.clone_into(&mut folder);
-    }
+    let usual_folder = source_dir.join(subfolder);
+    let folder = if usual_folder.join("main.go").exists() {
+        usual_folder
+    } else {
+        source_dir.to_owned()
+    };
 
     if !folder.join("config/crd").is_dir() {
         return Err(ImageError::NotClusterApi { folder });
@@ -249,6 +278,7 @@ fn find_manager_package(source_dir: &Path, subfolder: &str) -> Result<PathBuf, I
     Ok(folder)
 }
 
+/// The request to copy a local file or folder into the image, below [`CLUSTER_API_HOME`].
 fn copy_to_home(source: PathBuf, relative_destination: &str) -> CopiedPath {
     CopiedPath {
         source,

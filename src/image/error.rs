@@ -11,12 +11,15 @@ use crate::engine::EngineError;
 use crate::sys::stop::Stop;
 use crate::sys::wait::WaitError;
 
+const INVALID_LIST_HINT: &str = "each line of the file in JOINDER_IMAGES is a node image, as in mirror.example/kindest/node:v1.36.4, \
+                                 or the repository of etcd's images, as in mirror.example/etcd";
+
 /// An error about images. Each says what was tried, on what, why it failed and, if known, what to do.
 ///
 /// An `action` is a verb phrase that follows "cannot".
 #[derive(Debug, Error)]
 pub enum ImageError {
-    #[error("{subject} {given:?} cannot be used: {reason}\nhint: write it like {example}")]
+    #[error("{subject} {given:?} cannot be used: {reason}\nhint: {}", spelling_hint(.example))]
     InvalidVersionOrName {
         subject: &'static str,
         given: String,
@@ -48,10 +51,7 @@ pub enum ImageError {
     Unusable { reason: String, hint: String },
 
     /// A mistake in the list of published images.
-    #[error(
-        "{location}: {reason}\nhint: each line of the file in JOINDER_IMAGES is a node image, as in mirror.example/kindest/node:v1.36.4, \
-         or the repository of etcd's images, as in mirror.example/etcd"
-    )]
+    #[error("{location}: {reason}\nhint: {}", INVALID_LIST_HINT)]
     InvalidList {
         /// The file, with the line if there is one.
         location: String,
@@ -91,7 +91,7 @@ pub enum ImageError {
         source: serde_json::Error,
     },
 
-    #[error("{module} {version} is not available as a Go module: {reason}\nhint: available versions are {}", .available.join(", "))]
+    #[error("{module} {version} is not available as a Go module: {reason}\nhint: {}", available_versions_hint(.available))]
     UnknownModuleVersion {
         module: &'static str,
         version: String,
@@ -110,23 +110,23 @@ pub enum ImageError {
     #[error("cannot {action}: it ended with exit code {code}")]
     ContainerFailed { action: &'static str, code: i64 },
 
-    #[error("cannot {action}: `{command}` ended with {status}{}{}", indented_output(.output), hint_for_output(.output))]
+    #[error("cannot {action}: `{command}` ended with {status}{}{}", indented_output(.output), hint_line(hint_for_output(.output)))]
     Command {
         action: String,
         command: String,
         status: String,
-        /// Only its end.
+        /// The last lines of what the program has written.
         output: String,
     },
 
-    #[error("cannot {action} {}: {source}{}", .path.display(), hint_for_io(.source))]
+    #[error("cannot {action} {}: {source}{}", .path.display(), hint_line(hint_for_io(.source)))]
     Io {
         action: &'static str,
         path: PathBuf,
         source: io::Error,
     },
 
-    #[error("cannot {action}: {source}{}", hint_for_engine(.source))]
+    #[error("cannot {action}: {source}{}", hint_line(hint_for_engine(.source)))]
     Engine {
         action: &'static str,
         source: EngineError,
@@ -167,7 +167,8 @@ impl ImageError {
         }
     }
 
-    /// Adds what could not be removed after the error, if there is anything.
+    /// Wraps the error in one that also lists the `leftovers`: the containers, images and folders that the clean-up
+    /// after it could not remove. Without leftovers, the error stays as it is.
     pub(super) fn with_leftovers(self, leftovers: &[String]) -> Self {
         if leftovers.is_empty() {
             return self;
@@ -178,7 +179,35 @@ impl ImageError {
         }
     }
 
-    /// Whether it was a stop and not a failure.
+    /// The advice with which the error's message ends, after `hint:`. `None` if the message does not end with advice.
+    pub fn hint(&self) -> Option<String> {
+        match self {
+            Self::Missing { hint, .. } | Self::Unusable { hint, .. } => Some(hint.clone()),
+            Self::InvalidVersionOrName { example, .. } => Some(spelling_hint(example)),
+            Self::InvalidList { .. } => Some(INVALID_LIST_HINT.to_owned()),
+            Self::UnknownModuleVersion { available, .. } => {
+                Some(available_versions_hint(available))
+            }
+            Self::Command { output, .. } => hint_for_output(output).map(str::to_owned),
+            Self::Io { source, .. } => hint_for_io(source).map(str::to_owned),
+            Self::Engine { source, .. } => {
+                hint_for_engine(source).or(source.hint()).map(str::to_owned)
+            }
+            _ => None,
+        }
+    }
+
+    /// The error's message without its [`Self::hint`], for callers that show the two in different places.
+    pub fn message_without_hint(&self) -> String {
+        let message = self.to_string();
+        let last_line = hint_line(self.hint().as_deref());
+        message
+            .strip_suffix(&last_line)
+            .unwrap_or(&message)
+            .to_owned()
+    }
+
+    /// Whether the work ended because a stop was requested, and not because something failed.
     pub fn is_stop(&self) -> bool {
         match self {
             Self::Stopped { .. } => true,
@@ -189,6 +218,7 @@ impl ImageError {
     }
 }
 
+/// Fails with [`ImageError::Stopped`] if a stop was requested. `next_stage` names the work that then does not begin.
 pub(super) fn check_not_stopped(stop: &Stop, next_stage: &str) -> Result<(), ImageError> {
     if stop.soft.is_cancelled() {
         return Err(ImageError::stopped(next_stage));
@@ -236,7 +266,7 @@ fn indented_output(output: &str) -> String {
     format!(":\n  {}", output.replace('\n', "\n  "))
 }
 
-const DISK_FULL_HINT: &str = "\nhint: the disk is full: free some space, or name a cache folder on another disk in XDG_CACHE_HOME (Go's own cache: GOCACHE)";
+const DISK_FULL_HINT: &str = "the disk is full: free some space, or name a cache folder on another disk in XDG_CACHE_HOME (Go's own cache: GOCACHE)";
 
 /// Advice for a failed program whose output has one of the phrases.
 struct OutputHint {
@@ -255,7 +285,7 @@ const OUTPUT_HINTS: [OutputHint; 7] = [
     },
     OutputHint {
         phrases: &["GOTOOLCHAIN=local", "toolchain not available"],
-        hint: "\nhint: this version needs a newer Go",
+        hint: "this version needs a newer Go",
     },
     OutputHint {
         phrases: &[
@@ -264,15 +294,15 @@ const OUTPUT_HINTS: [OutputHint; 7] = [
             "Failed getting release file",
             "Invalid Release file",
         ],
-        hint: "\nhint: is the Debian mirror of this machine's apt sources reachable, and does it serve that release?",
+        hint: "is the Debian mirror of this machine's apt sources reachable, and does it serve that release?",
     },
     OutputHint {
         phrases: &["unshare failed", "cannot change root directory"],
-        hint: "\nhint: it needs mount and process namespaces of its own (CAP_SYS_ADMIN): run it on the machine itself, or in a privileged container",
+        hint: "it needs mount and process namespaces of its own (CAP_SYS_ADMIN): run it on the machine itself, or in a privileged container",
     },
     OutputHint {
         phrases: &["No such script"],
-        hint: "\nhint: this debootstrap does not know the release: install a newer one",
+        hint: "this debootstrap does not know the release: install a newer one",
     },
     OutputHint {
         phrases: &[
@@ -281,37 +311,56 @@ const OUTPUT_HINTS: [OutputHint; 7] = [
             "i/o timeout",
             "connection refused",
         ],
-        hint: "\nhint: the Go module proxy could not be reached: see `go env GOPROXY`",
+        hint: "the Go module proxy could not be reached: see `go env GOPROXY`",
     },
     OutputHint {
         phrases: &["signal: killed", "out of memory", "cannot allocate memory"],
-        hint: "\nhint: out of memory: linking Kubernetes needs about 3 GB",
+        hint: "out of memory: linking Kubernetes needs about 3 GB",
     },
 ];
 
-fn hint_for_output(output: &str) -> &'static str {
+/// Advice for a failed program, if its output shows a known cause.
+fn hint_for_output(output: &str) -> Option<&'static str> {
     for OutputHint { phrases, hint } in OUTPUT_HINTS {
         if phrases.iter().any(|phrase| output.contains(phrase)) {
-            return hint;
+            return Some(hint);
         }
     }
-    ""
+    None
 }
 
-fn hint_for_engine(error: &EngineError) -> &'static str {
+fn hint_for_engine(error: &EngineError) -> Option<&'static str> {
     if error.message.contains("no space left on device") {
-        "\nhint: the engine's disk is full: free some space there (`docker system df` shows what uses it)"
+        Some(
+            "the engine's disk is full: free some space there (`docker system df` shows what uses it)",
+        )
     } else {
-        ""
+        None
     }
 }
 
-fn hint_for_io(error: &io::Error) -> &'static str {
+fn hint_for_io(error: &io::Error) -> Option<&'static str> {
     match error.kind() {
-        io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => DISK_FULL_HINT,
+        io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => Some(DISK_FULL_HINT),
         io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem => {
-            "\nhint: run as root, or name a cache folder of your own in XDG_CACHE_HOME"
+            Some("run as root, or name a cache folder of your own in XDG_CACHE_HOME")
         }
-        _ => "",
+        _ => None,
+    }
+}
+
+fn spelling_hint(example: &str) -> String {
+    format!("write it like {example}")
+}
+
+fn available_versions_hint(versions: &[String]) -> String {
+    format!("available versions are {}", versions.join(", "))
+}
+
+/// The line that a hint adds to the end of a message; empty without a hint.
+fn hint_line(hint: Option<&str>) -> String {
+    match hint {
+        Some(hint) => format!("\nhint: {hint}"),
+        None => String::new(),
     }
 }

@@ -21,11 +21,16 @@ pub use build::{
     BinarySource, BuiltImage, CopiedPath, EtcdImagePlan, NodeImagePlan, VariantRequest,
     build_etcd_image, build_node_image, build_variant,
 };
-pub use cluster_api::{CLUSTER_API_HOME, CLUSTER_API_MANAGERS, build_cluster_api_image};
+pub use cluster_api::{
+    CLUSTER_API_HOME, CLUSTER_API_MANAGERS, ClusterApiManager, build_cluster_api_image,
+};
 pub use error::ImageError;
 pub(crate) use host::{host_arch, is_executable_file};
-pub use lookup::own_build::is_custom_build;
+pub use lookup::custom_build::is_custom_build;
 pub use lookup::probe::{NodeVersions, node_versions};
 pub use lookup::published::PublishedImages;
 pub use provider::ImageProvider;
-pub use release::{ReleaseSource, RequestedFiles, get_artifacts, resolve_release_label};
+pub use release::{
+    ParseSourceError, ReleaseError, ReleaseSource, RequestedFiles, get_artifacts,
+    resolve_release_label,
+};

@@ -7,7 +7,10 @@ use super::version::Version;
 const MAX_TAG_BYTES: usize = 128;
 
 pub(super) fn without_digest(name: &str) -> &str {
-    name.split_once('@').map_or(name, |(name, _digest)| name)
+    match name.split_once('@') {
+        Some((repository_and_tag, _digest)) => repository_and_tag,
+        None => name,
+    }
 }
 
 pub(super) fn repository(name: &str) -> &str {
@@ -21,7 +24,8 @@ pub(super) fn version_in_tag(name: &str) -> Option<Version> {
     Version::try_parse(tag?)
 }
 
-/// A colon before the last slash is that of a registry's port.
+/// Splits the name of an image into its repository and its tag, if it has one. A colon before the last slash, as in
+/// `host:5000/node`, starts a registry's port and not a tag.
 fn split_tag(name: &str) -> (&str, Option<&str>) {
     match name.rsplit_once(':') {
         Some((repository, tag)) if !tag.contains('/') => (repository, Some(tag)),
@@ -53,6 +57,7 @@ fn is_valid_tag(tag: &str) -> bool {
     has_valid_length && has_valid_characters && !tag.starts_with(['.', '-'])
 }
 
+/// Checks one of the parts between the slashes of a repository's name. The colon is allowed for a registry's port.
 fn is_valid_repository_part(part: &str) -> bool {
     let has_valid_characters = part
         .chars()
@@ -66,13 +71,9 @@ fn is_lowercase_or_digit(c: char) -> bool {
     c.is_ascii_lowercase() || c.is_ascii_digit()
 }
 
-/// The name of the node image that joinder derives for a release. Default for `etcd`: the one that its kubeadm installs.
-pub(super) fn derived_node_image_name(kubernetes: &Version, etcd: Option<&Version>) -> String {
-    let name = format!("{RELEASE_REPOSITORY}:v{}", kubernetes.in_image_tag());
-    match etcd {
-        Some(etcd) => format!("{name}-etcd{}", etcd.in_image_tag()),
-        None => name,
-    }
+/// The name of the node image that joinder derives from the files of a release.
+pub(super) fn derived_node_image_name(kubernetes: &Version) -> String {
+    format!("{RELEASE_REPOSITORY}:v{}", kubernetes.in_image_tag())
 }
 
 pub(super) fn derived_etcd_image_name(etcd: &Version) -> String {

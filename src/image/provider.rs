@@ -4,14 +4,14 @@
 use std::path::{Path, PathBuf};
 
 use super::build::cache::cache_key;
-use super::build::derive::{EtcdSource, NodeRecipe};
+use super::build::derived_images::{EtcdSource, NodeRecipe};
 use super::build::variant::prepare_work_dir;
 use super::build::variant_files::VariantFiles;
 use super::build::{BinarySource, NodeImagePlan, from_plan};
 use super::default_versions;
 use super::error::ImageError;
+use super::lookup::custom_build::is_custom_build;
 use super::lookup::local_images::{self, NodeImageChoice, image_reference};
-use super::lookup::own_build::is_custom_build;
 use super::lookup::probe::{node_versions, probe_versions};
 use super::lookup::published::{LIST_VARIABLE, PublishedImages};
 use super::lookup::pull::{find_image, pull_if_missing};
@@ -41,7 +41,7 @@ pub struct ImageProvider<'a> {
 }
 
 impl<'a> ImageProvider<'a> {
-    /// With the user's list of published images and cache folder.
+    /// Creates a provider with the list of published images and the cache folder that the environment names.
     pub fn new(
         engine: &'a dyn ContainerEngine,
         stop: &'a Stop,
@@ -56,42 +56,54 @@ impl<'a> ImageProvider<'a> {
         })
     }
 
-    /// An image by name or id. The engine pulls it if it is missing.
+    /// Returns the image with this name or id. The engine pulls it if it is missing.
     pub async fn named_image(&self, name: &str) -> Result<Image, ImageError> {
         local_images::get_named_image(self.session(), name).await
     }
 
-    /// `kubernetes` is an exact or a minor version. Default for `etcd`: whichever the image has.
+    /// Returns a node image with these versions, which is pulled or derived from another image if the engine has none.
+    ///
+    /// `kubernetes` is an exact or a minor version; `None` means the default one. Without `etcd`, the image keeps
+    /// whichever version of etcd it has.
     pub async fn node_image(
         &self,
         kubernetes: Option<&str>,
         etcd: Option<&str>,
     ) -> Result<Image, ImageError> {
-        let request = kubernetes.map(VersionRequest::parse).transpose()?;
-        let etcd = etcd.map(Version::parse_etcd).transpose()?;
+        let kubernetes_request = kubernetes.map(VersionRequest::parse).transpose()?;
+        let etcd_version = etcd.map(Version::parse_etcd).transpose()?;
 
-        if let Some(etcd) = &etcd {
-            let request = request.clone().unwrap_or_default();
+        // An image of `joinder build node-image` may have exactly this pair of versions.
+        if let Some(etcd_version) = &etcd_version {
+            let request = kubernetes_request.clone().unwrap_or_default();
             let built =
-                local_images::find_built_node_image(self.engine, &request, Some(etcd)).await?;
+                local_images::find_built_node_image(self.engine, &request, Some(etcd_version))
+                    .await?;
             if let Some(image) = built {
                 return Ok(image);
             }
         }
 
-        let image = match &request {
+        let image_with_any_etcd = match &kubernetes_request {
             Some(request) => self.requested_node_image(request).await?,
             None => self.default_node_image().await?,
         };
-        match &etcd {
-            Some(etcd) => self.replace_etcd_if_needed(image, etcd).await,
-            None => Ok(image),
+        match &etcd_version {
+            Some(version) => {
+                self.replace_etcd_if_needed(image_with_any_etcd, version)
+                    .await
+            }
+            None => Ok(image_with_any_etcd),
         }
     }
 
-    /// The node image of a release, with the etcd that its kubeadm installs. What cannot be downloaded is compiled, which needs root and Go.
+    /// Returns the node image of a release of Kubernetes, with the version of etcd that its kubeadm installs by default.
+    ///
+    /// Only that kubeadm knows the version of etcd, so an image with any etcd is fetched first, to ask it. An image that
+    /// can be neither pulled nor derived ([`ImageError::Missing`]) is compiled, which needs root and Go.
     pub async fn release_image(&self, version: &str) -> Result<Image, ImageError> {
-        let image_with_any_etcd = match self.node_image(Some(version), None).await {
+        let any_etcd = None;
+        let image_with_any_etcd = match self.node_image(Some(version), any_etcd).await {
             Err(error @ ImageError::Missing { .. }) => {
                 self.announce_compiling(&error);
                 return self.compile_with_default_etcd(version).await;
@@ -99,24 +111,27 @@ impl<'a> ImageProvider<'a> {
             result => result?,
         };
 
-        let versions = probe_versions(self.engine, &image_with_any_etcd).await?;
-        let etcd = versions
-            .etcd
-            .ok_or_else(|| no_default_etcd_error(version))?;
+        let probed = probe_versions(self.engine, &image_with_any_etcd).await?;
+        let Some(default_etcd) = probed.etcd else {
+            return Err(no_default_etcd_error(version));
+        };
 
         match self
-            .node_image(Some(version), Some(&etcd.to_string()))
+            .node_image(Some(version), Some(&default_etcd.to_string()))
             .await
         {
             Err(error @ ImageError::Missing { .. }) => {
                 self.announce_compiling(&error);
-                self.compile_node_image(version, &etcd).await
+                self.compile_node_image(version, &default_etcd).await
             }
             result => result,
         }
     }
 
-    /// An image of etcd without Kubernetes. Default: the default version if it was built, else the etcd of the default node image.
+    /// Returns an image of etcd without Kubernetes.
+    ///
+    /// Without a `version`, it has joinder's default version if the user has built that image, and else the etcd of the
+    /// default node image.
     pub async fn etcd_image(&self, version: Option<&str>) -> Result<Image, ImageError> {
         if let Some(version) = version {
             return self.exact_etcd_image(&Version::parse_etcd(version)?).await;
@@ -132,7 +147,8 @@ impl<'a> ImageProvider<'a> {
         self.etcd_image_from_node_image(node_image).await
     }
 
-    /// An image of the etcd that a node image has.
+    /// Returns an image of etcd without Kubernetes that has the same version of etcd as this node image. If the engine
+    /// has none, the programs are taken out of the node image.
     pub async fn etcd_image_from_node_image(&self, node_image: Image) -> Result<Image, ImageError> {
         let versions = node_versions(self.engine, &node_image).await?;
         let etcd = versions
@@ -144,7 +160,7 @@ impl<'a> ImageProvider<'a> {
 
         let source = EtcdSource::NodeImage(node_image);
         match self.derive_etcd_image(&etcd, &source).await {
-            // a variant may have left etcd to be pulled by its nodes
+            // The build fails if the node image does not contain etcd because its nodes pull it. Use another source then.
             Err(ImageError::Engine { .. }) => self.exact_etcd_image(&etcd).await,
             result => result,
         }
@@ -162,12 +178,15 @@ impl<'a> ImageProvider<'a> {
         (self.on_progress)(message);
     }
 
-    async fn default_node_image(&self) -> Result<Image, ImageError> {
+    /// Returns the node image for a cluster that names no version, and pulls it if necessary.
+    pub(super) async fn default_node_image(&self) -> Result<Image, ImageError> {
         let choice = local_images::choose_default_node_image(self.engine, &self.published).await?;
         self.get_chosen_image(choice, &VersionRequest::default())
             .await
     }
 
+    /// Returns a node image with the requested version of Kubernetes. In the order of preference, it is a built or
+    /// published image, an image that was derived earlier, or one that is derived now from the files of the release.
     async fn requested_node_image(&self, request: &VersionRequest) -> Result<Image, ImageError> {
         if let Some(choice) = self.choose_node_image(request).await? {
             return self.get_chosen_image(choice, request).await;
@@ -185,7 +204,8 @@ impl<'a> ImageProvider<'a> {
         local_images::choose_node_image(self.engine, &self.published, request).await
     }
 
-    /// Pulls the image if the engine does not have it. `request` is for the error.
+    /// Returns the chosen image, and pulls it if the engine does not have it. `request` is only used to describe the
+    /// image in an error.
     async fn get_chosen_image(
         &self,
         choice: NodeImageChoice,
@@ -206,7 +226,8 @@ impl<'a> ImageProvider<'a> {
         }
     }
 
-    /// If the registry does not give the image, the error has its description, and the command that builds it instead.
+    /// Pulls an image unless the engine has it. If the registry does not deliver it, the error says that no
+    /// `description` is there, and suggests the `build_command`.
     async fn pull_published_image(
         &self,
         name: &str,
@@ -226,7 +247,8 @@ impl<'a> ImageProvider<'a> {
         }
     }
 
-    /// Puts the files of a release into the published image that is nearest to it.
+    /// Makes a node image for a version of which none is published: downloads the programs and images of that release,
+    /// and puts them into another node image. For a minor version, the newest release is used.
     async fn derive_release_image(&self, request: &VersionRequest) -> Result<Image, ImageError> {
         let kubernetes = match request {
             VersionRequest::Exact(version) => version.clone(),
@@ -234,17 +256,22 @@ impl<'a> ImageProvider<'a> {
                 .await
                 .map_err(|error| explain_missing_release(request, error))?,
         };
-        let name = derived_node_image_name(&kubernetes, None);
+        let name = derived_node_image_name(&kubernetes);
 
         self.derive_once(&name, async |work_dir| {
-            self.report(&format!("no published node image has Kubernetes {request}: making {name} from the release's files"));
-            let result = self.download_release(&kubernetes, work_dir).await;
-            let release = result.map_err(|error| explain_missing_release(request, error))?;
+            self.report(&format!(
+                "no published node image has Kubernetes {request}: making {name} from the release's files"
+            ));
+            let release = self
+                .download_release(&kubernetes, work_dir)
+                .await
+                .map_err(|error| explain_missing_release(request, error))?;
             self.build_release_image(&name, &kubernetes, &release).await
         })
         .await
     }
 
+    /// Downloads the programs and image archives of a release into `dir`.
     async fn download_release(
         &self,
         kubernetes: &Version,
@@ -260,6 +287,8 @@ impl<'a> ImageProvider<'a> {
         VariantFiles::fetch_init_release(&ReleaseSource::for_version(kubernetes), &fetcher).await
     }
 
+    /// Builds the image `name`: a node image of a similar version, plus the files of the `release`, plus the etcd that
+    /// the release's kubeadm installs if the base image has another one.
     async fn build_release_image(
         &self,
         name: &str,
@@ -292,29 +321,37 @@ impl<'a> ImageProvider<'a> {
         recipe.build(self.session(), name).await
     }
 
-    /// A node image of the same minor version has the right etcd and CoreDNS. Any other one serves as well, if it saves a pull.
+    /// Returns the node image that serves best as the base for an image of this version.
+    ///
+    /// One of the same minor version is preferred, because it has the right etcd and CoreDNS. If none exists, or it
+    /// cannot be pulled, any other one serves, so the nearest version that the engine already has is used.
     async fn nearest_node_image(&self, kubernetes: &Version) -> Result<Image, ImageError> {
         let request = VersionRequest::same_minor_as(kubernetes);
-        let same_minor = match self.choose_node_image(&request).await? {
+        let same_minor_result = match self.choose_node_image(&request).await? {
             Some(choice) => Some(self.get_chosen_image(choice, &request).await),
             None => None,
         };
+        let is_same_minor_unavailable = matches!(
+            same_minor_result,
+            None | Some(Err(ImageError::Missing { .. }))
+        );
 
         let present = local_images::list_present_node_images(self.engine, &self.published).await?;
         let nearest_present = present
             .iter()
             .min_by_key(|image| image.kubernetes.minor_distance(kubernetes));
 
-        match (same_minor, nearest_present) {
-            (Some(Err(ImageError::Missing { .. })) | None, Some(nearest)) => {
-                self.named_image(&nearest.name).await
-            }
-            (Some(result), _) => result,
-            (None, None) => self.default_node_image().await,
+        if is_same_minor_unavailable && let Some(nearest) = nearest_present {
+            return self.named_image(&nearest.name).await;
+        }
+        match same_minor_result {
+            Some(result) => result,
+            None => self.default_node_image().await,
         }
     }
 
-    /// The node image itself if it has this etcd, else an image in which it is replaced.
+    /// Returns the node image `base` itself if it has this version of etcd. Otherwise returns an image that is derived
+    /// from it by replacing etcd.
     async fn replace_etcd_if_needed(
         &self,
         base: Image,
@@ -326,18 +363,9 @@ impl<'a> ImageProvider<'a> {
         }
 
         let kubernetes = Version::parse_kubernetes(&versions.kubernetes)?;
-        let name = if is_custom_build(&base, None) {
-            let base_key = cache_key(&[&base.id]);
-            format!(
-                "joinder/variant:{}-etcd{}",
-                &base_key[..12],
-                etcd.in_image_tag()
-            )
-        } else {
-            derived_node_image_name(&kubernetes, Some(etcd))
-        };
+        let name = name_with_replaced_etcd(&base, &kubernetes, etcd);
 
-        self.derive_once(&name, async |_| {
+        self.derive_once(&name, async |_work_dir| {
             let etcd_image = self.exact_etcd_image(etcd).await?;
 
             self.report(&format!(
@@ -356,6 +384,8 @@ impl<'a> ImageProvider<'a> {
         .await
     }
 
+    /// Returns an image of this version of etcd without Kubernetes, and derives it from another image if the engine has
+    /// none.
     async fn exact_etcd_image(&self, version: &Version) -> Result<Image, ImageError> {
         if let Some(image) = self.find_etcd_image(version).await? {
             return Ok(image);
@@ -364,7 +394,7 @@ impl<'a> ImageProvider<'a> {
         self.derive_etcd_image(version, &source).await
     }
 
-    /// An image in the engine that joinder has built or derived.
+    /// Looks in the engine for an image of this version of etcd that joinder has built or derived earlier.
     async fn find_etcd_image(&self, version: &Version) -> Result<Option<Image>, ImageError> {
         match local_images::find_built_etcd_image(self.engine, version).await? {
             Some(image) => Ok(Some(image)),
@@ -372,11 +402,12 @@ impl<'a> ImageProvider<'a> {
         }
     }
 
-    /// A node image in the engine that has this version, else etcd's official image.
+    /// Returns an image from which the programs of this version of etcd can be taken: a node image that the engine
+    /// already has, or else etcd's official image, which is pulled.
     async fn get_etcd_source(&self, version: &Version) -> Result<EtcdSource, ImageError> {
         let present = local_images::list_present_node_images(self.engine, &self.published).await?;
         for candidate in present {
-            // errors are ignored: an image that cannot be used is no reason to do without the official one
+            // A node image that cannot be inspected is skipped, since the official image may still work.
             if let Ok(Some(image)) = find_image(self.engine, &candidate.name).await
                 && let Ok(versions) = node_versions(self.engine, &image).await
                 && versions.etcd.as_ref() == Some(version)
@@ -394,13 +425,14 @@ impl<'a> ImageProvider<'a> {
         Ok(EtcdSource::OfficialImage(image))
     }
 
+    /// Builds an image of etcd without Kubernetes from the programs in `source`, unless that image exists.
     async fn derive_etcd_image(
         &self,
         version: &Version,
         source: &EtcdSource,
     ) -> Result<Image, ImageError> {
         let name = derived_etcd_image_name(version);
-        self.derive_once(&name, async |_| {
+        self.derive_once(&name, async |_work_dir| {
             self.report(&format!(
                 "{name}: building it from {}",
                 image_reference(source.image())
@@ -412,7 +444,10 @@ impl<'a> ImageProvider<'a> {
         .await
     }
 
-    /// The image of this name. Unless it exists or another process makes it, `derive` is called with a folder for downloads.
+    /// Returns the image `name`. If the engine does not have it, `derive` is called to build it, with a temporary
+    /// folder for downloads.
+    ///
+    /// That folder comes with a lock, so of several processes that need the image only one builds it.
     async fn derive_once(
         &self,
         name: &str,
@@ -424,7 +459,7 @@ impl<'a> ImageProvider<'a> {
 
         let work_dir =
             prepare_work_dir(self.session(), &self.cache_dir, name, self.on_progress).await?;
-        // the process that held the lock may have made it
+        // Look again: another process may have built the image while this one waited for the lock.
         let result = match find_image(self.engine, name).await {
             Ok(None) => derive(work_dir.path()).await,
             Ok(Some(_)) => Ok(()),
@@ -432,6 +467,7 @@ impl<'a> ImageProvider<'a> {
         };
 
         let leftovers = work_dir.remove();
+        // This releases the lock.
         drop(work_dir);
         result.map_err(|error| error.with_leftovers(&leftovers))?;
         for folder in leftovers {
@@ -441,12 +477,14 @@ impl<'a> ImageProvider<'a> {
         self.named_image(name).await
     }
 
+    /// Tells the user why an image has to be compiled. Only the first line of the error is shown, without its hint.
     fn announce_compiling(&self, error: &ImageError) {
         let message = error.to_string();
         let first_line = message.lines().next().unwrap_or_default();
         self.report(&format!("{first_line}; compiling it instead"));
     }
 
+    /// Compiles a node image with the version of etcd that its own kubeadm installs by default.
     async fn compile_with_default_etcd(&self, kubernetes: &str) -> Result<Image, ImageError> {
         let etcd = from_plan::compile_and_ask_for_etcd(
             kubernetes,
@@ -461,14 +499,22 @@ impl<'a> ImageProvider<'a> {
         }
     }
 
+    /// Compiles a node image, as `joinder build node-image` does.
     async fn compile_node_image(
         &self,
         kubernetes: &str,
         etcd: &Version,
     ) -> Result<Image, ImageError> {
-        let kubernetes = BinarySource::Version(kubernetes.to_owned());
-        let etcd = BinarySource::Version(etcd.to_string());
-        let plan = NodeImagePlan::new(&kubernetes, &etcd, None, None)?;
+        let kubernetes_source = BinarySource::Version(kubernetes.to_owned());
+        let etcd_source = BinarySource::Version(etcd.to_string());
+        let default_name = None;
+        let default_mirror = None;
+        let plan = NodeImagePlan::new(
+            &kubernetes_source,
+            &etcd_source,
+            default_name,
+            default_mirror,
+        )?;
 
         let built = from_plan::build_node_image(
             &plan,
@@ -482,11 +528,28 @@ impl<'a> ImageProvider<'a> {
     }
 }
 
+/// The name of the image that is `base` with another etcd.
+///
+/// The version of a user's own build does not identify its contents, so the name then has a hash of the image's id.
+fn name_with_replaced_etcd(base: &Image, kubernetes: &Version, etcd: &Version) -> String {
+    const HASH_DIGITS: usize = 12;
+
+    let requested_name = None;
+    let name_without_etcd = if is_custom_build(base, requested_name) {
+        let hash = cache_key(&[&base.id]);
+        format!("joinder/variant:{}", &hash[..HASH_DIGITS])
+    } else {
+        derived_node_image_name(kubernetes)
+    };
+    format!("{name_without_etcd}-etcd{}", etcd.in_image_tag())
+}
+
 fn describe_node_image(request: &VersionRequest) -> String {
     format!("node image with Kubernetes {request}")
 }
 
-/// Explains an error of the release server as the reason for a missing image. Other errors stay as they are.
+/// Turns a failure to get the files of a release into an [`ImageError::Missing`] for the requested node image, with
+/// advice. Other errors stay as they are.
 fn explain_missing_release(request: &VersionRequest, error: ImageError) -> ImageError {
     let ImageError::Release { subject, source } = error else {
         return error;
@@ -513,7 +576,7 @@ fn no_default_etcd_error(kubernetes: &str) -> ImageError {
     }
 }
 
-/// What to do about a registry's refusal.
+/// What the user can do about a failed pull, depending on the registry's `answer`.
 fn registry_advice(answer: &str) -> String {
     if LOGIN_REFUSALS.iter().any(|phrase| answer.contains(phrase)) {
         "run `docker login`".to_owned()

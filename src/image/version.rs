@@ -16,7 +16,8 @@ impl Version {
         semver::Version::parse(without_prefix).ok().map(Self)
     }
 
-    /// As [`Self::try_parse`]; `subject` and `example` are for the error.
+    /// Parses a version, with or without a leading `v`. The error calls it `subject`, as in "etcd version", and shows
+    /// the valid `example`.
     pub(super) fn parse(
         subject: &'static str,
         given: &str,
@@ -26,8 +27,8 @@ impl Version {
             return Ok(version);
         }
 
-        let numbers = given.split(['-', '+']).next().unwrap_or_default();
-        let reason = if numbers.split('.').count() == 3 {
+        let before_prerelease_and_build = given.split(['-', '+']).next().unwrap_or_default();
+        let reason = if before_prerelease_and_build.split('.').count() == 3 {
             "its parts are not all plain numbers"
         } else {
             "a version has three numbers"
@@ -109,7 +110,8 @@ pub enum VersionRequest {
 impl VersionRequest {
     /// Parses an exact or a minor version, with or without a leading `v`.
     pub fn parse(given: &str) -> Result<Self, ImageError> {
-        if given.split('.').count() == 2 {
+        let is_minor_version = given.split('.').count() == 2;
+        if is_minor_version {
             let first_patch = Version::parse_kubernetes(&format!("{given}.0"))?;
             return Ok(Self::same_minor_as(&first_patch));
         }

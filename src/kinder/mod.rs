@@ -4,5 +4,5 @@ pub mod action;
 mod language;
 mod migrate;
 
-pub use language::{parse_go_duration, plan_workflow_file, plan_workflow_text};
+pub use language::{DurationError, parse_go_duration, plan_workflow_file, plan_workflow_text};
 pub use migrate::{Migration, migrate_workflow};

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use crate::event::UsedImage;
-use crate::expect::{BESIDES_KNOWN_BUG, KNOWN_BAD_PREFIX};
 use crate::ledger::file::{LedgerEntry, Reason};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -46,14 +45,15 @@ impl Candidate {
 struct ImageContents {
     /// Empty in rounds of images whose etcd joinder did not know.
     etcd: String,
-    own_id: Option<String>,
+    /// The id of a custom build; `None` for the image of a release.
+    custom_id: Option<String>,
 }
 
 impl ImageContents {
     fn from_image(image: &UsedImage) -> Self {
         Self {
             etcd: image.etcd.clone(),
-            own_id: image.custom_id.clone(),
+            custom_id: image.custom_id.clone(),
         }
     }
 
@@ -65,8 +65,9 @@ impl ImageContents {
         }
     }
 
+    /// Whether an image has these contents. An image whose version of etcd was not recorded matches any version.
     fn matches(&self, image: &UsedImage) -> bool {
-        self.own_id == image.custom_id && (image.etcd.is_empty() || self.etcd == image.etcd)
+        self.custom_id == image.custom_id && (image.etcd.is_empty() || self.etcd == image.etcd)
     }
 }
 
@@ -104,25 +105,28 @@ impl Candidates {
 
     /// The version of etcd in the rounds that count, if it is known.
     pub(super) fn etcd_version(&self, side: Side) -> Option<&str> {
-        self.counting_contents(side)?.etcd_version()
+        self.chosen_contents(side)?.etcd_version()
     }
 
-    /// Did the round run with this side only?
+    /// Whether all images of a recorded round count for this side.
     pub(super) fn ran_with(&self, side: Side, round: &LedgerEntry) -> bool {
         images_of_round(round).all(|image| self.image_counts_for(side, &image))
     }
 
-    /// Did the round begin with the old side, and upgrade to the new one?
+    /// Whether a recorded round began with the old side's image, and upgraded to that of the new side.
     pub(super) fn upgraded_in(&self, round: &LedgerEntry) -> bool {
         let ends_with_new = match &round.upgrade_image {
             Some(image) => self.image_counts_for(Side::New, image),
-            // a ledger without the key `upgrade` names only the version, in `case`
+            // Without a recorded image, the round upgraded to the release. It fits unless the user has named an image.
             None => self.new.image.is_none(),
         };
         ends_with_new && self.image_counts_for(Side::Old, &round.node_image())
     }
 
-    /// Removes the rounds that belong to neither side. Returns a warning for each kind of them.
+    /// Removes the recorded rounds that ran with an image or a setup that is neither the new side's nor the old side's.
+    /// Returns one warning for each cause, with the number of rounds.
+    ///
+    /// Before that, it determines each side's most frequent image in these rounds, which counts unless another is in use.
     pub(super) fn remove_foreign_rounds(&mut self, rounds: &mut Vec<LedgerEntry>) -> Vec<String> {
         self.most_recorded.clear();
         for side in Side::BOTH {
@@ -139,23 +143,27 @@ impl Candidates {
             }
         }
 
-        let warnings = removed_by_cause
-            .into_iter()
-            .map(|(cause, count)| match count {
+        let mut warnings = Vec::new();
+        for (cause, count) in removed_by_cause {
+            warnings.push(match count {
                 1 => format!("1 round does not count: it ran with {cause}"),
                 _ => format!("{count} rounds do not count: they ran with {cause}"),
             });
-        warnings.collect()
+        }
+        warnings
     }
 
-    fn counting_contents(&self, side: Side) -> Option<&ImageContents> {
+    /// The contents of the one image whose rounds count for a side: the image in use, or else the one with the most
+    /// recorded rounds.
+    fn chosen_contents(&self, side: Side) -> Option<&ImageContents> {
         self.in_use
             .get(&side)
             .or_else(|| self.most_recorded.get(&side))
     }
 
-    /// Does the image have the version and the name of this side? Its contents may still differ.
-    fn image_belongs_to(&self, side: Side, image: &UsedImage) -> bool {
+    /// Whether an image has this side's version of Kubernetes, and is the image that the user has named for the side
+    /// or, if none is named, that of a release. Its etcd or its build may still differ.
+    fn has_version_and_name_of(&self, side: Side, image: &UsedImage) -> bool {
         let candidate = self.get(side);
         if candidate.version != image.kubernetes {
             return false;
@@ -168,26 +176,30 @@ impl Candidates {
         }
     }
 
+    /// Whether an image is that of a release: it is no custom build, and the user has named it for neither side.
     fn is_release(&self, image: &UsedImage) -> bool {
         image.custom_id.is_none() && !self.new.names_image(image) && !self.old.names_image(image)
     }
 
+    /// Whether rounds with this image count for a side: it has the side's version and name, and the chosen contents.
     fn image_counts_for(&self, side: Side, image: &UsedImage) -> bool {
-        self.image_belongs_to(side, image)
+        self.has_version_and_name_of(side, image)
             && self
-                .counting_contents(side)
+                .chosen_contents(side)
                 .is_some_and(|contents| contents.matches(image))
     }
 
-    /// Contents with a known etcd win over more frequent ones without.
+    /// Among the images with this side's version and name, the contents (etcd and build) that the most rounds ran with.
+    /// Contents whose version of etcd is recorded win over more frequent ones without it. `None` if there is no such round.
     fn most_frequent_contents(&self, side: Side, rounds: &[LedgerEntry]) -> Option<ImageContents> {
         let mut counts: BTreeMap<ImageContents, usize> = BTreeMap::new();
-        for round in rounds
-            .iter()
-            .filter(|round| round.customizations.is_empty())
-        {
+        for round in rounds {
+            // A round in which a program or a configuration was replaced never counts.
+            if !round.customizations.is_empty() {
+                continue;
+            }
             for image in images_of_round(round) {
-                if self.image_belongs_to(side, &image) {
+                if self.has_version_and_name_of(side, &image) {
                     *counts.entry(ImageContents::from_image(&image)).or_default() += 1;
                 }
             }
@@ -199,7 +211,8 @@ impl Candidates {
         Some(contents)
     }
 
-    /// What a round ran with that neither side has.
+    /// If a recorded round counts for neither side of the comparison, says why, in words that follow "it ran with".
+    /// `None` if the round counts.
     fn describe_foreign_setup(&self, round: &LedgerEntry) -> Option<String> {
         if !round.customizations.is_empty() {
             return Some(format!("custom {}", round.customizations.join(" and ")));
@@ -211,12 +224,14 @@ impl Candidates {
         Some(self.describe_foreign_image(&foreign_image))
     }
 
+    /// Says how an image that counts for neither side differs from the compared ones, in words that follow "it ran
+    /// with". It names the first difference: in the version of Kubernetes, the image's name, its build, or its etcd.
     fn describe_foreign_image(&self, image: &UsedImage) -> String {
         let UsedImage {
             name,
             kubernetes,
             etcd,
-            custom_id: own_id,
+            custom_id,
         } = image;
         if kubernetes.is_empty() {
             return "etcd alone".to_owned();
@@ -229,13 +244,13 @@ impl Candidates {
         }
         let Some(side) = Side::BOTH
             .into_iter()
-            .find(|side| self.image_belongs_to(*side, image))
+            .find(|side| self.has_version_and_name_of(*side, image))
         else {
             return format!(
                 "the image {name}; name it with --image or --against-image to compare it"
             );
         };
-        if let Some(id) = own_id {
+        if let Some(id) = custom_id {
             return format!("another build of {name}, which had the ID {id}");
         }
 
@@ -244,27 +259,33 @@ impl Candidates {
     }
 }
 
+/// The image that a round's cluster started with and, if it was upgraded to another one, that image too.
 fn images_of_round(round: &LedgerEntry) -> impl Iterator<Item = UsedImage> {
     std::iter::once(round.node_image()).chain(round.upgrade_image.clone())
 }
 
-/// No bug is expected in an own build, so a known one fails its round. This records it as with a release, so that the two can be compared.
-pub(super) fn mark_known_bugs(round: &mut LedgerEntry) {
-    if images_of_round(round).all(|image| image.custom_id.is_none()) {
+/// Makes a round with a custom build comparable to one with a release.
+///
+/// In a release, a known bug is expected, and is recorded under `known_failures`. In a custom build it is not, so it is
+/// recorded under `reasons`, together with the failures that it has caused in the same task. This moves the bug to
+/// `known_failures`, and drops those other failures, unless the task has also failed in a way that the bug does not explain.
+pub(super) fn reclassify_known_bugs(round: &mut LedgerEntry) {
+    let has_custom_build = images_of_round(round).any(|image| image.custom_id.is_some());
+    if !has_custom_build {
         return;
     }
 
     let known_bugs: Vec<Reason> = round
         .reasons
-        .extract_if(.., |reason| reason.check.contains(KNOWN_BAD_PREFIX))
+        .extract_if(.., |reason| reason.known_bad_issue().is_some())
         .collect();
     for bug in &known_bugs {
         let task = bug.task_name();
-        let has_other_failure = round
+        let has_unexplained_failure = round
             .reasons
             .iter()
-            .any(|reason| reason.task_name() == task && reason.check.ends_with(BESIDES_KNOWN_BUG));
-        if !has_other_failure {
+            .any(|reason| reason.task_name() == task && reason.is_besides_known_bug());
+        if !has_unexplained_failure {
             round.reasons.retain(|reason| reason.task_name() != task);
         }
     }

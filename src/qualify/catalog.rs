@@ -1,15 +1,15 @@
-//! The tests of a comparison: which examples run, and in which order.
+//! The tests of a comparison: which built-in workflows run, and in which order.
 
 use std::path::PathBuf;
 
 use semver::Version;
 
-use super::test::Test;
+use super::test_definition::Test;
 use crate::cluster::Topology;
 use crate::plan::{Plan, Step};
-use crate::runner::{LoadError, WorkflowFile, base_request, load_workflows};
+use crate::runner::{LoadError, WorkflowFile, base_plan_options, load_workflows};
 
-/// The examples that run, the most valuable first.
+/// The built-in workflows that run, the most valuable first.
 const TESTS: [&str; 30] = [
     "join/parallel",
     "bugs/promote-answer-lost",
@@ -42,7 +42,7 @@ const TESTS: [&str; 30] = [
     "bugs/reset-takes-quorum",
     "bugs/killed-at-boundary",
 ];
-/// The example that upgrades from the old version to the new one.
+/// The workflow that upgrades from the old version to the new one.
 const UPGRADE_TEST: &str = "lifecycle/upgrade";
 
 #[derive(Clone, Copy, Debug)]
@@ -52,27 +52,29 @@ pub(crate) struct VersionPair<'a> {
 }
 
 impl VersionPair<'_> {
-    /// kubeadm upgrades by one minor version at most.
+    /// Whether kubeadm can upgrade from the old version to the new one: only upwards, and by at most one minor version.
     fn allows_upgrade(self) -> bool {
         let Self { new, old } = self;
         new > old && new.major == old.major && new.minor - old.minor <= 1
     }
 }
 
-/// All cases of all examples. Without `versions`, they can only be listed.
+/// Lists the tests of a comparison: one for each set of matrix values of each workflow in [`TESTS`].
+///
+/// The upgrade test depends on the two `versions`: it is told to upgrade to the new one, or is left out if kubeadm
+/// cannot upgrade from the old one to it. Without `versions`, which is enough to print the list, it stays as it is.
 pub(crate) fn load_tests(versions: Option<VersionPair<'_>>) -> Result<Vec<Test>, LoadError> {
     let mut tests = Vec::new();
-    for file in load_examples()? {
-        for plan in &file.contents.plans {
-            let mut test = test_of_case(&file, plan);
+    for workflow in load_test_workflows()? {
+        for plan in &workflow.contents.plans {
+            let mut test = test_from_plan(&workflow, plan);
             if test.is_upgrade
                 && let Some(versions) = versions
             {
                 if !versions.allows_upgrade() {
                     continue;
                 }
-                test.case = format!("to=v{}", versions.new);
-                test.options = vec!["--var".to_owned(), test.case.clone()];
+                set_upgrade_target(&mut test, versions.new);
             }
             tests.push(test);
         }
@@ -80,7 +82,16 @@ pub(crate) fn load_tests(versions: Option<VersionPair<'_>>) -> Result<Vec<Test>,
     Ok(tests)
 }
 
-fn test_of_case(file: &WorkflowFile, plan: &Plan) -> Test {
+/// Makes the upgrade test run with `--var to=VERSION`. The ledger records that assignment as the round's case, so the
+/// test must have it as its case too, to find its rounds.
+fn set_upgrade_target(test: &mut Test, version: &Version) {
+    let assignment = format!("to=v{version}");
+    test.options = vec!["--var".to_owned(), assignment.clone()];
+    test.case = assignment;
+}
+
+/// The test that runs one plan of a workflow file. A file has one plan for each set of its matrix values.
+fn test_from_plan(file: &WorkflowFile, plan: &Plan) -> Test {
     let workflow = file.path.display().to_string();
     let matrix_values: Vec<String> = plan
         .matrix_values
@@ -107,9 +118,9 @@ fn test_of_case(file: &WorkflowFile, plan: &Plan) -> Test {
     }
 }
 
-/// The cluster with the most Kubernetes nodes of all tests.
+/// Of the Kubernetes clusters that the tests create, the one with the most nodes. Clusters of etcd alone do not count.
 pub(crate) fn largest_cluster() -> Result<Option<Topology>, LoadError> {
-    let plans = load_examples()?
+    let plans = load_test_workflows()?
         .into_iter()
         .flat_map(|file| file.contents.plans);
     let kubernetes_clusters = plans
@@ -119,8 +130,8 @@ pub(crate) fn largest_cluster() -> Result<Option<Topology>, LoadError> {
     Ok(kubernetes_clusters.max_by_key(|topology| topology.nodes.len()))
 }
 
-fn load_examples() -> Result<Vec<WorkflowFile>, LoadError> {
-    load_workflows(&TESTS.map(PathBuf::from), &base_request(&[]))
+fn load_test_workflows() -> Result<Vec<WorkflowFile>, LoadError> {
+    load_workflows(&TESTS.map(PathBuf::from), &base_plan_options(&[]))
 }
 
 #[cfg(test)]
@@ -146,7 +157,7 @@ mod tests {
         let mut targets = Vec::new();
         for test in load_tests(Some(versions)).expect("valid") {
             let arguments = test.arguments("v1.37.9", "first", Some("target"));
-            let request = base_request(&variables_in(&arguments));
+            let request = base_plan_options(&variables_in(&arguments));
             let files = load_workflows(&[test.workflow.into()], &request).expect("valid");
 
             for task in &files[0].contents.plans[0].tasks {

@@ -3,9 +3,9 @@
 use std::io;
 use std::path::PathBuf;
 
-use super::candidate::{Candidate, Candidates, Side, mark_known_bugs};
+use super::candidate::{Candidate, Candidates, Side, reclassify_known_bugs};
 use super::results::{TestResults, failure_reasons};
-use super::test::Test;
+use super::test_definition::Test;
 use crate::event::UsedImage;
 use crate::ledger::file::{self, LedgerContents, LedgerEntry};
 use crate::ledger::statistics::RoundOutcome;
@@ -30,12 +30,14 @@ impl Comparison {
         }
     }
 
-    /// From the next reading on, only rounds with the contents of this image count for the side. Default: the image with the most rounds.
+    /// Sets the image that a side is tested with. From the next reading of the ledgers on, only rounds with the same
+    /// contents count for that side. Without this call, the image with the most rounds counts.
     pub(crate) fn use_image(&mut self, side: Side, image: &UsedImage) {
         self.candidates.use_image(side, image);
     }
 
-    /// Replaces the rounds with those of these files. Returns warnings about what was left out.
+    /// Replaces the recorded rounds with those in these ledger files, except for rounds that ran with neither side's
+    /// image. Returns warnings about what was left out.
     pub(crate) fn read_ledgers(&mut self, ledgers: &[PathBuf]) -> io::Result<Vec<String>> {
         self.ledger = file::read_ledgers(ledgers)?;
 
@@ -44,7 +46,7 @@ impl Comparison {
             .remove_foreign_rounds(&mut self.ledger.entries);
         self.ledger.warnings.extend(warnings);
         for round in &mut self.ledger.entries {
-            mark_known_bugs(round);
+            reclassify_known_bugs(round);
         }
         Ok(self.warnings().to_vec())
     }
@@ -85,6 +87,7 @@ impl Comparison {
         self.rounds(test, side).count()
     }
 
+    /// Sorts the recorded rounds of a test with one version into passed, failed and inconclusive ones.
     pub(super) fn results(&self, test: &Test, side: Side) -> TestResults<'_> {
         let mut results = TestResults::default();
         for round in self.rounds(test, side) {
@@ -110,6 +113,8 @@ impl Comparison {
         }
     }
 
+    /// Whether a recorded round is an execution of this test with this side's version. The upgrade test uses both
+    /// versions, and counts for the new side only.
     fn is_round_of(&self, round: &LedgerEntry, test: &Test, side: Side) -> bool {
         if round.workflow != test.workflow || round.case != test.case {
             return false;
@@ -123,7 +128,8 @@ impl Comparison {
     }
 }
 
-/// Such a failure says nothing about the new version.
+/// Whether a round of the upgrade test has failed before it reached the task that upgrades, which then has no recorded
+/// time. Such a failure says nothing about the new version.
 fn failed_before_upgrade(round: &LedgerEntry) -> bool {
     round.outcome == RoundOutcome::Failed && !round.millis.tasks.contains_key(UPGRADE_TASK)
 }

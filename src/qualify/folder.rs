@@ -9,7 +9,7 @@ use nix::fcntl::{FcntlArg, FdFlag, fcntl};
 use super::comparison::Comparison;
 use super::error::QualifyError;
 use super::page::{Finding, Page};
-use super::test::Test;
+use super::test_definition::Test;
 use crate::event::UsedImage;
 use crate::sys::file::write_atomic;
 use crate::sys::stop::Stop;
@@ -17,7 +17,7 @@ use crate::sys::wait::{Attempt, FOREVER, WaitOptions, wait};
 
 const LOCK_INTERVAL: Duration = Duration::from_millis(200);
 
-/// The folder need not exist yet.
+/// The folder in which a comparison keeps its files. It need not exist yet.
 pub(crate) struct ComparisonFolder {
     path: PathBuf,
 }
@@ -44,14 +44,24 @@ impl ComparisonFolder {
         self.path.join("qualify.md")
     }
 
-    /// Both sides may have the same version, so the names also tell their images apart.
-    pub(super) fn round_paths(&self, test: &Test, image: &UsedImage, round: usize) -> RoundPaths {
+    /// The artifacts folder and the log file for one execution (round) of a test with an image. Both sides may have the
+    /// same version of Kubernetes, so the names also have the id of a custom image, or else the version of etcd.
+    pub(super) fn round_paths(
+        &self,
+        test: &Test,
+        image: &UsedImage,
+        round_number: usize,
+    ) -> RoundPaths {
         let build = match &image.custom_id {
             Some(id) => id.clone(),
             None => format!("etcd{}", image.etcd),
         };
-        let name = format!("{} {} {build} {round}", test.name(), image.kubernetes);
-        let name = name.replace(
+        let description = format!(
+            "{} {} {build} {round_number}",
+            test.name(),
+            image.kubernetes
+        );
+        let name = description.replace(
             |character: char| !character.is_ascii_alphanumeric() && character != '.',
             "-",
         );
@@ -62,7 +72,8 @@ impl ComparisonFolder {
         }
     }
 
-    /// Reads the ledger into the comparison, if a test has written one. Returns warnings about what was left out.
+    /// Loads the results so far from the folder's ledger, which has one line for each executed test, into the
+    /// comparison. Returns warnings about lines that were left out. A missing ledger is no error.
     pub(crate) fn read_rounds(
         &self,
         comparison: &mut Comparison,
@@ -85,7 +96,8 @@ impl ComparisonFolder {
         Ok(page.finding)
     }
 
-    /// Creates the folder, and waits until nothing else uses it. The lock ends when the returned file is closed.
+    /// Creates the folder and locks it, so that only one comparison uses it. If it is locked, this says so and waits.
+    /// The lock ends when the returned file is closed, and the child processes have ended.
     pub(crate) async fn lock(
         &self,
         stop: &Stop,
@@ -100,7 +112,7 @@ impl ComparisonFolder {
             path: path.clone(),
             source,
         })?;
-        // tests inherit the lock, because they run on if this process is killed
+        // Clear close-on-exec, so that the processes of tests inherit the lock: they run on if this process is killed.
         fcntl(&folder, FcntlArg::F_SETFD(FdFlag::empty())).map_err(QualifyError::ShareLock)?;
 
         if try_lock(&folder) {
@@ -129,7 +141,8 @@ impl ComparisonFolder {
     }
 }
 
-/// `false` only if another process has the lock, so that a file system without locks can be used.
+/// Tries to lock the folder, and returns `false` if another process holds the lock. Any other error counts as success,
+/// so that a file system without locks can be used.
 fn try_lock(folder: &File) -> bool {
     !matches!(folder.try_lock(), Err(TryLockError::WouldBlock))
 }

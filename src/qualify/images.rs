@@ -15,7 +15,8 @@ pub(crate) struct ImagePair {
 }
 
 impl ImagePair {
-    /// Gets both images. A release keeps the etcd of the rounds that the comparison has.
+    /// Pulls or builds the node images of both versions. It is an error if they have the same contents, since there is
+    /// nothing to compare then.
     pub(crate) async fn provide(
         comparison: &Comparison,
         provider: &ImageProvider<'_>,
@@ -43,6 +44,10 @@ impl ImagePair {
     }
 }
 
+/// Gets the node image for one side of the comparison: the one that the user has named, or else that of the release. If
+/// earlier rounds of the release are recorded, it gets their version of etcd, so that they still count.
+///
+/// Fails if the image does not have the expected version, or if a custom build stands in for a release.
 async fn provide_image(
     comparison: &Comparison,
     side: Side,
@@ -61,25 +66,25 @@ async fn provide_image(
         (None, None) => provider.release_image(version).await?,
     };
 
-    // the tests get the image by its name, and judge by that whether it is an own build
+    // Whether an image counts as a custom build depends on the name by which the tests get it, so keep the user's name.
     let name = candidate
         .image
         .as_deref()
         .unwrap_or_else(|| image_reference(&image));
-    let description = describe_node_image(&image, name, provider).await?;
+    let used_image = describe_node_image(&image, name, provider).await?;
 
-    if description.kubernetes != *version {
+    if used_image.kubernetes != *version {
         return Err(QualifyError::WrongVersion {
-            image: description.name,
-            actual: description.kubernetes,
+            image: used_image.name,
+            actual: used_image.kubernetes,
             expected: version.clone(),
         });
     }
-    if candidate.image.is_none() && description.custom_id.is_some() {
+    if candidate.image.is_none() && used_image.custom_id.is_some() {
         return Err(QualifyError::NotTheRelease {
             version: version.clone(),
-            image: description.name,
+            image: used_image.name,
         });
     }
-    Ok(description)
+    Ok(used_image)
 }

@@ -7,10 +7,9 @@ use std::time::Duration;
 use super::candidate::Side;
 use super::comparison::Comparison;
 use super::results::RoundFailure;
-use super::test::Test;
+use super::test_definition::Test;
 use super::timing::{MIN_TIMED_ROUNDS, TimeComparison};
 use crate::event::upstream::kubeadm::NEWEST_KNOWN_MINOR;
-use crate::expect::KNOWN_BAD_PREFIX;
 use crate::ledger::file::LedgerEntry;
 use crate::ledger::statistics::RoundOutcome;
 use crate::sys::shell;
@@ -36,6 +35,32 @@ pub(crate) enum Finding {
     Unknown,
 }
 
+/// What the page's headline says. It is a [`Finding`] with its reason.
+#[derive(Clone, Copy)]
+enum Conclusion {
+    /// This many tests do worse with the new version.
+    NewProblems(usize),
+    NothingFinished,
+    /// A test fails with the new version, and has not run with the old one yet.
+    UncomparedFailure,
+    DamagedLedger,
+    TooFewTests,
+    NoNewProblem,
+}
+
+impl Conclusion {
+    fn finding(self) -> Finding {
+        match self {
+            Self::NewProblems(_) => Finding::Worse,
+            Self::NothingFinished | Self::UncomparedFailure | Self::DamagedLedger => {
+                Finding::Unknown
+            }
+            Self::TooFewTests => Finding::Incomplete,
+            Self::NoNewProblem => Finding::NoNewProblem,
+        }
+    }
+}
+
 pub(crate) struct Page {
     pub(crate) markdown: String,
     pub(crate) finding: Finding,
@@ -44,15 +69,18 @@ pub(crate) struct Page {
 impl Page {
     pub(crate) fn render(comparison: &Comparison) -> Self {
         let writer = PageWriter::new(comparison);
-        let (finding, headline) = writer.conclude();
+        let conclusion = writer.conclude();
         let times = compare_times(comparison);
 
-        let mut markdown = writer.overview(&headline, &times);
-        markdown += &writer.method();
+        let mut markdown = writer.overview(&writer.headline(conclusion), &times);
+        markdown += &writer.method_paragraph();
         markdown += &writer.warnings();
         markdown += &writer.test_sections();
         markdown += &writer.times_section(&times);
-        Self { markdown, finding }
+        Self {
+            markdown,
+            finding: conclusion.finding(),
+        }
     }
 }
 
@@ -67,19 +95,21 @@ enum Section {
 }
 
 impl Section {
+    /// The section of the page in which a test belongs, given its results with the new and the old version.
     fn for_test(test: &Test, comparison: &Comparison) -> Self {
         let new = comparison.results(test, Side::New);
         let old = comparison.results(test, Side::Old);
 
-        if new.conclusive() == 0 {
-            Self::NoResult
-        } else if !new.has_failures() {
-            if old.rules_out_passes(new.passed) {
-                Self::Fixed
-            } else {
-                Self::Passed
-            }
-        } else if old.conclusive() == 0 && !test.is_upgrade {
+        if new.conclusive_count() == 0 {
+            return Self::NoResult;
+        }
+        if !new.has_failures() {
+            let is_fixed = old.makes_passes_unlikely(new.passed);
+            return if is_fixed { Self::Fixed } else { Self::Passed };
+        }
+
+        // A failure needs a result of the old version to compare it with. Only the upgrade test never has one.
+        if old.conclusive_count() == 0 && !test.is_upgrade {
             Self::NoResult
         } else if new.is_worse_than(&old) {
             Self::NewProblems
@@ -92,9 +122,9 @@ impl Section {
 struct PageWriter<'a> {
     comparison: &'a Comparison,
     /// The name of the new side, in Markdown.
-    new: String,
+    new_name: String,
     /// The name of the old side, in Markdown.
-    old: String,
+    old_name: String,
     /// Only those that have tests.
     sections: BTreeMap<Section, Vec<&'a Test>>,
 }
@@ -109,8 +139,8 @@ impl<'a> PageWriter<'a> {
 
         Self {
             comparison,
-            new: escape_markdown(&comparison.candidate(Side::New).label()),
-            old: escape_markdown(&comparison.candidate(Side::Old).label()),
+            new_name: escape_markdown(&comparison.candidate(Side::New).label()),
+            old_name: escape_markdown(&comparison.candidate(Side::Old).label()),
             sections,
         }
     }
@@ -119,60 +149,59 @@ impl<'a> PageWriter<'a> {
         self.sections.get(&section).map_or(&[], Vec::as_slice)
     }
 
-    /// The worst finding, and the sentence that states it.
-    fn conclude(&self) -> (Finding, String) {
-        let Self {
-            comparison,
-            new,
-            old,
-            ..
-        } = self;
-        let new_problems = self.tests_in(Section::NewProblems).len();
+    /// The most serious thing that can be said about the new version, from the sections that the tests are in.
+    fn conclude(&self) -> Conclusion {
+        let comparison = self.comparison;
+        let new_problem_count = self.tests_in(Section::NewProblems).len();
         let without_result = self.tests_in(Section::NoResult);
         let has_uncompared_failure = without_result
             .iter()
             .any(|test| comparison.results(test, Side::New).has_failures());
 
-        if new_problems == 1 {
-            (
-                Finding::Worse,
-                format!("1 test found a new problem in {new}."),
-            )
-        } else if new_problems > 1 {
-            (
-                Finding::Worse,
-                format!("{new_problems} tests found a new problem in {new}."),
-            )
+        if new_problem_count > 0 {
+            Conclusion::NewProblems(new_problem_count)
         } else if without_result.len() == comparison.tests().len() {
-            (Finding::Unknown, "No test has finished.".to_owned())
+            Conclusion::NothingFinished
         } else if has_uncompared_failure {
-            (
-                Finding::Unknown,
-                format!("A test fails with {new} and has no result with {old} yet."),
-            )
+            Conclusion::UncomparedFailure
         } else if comparison.has_damaged_ledger() {
-            (
-                Finding::Unknown,
-                "A part of a ledger cannot be read, and may hide a problem.".to_owned(),
-            )
+            Conclusion::DamagedLedger
         } else if !without_result.is_empty() {
-            (
-                Finding::Incomplete,
-                "Too few tests have run to rule out a new problem.".to_owned(),
-            )
+            Conclusion::TooFewTests
         } else {
-            (
-                Finding::NoNewProblem,
-                "No new problem was found.".to_owned(),
-            )
+            Conclusion::NoNewProblem
         }
     }
 
-    /// The title, the headline, and one line for each section.
+    /// The sentence that states the conclusion at the top of the page.
+    fn headline(&self, conclusion: Conclusion) -> String {
+        let new = &self.new_name;
+        let old = &self.old_name;
+
+        match conclusion {
+            Conclusion::NewProblems(1) => format!("1 test found a new problem in {new}."),
+            Conclusion::NewProblems(count) => {
+                format!("{count} tests found a new problem in {new}.")
+            }
+            Conclusion::NothingFinished => "No test has finished.".to_owned(),
+            Conclusion::UncomparedFailure => {
+                format!("A test fails with {new} and has no result with {old} yet.")
+            }
+            Conclusion::DamagedLedger => {
+                "A part of a ledger cannot be read, and may hide a problem.".to_owned()
+            }
+            Conclusion::TooFewTests => {
+                "Too few tests have run to rule out a new problem.".to_owned()
+            }
+            Conclusion::NoNewProblem => "No new problem was found.".to_owned(),
+        }
+    }
+
+    /// The top of the page: the title, the headline, the number of tests in each section, and a summary of the times.
     fn overview(&self, headline: &str, times: &[TimedOperation]) -> String {
         let mut text = format!(
             "# Kubernetes {} compared with {}\n\n**{headline}**",
-            self.new, self.old
+            self.new_name, self.old_name
         );
 
         let total = self.comparison.tests().len();
@@ -194,17 +223,19 @@ impl<'a> PageWriter<'a> {
 
     fn heading(&self, section: Section) -> String {
         match section {
-            Section::NewProblems => format!("New problems in {}", self.new),
-            Section::Fixed => format!("Fixed since {}", self.old),
+            Section::NewProblems => format!("New problems in {}", self.new_name),
+            Section::Fixed => format!("Fixed since {}", self.old_name),
             Section::ProblemsOfBoth => "Problems of both versions".into(),
             Section::Passed => "As expected".into(),
             Section::NoResult => "No result yet".into(),
         }
     }
 
-    /// What a reader must know to weigh the results.
-    fn method(&self) -> String {
-        let Self { new, old, .. } = self;
+    /// The paragraph that says how the tests were run, and with which versions of etcd, so that a reader can weigh the
+    /// results.
+    fn method_paragraph(&self) -> String {
+        let new = &self.new_name;
+        let old = &self.old_name;
         let new_etcd = self.comparison.etcd_version(Side::New).map(escape_markdown);
         let old_etcd = self.comparison.etcd_version(Side::Old).map(escape_markdown);
 
@@ -254,11 +285,12 @@ impl<'a> PageWriter<'a> {
         text
     }
 
-    /// Tests with their results, and with their commands if they have run.
+    /// A Markdown table below a `note`, with one row for each test: its results with both versions and, if it has run,
+    /// the command that repeats it.
     fn test_table(&self, note: &str, tests: &[&Test]) -> String {
         let mut text = format!(
             "{note}\n\n| test | {} | {} | command |\n|---|---|---|---|\n",
-            self.new, self.old
+            self.new_name, self.old_name
         );
         for test in tests {
             let new_result = self.comparison.describe_result(test, Side::New);
@@ -276,7 +308,9 @@ impl<'a> PageWriter<'a> {
         text
     }
 
-    /// A test that failed, with an error of each version and the command that repeats the first.
+    /// The Markdown list item for a test that has failed with at least one version: both results, one error of each
+    /// version, and a command that repeats the failure. Of the new version's errors, one that the old version lacks is
+    /// preferred.
     fn describe_problem(&self, test: &Test) -> String {
         let new_results = self.comparison.results(test, Side::New);
         let old_results = self.comparison.results(test, Side::Old);
@@ -284,23 +318,23 @@ impl<'a> PageWriter<'a> {
         let mut text = format!(
             "- **{}**\n  - {}: {}",
             test_title(test),
-            self.new,
+            self.new_name,
             new_results.describe()
         );
         if !test.is_upgrade {
-            let _ = write!(text, "; {}: {}", self.old, old_results.describe());
+            let _ = write!(text, "; {}: {}", self.old_name, old_results.describe());
         }
         text.push('\n');
 
         let new_failure = new_results
-            .new_failure(&old_results)
+            .find_regression(&old_results)
             .or_else(|| new_results.failures().next());
         let old_failure = old_results.failures().next();
         if let Some(failure) = new_failure {
-            text += &describe_failure(&self.new, failure);
+            text += &describe_failure(&self.new_name, failure);
         }
         if let Some(failure) = old_failure {
-            text += &describe_failure(&self.old, failure);
+            text += &describe_failure(&self.old_name, failure);
         }
 
         if let Some(failure) = new_failure.or(old_failure) {
@@ -310,17 +344,19 @@ impl<'a> PageWriter<'a> {
         text
     }
 
-    fn times_section(&self, times: &[TimedOperation]) -> String {
-        if times.is_empty() {
+    /// The section that compares how long the two versions take. The times are those of the first test, which is
+    /// repeated for that purpose. It is empty if there are no times.
+    fn times_section(&self, operations: &[TimedOperation]) -> String {
+        if operations.is_empty() {
             return String::new();
         }
 
-        let test = escape_markdown(&self.comparison.test(0).summary);
+        let first_test = escape_markdown(&self.comparison.test(0).summary);
         let mut text = format!(
-            "\n## Times\n\n{test}: {TIMES_NOTE}.\n\n| | {} | {} | ratio | |\n|---|---|---|---|---|\n",
-            self.new, self.old
+            "\n## Times\n\n{first_test}: {TIMES_NOTE}.\n\n| | {} | {} | ratio | |\n|---|---|---|---|---|\n",
+            self.new_name, self.old_name
         );
-        for TimedOperation { name, times } in times {
+        for TimedOperation { name, times } in operations {
             let _ = writeln!(
                 text,
                 "| {name} | {} | {} | {:.2} | {} |",
@@ -342,6 +378,7 @@ fn test_title(test: &Test) -> String {
     }
 }
 
+/// The command line that runs a test again with the version and the images of a recorded round.
 fn repeat_command(test: &Test, round: &LedgerEntry) -> String {
     let upgrade_image = round
         .upgrade_image
@@ -351,16 +388,17 @@ fn repeat_command(test: &Test, round: &LedgerEntry) -> String {
     format!("joinder {}", shell::command_line(&arguments))
 }
 
+/// The Markdown list item with the error of a failed round and, for a known bug, the link to its issue.
 fn describe_failure(version: &str, failure: RoundFailure<'_>) -> String {
     let mut text = format!(
         "  - Error with {version}: {}\n",
         escape_markdown(&failure.reason.actual)
     );
-    if let Some((_task, issue)) = failure.reason.check.split_once(KNOWN_BAD_PREFIX) {
+    if let Some(issue) = failure.reason.known_bad_issue() {
         let _ = writeln!(
             text,
             "    - This is a known bug. Its report, cause or fix: <{}>",
-            issue_url(issue)
+            issue_url(&issue)
         );
     }
     text
@@ -373,7 +411,7 @@ fn issue_url(issue: &str) -> String {
     format!("https://github.com/{path}")
 }
 
-/// A warning if kubeadm's output may differ from what joinder knows.
+/// A warning if this version of Kubernetes is newer than the newest minor version whose kubeadm's output joinder knows.
 fn unknown_minor_warning(version: &str) -> Option<String> {
     let semver::Version { major, minor, .. } = version.trim_start_matches('v').parse().ok()?;
     if (major, minor) <= (1, NEWEST_KNOWN_MINOR) {
@@ -393,23 +431,24 @@ struct TimedOperation {
 }
 
 /// Reads the time of an operation from a round.
-type Milliseconds = fn(&LedgerEntry) -> Option<u64>;
+type ReadMilliseconds = fn(&LedgerEntry) -> Option<u64>;
 
-const TIMED_OPERATIONS: [(&str, Milliseconds); 2] = [
+const TIMED_OPERATIONS: [(&str, ReadMilliseconds); 2] = [
     ("`kubeadm init`", |round| round.millis.init),
     ("the joins", |round| round.millis.joins),
 ];
 
-/// The operations for which the first test has enough rounds.
+/// Compares how long `kubeadm init` and the joins took with the two versions, in the passed rounds of the first test.
+/// An operation with too few rounds is left out.
 fn compare_times(comparison: &Comparison) -> Vec<TimedOperation> {
     let Some(test) = comparison.tests().first() else {
         return Vec::new();
     };
 
     let mut operations = Vec::new();
-    for (name, milliseconds) in TIMED_OPERATIONS {
-        let new = times_of_passed_rounds(comparison.rounds(test, Side::New), milliseconds);
-        let old = times_of_passed_rounds(comparison.rounds(test, Side::Old), milliseconds);
+    for (name, read_milliseconds) in TIMED_OPERATIONS {
+        let new = times_of_passed_rounds(comparison.rounds(test, Side::New), read_milliseconds);
+        let old = times_of_passed_rounds(comparison.rounds(test, Side::Old), read_milliseconds);
         if let Some(times) = TimeComparison::new(&new, &old) {
             operations.push(TimedOperation { name, times });
         }
@@ -419,11 +458,11 @@ fn compare_times(comparison: &Comparison) -> Vec<TimedOperation> {
 
 fn times_of_passed_rounds<'a>(
     rounds: impl Iterator<Item = &'a LedgerEntry>,
-    milliseconds: Milliseconds,
+    read_milliseconds: ReadMilliseconds,
 ) -> Vec<Duration> {
     rounds
         .filter(|round| round.outcome == RoundOutcome::Passed)
-        .filter_map(milliseconds)
+        .filter_map(read_milliseconds)
         .map(Duration::from_millis)
         .collect()
 }

@@ -1,7 +1,6 @@
 //! The results of one test with one version, and whether they are worse than those with another.
 
-use crate::expect::KNOWN_BAD_PREFIX;
-use crate::ledger::file::{LedgerEntry, Reason};
+use crate::ledger::file::{CheckPath, LedgerEntry, Reason};
 use crate::ledger::statistics::{RoundOutcome, count_as_f64};
 
 /// Rounds with each version for a test whose failure is not a known bug.
@@ -26,7 +25,8 @@ pub(super) struct RoundFailure<'a> {
 }
 
 impl<'a> TestResults<'a> {
-    pub(super) fn conclusive(&self) -> usize {
+    /// The number of rounds that have passed or failed.
+    pub(super) fn conclusive_count(&self) -> usize {
         self.passed + self.failed.len()
     }
 
@@ -46,8 +46,9 @@ impl<'a> TestResults<'a> {
             .any(|failure| !failure.round.known_failures.contains(failure.reason))
     }
 
-    /// A failure that `old` does not have, or has much less often. A known bug only equals itself, because its check names the issue.
-    pub(super) fn new_failure(&self, old: &Self) -> Option<RoundFailure<'a>> {
+    /// Finds a check that fails in these results, but in the `old` ones never or much less often. The check of a known
+    /// bug names its issue, so two different bugs do not count as the same failure.
+    pub(super) fn find_regression(&self, old: &Self) -> Option<RoundFailure<'a>> {
         self.failures().find(|failure| {
             let old_rate = old.failure_rate_of(&failure.reason.check);
             let new_rate = self.failure_rate_of(&failure.reason.check);
@@ -55,23 +56,26 @@ impl<'a> TestResults<'a> {
         })
     }
 
+    /// Whether these results are worse than the `old` ones: they fail much more often, or in a check in which the old
+    /// ones do not.
     pub(super) fn is_worse_than(&self, old: &Self) -> bool {
         self.failure_rate().is_much_higher_than(old.failure_rate())
-            || self.new_failure(old).is_some()
+            || self.find_regression(old).is_some()
     }
 
-    /// At the failure rate of these results, is it unlikely that `passes` rounds all pass?
-    pub(super) fn rules_out_passes(&self, passes: usize) -> bool {
+    /// Whether, at the failure rate of these results, it would be unlikely for `passes` rounds in a row to pass by
+    /// chance. If another version has passed that often, it has probably fixed the failure.
+    pub(super) fn makes_passes_unlikely(&self, passes: usize) -> bool {
         if !self.has_failures() {
             return false;
         }
-        let pass_rate = count_as_f64(self.passed) / count_as_f64(self.conclusive());
+        let pass_rate = count_as_f64(self.passed) / count_as_f64(self.conclusive_count());
         pass_rate.powf(count_as_f64(passes)) < SIGNIFICANCE_LEVEL
     }
 
-    /// `failed in 2 of 3 rounds`.
+    /// The results in words, such as `failed in 2 of 3 rounds`.
     pub(super) fn describe(&self) -> String {
-        match self.conclusive() {
+        match self.conclusive_count() {
             0 if self.inconclusive > 0 => "inconclusive".to_owned(),
             0 => "not run".to_owned(),
             1 if self.has_failures() => "failed".to_owned(),
@@ -86,18 +90,19 @@ impl<'a> TestResults<'a> {
     fn failure_rate(&self) -> FailureRate {
         FailureRate {
             failed: self.failed.len(),
-            total: self.conclusive(),
+            total: self.conclusive_count(),
         }
     }
 
-    fn failure_rate_of(&self, check: &str) -> FailureRate {
+    /// In how many of the rounds that have passed or failed this check has failed.
+    fn failure_rate_of(&self, check: &CheckPath) -> FailureRate {
         let failed_rounds = self
             .failed
             .iter()
-            .filter(|round| failure_reasons(round).any(|reason| reason.check == check));
+            .filter(|round| failure_reasons(round).any(|reason| reason.check == *check));
         FailureRate {
             failed: failed_rounds.count(),
-            total: self.conclusive(),
+            total: self.conclusive_count(),
         }
     }
 }
@@ -110,17 +115,23 @@ struct FailureRate {
 }
 
 impl FailureRate {
+    /// Whether this rate rests on enough failures, and is at least [`WORSE_FACTOR`] times the `other` one.
     fn is_much_higher_than(self, other: Self) -> bool {
-        // the fractions are multiplied out, because a total may be 0
-        self.failed >= CONFIRMATION_ROUNDS
-            && self.failed * other.total >= WORSE_FACTOR * other.failed * self.total
+        let is_confirmed = self.failed >= CONFIRMATION_ROUNDS;
+        // This compares `failed / total` of both without dividing, because a total may be 0.
+        let is_much_higher = self.failed * other.total >= WORSE_FACTOR * other.failed * self.total;
+        is_confirmed && is_much_higher
     }
 }
 
-/// All reasons why a round counts as failed. That a known failure did not happen is no failure here.
+/// The reasons why a round counts as failed in a comparison: the known bugs that it has shown, and its other failures.
+///
+/// A round also fails if a known bug was expected but did not show. That is no fault of the version, and is left out.
 pub(super) fn failure_reasons(round: &LedgerEntry) -> impl Iterator<Item = &Reason> {
-    let unknown_failures = round.reasons.iter().filter(|reason| {
-        round.outcome == RoundOutcome::Failed && !reason.check.contains(KNOWN_BAD_PREFIX)
-    });
-    round.known_failures.iter().chain(unknown_failures)
+    let has_failed = round.outcome == RoundOutcome::Failed;
+    let other_failures = round
+        .reasons
+        .iter()
+        .filter(move |reason| has_failed && reason.known_bad_issue().is_none());
+    round.known_failures.iter().chain(other_failures)
 }

@@ -17,17 +17,20 @@ pub(crate) struct Round {
     pub(crate) side: Side,
 }
 
-/// The most valuable round that is missing. `excluded` are those that could not be started.
+/// Chooses which test runs next, and with which version; `None` if the comparison is complete. `excluded` are rounds
+/// that were tried and left no result.
+///
+/// Time may run out, so the most valuable tests are compared completely first, and only then all the others.
 pub(crate) fn next_round(comparison: &Comparison, excluded: &[Round]) -> Option<Round> {
-    let all_tests = comparison.tests().len();
+    let total_test_count = comparison.tests().len();
     let priority_stage = Stage {
         comparison,
         excluded,
-        test_count: all_tests.min(PRIORITY_TESTS),
+        test_count: total_test_count.min(PRIORITY_TESTS),
         timed_rounds: MIN_TIMED_ROUNDS,
     };
     let full_stage = Stage {
-        test_count: all_tests,
+        test_count: total_test_count,
         timed_rounds: MAX_TIMED_ROUNDS,
         ..priority_stage
     };
@@ -53,12 +56,13 @@ impl Stage<'_> {
             .or_else(|| self.next_to_compare_times())
     }
 
-    /// Each test with the new version, and what fails there also with the old one.
+    /// The first round that is missing to find new problems. Each test has to run with the new version and, if it fails
+    /// there, also with the old one. A failure that is not a known bug may be chance, and needs several rounds of each.
     fn next_to_find_problems(&self) -> Option<Round> {
         for test_index in 0..self.test_count {
             let test = self.comparison.test(test_index);
             let new_results = self.comparison.results(test, Side::New);
-            let required = if new_results.has_unknown_failure() {
+            let required_rounds = if new_results.has_unknown_failure() {
                 CONFIRMATION_ROUNDS
             } else {
                 1
@@ -68,35 +72,39 @@ impl Stage<'_> {
                 test_index,
                 side: Side::New,
             };
-            if self.is_missing(with_new, required) {
+            if self.needs_another_round(with_new, required_rounds) {
                 return Some(with_new);
             }
+
+            // The upgrade test uses both versions in each round, so it has no rounds of the old one alone.
+            let needs_comparison = new_results.has_failures() && !test.is_upgrade;
             let with_old = Round {
                 test_index,
                 side: Side::Old,
             };
-            if new_results.has_failures() && !test.is_upgrade && self.is_missing(with_old, required)
-            {
+            if needs_comparison && self.needs_another_round(with_old, required_rounds) {
                 return Some(with_old);
             }
         }
         None
     }
 
+    /// The first test that has no result with the old version yet. The upgrade test never runs with that version alone.
     fn next_with_old_version(&self) -> Option<Round> {
         for test_index in 0..self.test_count {
             let round = Round {
                 test_index,
                 side: Side::Old,
             };
-            if !self.comparison.test(test_index).is_upgrade && self.is_missing(round, 1) {
+            if !self.comparison.test(test_index).is_upgrade && self.needs_another_round(round, 1) {
                 return Some(round);
             }
         }
         None
     }
 
-    /// The first test, with both versions in turn.
+    /// The next repetition of the first test, whose times are compared. The version with fewer rounds is next, so that
+    /// the two take turns. `None` once both have enough rounds.
     fn next_to_compare_times(&self) -> Option<Round> {
         let first_test = self.comparison.tests().first()?;
         if first_test.is_upgrade {
@@ -109,17 +117,18 @@ impl Stage<'_> {
         });
         rounds
             .into_iter()
-            .filter(|round| self.is_missing(*round, self.timed_rounds))
+            .filter(|round| self.needs_another_round(*round, self.timed_rounds))
             .min_by_key(|round| self.comparison.round_count(first_test, round.side))
     }
 
-    /// Does the test have fewer than `required` conclusive rounds, and is another attempt worth it?
-    fn is_missing(&self, round: Round, required: usize) -> bool {
+    /// Whether a test should run again with this version: it has fewer than `required` rounds that passed or failed. It
+    /// is given up once it has left no result, or was inconclusive too often.
+    fn needs_another_round(&self, round: Round, required: usize) -> bool {
         let test = self.comparison.test(round.test_index);
         let results = self.comparison.results(test, round.side);
 
         !self.excluded.contains(&round)
-            && results.conclusive() < required
+            && results.conclusive_count() < required
             && results.inconclusive < CONFIRMATION_ROUNDS
     }
 }

@@ -15,7 +15,7 @@ pub(super) struct TimeComparison {
 }
 
 impl TimeComparison {
-    /// `None` with too few times.
+    /// Compares the times of the new version with those of the old one. `None` if either has too few.
     pub(super) fn new(new: &[Duration], old: &[Duration]) -> Option<Self> {
         if new.len().min(old.len()) < MIN_TIMED_ROUNDS {
             return None;
@@ -68,13 +68,23 @@ pub(super) enum TimeDifference {
 }
 
 impl TimeDifference {
-    /// The Mann-Whitney test: chance alone gives more than two standard deviations in less than 5 % of all comparisons.
+    /// Decides with the Mann-Whitney test whether the `new` times differ from the `old` ones by more than chance.
+    ///
+    /// Each new time is paired with each old one. If both versions are equally fast, the new time is the longer one about
+    /// as often as the shorter one. An imbalance of more than two standard deviations has a chance of less than 5 %.
     fn between(new: &[Duration], old: &[Duration]) -> Self {
+        const STANDARD_DEVIATIONS: usize = 2;
+
         let slower_pairs = count_longer_pairs(new, old);
         let faster_pairs = count_longer_pairs(old, new);
-        let variance = new.len() * old.len() * (new.len() + old.len() + 1) / 3;
+        let imbalance = slower_pairs.abs_diff(faster_pairs);
 
-        if slower_pairs.abs_diff(faster_pairs).pow(2) <= 4 * variance {
+        // The variance of the imbalance for samples of the sizes n and m is n * m * (n + m + 1) / 3.
+        let variance = new.len() * old.len() * (new.len() + old.len() + 1) / 3;
+        // Both sides are squared, which avoids a square root.
+        let could_be_chance = imbalance.pow(2) <= STANDARD_DEVIATIONS.pow(2) * variance;
+
+        if could_be_chance {
             Self::Unclear
         } else if slower_pairs > faster_pairs {
             Self::Slower

@@ -26,7 +26,8 @@ const UNFINISHED_SUFFIX: &str = ".tmp";
 const LOCKS_DIR: &str = "locks";
 const LOCK_ACTION: &str = "take the lock";
 
-/// SHA-256 over parts, each preceded by its length, so that different lists never give the same input.
+/// The SHA-256 of a list of texts, in hexadecimal. Each text is preceded by its length, so that `["ab", "c"]` and
+/// `["a", "bc"]` differ.
 pub(crate) fn cache_key(parts: &[impl AsRef<str>]) -> String {
     let mut hasher = Sha256::new();
     for part in parts.iter().map(AsRef::as_ref) {
@@ -70,6 +71,8 @@ impl Cache {
         &self.root
     }
 
+    /// Removes the unfinished folders (`NAME.tmp`) of builds that were killed. A running build holds the lock `NAME`,
+    /// so a folder whose lock is free is abandoned.
     fn remove_abandoned_work_dirs(&self) -> Result<(), ImageError> {
         let names = list_names(&self.root).path_context("list the cache folder", &self.root)?;
         for name in names {
@@ -94,7 +97,8 @@ impl Cache {
         self.root.join(entry.file_name())
     }
 
-    /// Waits until no other build works on this entry.
+    /// Takes the file lock of an entry, so that no other build works on it. If another build holds the lock, this says so
+    /// once and waits.
     pub(crate) async fn lock(
         &self,
         entry: CacheEntry<'_>,
@@ -105,13 +109,13 @@ impl Cache {
         let path = self.root.join(LOCKS_DIR).join(entry.file_name());
         let file = File::create(&path).path_context(LOCK_ACTION, &path)?;
 
-        let patience = WaitOptions {
+        let wait_options = WaitOptions {
             limit: LOCK_TIMEOUT,
             interval: LOCK_POLL_INTERVAL,
             stop: stop.soft.clone(),
         };
         let mut has_reported_wait = false;
-        let waited = wait(format!("another build of {name}"), &patience, || {
+        let wait_result = wait(format!("another build of {name}"), &wait_options, || {
             let attempt = try_lock(&file, &path);
             if matches!(attempt, Attempt::NotYet(_)) && !has_reported_wait {
                 has_reported_wait = true;
@@ -121,18 +125,22 @@ impl Cache {
         })
         .await;
 
-        let locked = waited.map_err(|source| ImageError::Wait {
+        // The wait can time out or be stopped, and the call that locks the file can itself fail.
+        let lock_result = wait_result.map_err(|source| ImageError::Wait {
             action: "wait for another build",
             source,
         })?;
-        locked.path_context(LOCK_ACTION, &path)?;
+        lock_result.path_context(LOCK_ACTION, &path)?;
+
         Ok(EntryLock {
             _file: file,
             work_dir: self.root.join(entry.file_name() + UNFINISHED_SUFFIX),
         })
     }
 
-    /// The folder of a stage. If it does not exist, `build` fills an empty folder. Parallel builds of the same stage share the work.
+    /// Returns the folder of a cache entry. If it does not exist yet, `build` fills a temporary folder, which is then
+    /// renamed, so that the cache never has half an entry. Of several processes that need the entry, only one builds
+    /// it.
     pub(super) async fn get_or_build(
         &self,
         entry: CacheEntry<'_>,
@@ -145,7 +153,7 @@ impl Cache {
         }
 
         let lock = self.lock(entry, stop, on_progress).await?;
-        // the build that held the lock may have finished it
+        // Look again: another build may have finished the entry while this one waited for the lock.
         if let Some(dir) = self.reuse(entry, on_progress) {
             return Ok(dir);
         }
@@ -164,6 +172,7 @@ impl Cache {
         }
     }
 
+    /// If the entry is already built, tells the user so and returns its folder.
     fn reuse(&self, entry: CacheEntry<'_>, on_progress: &OnProgress<'_>) -> Option<PathBuf> {
         if !self.contains(entry) {
             return None;
@@ -173,6 +182,7 @@ impl Cache {
     }
 }
 
+/// One attempt to lock a file. The wait goes on only while another process holds the lock; any other error ends it.
 fn try_lock(file: &File, path: &Path) -> Attempt<io::Result<()>> {
     match file.try_lock() {
         Ok(()) => Attempt::Done(Ok(())),
@@ -208,7 +218,7 @@ impl WorkDir {
         &self.lock.work_dir
     }
 
-    /// Returns the leftovers: its path, if it cannot be removed.
+    /// Removes the folder. Returns what is left over: nothing, or the path of the folder if it cannot be removed.
     pub(crate) fn remove(&self) -> Vec<String> {
         match remove_if_exists(self.path()) {
             Ok(()) => Vec::new(),
@@ -217,7 +227,7 @@ impl WorkDir {
     }
 }
 
-/// Reports when the work on a stage begins and how long it took.
+/// Awaits `work`, and tells the user when it begins and, if it succeeds, how long it took.
 pub(super) async fn report_duration(
     stage: &str,
     on_progress: &OnProgress<'_>,

@@ -104,6 +104,8 @@ impl Component {
     }
 }
 
+/// The name of the program that a Go package gives: the last part of its path, without the major version `/v3`. etcd's
+/// package `server` is renamed.
 fn binary_name(package: &str) -> &str {
     let last_part = package.trim_end_matches("/v3").rsplit('/').next();
     match last_part.unwrap_or_default() {
@@ -112,6 +114,8 @@ fn binary_name(package: &str) -> &str {
     }
 }
 
+/// The linker's flags that set the variables from which Kubernetes' programs report their version, as its own build
+/// scripts do.
 fn kubernetes_version_flags(version: &Version, date: &str) -> Vec<String> {
     let numbers = version.minor_version();
     let variables = [

@@ -27,6 +27,7 @@ pub(super) struct AptCandidate {
     pub(super) package_version: String,
 }
 
+/// Asks `apt-cache policy` which version of etcd's package apt would install.
 pub(super) fn find_apt_candidate() -> Result<AptCandidate, ImageError> {
     let policy = Command::new("apt-cache")
         .args(["policy", SERVER_PACKAGE])
@@ -39,6 +40,7 @@ pub(super) fn find_apt_candidate() -> Result<AptCandidate, ImageError> {
         return Err(ImageError::NoAptCandidate { output });
     };
 
+    // Debian adds its own revision to etcd's version, as in `3.4.23-4+b4`.
     let upstream_version = package_version
         .split(['-', '+', '~'])
         .next()
@@ -56,7 +58,8 @@ fn candidate_in_policy(output: &str) -> Option<&str> {
         .filter(|version| *version != "(none)")
 }
 
-/// Puts the programs into `dir/bin`, and their libraries below `dir/libraries`.
+/// Downloads and unpacks Debian's packages of etcd without installing them. Puts the programs into `dir/bin`, and the
+/// shared libraries that they need below `dir/libraries`.
 pub(super) async fn build_stage(dir: &Path, stop: &Stop) -> Result<(), ImageError> {
     let argv = ["apt-get", "-q", "download", SERVER_PACKAGE, CLIENT_PACKAGE];
     HostCommand::new("download etcd's packages", &argv)
@@ -103,6 +106,8 @@ async fn unpack_and_remove(
     fs::remove_file(package).path_context("remove", package)
 }
 
+/// Copies this machine's shared libraries that `program` needs to the same paths below `destination_root`. `name` names
+/// the program in errors.
 async fn copy_libraries(
     name: &str,
     program: &Path,

@@ -130,7 +130,8 @@ pub(super) struct ModuleFiles {
     pub(super) go_sum: String,
 }
 
-/// `None` if this version of the component is not pinned.
+/// The `go.mod` and `go.sum` that joinder carries for this version of a component, so that its builds are reproducible.
+/// `None` if it has none, as for all but the default versions.
 pub(super) fn pinned_module(
     component: &str,
     version: &str,

@@ -5,8 +5,8 @@ use std::path::Path;
 use super::built_image::BuiltImage;
 use super::cache::{Cache, CacheEntry, report_duration};
 use super::component::Component;
-use super::etcd::assemble_etcd_image;
-use super::node::assemble_node_image;
+use super::etcd_image::assemble_etcd_image;
+use super::node_image::assemble_node_image;
 use super::plan::{EtcdImagePlan, NodeImagePlan};
 use super::stage::{BinarySource, Recipe, VersionedStage};
 use super::stage_builder::{StageBuilder, pending_recipe};
@@ -32,8 +32,9 @@ const ETCD_ASSEMBLY_BYTES: u64 = 200 << 20;
 
 /// Builds the node image of a plan, unless the engine already has it.
 ///
-/// Finished stages stay in `cache_dir`. Parallel builds share common stages. After a soft stop or a failure, unfinished parts are removed
-/// from the cache and from the engine; the error lists what could not be removed.
+/// First the plan's stages are built: the root file system and the programs. They stay in `cache_dir`, where other
+/// builds can use them. Then the image is assembled from them. After a soft stop or a failure, unfinished parts are
+/// removed from the cache and from the engine; the error lists what could not be removed.
 pub async fn build_node_image(
     plan: &NodeImagePlan,
     engine: &dyn ContainerEngine,
@@ -74,6 +75,7 @@ pub async fn build_node_image(
         .await
 }
 
+/// What this machine needs to assemble a node image, and to build those of its stages that are not in the cache yet.
 fn node_requirements<'a>(plan: &'a NodeImagePlan, cache: &Cache) -> Requirements<'a> {
     let mut requirements = Requirements {
         debian_mirror: plan.debian_mirror.as_deref(),
@@ -101,7 +103,8 @@ fn node_requirements<'a>(plan: &'a NodeImagePlan, cache: &Cache) -> Requirements
     requirements
 }
 
-/// Builds the etcd image of a plan, unless the engine already has it. The binaries are a stage that is shared with node images.
+/// Builds the etcd image of a plan, unless the engine already has it. etcd's programs are kept in `cache_dir`, where
+/// the builds of node images use them too.
 pub async fn build_etcd_image(
     plan: &EtcdImagePlan,
     engine: &dyn ContainerEngine,
@@ -135,12 +138,13 @@ pub async fn build_etcd_image(
     let bin_dir = builder.build(&plan.stage).await?;
 
     image
-        .assemble_once(session, &cache, async |work_dir, _| {
+        .assemble_once(session, &cache, async |work_dir, _temporary| {
             assemble_etcd_image(session, plan, bin_dir, work_dir).await
         })
         .await
 }
 
+/// What this machine needs to assemble an image of etcd, and to compile etcd if the cache does not have it yet.
 fn etcd_requirements(plan: &EtcdImagePlan, cache: &Cache) -> Requirements<'static> {
     let mut requirements = Requirements {
         disk_bytes: ETCD_ASSEMBLY_BYTES,
@@ -153,7 +157,8 @@ fn etcd_requirements(plan: &EtcdImagePlan, cache: &Cache) -> Requirements<'stati
     requirements
 }
 
-/// Compiles a version of Kubernetes, which stays in the cache for its node image, and asks its kubeadm which etcd it installs.
+/// Compiles a version of Kubernetes, and asks its kubeadm which version of etcd it installs; `None` if it names none.
+/// The programs stay in the cache for the node image that is built next.
 pub(crate) async fn compile_and_ask_for_etcd(
     kubernetes: &str,
     cache_dir: &Path,
@@ -167,7 +172,7 @@ pub(crate) async fn compile_and_ask_for_etcd(
     let debian_mirror = find_debian_mirror();
     let requirements = Requirements {
         compiles_go: pending_recipe(&stage, &cache).is_some(),
-        // the node image needs root, which is better reported before the compiler has run for minutes
+        // Only the node image needs a root file system, but check for that now, before the compiler has run for minutes.
         builds_rootfs: true,
         debian_mirror: debian_mirror.as_deref(),
         disk_bytes: KUBERNETES_STAGE_BYTES,
@@ -194,6 +199,7 @@ struct PlannedImage<'a> {
 }
 
 impl PlannedImage<'_> {
+    /// Whether the engine has an image with this name that was built from the same plan.
     async fn exists(&self, engine: &dyn ContainerEngine) -> Result<bool, ImageError> {
         let filters = [
             kind_filter(self.kind),
@@ -206,7 +212,11 @@ impl PlannedImage<'_> {
             .any(|tag| tag == self.name))
     }
 
-    /// Calls `assemble` with a folder for its files and cleans up after it, unless another build has made the image meanwhile.
+    /// Assembles the image under a lock, unless another build has made it while this one waited for the lock.
+    ///
+    /// `assemble` gets an empty folder for its files, and a list to which it adds the containers and images that it
+    /// creates on the way. Both are cleaned up afterwards, however it ends. An older image that loses its name is
+    /// removed too.
     async fn assemble_once(
         &self,
         session: Session<'_>,
@@ -237,7 +247,8 @@ impl PlannedImage<'_> {
         let assembly = assemble(work_dir.path(), &mut temporary);
         let result = tokio::select! {
             result = report_duration(self.progress_name, on_progress, assembly) => result,
-            // a soft stop is only checked between engine calls, since an interrupted call may still be executed
+            // Only a hard stop interrupts. `assemble` checks for a soft stop between its calls to the engine, because
+            // the engine may still execute an interrupted call.
             () = stop.hard.cancelled() => Err(ImageError::stopped(format!("put the {} image together", self.kind))),
         };
 
@@ -252,7 +263,8 @@ impl PlannedImage<'_> {
     }
 }
 
-/// Removes an image of an earlier plan that has lost its last name. The engine refuses while a container uses it.
+/// Removes the image that had the name before, if joinder has built it from a plan and it has no other name. A failure
+/// is ignored: the engine refuses while a container uses the image.
 async fn remove_replaced_image(engine: &dyn ContainerEngine, replaced: &Image) {
     if replaced.labels.contains_key(label::PLAN)
         && let Ok(Some(image)) = engine.inspect_image(&replaced.id).await

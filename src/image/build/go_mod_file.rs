@@ -14,6 +14,10 @@ pub(super) struct UpstreamGoMod {
 }
 
 impl UpstreamGoMod {
+    /// Reads the Go version, the `godebug` settings and the staging modules from the text of a `go.mod`. A staging
+    /// module is one that Kubernetes replaces by a folder below `./staging/src`.
+    ///
+    /// A directive stands either on one line with its keyword, or on a line of its own in a block `KEYWORD ( … )`.
     pub(super) fn parse(text: &str) -> Self {
         let mut upstream = Self::default();
         let mut is_in_godebug_block = false;
@@ -40,7 +44,8 @@ impl UpstreamGoMod {
     }
 }
 
-/// In the format of `go mod tidy`, which still has to add the indirect requirements.
+/// Fills in the template for the `go.mod` of a module that only serves to build this version of a component. `go mod
+/// tidy` still has to add the indirect requirements.
 pub(super) fn generate_go_mod(
     component: Component,
     version: &Version,
@@ -86,7 +91,9 @@ fn required_modules(component: Component, version: &Version) -> String {
     )
 }
 
-/// Replaces the staging modules by their released versions.
+/// The `replace` block for Kubernetes' staging modules, such as `k8s.io/api`; empty without any. Upstream takes
+/// them from folders of its repository, which a downloaded module lacks, so they are replaced by their released
+/// versions.
 fn replace_directive(upstream: &UpstreamGoMod, version: &Version) -> String {
     if upstream.staging_modules.is_empty() {
         return String::new();

@@ -47,7 +47,7 @@ pub(crate) enum GoModAccess {
     ReadOnly,
 }
 
-/// A command with joinder's settings for Go.
+/// A command that runs in `dir` with joinder's environment variables for Go. `action` says in errors what it was for.
 pub(crate) fn go_command(
     action: String,
     dir: &Path,
@@ -63,17 +63,19 @@ pub(crate) fn go_command(
     HostCommand::new(action, argv)
         .working_dir(dir)
         .env("CGO_ENABLED", "0")
-        // without debug information, which the linker removes anyway, and with fewer garbage collections, compiling takes a third less
+        // Compiling takes a third less time without debug information, which the linker removes anyway, and with
+        // fewer garbage collections.
         .env("GOFLAGS", &flags)
         .env("GOGC", "400")
         .env("GOMEMLIMIT", "2GiB")
         .env("GOWORK", "off")
         .env("GO111MODULE", "on")
-        // a newer module may need a newer Go even to be downloaded; `local`, the default in Go's container images, refuses that
+        // Let Go fetch a newer Go if a module needs it. Go's container images forbid that by default.
         .env("GOTOOLCHAIN", "auto")
 }
 
-/// Builds a component into `dir/bin`, with its module in `dir`.
+/// Compiles the programs of a component into `dir/bin`. For that, `dir` becomes a Go module that requires this version
+/// of the component.
 pub(super) async fn build_component(
     component: Component,
     version: &Version,
@@ -91,6 +93,7 @@ pub(super) async fn build_component(
         .write_requirements(component, version, &upstream)
         .await?;
 
+    // The date of the version serves as the build date, and later as that of images, so that builds are reproducible.
     let info: VersionInfo = serde_json::from_str(&read_text(&upstream.info)?).unwrap_or_default();
     write_text(&dir.join(DATE_FILE), &info.time)?;
 
@@ -133,7 +136,8 @@ struct BuildModule<'a> {
 }
 
 impl BuildModule<'_> {
-    /// Writes `go.mod` and `go.sum`: the pinned ones, else new ones.
+    /// Writes the module's `go.mod` and `go.sum`. joinder carries pinned ones for its default versions. For any other
+    /// version, `go.mod` is generated from that of the `upstream` module, and `go mod tidy` completes both.
     async fn write_requirements(
         &self,
         component: Component,
@@ -159,13 +163,15 @@ impl BuildModule<'_> {
         self.run_with_toolchain(tidy).await
     }
 
+    /// Runs `go build` for these packages, which puts their programs into the module's folder `bin`. `action` says in
+    /// errors what was built.
     async fn compile(
         &self,
         action: String,
         linker_flags: &str,
         packages: &[&str],
     ) -> Result<(), ImageError> {
-        // if Go is killed, its temporary files are removed with the unfinished stage
+        // Go's temporary files go into the module's folder, so that they are removed with it if Go is killed.
         let temp_dir = self.dir.join("tmp");
         fs::create_dir(&temp_dir).path_context("make the folder", &temp_dir)?;
 
@@ -187,11 +193,14 @@ impl BuildModule<'_> {
     }
 }
 
-/// The Go version in a release's `.go-version`, if the machine has another minor version: since Go 1.26, `net/url` refuses an IPv4
-/// address in brackets, and kubeadm 1.34.0 then fails in preflight on every cluster (`HTTPProxyCIDR`).
+/// The Go toolchain to compile a source with, such as `go1.24.6`. It is the one in the source's file `.go-version`.
+/// `None` means that the machine's Go will do: it has the same minor version, or there is no such file.
+///
+/// The minor version matters. For example, since Go 1.26 `net/url` refuses an IPv4 address in brackets, which makes the
+/// preflight check `HTTPProxyCIDR` of kubeadm 1.34.0 fail on every cluster.
 async fn required_toolchain(
     source_dir: &Path,
-    dir: &Path,
+    working_dir: &Path,
     stop: &Stop,
 ) -> Result<Option<String>, ImageError> {
     let Ok(required) = fs::read_to_string(source_dir.join(".go-version")) else {
@@ -202,7 +211,7 @@ async fn required_toolchain(
     let action = "ask Go for its version".to_owned();
     let query = go_command(
         action,
-        dir,
+        working_dir,
         GoModAccess::Update,
         &["go", "env", "GOVERSION"],
     );
@@ -228,7 +237,8 @@ fn major_and_minor(go_version: &str) -> Vec<&str> {
         .collect()
 }
 
-/// The date of the version in a finished stage's `bin`; a fixed time for other folders.
+/// The date of the version whose programs are in `bin_dir`, from the file that their build has left next to that
+/// folder. For programs that were not compiled here, it is a fixed date.
 pub(super) fn commit_date(bin_dir: &Path) -> String {
     if let Some(stage_dir) = bin_dir.parent()
         && let Ok(date) = fs::read_to_string(stage_dir.join(DATE_FILE))
@@ -239,7 +249,8 @@ pub(super) fn commit_date(bin_dir: &Path) -> String {
     FALLBACK_DATE.to_owned()
 }
 
-/// Downloads a module into Go's cache; for an unknown version, the error lists the known ones.
+/// Downloads a version of a Go module into Go's cache. If that version does not exist, the error lists the newest ones
+/// that do.
 pub(crate) async fn download_module(
     module: &'static str,
     version: &Version,
@@ -255,7 +266,7 @@ pub(crate) async fn download_module(
 
     let available = list_newest_versions(module, working_dir, stop).await;
     if available.is_empty() {
-        // not even the list is available: the cause is the network, not the version
+        // If not even the list of versions is available, the cause is the network and not the version.
         return Err(ImageError::Command {
             action: format!("download {query}"),
             command: format!("go mod download {query}"),
@@ -273,12 +284,14 @@ pub(crate) async fn download_module(
     })
 }
 
+/// Runs `go mod download -json` for `MODULE@VERSION`. A failed download is not an `Err`: Go describes it in the
+/// result's field `error`.
 async fn run_go_mod_download(
     query: &str,
     dir: &Path,
     stop: &Stop,
 ) -> Result<DownloadedModule, ImageError> {
-    // for an unknown version, it reports the error on its standard output and fails
+    // Go's exit code is ignored, because its JSON output is needed after a failure too.
     let script = r#"go mod download -json "$1" || true"#;
     let argv = ["sh", "-c", script, "sh", query];
     let command = go_command(format!("download {query}"), dir, GoModAccess::Update, &argv);
@@ -291,20 +304,21 @@ async fn run_go_mod_download(
     })
 }
 
-/// Empty if Go cannot list them.
+/// The newest versions of a module that the module proxy has, oldest first. The list is empty if Go cannot get it.
 async fn list_newest_versions(module: &str, dir: &Path, stop: &Stop) -> Vec<String> {
     let action = format!("list the versions of {module}");
     let argv = ["go", "list", "-m", "-versions", module];
     let command = go_command(action, dir, GoModAccess::Update, &argv);
     let output = command.run(stop).await.unwrap_or_default();
 
-    // the first word is the module
+    // The output is the module's name, followed by its versions in ascending order.
     let mut versions: Vec<String> = output
         .split_whitespace()
         .skip(1)
         .map(str::to_owned)
         .collect();
-    versions.split_off(versions.len().saturating_sub(MAX_LISTED_VERSIONS))
+    let first_listed = versions.len().saturating_sub(MAX_LISTED_VERSIONS);
+    versions.split_off(first_listed)
 }
 
 #[cfg(test)]

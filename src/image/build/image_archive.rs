@@ -31,7 +31,8 @@ pub(super) struct ImageConfig {
 }
 
 impl ImageConfig {
-    /// The time also goes into a label, which distinguishes the image from those that are derived from it.
+    /// A configuration with these labels and the current time as the creation time. The time also goes into a label: an
+    /// image that is derived from this one inherits the label but is newer, which tells the two apart.
     pub(super) fn created_now(labels: &Labels) -> Self {
         let now = Stamp::now().wall.to_string();
         let mut labels = labels.clone();
@@ -43,6 +44,7 @@ impl ImageConfig {
         }
     }
 
+    /// The image's configuration file, as the OCI image specification defines it.
     fn to_json(&self, layers: &[Layer]) -> Value {
         let mut env = vec![PATH_VARIABLE.to_owned()];
         env.extend_from_slice(&self.env);
@@ -77,7 +79,7 @@ pub(super) struct ImageArchive {
 }
 
 impl ImageArchive {
-    /// Needs room for the archive in `work_dir` until it is loaded.
+    /// Writes the archive to a temporary file in `work_dir`, loads it as `docker load` does, and removes the file.
     pub(super) async fn load_into_engine(
         self,
         session: Session<'_>,
@@ -104,7 +106,8 @@ impl ImageArchive {
         fs::remove_file(&path).path_context("remove", &path)
     }
 
-    /// Returns the image's id.
+    /// Writes the archive to `path`: the layers, the configuration, and the manifest that names both. Returns the
+    /// image's id, which is the digest of the configuration.
     pub(super) fn write(&self, path: &Path) -> io::Result<String> {
         let file = BufWriter::with_capacity(IO_BUFFER_BYTES, File::create(path)?);
         let mut builder = Builder::new(file);
@@ -117,14 +120,14 @@ impl ImageArchive {
 
         let manifest =
             json!([{ "Config": config_path, "RepoTags": [self.name], "Layers": layer_paths }]);
-        let manifest = serde_json::to_vec(&manifest)?;
-        append_bytes(&mut builder, "manifest.json", 0o644, &manifest)?;
+        let manifest_bytes = serde_json::to_vec(&manifest)?;
+        append_bytes(&mut builder, "manifest.json", 0o644, &manifest_bytes)?;
 
         builder.into_inner()?.flush()?;
         Ok(format!("sha256:{config_digest}"))
     }
 
-    /// Returns the path of each layer in the archive. Equal layers are stored once.
+    /// Appends the layers to the archive, and returns the path that each has in it. Equal layers are stored only once.
     fn append_layers(&self, builder: &mut Builder<impl Write>) -> io::Result<Vec<String>> {
         let mut paths = Vec::new();
         for layer in &self.layers {

@@ -47,6 +47,7 @@ pub(super) struct StoreContainer<'a> {
 }
 
 impl StoreContainer<'_> {
+    /// Runs containerd in the container, lets it import and unpack the `images`, and returns its store as a layer.
     /// `created` is the creation time that the images get.
     pub(super) async fn build_store_layer(
         &self,
@@ -87,7 +88,7 @@ impl StoreContainer<'_> {
         }
     }
 
-    /// Returns when containerd answers.
+    /// Creates the container, copies containerd's configuration into it, starts it, and waits until containerd answers.
     async fn start_containerd(&self) -> Result<(), ImageError> {
         let action = "start containerd in a build container";
         let engine = self.session.engine;
@@ -111,17 +112,19 @@ impl StoreContainer<'_> {
             .await
             .engine_context(action)?;
 
-        let patience = WaitOptions {
+        let wait_options = WaitOptions {
             limit: START_TIMEOUT,
             interval: START_POLL_INTERVAL,
             stop: self.session.stop.soft.clone(),
         };
         let condition = "containerd answers in the build container";
-        wait(condition, &patience, || self.ping_containerd())
+        wait(condition, &wait_options, || self.ping_containerd())
             .await
             .map_err(|source| ImageError::Wait { action, source })
     }
 
+    /// Checks once whether containerd answers. If its container has exited, waiting is of no use, and the result has
+    /// the end of its log.
     async fn ping_containerd(&self) -> Attempt<()> {
         let engine = self.session.engine;
         let exec_error = match run_in_container(engine, &self.name, &["ctr", "version"]).await {
@@ -138,6 +141,8 @@ impl StoreContainer<'_> {
         Attempt::NotYet(exec_error)
     }
 
+    /// Writes the archive of an image to the temporary file `archive_path`, and copies it into the container as
+    /// [`UPLOADED_IMAGE_PATH`].
     async fn upload_image(
         &self,
         image: PodImage,
@@ -160,6 +165,7 @@ impl StoreContainer<'_> {
             .engine_context(UNPACK_ACTION)
     }
 
+    /// Lets containerd import and unpack the archive that was uploaded last. `image_name` is only for the error.
     async fn import_uploaded_image(&self, image_name: &str) -> Result<(), ImageError> {
         let argv = [
             "ctr",
@@ -185,7 +191,7 @@ impl StoreContainer<'_> {
         })
     }
 
-    /// Only if it ends gracefully, containerd leaves complete databases.
+    /// Stops containerd, and fails unless it has ended gracefully: only then are its databases complete.
     async fn stop_containerd(&self) -> Result<(), ImageError> {
         let action = "end containerd in the build container";
         let engine = self.session.engine;
@@ -204,6 +210,7 @@ impl StoreContainer<'_> {
         }
     }
 
+    /// Downloads containerd's folder from the stopped container, and makes a layer of the parts that a node needs.
     async fn download_store(&self) -> Result<Layer, ImageError> {
         let action = "read the unpacked images from the build container";
         let engine = self.session.engine;
@@ -225,7 +232,8 @@ impl StoreContainer<'_> {
     }
 }
 
-/// Removes the file, which the result keeps open.
+/// Wraps the archive of an image in a tar for the upload into the container. The file is deleted at once; it stays
+/// readable because the result keeps it open.
 fn pack_for_upload(image_archive: &Path) -> io::Result<Tar> {
     let mut upload = TarBuilder::default();
     upload.add_local_file(UPLOADED_IMAGE_PATH, 0o600, image_archive)?;
@@ -247,7 +255,7 @@ fn repack_store(containerd_archive: &Path, layer_path: &Path) -> io::Result<Laye
     let mut archive = tar::Archive::new(reader);
     for entry in archive.entries()? {
         let mut entry = entry?;
-        // the first component is `containerd`
+        // Each path in the archive begins with the folder `containerd`, which is dropped.
         let path: PathBuf = entry.path()?.components().skip(1).collect();
         if STORE_PARTS.iter().any(|part| path.starts_with(part)) {
             layer.add_entry(&Path::new(STORE_DIR).join(path), &mut entry)?;

@@ -37,7 +37,8 @@ pub(super) enum Packing {
     Gzip,
 }
 
-/// Writes an uncompressed layer in a separate thread. `action` is for errors.
+/// Creates an uncompressed layer at `path`, and lets `fill` add its contents, in a separate thread. `action` says in
+/// errors what was being done.
 pub(super) async fn write_layer(
     action: &'static str,
     path: PathBuf,
@@ -78,7 +79,8 @@ impl LayerWriter {
         })
     }
 
-    /// Do not use it if a parent has another mode in a lower layer.
+    /// Adds a folder and all folders above it. They all get the default mode, so do not use this below a folder that
+    /// has another mode in a lower layer.
     pub(super) fn add_dir_with_parents(&mut self, path: &str) -> io::Result<()> {
         for (end, _) in path.match_indices('/') {
             self.add_dir(&path[..end])?;
@@ -110,7 +112,8 @@ impl LayerWriter {
         append_symlink(&mut self.builder, path, target)
     }
 
-    /// Adds an entry of another archive under a new path.
+    /// Adds an entry of another archive under a new path. A symbolic link is added with its target, because a long
+    /// target is not part of the header.
     pub(super) fn add_entry(
         &mut self,
         path: &Path,
@@ -163,6 +166,8 @@ struct FileId {
 }
 
 impl TreeWalk<'_> {
+    /// Adds the folders, links and regular files in `dir`, which is relative to the root of the walk, sorted by name.
+    /// Devices and sockets are skipped.
     fn add_children(&mut self, dir: &Path) -> io::Result<()> {
         for name in sorted_names(&self.root.join(dir))? {
             let path = dir.join(name);
@@ -179,6 +184,7 @@ impl TreeWalk<'_> {
         Ok(())
     }
 
+    /// Adds a folder and, unless it is one of the folders that stay empty, its contents.
     fn add_dir(&mut self, path: &Path, metadata: &Metadata) -> io::Result<()> {
         let mut header = header_from_metadata(metadata)?;
         let with_trailing_slash = path.join("");
@@ -203,6 +209,8 @@ impl TreeWalk<'_> {
         self.layer.builder.append_link(&mut header, path, target)
     }
 
+    /// Adds a regular file. If the same file was added before under another name, this name becomes a hard link to that
+    /// one.
     fn add_file(&mut self, path: PathBuf, metadata: &Metadata) -> io::Result<()> {
         let mut header = header_from_metadata(metadata)?;
         let id = FileId {
@@ -239,6 +247,7 @@ fn sorted_names(dir: &Path) -> io::Result<Vec<OsString>> {
     Ok(names)
 }
 
+/// A tar header with a file's type, size, mode, owner and modification time.
 fn header_from_metadata(metadata: &Metadata) -> io::Result<Header> {
     let mut header = Header::new_gnu();
     header.set_metadata_in_mode(metadata, HeaderMode::Complete);

@@ -6,8 +6,10 @@ use std::path::Path;
 use crate::image::error::{ImageError, PathContext};
 use crate::image::host::files::create_dirs;
 
-/// The absolute paths in the output of `ldd`. The kernel's virtual library has none. With several programs, the lines that name
-/// them end with a colon.
+/// The paths of the libraries in the output of `ldd`: the first absolute path in each line.
+///
+/// Lines that end with a colon name the examined program, and are skipped. So is the kernel's virtual library, which
+/// has no path.
 pub(super) fn libraries_in_ldd_output(output: &str) -> Vec<&str> {
     output
         .lines()

@@ -1,6 +1,6 @@
 //! What a node image has besides the files of `images/`: enabled and masked systemd units, programs, the entry point.
 
-/// Increased when `node.rs`, `pod_images.rs` or `image_store.rs` changes what is built.
+/// Increased when `node_image.rs`, `pod_images.rs` or `image_store.rs` changes what is built.
 const RECIPE_VERSION: &str = "1";
 
 /// The folder with links to the units that start with a node.
@@ -50,7 +50,8 @@ pub(super) const ENTRYPOINT: [&str; 2] = ["/usr/local/bin/entrypoint", "/sbin/in
 /// The signal that makes systemd shut down.
 pub(super) const STOP_SIGNAL: &str = "SIGRTMIN+3";
 
-/// Everything in this file that affects the image, for its digest.
+/// Joins all constants of this file into one text. It goes into the digest of a node image's plan, so that a change to
+/// any of them causes a new build.
 pub(super) fn digest_input() -> String {
     let enabled_units: Vec<String> = ENABLED_UNITS
         .iter()

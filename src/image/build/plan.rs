@@ -20,7 +20,7 @@ use crate::image::host::{self, apt::find_debian_mirror};
 use crate::image::name::full_name;
 use crate::image::version::Version;
 
-/// Go looks up users.
+/// `/etc/passwd` in an image of etcd, which needs one because Go programs look up the current user.
 pub(super) const ETCD_IMAGE_PASSWD: &str = "root:x:0:0:root:/root:/sbin/nologin\n";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,21 +38,23 @@ pub struct NodeImagePlan {
 }
 
 impl NodeImagePlan {
-    /// Resolves the sources. Reads source folders and this machine's apt sources, but creates nothing. Default for `name`: derived from
-    /// the versions; for `debian_mirror`: the one in this machine's apt sources.
+    /// Plans a node image with Kubernetes and etcd from these sources: determines the versions, the stages to build (the
+    /// root file system and each group of programs), and the labels. It reads source folders, but creates nothing.
+    ///
+    /// Without a `name`, it is made of the versions. Without a `debian_mirror`, that of this machine's apt sources is used.
     ///
     /// # Errors
-    /// [`ImageError::Version`], also for an invalid name; [`ImageError::InvalidBinaries`].
+    /// [`ImageError::InvalidVersionOrName`]; [`ImageError::InvalidBinaries`].
     pub fn new(
-        kubernetes: &BinarySource,
-        etcd: &BinarySource,
+        kubernetes_source: &BinarySource,
+        etcd_source: &BinarySource,
         name: Option<&str>,
         debian_mirror: Option<String>,
     ) -> Result<Self, ImageError> {
         let crictl = Version::parse("crictl version", CRICTL, CRICTL)?;
         let containerd = Version::parse("containerd version", CONTAINERD, CONTAINERD)?;
-        let kubernetes = VersionedStage::for_kubernetes(kubernetes)?;
-        let etcd = VersionedStage::for_etcd(etcd)?;
+        let kubernetes = VersionedStage::for_kubernetes(kubernetes_source)?;
+        let etcd = VersionedStage::for_etcd(etcd_source)?;
         let coredns = coredns_version_for(&kubernetes.version)?;
         let debian_mirror = debian_mirror.or_else(find_debian_mirror);
 
@@ -98,13 +100,19 @@ impl NodeImagePlan {
 /// The version of CoreDNS that this version of kubeadm uses, if known; otherwise the default.
 fn coredns_version_for(kubernetes: &Version) -> Result<Version, ImageError> {
     let minor = kubernetes.minor_version().to_string();
-    let version = COREDNS_BY_KUBERNETES_MINOR
+    let known = COREDNS_BY_KUBERNETES_MINOR
         .iter()
-        .find(|(known_minor, _)| *known_minor == minor)
-        .map_or(COREDNS, |(_, coredns)| coredns);
-    Version::parse("CoreDNS version", version, COREDNS)
+        .find(|(known_minor, _)| *known_minor == minor);
+
+    let coredns = match known {
+        Some(&(_, coredns)) => coredns,
+        None => COREDNS,
+    };
+    Version::parse("CoreDNS version", coredns, COREDNS)
 }
 
+/// A hash of everything that goes into a node image. An existing image with the same digest in its label need not be
+/// built again.
 fn node_image_digest(stages: &NodeStages<Stage>, kubernetes: &Version, etcd: &Version) -> String {
     let mut parts = vec![
         NODE_IMAGE_KIND.to_owned(),
@@ -170,7 +178,7 @@ impl EtcdImagePlan {
     /// Resolves the source of etcd. Reads the source folder, if there is one, but creates nothing.
     ///
     /// # Errors
-    /// [`ImageError::Version`], also for an invalid name; [`ImageError::InvalidBinaries`].
+    /// [`ImageError::InvalidVersionOrName`]; [`ImageError::InvalidBinaries`].
     pub fn new(source: &BinarySource, name: Option<&str>) -> Result<Self, ImageError> {
         let VersionedStage { version, stage } = VersionedStage::for_etcd(source)?;
         let name = match name {
@@ -195,6 +203,8 @@ impl EtcdImagePlan {
         Ok(Self::from_stage(name, version, stage))
     }
 
+    /// The plan for an image with the programs of etcd that `stage` provides. Its digest is a hash of everything that
+    /// goes into the image.
     fn from_stage(name: String, version: &Version, stage: Stage) -> Self {
         let version = version.to_string();
         let digest = cache_key(&[

@@ -26,7 +26,8 @@ const OTHER_COMPONENTS: [&str; 3] = ["coredns", "pause", "etcd"];
 pub(super) struct PodImageNames(BTreeMap<&'static str, String>);
 
 impl PodImageNames {
-    /// Parses the output of `kubeadm config images list`. etcd's tag is replaced with the version that is really in the image.
+    /// Parses the output of `kubeadm config images list`. etcd's image gets the tag of the version that really goes
+    /// into it, with the revision `-0` that kubeadm's tags for etcd have.
     pub(super) fn parse(list: &str, etcd: &Version) -> Result<Self, ImageError> {
         let mut names = BTreeMap::new();
         for component in KUBERNETES_COMPONENTS.into_iter().chain(OTHER_COMPONENTS) {
@@ -52,7 +53,8 @@ impl PodImageNames {
     }
 }
 
-/// Lines with a space are warnings.
+/// Finds the line `REGISTRY/COMPONENT:TAG` for a component in the output of `kubeadm config images list`, and splits it
+/// at the colon. Lines with a space are kubeadm's warnings, and are skipped.
 fn find_repository_and_tag<'a>(list: &'a str, component: &str) -> Option<(&'a str, &'a str)> {
     list.lines()
         .map(str::trim)
@@ -105,6 +107,8 @@ pub(super) fn plan_pod_images(dirs: &StageDirs, names: &PodImageNames) -> Vec<Po
 }
 
 impl PodImage {
+    /// The image of a control plane component or of kube-proxy. It has only that program, except that kube-proxy also
+    /// needs iptables and other tools.
     fn kubernetes(component: &str, dirs: &StageDirs, names: &PodImageNames) -> Self {
         let base_tree = match component {
             "kube-proxy" => Some(dirs.rootfs.join(KUBE_PROXY_TOOLS_DIR)),
@@ -139,6 +143,8 @@ impl PodImage {
         }
     }
 
+    /// The sandbox image of pods. It has joinder's small program `pause`, and Debian's `catatonit`, which that program
+    /// runs.
     fn pause(dirs: &StageDirs, names: &PodImageNames) -> Self {
         Self {
             name: names.get("pause").to_owned(),
@@ -146,12 +152,13 @@ impl PodImage {
                 Program::in_root("pause", dirs.pause.join("pause")),
                 Program::in_root("catatonit", dirs.rootfs.join(CATATONIT_FILE)),
             ],
-            // arguments are added after the entry point: `-v` has to reach the program that supports it
+            // No options here: a container's own arguments, such as `-v`, must be the first ones that `pause` gets.
             entrypoint: vec!["/pause".into()],
             ..Self::default()
         }
     }
 
+    /// Writes the image to `path` in the format of `docker save`, with `created` as its creation time.
     pub(super) fn write_archive(&self, created: &str, path: &Path) -> io::Result<()> {
         let layer_path = path.with_extension("layer");
         let archive = ImageArchive {
@@ -168,11 +175,13 @@ impl PodImage {
         fs::remove_file(layer_path)
     }
 
-    /// It is compressed, since nodes keep it in addition to the unpacked files.
+    /// Writes the image's only layer to `path`. It is compressed, because a node keeps the layer in addition to the
+    /// unpacked files.
     fn write_layer(&self, path: &Path) -> io::Result<Layer> {
         let mut layer = LayerWriter::create(path, Packing::Gzip)?;
         if let Some(tree) = &self.base_tree {
-            layer.add_tree(tree, &[])?;
+            let emptied_dirs = [];
+            layer.add_tree(tree, &emptied_dirs)?;
         }
 
         for program in &self.programs {

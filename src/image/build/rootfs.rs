@@ -88,7 +88,8 @@ const DOCUMENTATION_DIRS: &[&str] = &[
     "usr/share/zsh",
 ];
 
-/// Everything in this file that affects the result, for the stage's key.
+/// Joins all constants of this file that affect the root file system into one text. It goes into the cache key, so that
+/// a change to any of them causes a new build.
 pub(super) fn key_input() -> String {
     let lists = [
         &[RECIPE_VERSION],
@@ -101,6 +102,8 @@ pub(super) fn key_input() -> String {
     lists.map(|list| list.join(",")).join(";")
 }
 
+/// Makes a node's root file system from a Debian mirror, and leaves it in `stage_dir` as an image layer. The programs
+/// that the images of kube-proxy and pause take from Debian are copied there too.
 pub(super) async fn build_stage(
     mirror: &str,
     stage_dir: &Path,
@@ -129,6 +132,7 @@ pub(super) fn finished_layer(stage_dir: &Path) -> Result<Layer, ImageError> {
     })
 }
 
+/// Installs a minimal Debian with the [`PACKAGES`] into the folder `root`.
 async fn run_debootstrap(mirror: &str, root: &Path, stop: &Stop) -> Result<(), ImageError> {
     let action = format!("make a root file system of Debian {DEBIAN} from {mirror}");
     let argv = [
@@ -150,6 +154,8 @@ async fn run_debootstrap(mirror: &str, root: &Path, stop: &Stop) -> Result<(), I
     Ok(())
 }
 
+/// Copies the programs that kube-proxy calls (iptables, nft, conntrack) and their libraries from the root file system
+/// to `destination`, which becomes the base of kube-proxy's image.
 async fn copy_kube_proxy_tools(
     root: &Path,
     destination: &Path,
@@ -161,8 +167,8 @@ async fn copy_kube_proxy_tools(
 
     // iptables loads its extensions by name at run time, so ldd does not list them. Some need further libraries: without libm,
     // `statistic` does not load, and Services with two endpoints do not work
-    let extensions = list_iptables_extensions(root).path_context(action, root)?;
-    let extensions: Vec<&str> = extensions.iter().map(String::as_str).collect();
+    let extension_paths = list_iptables_extensions(root).path_context(action, root)?;
+    let extensions: Vec<&str> = extension_paths.iter().map(String::as_str).collect();
     copy_with_libraries(&extensions, root, destination, stop).await
 }
 
@@ -176,7 +182,8 @@ fn create_kube_proxy_links_and_dirs(root: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// They are in `/usr/lib/TARGET/xtables`, where TARGET depends on the architecture.
+/// Lists the extensions of iptables in a root file system, by their absolute paths within it. They are in
+/// `/usr/lib/TARGET/xtables`, where TARGET depends on the architecture, so every folder in `/usr/lib` is tried.
 fn list_iptables_extensions(root: &Path) -> io::Result<Vec<String>> {
     let lib_dir = root.join("usr/lib");
     let mut extensions = Vec::new();
@@ -216,6 +223,7 @@ async fn copy_with_libraries(
     Ok(())
 }
 
+/// Changes a fresh Debian in the folder `root` into the root file system of a node.
 fn adapt_for_nodes(root: &Path) -> io::Result<()> {
     remove_documentation(root)?;
 
@@ -231,7 +239,7 @@ fn adapt_for_nodes(root: &Path) -> io::Result<()> {
     clear_machine_identity(root)
 }
 
-/// Keeps the licences.
+/// Removes manuals and translations from a root file system. Of each package's documentation, only the licence stays.
 fn remove_documentation(root: &Path) -> io::Result<()> {
     for dir in DOCUMENTATION_DIRS {
         // not all of them exist
@@ -271,6 +279,7 @@ fn clear_machine_identity(root: &Path) -> io::Result<()> {
     fs::write(root.join("etc/hostname"), "node\n")
 }
 
+/// Packs the folder `root` as a layer into `stage_dir`, writes the layer's digest next to it, and removes the folder.
 fn pack_and_remove(root: &Path, stage_dir: &Path) -> io::Result<()> {
     let mut writer = LayerWriter::create(&stage_dir.join(LAYER_FILE), Packing::Plain)?;
     writer.add_tree(root, EMPTIED_DIRS)?;

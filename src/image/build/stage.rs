@@ -8,7 +8,7 @@ use std::str::FromStr;
 
 use super::cache::{CacheEntry, cache_key};
 use super::component::Component;
-use super::embedded::{GO_MOD_TEMPLATE, PAUSE_SOURCES, pinned_module};
+use super::embedded::{GO_MOD_TEMPLATE, ModuleFiles, PAUSE_SOURCES, pinned_module};
 use super::rootfs;
 use crate::image::default_versions::DEBIAN;
 use crate::image::error::ImageError;
@@ -85,6 +85,7 @@ pub(super) struct VersionedStage {
 }
 
 impl VersionedStage {
+    /// The stage that provides Kubernetes' programs from this source.
     pub(super) fn for_kubernetes(source: &BinarySource) -> Result<Self, ImageError> {
         match source {
             BinarySource::Version(version) => {
@@ -96,6 +97,8 @@ impl VersionedStage {
         }
     }
 
+    /// The stage that provides etcd's programs from this source. A path may name their folder, or the `etcd` binary in
+    /// it.
     pub(super) fn for_etcd(source: &BinarySource) -> Result<Self, ImageError> {
         match source {
             BinarySource::Version(version) => {
@@ -116,6 +119,8 @@ impl VersionedStage {
         Ok(Self { version, stage })
     }
 
+    /// Checks the binaries in a user's folder, and returns the stage that uses them as they are. Its cache key is made
+    /// of their hashes, so that an image is built again when they change. An empty path is the current folder.
     fn from_folder(
         component: Component,
         binaries: &BinarySet,
@@ -152,6 +157,7 @@ impl VersionedStage {
 }
 
 impl Stage {
+    /// The stage that makes a node's root file system with debootstrap.
     pub(super) fn rootfs(mirror: String) -> Self {
         let name = "rootfs";
         let package_count = rootfs::PACKAGES.len();
@@ -165,6 +171,7 @@ impl Stage {
         }
     }
 
+    /// The stage that compiles the program of the pause image.
     pub(super) fn pause() -> Self {
         let name = "pause";
         let mut key_parts = vec![name, host::host_arch()];
@@ -180,6 +187,7 @@ impl Stage {
         }
     }
 
+    /// The stage that takes etcd's programs from this version of Debian's packages.
     pub(super) fn debian_etcd(package_version: &str) -> Self {
         let name = "etcd-debian";
         Self {
@@ -197,27 +205,13 @@ impl Stage {
         }
     }
 
+    /// The stage that compiles a version of a component from its Go modules.
+    ///
+    /// For its default versions, joinder has a pinned `go.mod` and `go.sum`; for others, they are generated.
     pub(super) fn go_modules(component: Component, version: &Version) -> Result<Self, ImageError> {
         let name = component.name();
         let tagged_version = version.tagged();
         let pinned = pinned_module(name, &tagged_version)?;
-
-        // the date is determined by the version, so a placeholder is enough for the key
-        let linker_flags = component.linker_flags(version, "DATE");
-        let module_key = match &pinned {
-            Some(module) => cache_key(&[&module.go_mod, &module.go_sum]),
-            // the release may require another version of Go than the machine's
-            None => cache_key(&[GO_MOD_TEMPLATE, ".go-version"]),
-        };
-        let key = cache_key(&[
-            "go",
-            name,
-            &tagged_version,
-            host::host_arch(),
-            &linker_flags,
-            &list_packages_and_binaries(component),
-            &module_key,
-        ]);
 
         let module = component.main_module();
         let sources = if component == Component::Kubernetes {
@@ -230,9 +224,10 @@ impl Stage {
         } else {
             "sums from the module proxy"
         };
+
         Ok(Self {
             name,
-            key,
+            key: go_modules_key(component, version, pinned.as_ref()),
             description: format!("{module} {tagged_version} from {sources}, {sums}"),
             output: StageOutput::Cached(Recipe::GoModules(component, version.clone())),
         })
@@ -244,6 +239,27 @@ impl Stage {
             key: &self.key,
         }
     }
+}
+
+/// The cache key for a component that is compiled from Go modules: a hash of everything that affects its programs.
+fn go_modules_key(component: Component, version: &Version, pinned: Option<&ModuleFiles>) -> String {
+    // The real build date follows from the version, so a placeholder is enough here.
+    let linker_flags = component.linker_flags(version, "DATE");
+    let module_files_key = match pinned {
+        Some(files) => cache_key(&[&files.go_mod, &files.go_sum]),
+        // The word `.go-version` stands for the rule that a release is compiled with the Go that this file names.
+        None => cache_key(&[GO_MOD_TEMPLATE, ".go-version"]),
+    };
+
+    cache_key(&[
+        "go",
+        component.name(),
+        &version.tagged(),
+        host::host_arch(),
+        &linker_flags,
+        &list_packages_and_binaries(component),
+        &module_files_key,
+    ])
 }
 
 fn list_packages_and_binaries(component: Component) -> String {

@@ -7,11 +7,12 @@ use super::stage::{NodeStages, Recipe, Stage, StageDirs, StageOutput};
 use super::{debian_etcd, go_modules, rootfs};
 use crate::image::error::ImageError;
 use crate::image::release::fetch::fetch_programs;
-use crate::image::release::layout::is_released;
+use crate::image::release::server_layout::is_released;
 use crate::image::session::OnProgress;
 use crate::sys::stop::Stop;
 
-/// How a stage is built; `None` if its result exists.
+/// The recipe of a stage that still has to be built. `None` if its result is in the cache, or comes from a user's
+/// folder.
 pub(super) fn pending_recipe<'a>(stage: &'a Stage, cache: &Cache) -> Option<&'a Recipe> {
     match &stage.output {
         StageOutput::Cached(recipe) if !cache.contains(stage.cache_entry()) => Some(recipe),
@@ -27,6 +28,7 @@ pub(super) struct StageBuilder<'a> {
 }
 
 impl StageBuilder<'_> {
+    /// Builds all stages of a node image that are not in the cache, and returns the folder with the result of each.
     pub(super) async fn build_node_stages(
         self,
         stages: &NodeStages<Stage>,
@@ -37,7 +39,8 @@ impl StageBuilder<'_> {
         self.build_in_parallel(&stages).await
     }
 
-    /// Downloading Kubernetes saves compiling it.
+    /// If Kubernetes would have to be compiled but the release server has that version, changes the stage so that it
+    /// downloads the programs instead.
     async fn prefer_released_programs(self, kubernetes: &mut Stage) {
         if let Some(Recipe::GoModules(_, version)) = pending_recipe(kubernetes, self.cache)
             && is_released(version).await
@@ -46,7 +49,8 @@ impl StageBuilder<'_> {
         }
     }
 
-    /// Reports a version that does not exist before anything is built.
+    /// Downloads the Go module of each stage that has to be compiled, so that a version that does not exist is reported
+    /// before anything is built.
     async fn download_modules(self, stages: &NodeStages<Stage>) -> Result<(), ImageError> {
         for stage in stages.in_order() {
             if let Some(Recipe::GoModules(component, version)) = pending_recipe(stage, self.cache) {
@@ -62,7 +66,8 @@ impl StageBuilder<'_> {
         Ok(())
     }
 
-    /// The root file system waits for the network, the programs for the CPU. A failure on one side stops the other.
+    /// Builds the root file system and the programs at the same time, since the first mostly waits for the network and
+    /// the others for the CPU. If one of the two fails, the other is stopped.
     async fn build_in_parallel(self, stages: &NodeStages<Stage>) -> Result<StageDirs, ImageError> {
         let shared_stop = self.stop.child();
         let builder = StageBuilder {
@@ -77,8 +82,10 @@ impl StageBuilder<'_> {
 
         match results {
             (Ok(rootfs), Ok(programs)) => Ok(programs.with_rootfs(rootfs)),
-            // report the failure, not the stop that it caused on the other side
-            (Err(rootfs_error), Err(error)) if rootfs_error.is_stop() => Err(error),
+            // Report the failure of the programs, and not the stop that it has caused.
+            (Err(rootfs_error), Err(programs_error)) if rootfs_error.is_stop() => {
+                Err(programs_error)
+            }
             (Err(error), _) | (_, Err(error)) => Err(error),
         }
     }
@@ -117,6 +124,7 @@ impl StageBuilder<'_> {
         }
     }
 
+    /// Builds the result of a stage into the empty folder `dir`.
     async fn follow_recipe(self, recipe: &Recipe, dir: &Path) -> Result<(), ImageError> {
         let stop = self.stop;
         match recipe {
@@ -131,6 +139,7 @@ impl StageBuilder<'_> {
     }
 }
 
+/// Awaits `work`, and requests a soft stop if it fails.
 async fn stop_on_error<T>(
     stop: &Stop,
     work: impl Future<Output = Result<T, ImageError>>,

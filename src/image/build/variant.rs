@@ -22,7 +22,10 @@ use crate::sys::stop::Stop;
 /// For the programs and images of two releases.
 const REQUIRED_DISK_BYTES: u64 = 2 << 30;
 
-/// After an error, the image's name refers to the same image as before. The error lists what could not be removed.
+/// Builds a variant of a node image: the base image with the releases, programs, images and files that the request
+/// names.
+///
+/// After an error, the name refers to the same image as before, and the error lists what could not be removed.
 pub async fn build_variant(
     request: &VariantRequest,
     engine: &dyn ContainerEngine,
@@ -36,10 +39,8 @@ pub async fn build_variant(
         on_progress,
     };
     let name = full_name(&request.name)?;
-    let work_dir = prepare_work_dir(session, cache_dir, &name, &|_| {
-        session.report("another build makes this image, waiting");
-    })
-    .await?;
+    let on_wait = |_: &str| session.report("another build makes this image, waiting");
+    let work_dir = prepare_work_dir(session, cache_dir, &name, &on_wait).await?;
 
     let result = fetch_and_build(session, request, &name, work_dir.path()).await;
 
@@ -48,7 +49,10 @@ pub async fn build_variant(
     Ok(BuiltImage::newly_built(name, leftovers))
 }
 
-/// Checks the disk space, removes what killed builds have left, and waits until no other process builds an image of this name.
+/// Returns an empty folder for building the image `image_name`, together with the lock for that name. If another
+/// process holds the lock, this calls `on_wait` and waits.
+///
+/// Before that, it checks the free disk space, and removes what killed builds have left.
 pub(crate) async fn prepare_work_dir(
     session: Session<'_>,
     cache_dir: &Path,
@@ -71,6 +75,8 @@ pub(crate) async fn prepare_work_dir(
     lock.create_work_dir()
 }
 
+/// Gets the base image and the requested files, with downloads going to `work_dir`, and lets the engine build the image
+/// `name` from them.
 async fn fetch_and_build(
     session: Session<'_>,
     request: &VariantRequest,
@@ -90,14 +96,17 @@ async fn fetch_and_build(
     let files = VariantFiles::fetch(request, &fetcher).await?;
 
     session.report(&format!("{name}: building it from {base}"));
-    let context = files
-        .build_context(request)
+    let archive = files
+        .pack(request)
         .path_context("read the files for", Path::new(name))?;
     let build = DockerfileBuild::new(session)?;
     let dockerfile = variant_dockerfile(base, &build.label(), &files);
-    build.run(name, &dockerfile, context).await
+    build.run(name, &dockerfile, archive).await
 }
 
+/// The Dockerfile of a variant. Its stage `files` is the base image plus the new programs. In the stage `work`, the
+/// script `images/variant` imports images and copies the user's paths, and collects what has changed in the folder
+/// `new`. The result is `files` plus that folder, without the script.
 fn variant_dockerfile(base: &str, build_label: &str, files: &VariantFiles) -> String {
     let version_label = match &files.init_version {
         Some(version) => format!(" {}=\"{version}\"", label::KUBERNETES),

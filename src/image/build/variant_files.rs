@@ -29,7 +29,7 @@ pub(crate) struct VariantFiles {
 }
 
 impl VariantFiles {
-    /// Gets only the release that nodes start with.
+    /// Gets the programs and image archives of the release that nodes start with, and nothing else.
     pub(crate) async fn fetch_init_release(
         source: &ReleaseSource,
         fetcher: &Fetcher<'_>,
@@ -48,11 +48,13 @@ impl VariantFiles {
         })
     }
 
+    /// Gets all files that a request names: the release that nodes start with, a kubeadm and a kubelet that replace
+    /// those of that release, further images, and the release for an upgrade.
     pub(super) async fn fetch(
         request: &VariantRequest,
         fetcher: &Fetcher<'_>,
     ) -> Result<Self, ImageError> {
-        // a wrong path is reported before anything is downloaded
+        // Report a local path that does not exist before anything is downloaded.
         for path in &request.copied_paths {
             path.source.metadata().path_context("read", &path.source)?;
         }
@@ -87,7 +89,8 @@ impl VariantFiles {
         Ok(files)
     }
 
-    /// The version of etcd that the release's kubeadm installs.
+    /// Asks the release's kubeadm which version of etcd it installs. `None` if there is no release among these files,
+    /// or if kubeadm names no version.
     pub(crate) async fn default_etcd_version(
         &self,
         stop: &Stop,
@@ -98,36 +101,40 @@ impl VariantFiles {
         }
     }
 
-    /// Whether the build context has the folder `files`.
+    /// Whether [`Self::pack`] creates the folder `files`, which is copied to the image's root.
     pub(super) fn has_files_for_root(&self) -> bool {
         !self.programs.is_empty() || self.upgrade.is_some()
     }
 
-    /// In the context, `files` is copied to `/`, and `work` is used by the script.
-    pub(super) fn build_context(&self, request: &VariantRequest) -> io::Result<TarBuilder> {
-        let mut context = TarBuilder::default();
-        self.add_version_and_programs(&mut context)?;
+    /// Packs the files for the engine's builder. The archive has two folders: `files` is copied to the image's root as
+    /// it is, and `work` is the input of the script `images/variant`, which imports the images and copies the user's
+    /// paths.
+    pub(super) fn pack(&self, request: &VariantRequest) -> io::Result<TarBuilder> {
+        let mut archive = TarBuilder::default();
+        self.add_version_and_programs(&mut archive)?;
         if let Some(upgrade) = &self.upgrade {
-            add_upgrade_release(&mut context, upgrade)?;
+            add_upgrade_release(&mut archive, upgrade)?;
         }
 
-        for (index, archive) in self.image_archives.iter().enumerate() {
-            context.add_local_file(&format!("/work/images/{index}"), 0o644, archive)?;
+        for (index, image_archive) in self.image_archives.iter().enumerate() {
+            archive.add_local_file(&format!("/work/images/{index}"), 0o644, image_archive)?;
         }
         if request.pulls_additional_images {
-            context.add_file("/work/additional", 0o644, b"")?;
+            // The script only checks whether this file exists.
+            archive.add_file("/work/additional", 0o644, b"")?;
         }
-        add_copied_paths(&mut context, &request.copied_paths)?;
-        Ok(context)
+        add_copied_paths(&mut archive, &request.copied_paths)?;
+        Ok(archive)
     }
 
-    fn add_version_and_programs(&self, context: &mut TarBuilder) -> io::Result<()> {
+    /// Adds the version file and the programs at the paths that they have in kind's images.
+    fn add_version_and_programs(&self, archive: &mut TarBuilder) -> io::Result<()> {
         if let Some(version) = &self.init_version {
-            add_version_file(context, "/files/kind/version", version)?;
+            add_version_file(archive, "/files/kind/version", version)?;
         }
         for (name, path) in &self.programs {
-            context.add_local_file(&format!("/files/usr/bin/{name}"), 0o755, path)?;
-            context.add_symlink(
+            archive.add_local_file(&format!("/files/usr/bin/{name}"), 0o755, path)?;
+            archive.add_symlink(
                 &format!("/files/kind/bin/{name}"),
                 &format!("/usr/bin/{name}"),
             )?;
@@ -136,17 +143,18 @@ impl VariantFiles {
     }
 }
 
-fn add_version_file(context: &mut TarBuilder, path: &str, version: &str) -> io::Result<()> {
-    context.add_file(path, 0o644, format!("{version}\n").as_bytes())
+fn add_version_file(archive: &mut TarBuilder, path: &str, version: &str) -> io::Result<()> {
+    archive.add_file(path, 0o644, format!("{version}\n").as_bytes())
 }
 
-fn add_upgrade_release(context: &mut TarBuilder, release: &FetchedRelease) -> io::Result<()> {
+/// Adds the programs and image archives of a release to `/kinder/upgrade`, where the upgrade of a node looks for them.
+fn add_upgrade_release(archive: &mut TarBuilder, release: &FetchedRelease) -> io::Result<()> {
     let version = &release.version;
-    add_version_file(context, "/files/kinder/upgrade/version", version)?;
+    add_version_file(archive, "/files/kinder/upgrade/version", version)?;
 
     for (name, path) in &release.paths {
         let mode = if is_image_archive(name) { 0o644 } else { 0o755 };
-        context.add_local_file(
+        archive.add_local_file(
             &format!("/files/kinder/upgrade/{version}/{name}"),
             mode,
             path,
@@ -155,34 +163,42 @@ fn add_upgrade_release(context: &mut TarBuilder, release: &FetchedRelease) -> io
     Ok(())
 }
 
-/// The script copies what is in `paths/N` to the path in line N of `destinations`.
-fn add_copied_paths(context: &mut TarBuilder, paths: &[CopiedPath]) -> io::Result<()> {
+/// Adds the files and folders that the user wants copied into the image. Number N, counted from 1, goes into the
+/// folder `work/paths/N`, and its destination is line N of the file `work/destinations`. A script copies it there.
+fn add_copied_paths(archive: &mut TarBuilder, paths: &[CopiedPath]) -> io::Result<()> {
     let mut destinations = String::new();
     for (number, path) in (1..).zip(paths) {
         destinations.push_str(&path.destination);
         destinations.push('\n');
 
-        // keep the given name, if there is one
-        let canonical = path.source.canonicalize()?;
-        let name = path.source.file_name().or(canonical.file_name());
-        let name = name.unwrap_or("files".as_ref()).to_string_lossy();
-        add_recursively(context, &canonical, &format!("/work/paths/{number}/{name}"))?;
+        // The copy has the name that the user wrote, also for a link. `.` has no name until it is resolved, and `/` never.
+        let resolved = path.source.canonicalize()?;
+        let name = match path.source.file_name().or(resolved.file_name()) {
+            Some(name) => name.to_string_lossy().into_owned(),
+            None => "files".to_owned(),
+        };
+        add_recursively(archive, &resolved, &format!("/work/paths/{number}/{name}"))?;
     }
 
-    context.add_file("/work/destinations", 0o644, destinations.as_bytes())
+    archive.add_file("/work/destinations", 0o644, destinations.as_bytes())
 }
 
-fn add_recursively(context: &mut TarBuilder, source: &Path, path: &str) -> io::Result<()> {
+/// Adds the local file, link or folder `source` to the archive. Links are not followed.
+fn add_recursively(
+    archive: &mut TarBuilder,
+    source: &Path,
+    path_in_archive: &str,
+) -> io::Result<()> {
     let metadata = source
         .symlink_metadata()
         .map_err(|error| error_with_path(&error, source))?;
 
     if metadata.is_dir() {
-        add_dir_contents(context, source, path)
+        add_dir_contents(archive, source, path_in_archive)
     } else if metadata.is_symlink() {
-        context.add_symlink(path, &source.read_link()?.to_string_lossy())
+        archive.add_symlink(path_in_archive, &source.read_link()?.to_string_lossy())
     } else if metadata.is_file() {
-        add_regular_file(context, source, &metadata, path)
+        add_regular_file(archive, source, &metadata, path_in_archive)
     } else {
         let error = io::Error::new(
             io::ErrorKind::InvalidInput,
@@ -192,31 +208,34 @@ fn add_recursively(context: &mut TarBuilder, source: &Path, path: &str) -> io::R
     }
 }
 
-fn add_dir_contents(context: &mut TarBuilder, dir: &Path, path: &str) -> io::Result<()> {
+/// Adds everything in the local folder `dir` to the archive, below `path_in_archive`.
+fn add_dir_contents(archive: &mut TarBuilder, dir: &Path, path_in_archive: &str) -> io::Result<()> {
     let entries = dir
         .read_dir()
         .map_err(|error| error_with_path(&error, dir))?;
     for entry in entries {
         let entry = entry?;
-        let entry_path = format!("{path}/{}", entry.file_name().to_string_lossy());
-        add_recursively(context, &entry.path(), &entry_path)?;
+        let child_in_archive = format!("{path_in_archive}/{}", entry.file_name().to_string_lossy());
+        add_recursively(archive, &entry.path(), &child_in_archive)?;
     }
     Ok(())
 }
 
+/// Adds a local file with its mode. A small file is read into memory now. A large one is only opened, and is read
+/// while the archive is sent.
 fn add_regular_file(
-    context: &mut TarBuilder,
+    archive: &mut TarBuilder,
     source: &Path,
     metadata: &fs::Metadata,
-    path: &str,
+    path_in_archive: &str,
 ) -> io::Result<()> {
     let mode = metadata.permissions().mode() & PERMISSION_BITS;
     if metadata.len() >= LARGE_FILE_BYTES {
-        return context.add_local_file(path, mode, source);
+        return archive.add_local_file(path_in_archive, mode, source);
     }
 
     let bytes = fs::read(source).map_err(|error| error_with_path(&error, source))?;
-    context.add_file(path, mode, &bytes)
+    archive.add_file(path_in_archive, mode, &bytes)
 }
 
 #[cfg(test)]
@@ -258,8 +277,8 @@ pub(super) mod tests {
             on_progress: &|_| {},
         };
         let files = VariantFiles::fetch(request, &fetcher).await.unwrap();
-        let context = files.build_context(request).unwrap();
-        let tar = context.finish().unwrap().into_bytes().unwrap();
+        let archive = files.pack(request).unwrap();
+        let tar = archive.finish().unwrap().into_bytes().unwrap();
 
         let mut lines = Vec::new();
         for entry in tar::Archive::new(&tar[..]).entries().unwrap() {

@@ -43,6 +43,8 @@ pub enum CopiedPathError {
 impl FromStr for CopiedPath {
     type Err = CopiedPathError;
 
+    /// Parses `SOURCE:DESTINATION`. The destination must be absolute and without `..`. It must not have a newline
+    /// either, because a script reads destinations line by line.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let (source, destination) = text.split_once(':').ok_or(CopiedPathError::Malformed)?;
         if source.is_empty() || destination.contains(':') {

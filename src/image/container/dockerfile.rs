@@ -37,58 +37,72 @@ impl<'a> DockerfileBuild<'a> {
         })
     }
 
-    /// What the Dockerfile's first stage must have after `LABEL`.
+    /// The label with the id of this build, as `KEY="VALUE"`. The Dockerfile must set it with `LABEL`, so that the
+    /// containers and images of the build can be found and removed.
     pub(crate) fn label(&self) -> String {
         format!("{}=\"{}\"", label::VARIANT, self.id)
     }
 
-    /// Builds an image with this name. After a failure or a stop everything is removed, or the error lists what is left.
+    /// Lets the engine build the image `name` from a Dockerfile and the `files` that it copies.
+    ///
+    /// Afterwards the intermediate images are removed, and after a failure or a soft stop all images of the build. Only
+    /// a hard stop skips this clean-up. The error lists whatever is left.
     pub(crate) async fn run(
         &self,
         name: &str,
         dockerfile: &str,
-        context: TarBuilder,
+        files: TarBuilder,
     ) -> Result<(), ImageError> {
         let stop = self.session.stop;
-        let context = complete_context(context, dockerfile)
+        let build_context = pack_build_context(files, dockerfile)
             .path_context("pack the build context of", Path::new(name))?;
 
-        let mut build = self.session.engine.build_image(name, context);
-        let result = loop {
+        let mut build = self.session.engine.build_image(name, build_context);
+        let engine_result = loop {
             tokio::select! {
                 biased;
                 () = stop.hard.cancelled() => return Err(self.abandoned_error(name)),
                 result = &mut build => break result,
-                // The engine finishes its current step after a stop, so wait for it. A step that runs in a container can be killed.
-                () = self.wait_for_soft_stop() => self.kill_running_step().await,
+                // The engine cannot be told to end a build, but the build fails once the container of its step is gone.
+                // After a soft stop this branch is taken once per `KILL_INTERVAL`, until the build has ended.
+                () = self.wait_for_soft_stop_and_kill_interval() => self.kill_running_step().await,
             }
         };
-        let result = match result {
-            Err(_) if stop.soft.is_cancelled() => Err(stopped_error(name)),
-            result => result.engine_context("build an image"),
+
+        let has_failed = engine_result.is_err();
+        let outcome = if has_failed && stop.soft.is_cancelled() {
+            Err(stopped_error(name))
+        } else {
+            engine_result.engine_context("build an image")
         };
 
-        let leftovers = self.remove_unneeded_images(result.is_err()).await;
-        let output = result.map_err(|error| error.with_leftovers(&leftovers))?;
+        let leftovers = self.remove_unneeded_images(has_failed).await;
+        let build_log = outcome.map_err(|error| error.with_leftovers(&leftovers))?;
+        self.report_warnings(&build_log);
+        Ok(())
+    }
 
-        for line in output.lines() {
+    /// Passes on the warnings that the script `images/variant` has printed during the build.
+    fn report_warnings(&self, build_log: &str) {
+        for line in build_log.lines() {
             if line.starts_with("warning: ") {
                 self.session.report(line);
             }
         }
-        Ok(())
     }
 
     fn label_filter(&self) -> String {
         format!("{}={}", label::VARIANT, self.id)
     }
 
-    /// Returns a little later, which paces the attempts to kill a step.
-    async fn wait_for_soft_stop(&self) {
+    /// Waits until a soft stop has been requested, and then for the pause between two attempts to kill a step.
+    async fn wait_for_soft_stop_and_kill_interval(&self) {
         self.session.stop.soft.cancelled().await;
         sleep(KILL_INTERVAL).await;
     }
 
+    /// Removes the container in which a `RUN` step of this build is running, if there is one. Errors are ignored, since
+    /// the caller tries again.
     async fn kill_running_step(&self) {
         let engine = self.session.engine;
         let containers = engine.list_containers(&[self.label_filter()]).await;
@@ -104,7 +118,8 @@ impl<'a> DockerfileBuild<'a> {
         stopped_error(name).with_leftovers(&[leftover])
     }
 
-    /// Removes the images of earlier stages and, after a failure, all images of the build. Returns what could not be removed.
+    /// Removes the build's intermediate images, which have no tag. If the build has failed, removes all its images.
+    /// Returns descriptions of those that could not be removed.
     async fn remove_unneeded_images(&self, has_failed: bool) -> Vec<String> {
         let engine = self.session.engine;
         let images = engine.list_images(&[self.label_filter()]).await;
@@ -124,13 +139,15 @@ fn stopped_error(image: &str) -> ImageError {
     ImageError::stopped(format!("build {image}"))
 }
 
-fn complete_context(mut context: TarBuilder, dockerfile: &str) -> io::Result<Tar> {
-    context.add_file("/Dockerfile", 0o644, dockerfile.as_bytes())?;
-    context.add_file("/work/run", 0o755, SCRIPT.as_bytes())?;
-    context.add_file(
+/// Makes the archive that the engine builds from: the caller's `files`, the Dockerfile, and in the folder `work` the
+/// script `images/variant` with its configuration for containerd.
+fn pack_build_context(mut files: TarBuilder, dockerfile: &str) -> io::Result<Tar> {
+    files.add_file("/Dockerfile", 0o644, dockerfile.as_bytes())?;
+    files.add_file("/work/run", 0o755, SCRIPT.as_bytes())?;
+    files.add_file(
         "/work/containerd.toml",
         0o644,
         CONTAINERD_IMPORT_CONFIG.as_bytes(),
     )?;
-    context.finish()
+    files.finish()
 }

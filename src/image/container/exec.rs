@@ -12,6 +12,7 @@ pub(crate) struct ExecResult {
     pub(crate) output: String,
 }
 
+/// Runs a command without input in a running container, as `docker exec` does, and waits until it has ended.
 pub(crate) async fn run_in_container(
     engine: &dyn ContainerEngine,
     container: &str,
@@ -23,11 +24,10 @@ pub(crate) async fn run_in_container(
 
     let mut output = Vec::new();
     while let Some(chunk) = exec.output.next().await {
-        let (_pipe, bytes) = chunk?;
-        output.extend_from_slice(&bytes);
+        output.extend_from_slice(&chunk?.bytes);
     }
 
-    // its output has ended, so the process has too; the code is missing if the engine lost it
+    // The output has ended, so the process has too. The exit code is only missing if the engine has lost it.
     let exit_code = engine.exec_exit_code(&exec.id).await?;
     Ok(ExecResult {
         exit_code: exit_code.unwrap_or(UNKNOWN_EXIT_CODE),

@@ -15,7 +15,8 @@ const BUILD_ROLE: &str = "build";
 /// The labels by which [`remove_orphans`] finds an object if this process is killed.
 pub(crate) fn temporary_labels() -> Labels {
     let run = format!("build-{}", std::process::id());
-    let labels = label::for_cluster(&run, "", Lifetime::Process);
+    let no_cluster = "";
+    let labels = label::for_cluster(&run, no_cluster, Lifetime::Process);
     label::with_role(labels, BUILD_ROLE)
 }
 
@@ -30,6 +31,7 @@ pub(crate) async fn remove_orphans(engine: &dyn ContainerEngine) -> Result<(), I
         .engine_context("remove what a killed build left")
 }
 
+/// Removes the containers, volumes and images that a build has created and whose process of joinder has ended.
 async fn try_remove_orphans(engine: &dyn ContainerEngine) -> Result<(), EngineError> {
     let filter = [format!("{}={BUILD_ROLE}", label::ROLE)];
 
@@ -54,10 +56,12 @@ async fn try_remove_orphans(engine: &dyn ContainerEngine) -> Result<(), EngineEr
     Ok(())
 }
 
+/// Whether the process that an object's `labels` name as its owner is known to have ended.
 fn is_orphan(labels: &Labels, containers: &[Container]) -> bool {
     owner_liveness(labels, containers) == Some(Liveness::Ended)
 }
 
+/// Removes an image tag by tag, because the engine refuses to remove one with several tags by its id.
 async fn remove_by_all_names(
     engine: &dyn ContainerEngine,
     image: &Image,
@@ -79,7 +83,9 @@ pub(crate) struct TemporaryObjects {
 }
 
 impl TemporaryObjects {
-    /// Returns what could not be removed, each with the command that removes it. Only a hard stop interrupts it.
+    /// Removes the containers, then the images. After a hard stop, the remaining ones are skipped.
+    ///
+    /// Returns a description of each object that is left, with the command that removes it.
     pub(crate) async fn remove_all(self, engine: &dyn ContainerEngine, stop: &Stop) -> Vec<String> {
         let mut leftovers = Vec::new();
         for name in self.containers {

@@ -7,6 +7,7 @@ pub(crate) fn find_debian_mirror() -> Option<String> {
     find_mirror_in(Path::new("/etc/apt"))
 }
 
+/// The first Debian mirror in apt's sources below this folder. Files that cannot be read are skipped.
 fn find_mirror_in(apt_dir: &Path) -> Option<String> {
     for file in source_files(apt_dir) {
         let text = fs::read_to_string(file).unwrap_or_default();
@@ -29,7 +30,8 @@ fn source_files(apt_dir: &Path) -> Vec<PathBuf> {
     files
 }
 
-/// Reads both formats of apt sources.
+/// The URIs in a file of apt sources, in either format: `URIs: URI…` (deb822), or `deb [OPTIONS] URI SUITE…` (one
+/// line).
 fn repository_uris(text: &str) -> Vec<&str> {
     let mut uris = Vec::new();
     for line in text.lines().map(str::trim) {
@@ -44,7 +46,7 @@ fn repository_uris(text: &str) -> Vec<&str> {
     uris
 }
 
-/// The sources also name other repositories.
+/// Tells a mirror of Debian's main archive from other repositories, such as Docker's or that for security updates.
 fn is_debian_mirror(uri: &str) -> bool {
     uri.trim_end_matches('/').ends_with("/debian")
 }

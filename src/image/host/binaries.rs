@@ -91,7 +91,8 @@ enum VersionQueryError {
 }
 
 impl BinarySet {
-    /// Reports everything that is wrong with a folder at once.
+    /// Checks that a folder has all required binaries, that they can run on this machine, and that they report the same
+    /// version. Returns that version and their hashes. The error lists all problems that were found.
     pub(crate) fn check_folder(&self, folder: &Path) -> Result<CheckedFolder, ImageError> {
         let path = match folder.canonicalize() {
             Ok(path) if path.is_dir() => path,
@@ -132,7 +133,8 @@ impl BinarySet {
         names
     }
 
-    /// The problems that show without running anything.
+    /// Describes the problems of a folder that show without running anything: missing binaries, and binaries that
+    /// cannot be used.
     fn file_problems(&self, dir: &Path) -> Vec<String> {
         let mut problems = Vec::new();
 
@@ -154,12 +156,15 @@ impl BinarySet {
         problems
     }
 
+    /// Whether the folder has `NAME.tar` for one of the binaries that run in images, as the folder of a downloaded
+    /// release does.
     fn has_image_archives(&self, dir: &Path) -> bool {
         self.statically_linked
             .iter()
             .any(|name| dir.join(format!("{name}.tar")).exists())
     }
 
+    /// Describes why a binary cannot be used in an image for this machine. `None` if it can.
     fn binary_problem(&self, name: &'static str, file: &Path) -> Option<String> {
         if !is_executable_file(file) {
             return Some(format!("{name} cannot be run: chmod +x {}", file.display()));
@@ -184,7 +189,8 @@ impl BinarySet {
         None
     }
 
-    /// The version that all binaries report, or the problems with it.
+    /// Runs the binaries to ask for their version, and returns it if all report the same one. Otherwise returns a
+    /// description of each problem.
     fn common_version(&self, dir: &Path) -> Result<Version, Vec<String>> {
         let mut problems = Vec::new();
         let mut reports = Vec::new();
@@ -197,16 +203,17 @@ impl BinarySet {
             }
         }
 
-        if reports
-            .iter()
-            .any(|report| report.version != reports[0].version)
-        {
+        let Some(first) = reports.first() else {
+            return Err(problems);
+        };
+        if reports.iter().any(|other| other.version != first.version) {
             problems.push(describe_different_versions(&reports));
         }
 
-        match reports.into_iter().next() {
-            Some(first) if problems.is_empty() => Ok(first.version),
-            _ => Err(problems),
+        if problems.is_empty() {
+            Ok(first.version.clone())
+        } else {
+            Err(problems)
         }
     }
 
@@ -233,7 +240,7 @@ fn describe_different_versions(reports: &[ReportedVersion]) -> String {
     )
 }
 
-/// The first word in a program's output that is a version.
+/// Runs a program, and returns the first word of its output that is a version.
 fn query_version(program: &Path, args: &[&str]) -> Result<Version, VersionQueryError> {
     let output = Command::new(program).args(args).output()?;
     let stdout = String::from_utf8_lossy(&output.stdout);

@@ -71,7 +71,8 @@ impl HostCommand {
         self
     }
 
-    /// Runs it to its end and returns its standard output.
+    /// Runs the command to its end, and returns its standard output. If it fails, the error has the last lines of its
+    /// output.
     pub(crate) async fn run(self, stop: &Stop) -> Result<String, ImageError> {
         let mut output = Output::default();
         let result = process::run(
@@ -98,6 +99,7 @@ impl HostCommand {
         })
     }
 
+    /// The command, wrapped in `setpriv` so that it dies with joinder, and in `unshare` if it is isolated.
     fn to_program(&self) -> Program {
         let mut argv = Vec::new();
         if is_installed("setpriv") {
@@ -143,6 +145,8 @@ struct Output {
 }
 
 impl Output {
+    /// Appends a line to the text of its stream. `line_continues` means that `text` is only a piece of a long line, so
+    /// that no newline follows.
     fn push(&mut self, pipe: Pipe, text: &str, line_continues: bool) {
         let buffer = if pipe == Pipe::Out {
             &mut self.stdout
@@ -155,7 +159,8 @@ impl Output {
         }
     }
 
-    /// debootstrap and go write errors to either stream.
+    /// The last lines of standard error or, if that is empty, of standard output: debootstrap and Go write errors to
+    /// either.
     fn last_error_lines(&self) -> String {
         let text = if self.stderr.trim().is_empty() {
             &self.stdout

@@ -17,6 +17,11 @@ const ENTRY_SIZE_OFFSET: usize = 54;
 const ENTRY_COUNT_OFFSET: usize = 56;
 /// The type of the program header that names the dynamic loader.
 const PT_INTERP: u32 = 3;
+const EM_PPC64: u16 = 21;
+const EM_S390: u16 = 22;
+const EM_X86_64: u16 = 62;
+const EM_AARCH64: u16 = 183;
+const EM_RISCV: u16 = 243;
 
 #[derive(Debug, Error)]
 pub(super) enum ElfError {
@@ -42,34 +47,35 @@ impl Elf {
         Self::parse(&header).ok_or(ElfError::InvalidHeader)
     }
 
+    /// Parses the first bytes of a program. `None` if they are not the header of a 64-bit little-endian ELF file.
     fn parse(header: &[u8]) -> Option<Self> {
         if !header.starts_with(&MAGIC) {
             return None;
         }
 
         let arch = match read_u16(header, MACHINE_OFFSET)? {
-            62 => "amd64",
-            183 => "arm64",
-            243 => "riscv64",
-            21 => "ppc64le",
-            22 => "s390x",
+            EM_X86_64 => "amd64",
+            EM_AARCH64 => "arm64",
+            EM_RISCV => "riscv64",
+            EM_PPC64 => "ppc64le",
+            EM_S390 => "s390x",
             _ => "another architecture",
         };
-        Some(Self {
-            arch,
-            is_dynamic: has_interpreter(header)?,
-        })
+        let is_dynamic = program_header_types(header)?.contains(&PT_INTERP);
+        Some(Self { arch, is_dynamic })
     }
 }
 
-/// Searches the table of program headers. `None` if the file header is cut off.
-fn has_interpreter(header: &[u8]) -> Option<bool> {
+/// The type of each entry in the table of program headers, as far as `header` reaches. The type is the first field of
+/// an entry. `None` if the file header, which says where the table is, is cut off.
+fn program_header_types(header: &[u8]) -> Option<Vec<u32>> {
     let table_position = usize::try_from(read_u64(header, TABLE_POSITION_OFFSET)?).ok()?;
     let entry_size = usize::from(read_u16(header, ENTRY_SIZE_OFFSET)?);
     let entry_count = usize::from(read_u16(header, ENTRY_COUNT_OFFSET)?);
 
     let table = header.get(table_position..).unwrap_or_default();
-    Some((0..entry_count).any(|index| read_u32(table, index * entry_size) == Some(PT_INTERP)))
+    let types = (0..entry_count).filter_map(|index| read_u32(table, index * entry_size));
+    Some(types.collect())
 }
 
 fn read_u16(bytes: &[u8], offset: usize) -> Option<u16> {
@@ -93,13 +99,22 @@ pub(super) mod tests {
 
     /// A file header and one program header.
     pub(crate) fn program_headers(machine: u8, is_dynamic: bool) -> Vec<u8> {
-        let mut header = vec![0; 64 + 56];
+        const FILE_HEADER_BYTES: u8 = 64;
+        const ENTRY_BYTES: u8 = 56;
+        const INTERPRETER_TYPE: u8 = 3;
+        const LOADED_SEGMENT_TYPE: u8 = 1;
+
+        let mut header = vec![0; usize::from(FILE_HEADER_BYTES + ENTRY_BYTES)];
         header[..MAGIC.len()].copy_from_slice(&MAGIC);
-        header[18] = machine;
-        header[32] = 64;
-        header[54] = 56;
-        header[56] = 1;
-        header[64] = if is_dynamic { 3 } else { 1 };
+        header[MACHINE_OFFSET] = machine;
+        header[TABLE_POSITION_OFFSET] = FILE_HEADER_BYTES;
+        header[ENTRY_SIZE_OFFSET] = ENTRY_BYTES;
+        header[ENTRY_COUNT_OFFSET] = 1;
+        header[usize::from(FILE_HEADER_BYTES)] = if is_dynamic {
+            INTERPRETER_TYPE
+        } else {
+            LOADED_SEGMENT_TYPE
+        };
         header
     }
 

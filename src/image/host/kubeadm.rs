@@ -7,7 +7,7 @@ use crate::image::error::ImageError;
 use crate::image::version::Version;
 use crate::sys::stop::Stop;
 
-/// The output of `kubeadm config images list`.
+/// Runs `kubeadm config images list` for a version of Kubernetes, and returns its output.
 pub(crate) async fn list_images(
     kubeadm: &Path,
     kubernetes: &str,
@@ -27,7 +27,7 @@ pub(crate) async fn list_images(
         .await
 }
 
-/// The version of etcd that it installs with a version of Kubernetes.
+/// Asks a kubeadm which version of etcd it installs with a version of Kubernetes. `None` if it names none.
 pub(crate) async fn default_etcd_version(
     kubeadm: &Path,
     kubernetes: &str,
@@ -37,7 +37,8 @@ pub(crate) async fn default_etcd_version(
     Ok(etcd_in_image_list(&list))
 }
 
-/// The version of etcd in the output of `kubeadm config images list`. Tags end in `-0`, the revision of the image.
+/// Finds the version of etcd in the output of `kubeadm config images list`, which has a line such as
+/// `registry.k8s.io/etcd:3.6.8-0`. The `-0` is the revision of the image.
 pub(crate) fn etcd_in_image_list(list: &str) -> Option<Version> {
     let (_registry, tag) = list
         .lines()

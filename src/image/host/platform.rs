@@ -5,7 +5,7 @@ use std::path::Path;
 
 use crate::sys::env;
 
-/// With the names of Go and Debian.
+/// This machine's architecture, by the name that Go and Debian use for it.
 pub(crate) fn host_arch() -> &'static str {
     match std::env::consts::ARCH {
         "x86_64" => "amd64",

@@ -27,7 +27,7 @@ pub(crate) struct Requirements<'a> {
 }
 
 impl Requirements<'_> {
-    /// Reports everything that is missing at once, before anything is built.
+    /// Checks that this machine meets the requirements. The error lists everything that is missing.
     pub(crate) fn check(&self, cache_dir: &Path) -> Result<(), ImageError> {
         let mut problems = Vec::new();
         if self.compiles_go && !is_installed("go") {
@@ -48,6 +48,7 @@ impl Requirements<'_> {
         }
     }
 
+    /// Describes what this machine lacks to make a node's root file system with debootstrap.
     fn rootfs_problems(&self) -> Vec<String> {
         let mut problems = Vec::new();
         for (program, package) in ROOTFS_PROGRAMS {
@@ -68,7 +69,8 @@ impl Requirements<'_> {
         problems
     }
 
-    /// `None` also if the free space is unknown.
+    /// Describes the problem if the cache folder's disk has too little free space. `None` if it has enough, or if that
+    /// cannot be found out.
     fn disk_problem(&self, cache_dir: &Path) -> Option<String> {
         let disk = statvfs(cache_dir).ok()?;
         let free_bytes = disk.fragment_size().saturating_mul(disk.blocks_available());

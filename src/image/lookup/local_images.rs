@@ -24,13 +24,21 @@ pub enum NodeImageChoice {
     ToPull(String),
 }
 
-/// Chooses a node image: one that was built here, else a published one, preferably from the engine. `None` if one has to be made.
+/// Chooses the node image for a version of Kubernetes. The order of preference is:
+///
+/// 1. an image of `joinder build node-image`,
+/// 2. the image in the `published` list, if the engine has it,
+/// 3. an image in the engine that has the name of a published one, but another digest,
+/// 4. the image in the `published` list, which then has to be pulled.
+///
+/// `None` means that no image fits, so that one has to be derived from the files of a release.
 pub(crate) async fn choose_node_image(
     engine: &dyn ContainerEngine,
     published: &PublishedImages,
     request: &VersionRequest,
 ) -> Result<Option<NodeImageChoice>, ImageError> {
-    if let Some(image) = find_built_node_image(engine, request, None).await? {
+    let any_etcd = None;
+    if let Some(image) = find_built_node_image(engine, request, any_etcd).await? {
         return Ok(Some(NodeImageChoice::Present(image)));
     }
 
@@ -41,9 +49,9 @@ pub(crate) async fn choose_node_image(
         return Ok(Some(NodeImageChoice::Present(image)));
     }
 
-    for tagged in list_named_like_published(engine, published).await? {
-        if request.accepts(&tagged.kubernetes) {
-            let image = find_image(engine, &tagged.name).await?;
+    for namesake in list_named_like_published(engine, published).await? {
+        if request.accepts(&namesake.kubernetes) {
+            let image = find_image(engine, &namesake.name).await?;
             return Ok(image.map(NodeImageChoice::PresentByName));
         }
     }
@@ -51,7 +59,8 @@ pub(crate) async fn choose_node_image(
     Ok(listed.map(|listed| NodeImageChoice::ToPull(listed.name.clone())))
 }
 
-/// The image of a cluster that names no version. If the list lacks the default minor version, it is the newest one in the list.
+/// Chooses the node image for a cluster that names no version. It has joinder's default minor version or, if no image
+/// has that, the newest version in the `published` list.
 pub async fn choose_default_node_image(
     engine: &dyn ContainerEngine,
     published: &PublishedImages,
@@ -60,13 +69,15 @@ pub async fn choose_default_node_image(
         return Ok(choice);
     }
 
+    // The list is sorted with the newest first, and is never empty.
     let newest = &published.node_images()[0];
     let request = VersionRequest::Exact(newest.kubernetes.clone());
     let choice = choose_node_image(engine, published, &request).await?;
     Ok(choice.unwrap_or_else(|| NodeImageChoice::ToPull(newest.name.clone())))
 }
 
-/// An image of `joinder build node-image`.
+/// Finds the most preferred image of `joinder build node-image` that has the requested Kubernetes and, if one is given,
+/// this version of etcd.
 pub(crate) async fn find_built_node_image(
     engine: &dyn ContainerEngine,
     request: &VersionRequest,
@@ -109,7 +120,7 @@ impl Preference {
     }
 }
 
-/// An image of `joinder build etcd-image`.
+/// Finds the newest image of `joinder build etcd-image` that has this version.
 pub(crate) async fn find_built_etcd_image(
     engine: &dyn ContainerEngine,
     version: &Version,
@@ -119,7 +130,8 @@ pub(crate) async fn find_built_etcd_image(
     inspect_first(engine, images).await
 }
 
-/// The newest image that joinder has made of a release's files.
+/// Among the node images that joinder has derived from the files of a release, finds the one with the newest version
+/// that fits the request.
 pub(crate) async fn find_derived_node_image(
     engine: &dyn ContainerEngine,
     request: &VersionRequest,
@@ -134,7 +146,7 @@ fn is_derived_for(image: &Image, request: &VersionRequest) -> bool {
     let Some(version) = kubernetes_in_label(image) else {
         return false;
     };
-    request.accepts(&version) && has_name(image, &derived_node_image_name(&version, None))
+    request.accepts(&version) && has_name(image, &derived_node_image_name(&version))
 }
 
 /// The published and the built node images that the engine has, newest version first.
@@ -165,32 +177,33 @@ pub(crate) async fn list_present_node_images(
     Ok(present)
 }
 
-/// Images that are called like published ones, in any registry, newest version first.
+/// Lists the images in the engine that have the name of a published node image, whatever their digest, newest version
+/// first. The names are those in the `published` list, and `kindest/node:VERSION` in any registry.
 async fn list_named_like_published(
     engine: &dyn ContainerEngine,
     published: &PublishedImages,
 ) -> Result<Vec<NodeImageName>, ImageError> {
     let images = list_images(engine, &[]).await?;
 
-    let mut matches = Vec::new();
+    let mut namesakes = Vec::new();
     for name in images.into_iter().flat_map(|image| image.tags) {
-        if (is_in_kinds_repository(&name) || published.contains(&name))
-            && let Some(kubernetes) = version_in_tag(&name)
-        {
-            matches.push(NodeImageName { kubernetes, name });
+        let has_published_name = is_in_kindest_node_repository(&name) || published.contains(&name);
+        if has_published_name && let Some(kubernetes) = version_in_tag(&name) {
+            namesakes.push(NodeImageName { kubernetes, name });
         }
     }
 
-    sort_newest_first(&mut matches);
-    Ok(matches)
+    sort_newest_first(&mut namesakes);
+    Ok(namesakes)
 }
 
-fn is_in_kinds_repository(name: &str) -> bool {
+fn is_in_kindest_node_repository(name: &str) -> bool {
     let repository = repository(name);
     repository == "kindest/node" || repository.ends_with("/kindest/node")
 }
 
-/// The node image with this version of Cluster API, or with `dev`.
+/// Finds the node image with this version of Cluster API; `dev` is the one built from a checkout. If the engine does
+/// not have it, the error says how to build it.
 pub async fn find_cluster_api_image(
     engine: &dyn ContainerEngine,
     version: &str,
@@ -209,7 +222,8 @@ pub fn cluster_api_build_command(version: &str) -> String {
     format!("joinder build capi-managers --cluster-api {source}")
 }
 
-/// An image that a user has named, which is pulled if it is missing. If that fails, the error offers alternatives.
+/// Returns the image that a user has named, and pulls it if it is missing. If the pull fails, the error suggests what
+/// to use instead.
 pub(crate) async fn get_named_image(session: Session<'_>, name: &str) -> Result<Image, ImageError> {
     let reason = match pull_if_missing(session, name).await {
         Err(ImageError::Pull { reason, .. }) => reason,
@@ -245,14 +259,15 @@ pub fn image_reference(image: &Image) -> &str {
     image.tags.first().unwrap_or(&image.id)
 }
 
-/// Images with these labels that joinder has built from a plan, newest first.
+/// Lists the images that match the label `filters` and that `joinder build` has built, without those that only inherit
+/// its labels. The newest comes first.
 pub(crate) async fn list_built_images(
     engine: &dyn ContainerEngine,
     filters: &[String],
 ) -> Result<Vec<Image>, ImageError> {
     let mut images = list_images(engine, filters).await?;
-    images.retain(is_original);
-    // an image without a name was replaced by a newer one
+    images.retain(is_built_by_joinder);
+    // Images without a tag come last: they have lost it to a newer build.
     images.sort_by_key(|image| (image.tags.is_empty(), Reverse(image.created)));
     Ok(images)
 }
@@ -267,6 +282,7 @@ async fn list_images(
         .engine_context("look for images")
 }
 
+/// The label filter for joinder's images of one kind: node images, or images of etcd.
 pub(crate) fn kind_filter(kind: &str) -> String {
     format!("{}={kind}", label::IMAGE)
 }
@@ -275,12 +291,16 @@ fn etcd_filter(version: &Version) -> String {
     format!("{}={version}", label::ETCD)
 }
 
-/// An image derived from ours inherits its labels, including the creation time, but is newer.
-fn is_original(image: &Image) -> bool {
+/// Whether joinder has built this very image. An image that someone derives from it inherits the label with the
+/// creation time, but its real creation time is later.
+fn is_built_by_joinder(image: &Image) -> bool {
     label::creation_time(&image.labels).is_some_and(|time| time.as_second() == image.created)
 }
 
-/// The first image, or an error if it is for another processor: lists of images do not say that.
+/// Returns the first of the `images`, or `None` if the list is empty.
+///
+/// The engine's lists do not include the architecture, so the image is inspected, which fails if it is for another
+/// processor.
 async fn inspect_first(
     engine: &dyn ContainerEngine,
     images: Vec<Image>,
@@ -300,7 +320,8 @@ fn has_label(image: &Image, key: &str, value: &str) -> bool {
     image.labels.get(key).is_some_and(|actual| actual == value)
 }
 
-/// Podman puts `localhost/` before the names of images that were built here.
+/// Whether the image has this tag. Podman puts `localhost/` before the tags of images that were built locally, which is
+/// ignored.
 fn has_name(image: &Image, name: &str) -> bool {
     image
         .tags
@@ -327,14 +348,14 @@ mod tests {
             created: 1_796_133_046,
             ..Image::default()
         };
-        assert!(is_original(&original));
+        assert!(is_built_by_joinder(&original));
 
         let derived = Image {
             created: original.created + 1,
             ..original.clone()
         };
         assert!(
-            !is_original(&derived),
+            !is_built_by_joinder(&derived),
             "derived from it later, with its labels"
         );
 
@@ -342,7 +363,7 @@ mod tests {
             labels: Labels::new(),
             ..original
         };
-        assert!(!is_original(&without_labels));
+        assert!(!is_built_by_joinder(&without_labels));
     }
 
     fn engine_with_built_images(versions: &[&str]) -> FakeEngine {

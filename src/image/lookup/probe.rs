@@ -14,6 +14,8 @@ use crate::image::version::Version;
 use crate::sys::shell::quoted;
 
 const VERSION_FILE: &str = "/kind/version";
+/// The length of the random part in the name of the short-lived container.
+const CONTAINER_ID_LENGTH: usize = 8;
 
 /// Prints `missing PROGRAM` for each program that nodes need and lack, then the images that kubeadm uses for the version `$1`.
 /// kind's images have `nft` since kind 0.23.
@@ -54,13 +56,14 @@ fn versions_in_labels(image: &Image) -> Option<NodeVersions> {
     })
 }
 
-/// The image's version of Kubernetes, and the version of etcd that its kubeadm installs by default.
+/// Starts a short-lived container of the image to find out its version of Kubernetes, and the version of etcd that its
+/// kubeadm installs by default. The container is removed afterwards, also if that fails.
 pub(crate) async fn probe_versions(
     engine: &dyn ContainerEngine,
     image: &Image,
 ) -> Result<NodeVersions, ImageError> {
     let container = ContainerSpec {
-        name: format!("joinder-version-{}", random_id(8)?),
+        name: format!("joinder-version-{}", random_id(CONTAINER_ID_LENGTH)?),
         image: image_reference(image).to_owned(),
         labels: temporary_labels(),
         entrypoint: vec!["sleep".to_owned(), "600".to_owned()],
@@ -80,11 +83,14 @@ pub(crate) async fn probe_versions(
     versions
 }
 
+/// Reads the versions from a container that was created but not yet started. It also checks that the image has all
+/// programs that a node needs: [`PROBE_SCRIPT`] prints `missing PROGRAM` for each one that it lacks, and then kubeadm's
+/// list of images.
 async fn probe_container(
     engine: &dyn ContainerEngine,
     container: &ContainerSpec,
 ) -> Result<NodeVersions, ImageError> {
-    // before the start, because an image that is no node image may not even have `sleep`
+    // Read the file before the start, for a clear error: an image that is no node image may not even have `sleep` to run.
     let kubernetes = read_version_file(engine, container).await?.tagged();
 
     let action = "ask an image's kubeadm for its images";
@@ -122,6 +128,7 @@ async fn probe_container(
     })
 }
 
+/// Reads the version of Kubernetes from `/kind/version` in the container, which need not be running.
 async fn read_version_file(
     engine: &dyn ContainerEngine,
     container: &ContainerSpec,

@@ -39,7 +39,8 @@ pub struct PublishedImages {
 }
 
 impl PublishedImages {
-    /// The list in the file that `JOINDER_IMAGES` names. Default: kind's.
+    /// Reads the list from the file that `JOINDER_IMAGES` names. Without that variable, returns the built-in list of
+    /// kind's images.
     pub fn load() -> Result<Self, ImageError> {
         let Some(file) = env::var(LIST_VARIABLE) else {
             return Ok(Self::built_in());
@@ -57,20 +58,21 @@ impl PublishedImages {
         Self::parse(BUILT_IN_LIST, "images/kindest-node").expect("the built-in list is valid")
     }
 
-    /// A line is a node image with its version of Kubernetes as the tag, or the repository of etcd's images. `#` begins a comment.
+    /// Parses a list. Each line is a node image with its version of Kubernetes as the tag, or the repository of etcd's
+    /// images; `#` begins a comment. `file` names the list in errors.
     pub(crate) fn parse(text: &str, file: &str) -> Result<Self, ImageError> {
         let mut node_images = Vec::new();
         let mut etcd_repository = OFFICIAL_ETCD_REPOSITORY;
 
         let without_bom = text.trim_start_matches('\u{feff}');
-        for (number, line) in (1..).zip(without_bom.lines()) {
+        for (line_number, line) in (1..).zip(without_bom.lines()) {
             match parse_line(line) {
                 Ok(Line::Blank) => {}
                 Ok(Line::NodeImage(image)) => node_images.push(image),
                 Ok(Line::EtcdRepository(name)) => etcd_repository = name,
                 Err(error) => {
                     return Err(ImageError::InvalidList {
-                        location: format!("{file}:{number}"),
+                        location: format!("{file}:{line_number}"),
                         reason: error.to_string(),
                     });
                 }
@@ -134,6 +136,8 @@ enum LineError {
     NoVersionInTag { name: String },
 }
 
+/// Parses one line of the list. A repository whose last part is `etcd` is that of etcd's images; everything else is a
+/// node image.
 fn parse_line(line: &str) -> Result<Line<'_>, LineError> {
     let name = line.split('#').next().unwrap_or_default().trim();
     if name.is_empty() {
@@ -145,7 +149,8 @@ fn parse_line(line: &str) -> Result<Line<'_>, LineError> {
 
     let repository = repository(name);
     if repository.rsplit('/').next() == Some("etcd") {
-        if repository != name {
+        let has_tag_or_digest = repository != name;
+        if has_tag_or_digest {
             return Err(LineError::EtcdWithTag {
                 repository: repository.to_owned(),
             });

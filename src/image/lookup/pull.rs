@@ -24,7 +24,7 @@ const PERMANENT_REFUSALS: [&str; 6] = [
     "toomanyrequests",
 ];
 
-/// The image of this name or id.
+/// Returns the image with this name or id, after pulling it if the engine does not have it.
 ///
 /// # Errors
 /// [`ImageError::Pull`] with the registry's answer; [`ImageError::Stopped`]; [`ImageError::Engine`].
@@ -42,7 +42,9 @@ pub(crate) async fn pull_if_missing(session: Session<'_>, name: &str) -> Result<
     })
 }
 
-/// An image by name or id, if the engine has it. An image that was pulled by digest has no tag, so it gets this name.
+/// Looks in the engine for the image with this name or id. It is an error if the image is for another processor.
+///
+/// An image that was pulled by its digest has no tag, so the result gets `name` as its tag.
 pub(crate) async fn find_image(
     engine: &dyn ContainerEngine,
     name: &str,
@@ -62,7 +64,8 @@ pub(crate) async fn find_image(
     Ok(Some(image))
 }
 
-/// joinder copies itself into nodes, so they need the same architecture.
+/// Fails if the image is known to be for another architecture than this machine. joinder copies its own program into
+/// the nodes, so both need the same.
 fn check_architecture(image: &Image, name: &str) -> Result<(), ImageError> {
     let local = host::host_arch();
     if image.arch.is_empty() || image.arch == local {
@@ -78,13 +81,14 @@ fn check_architecture(image: &Image, name: &str) -> Result<(), ImageError> {
     })
 }
 
+/// Pulls an image. After an error that may be transient, it tries again after each of the [`RETRY_PAUSES`].
 async fn pull_with_retries(session: Session<'_>, name: &str) -> Result<(), ImageError> {
     session.report(&format!("pulling {name}"));
     let soft_stop = &session.stop.soft;
-    let mut pauses = RETRY_PAUSES.into_iter();
+    let mut remaining_pauses = RETRY_PAUSES.into_iter();
 
     loop {
-        // the engine ends a pull when the caller's connection closes
+        // A stop drops the request, and the engine ends a pull when its connection closes.
         let result = tokio::select! {
             biased;
             () = soft_stop.cancelled() => return Err(ImageError::stopped(format!("pull {name}"))),
@@ -94,21 +98,21 @@ async fn pull_with_retries(session: Session<'_>, name: &str) -> Result<(), Image
             return Ok(());
         };
 
-        match pauses.next() {
-            Some(duration) if is_transient(&error) => {
-                // a stop ends the pause, and then the next attempt
-                let _ = pause("the next attempt to pull", duration, soft_stop).await;
-            }
-            _ => {
-                return Err(ImageError::Pull {
-                    image: name.to_owned(),
-                    reason: error.message,
-                });
-            }
+        if is_transient(&error)
+            && let Some(duration) = remaining_pauses.next()
+        {
+            // A stop cuts the pause short, and is reported at the top of the loop.
+            let _ = pause("the next attempt to pull", duration, soft_stop).await;
+        } else {
+            return Err(ImageError::Pull {
+                image: name.to_owned(),
+                reason: error.message,
+            });
         }
     }
 }
 
+/// Makes one attempt to pull an image, and reports its progress at most once per [`PROGRESS_INTERVAL`].
 async fn pull_with_progress(session: Session<'_>, name: &str) -> Result<(), EngineError> {
     let mut last_report = Instant::now();
     session
@@ -130,15 +134,16 @@ fn describe_progress(name: &str, progress: &PullProgress) -> String {
     format!("pulling {name}: {status} {done} of {total} MB")
 }
 
+/// Whether another attempt to pull may succeed after this error.
 fn is_transient(error: &EngineError) -> bool {
     let is_permanent_refusal = PERMANENT_REFUSALS
         .iter()
         .any(|phrase| error.message.contains(phrase));
-    !is_permanent_refusal
-        && !matches!(
-            error.kind,
-            EngineErrorKind::NotFound | EngineErrorKind::TimedOut
-        )
+    let is_missing_or_timed_out = matches!(
+        error.kind,
+        EngineErrorKind::NotFound | EngineErrorKind::TimedOut
+    );
+    !is_permanent_refusal && !is_missing_or_timed_out
 }
 
 #[cfg(test)]

@@ -12,8 +12,8 @@ use tokio::task::spawn_blocking;
 
 use super::error::{ReleaseError, file_error};
 use super::http::{self, HttpError, without_credentials};
-use super::layout::{Location, mirror_hint};
 use super::locate::LocatedFiles;
+use super::server_layout::{Location, mirror_hint};
 use super::source::{FilePaths, VERSION_FILE};
 use crate::image::checksum::{Algorithm, Checksum, hex_digest};
 use crate::image::error::{ImageError, PathContext, check_not_stopped};
@@ -66,6 +66,10 @@ pub(super) struct Downloader<'a> {
 }
 
 impl Downloader<'_> {
+    /// Downloads or copies each of the located files, and returns the paths at which they are now.
+    ///
+    /// If the release's version is known, it is written to a file next to them, unless local files are only used in
+    /// place.
     pub(super) async fn store_all(&self, located: &LocatedFiles) -> Result<FilePaths, ImageError> {
         let mut paths = FilePaths::new();
         for file in &located.files {
@@ -88,6 +92,7 @@ impl Downloader<'_> {
         Ok(paths)
     }
 
+    /// Downloads one file into the destination folder, unless a stop is requested first, and returns its path.
     async fn store_remote_file(&self, name: &str, url: &str) -> Result<PathBuf, ImageError> {
         let destination = self.destination_dir.join(name);
         let result = tokio::select! {
@@ -102,6 +107,8 @@ impl Downloader<'_> {
         Ok(destination)
     }
 
+    /// Verifies a file of this machine and, unless it is used in place, copies it into the destination folder. Returns
+    /// the path to use.
     async fn store_local_file(&self, name: &str, source: &Path) -> Result<PathBuf, ImageError> {
         let destination = match self.local_files {
             LocalFiles::Copy => self.destination_dir.join(name),
@@ -120,6 +127,8 @@ impl Downloader<'_> {
         Ok(destination)
     }
 
+    /// Downloads a file to `destination`, and compares it with the checksum that is published next to it, if there is one.
+    /// Nothing is downloaded if the destination already has that checksum.
     async fn download_and_verify(
         &self,
         url: &str,
@@ -133,11 +142,14 @@ impl Downloader<'_> {
         }
 
         let mut file = temporary_file_next_to(destination).map_err(file_error(destination))?;
-        let algorithm = checksum
-            .as_ref()
-            .map_or(Algorithm::Sha256, |checksum| checksum.algorithm);
+        let algorithm = match &checksum {
+            Some(checksum) => checksum.algorithm,
+            // The digest is not used then, so any algorithm will do.
+            None => Algorithm::Sha256,
+        };
         let mut retries = self.retries();
         let digest = loop {
+            // Discard what an earlier attempt has written.
             truncate(file.as_file_mut()).map_err(file_error(destination))?;
             match download_and_hash(url, &mut file, algorithm).await {
                 Ok(digest) => break digest,
@@ -156,7 +168,8 @@ impl Downloader<'_> {
         Ok(verification)
     }
 
-    /// The checksum published next to a file, if there is one.
+    /// Downloads the checksum that is published next to a file, as `FILE.sha256` or `FILE.sha512`. `None` if the server
+    /// has neither.
     async fn download_checksum(&self, file_url: &str) -> Result<Option<Checksum>, ReleaseError> {
         for algorithm in Algorithm::ALL {
             let url = format!("{file_url}{}", algorithm.file_suffix());
@@ -168,7 +181,7 @@ impl Downloader<'_> {
         Ok(None)
     }
 
-    /// `None` if the server does not have it.
+    /// Downloads a text file, with retries. `None` if the server answers that it does not have the file.
     async fn download_optional_text(&self, url: &str) -> Result<Option<String>, ReleaseError> {
         let mut retries = self.retries();
         loop {
@@ -195,12 +208,13 @@ struct Retries<'a> {
 }
 
 impl Retries<'_> {
-    /// Waits before the next attempt, if one is left and can help.
+    /// Handles the `error` of a failed attempt. If it is transient and a retry is left, this waits and returns `Ok`, so
+    /// that the caller tries again. Otherwise it returns the error.
     async fn pause_or_give_up(&mut self, error: HttpError, url: &str) -> Result<(), ReleaseError> {
         if error.is_transient()
             && let Some(&duration) = self.remaining_pauses.next()
         {
-            // after a stop, the caller drops this future too
+            // A stop cuts the pause short. It needs no error here, because it also cancels the whole download.
             let _ = pause("the next try", duration, &self.stop.soft).await;
             return Ok(());
         }
@@ -217,7 +231,7 @@ impl Retries<'_> {
     }
 }
 
-/// Returns the digest of what was written.
+/// Downloads a URL into `file`, and returns the digest of what was written, in hexadecimal.
 async fn download_and_hash(
     url: &str,
     file: &mut NamedTempFile,
@@ -233,7 +247,7 @@ async fn download_and_hash(
     Ok(hex_digest(hasher))
 }
 
-/// False also if the file is missing or cannot be read.
+/// Whether the file at `path` has this checksum. `false` also if the file is missing or cannot be read.
 async fn has_checksum(path: &Path, checksum: &Checksum) -> Result<bool, ReleaseError> {
     if !path.is_file() {
         return Ok(false);
@@ -245,7 +259,8 @@ async fn has_checksum(path: &Path, checksum: &Checksum) -> Result<bool, ReleaseE
     Ok(digest.is_ok_and(|digest| checksum.matches(&digest)))
 }
 
-/// Does not copy a file onto itself.
+/// Compares a local file with the checksum file next to it, if there is one. Then copies it to `destination`, unless
+/// that is the same file.
 fn verify_and_copy(source: &Path, destination: &Path) -> Result<Verification, ReleaseError> {
     let checksum = read_local_checksum(source)?;
     let mut file = open_regular(source).map_err(file_error(source))?;
@@ -269,7 +284,7 @@ fn verify_and_copy(source: &Path, destination: &Path) -> Result<Verification, Re
     Ok(verification)
 }
 
-/// The checksum next to a file, if there is one.
+/// Reads the checksum next to a local file, from `FILE.sha256` or `FILE.sha512`. `None` if neither exists.
 fn read_local_checksum(file: &Path) -> Result<Option<Checksum>, ReleaseError> {
     for algorithm in Algorithm::ALL {
         let checksum_file = format!("{}{}", file.display(), algorithm.file_suffix());
@@ -304,7 +319,8 @@ fn truncate(file: &mut File) -> io::Result<()> {
     file.rewind()
 }
 
-/// Makes the file executable if its new name is that of a program.
+/// Renames a finished temporary file to `destination`. It becomes executable if it has the name of one of Kubernetes'
+/// programs.
 fn move_into_place(file: NamedTempFile, destination: &Path) -> io::Result<()> {
     let is_program = KUBERNETES_BINARIES
         .required

@@ -17,7 +17,7 @@ use crate::image::session::{OnProgress, Session};
 use crate::image::version::Version;
 use crate::sys::stop::Stop;
 
-/// `get build-artifacts`: puts files into an existing folder. Each file is written atomically, after its published checksum was verified.
+/// Puts the requested files of a release into the existing folder `dir`, for `joinder get build-artifacts`. Each file is written atomically, after its published checksum was verified.
 ///
 /// # Errors
 /// [`ImageError::Release`]; files that were already finished stay.
@@ -41,11 +41,13 @@ pub async fn get_artifacts(
         stop,
         on_progress,
     };
-    fetcher.fetch_files(source, requested, "").await?;
+    let no_subfolder = "";
+    fetcher.fetch_files(source, requested, no_subfolder).await?;
     Ok(())
 }
 
-/// Puts the programs of a released version into `dir/bin`, which saves compiling them.
+/// Downloads the programs of a released version into `dir/bin`, which saves compiling them, and checks that they report
+/// that version.
 pub(crate) async fn fetch_programs(
     version: &Version,
     dir: &Path,
@@ -99,6 +101,7 @@ pub(crate) struct Fetcher<'a> {
 }
 
 impl Fetcher<'_> {
+    /// Gets all files of a release, and its version, into a subfolder.
     pub(crate) async fn fetch_release(
         &self,
         source: &ReleaseSource,
@@ -113,6 +116,7 @@ impl Fetcher<'_> {
         }
     }
 
+    /// Gets the requested files from any kind of source into a subfolder, which is created if necessary.
     pub(crate) async fn fetch_files(
         &self,
         source: &ReleaseSource,
@@ -128,6 +132,7 @@ impl Fetcher<'_> {
         }
     }
 
+    /// Gets the requested files from a server or a local path into `dir`.
     async fn locate_and_download(
         &self,
         source: &ReleaseSource,
@@ -155,6 +160,7 @@ impl Fetcher<'_> {
         })
     }
 
+    /// Takes the requested files out of a node image into `dir`.
     async fn fetch_from_image(
         &self,
         image: &str,
@@ -172,14 +178,13 @@ impl Fetcher<'_> {
         let mut paths = extract_files(session, image, requested, dir).await?;
 
         let version = match paths.get(VERSION_FILE) {
-            Some(path) => Some(
-                fs::read_to_string(path)
-                    .path_context("read", dir)?
-                    .trim()
-                    .to_owned(),
-            ),
+            Some(path) => {
+                let text = fs::read_to_string(path).path_context("read", dir)?;
+                Some(text.trim().to_owned())
+            }
             None => None,
         };
+        // As with other sources, the version file is only part of the result if the caller wants copies.
         if self.local_files == LocalFiles::UseInPlace {
             paths.remove(VERSION_FILE);
         }

@@ -15,7 +15,10 @@ use crate::image::host::files::run_blocking;
 use crate::image::lookup::local_images::{get_named_image, image_reference};
 use crate::image::session::Session;
 
-/// Builds a temporary image that has the files in one folder, copies that folder to `dir`, and removes the image.
+/// Takes the requested files out of a node image into `dir`, and returns their paths.
+///
+/// Image archives first have to be exported from containerd's store. So a temporary image is built in which a script
+/// has collected all files in one folder; that folder is downloaded, and the image is removed.
 pub(super) async fn extract_files(
     session: Session<'_>,
     image_name: &str,
@@ -54,29 +57,32 @@ pub(super) async fn extract_files(
     .await
 }
 
-/// A Dockerfile in which the script collects the requested files in its folder `out`.
+/// A Dockerfile that runs the script `images/variant` in the image `base`. Its command `take` collects the requested
+/// files in the folder `out`.
 fn collecting_dockerfile(base: &str, build_label: &str, requested: RequestedFiles) -> String {
     let mut labels = build_label.to_owned();
     for (key, value) in temporary_labels() {
         let _ = write!(labels, " {key}=\"{value}\"");
     }
 
+    // `version` and `images` are keywords of the script; any other word is the name of a program.
     let items = match requested {
         RequestedFiles::All => [&["version", "images"], &NODE_BINARIES[..]].concat(),
         RequestedFiles::Images | RequestedFiles::AnyImages => vec!["images"],
         _ => requested.file_names(),
     };
-    let items = items.join(" ");
+    let arguments = items.join(" ");
 
     format!(
         "FROM {base}\n\
          LABEL {labels}\n\
          COPY work {SCRIPT_DIR}\n\
-         RUN {SCRIPT_DIR}/run take {items}\n"
+         RUN {SCRIPT_DIR}/run take {arguments}\n"
     )
 }
 
-/// Creates the container, and returns its collected files as a nameless tar file in `dir`.
+/// Creates the container without starting it, and downloads the folder in which the script has collected the files.
+/// Returns the download as an open tar file, which is an unnamed temporary file in `dir`.
 async fn read_collected_files(
     session: Session<'_>,
     container: &ContainerSpec,
@@ -103,7 +109,8 @@ async fn read_collected_files(
     Ok(tar)
 }
 
-/// Unpacks the files of an archive directly into `dir`, without their folders.
+/// Unpacks the regular files of an archive directly into `dir`, without their folders, and returns their paths. Each
+/// file appears atomically.
 fn unpack(mut tar: File, requested: RequestedFiles, dir: &Path) -> io::Result<FilePaths> {
     tar.rewind()?;
 
@@ -116,9 +123,9 @@ fn unpack(mut tar: File, requested: RequestedFiles, dir: &Path) -> io::Result<Fi
             .unwrap_or_default()
             .to_string_lossy()
             .into_owned();
-        // a node image also has images that do not belong to the release
-        let is_other_image = requested == RequestedFiles::Images && !name.starts_with("kube-");
-        if is_other_image || !entry.header().entry_type().is_file() {
+        // A node image also has images that are not part of Kubernetes' release, such as etcd's.
+        let is_unwanted_image = requested == RequestedFiles::Images && !name.starts_with("kube-");
+        if is_unwanted_image || !entry.header().entry_type().is_file() {
             continue;
         }
 

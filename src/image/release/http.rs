@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
-use reqwest::{Client, Response};
+use reqwest::{Client, Response, StatusCode};
 use thiserror::Error;
 
 use crate::sys::resolve::resolve;
@@ -76,6 +76,7 @@ impl From<reqwest::Error> for Failure {
     }
 }
 
+/// Downloads a short text. Bytes that are not UTF-8 are replaced.
 pub(super) async fn get_text(url: &str) -> Result<String, HttpError> {
     let mut body = Vec::new();
     download(url, |chunk| {
@@ -90,7 +91,8 @@ pub(super) async fn get_text(url: &str) -> Result<String, HttpError> {
     Ok(String::from_utf8_lossy(&body).into_owned())
 }
 
-/// Passes on each chunk of a file as it arrives. If the file ends too soon, the error is transient.
+/// Downloads a URL, and passes each chunk to `on_chunk` as it arrives. A download that ends too soon gives a transient
+/// error.
 pub(super) async fn download(
     url: &str,
     on_chunk: impl FnMut(&[u8]) -> io::Result<()>,
@@ -105,6 +107,7 @@ pub(super) async fn download(
     })
 }
 
+/// Sends a GET request, and returns the response once its headers have arrived with status 200.
 async fn send_request(url: &str) -> Result<Response, Failure> {
     let client = new_client()?;
     let Ok(result) = timeout(RESPONSE_TIMEOUT, client.get(url).send()).await else {
@@ -112,15 +115,19 @@ async fn send_request(url: &str) -> Result<Response, Failure> {
     };
 
     let response = result?;
-    match response.status().as_u16() {
-        200 => Ok(response),
-        status @ (429 | 500..) => Err(Failure::Busy(status)),
-        status => Err(Failure::Refused(status)),
+    let status = response.status();
+    if status == StatusCode::OK {
+        Ok(response)
+    } else if status == StatusCode::TOO_MANY_REQUESTS || status >= StatusCode::INTERNAL_SERVER_ERROR
+    {
+        Err(Failure::Busy(status.as_u16()))
+    } else {
+        Err(Failure::Refused(status.as_u16()))
     }
 }
 
 fn new_client() -> reqwest::Result<Client> {
-    // reqwest does not choose the only TLS provider by itself, as rustls does; a second call would only fail
+    // reqwest needs a default TLS provider. Installing it fails only if that was done before, which does no harm.
     let _ = rustls::crypto::ring::default_provider().install_default();
 
     Client::builder()
@@ -129,6 +136,8 @@ fn new_client() -> reqwest::Result<Client> {
         .build()
 }
 
+/// Passes the chunks of a response to `on_chunk` until the body is complete. If the connection breaks or stalls, the
+/// error says how many bytes have arrived.
 async fn receive_body(
     mut response: Response,
     mut on_chunk: impl FnMut(&[u8]) -> io::Result<()>,
@@ -136,9 +145,10 @@ async fn receive_body(
     let expected_bytes = response.content_length();
     let mut received_bytes = 0;
 
-    let cause = loop {
+    let interruption = loop {
         let chunk = match timeout(IDLE_TIMEOUT, response.chunk()).await {
             Ok(Ok(Some(chunk))) => chunk,
+            // The body is complete.
             Ok(Ok(None)) => return Ok(()),
             Ok(Err(error)) => break root_cause(&error),
             Err(_elapsed) => break "no more data arrived".to_owned(),
@@ -154,7 +164,7 @@ async fn receive_body(
         None => received_bytes.to_string(),
     };
     Err(Failure::ConnectionLost(format!(
-        "the download ended after {progress} bytes: {cause}"
+        "the download ended after {progress} bytes: {interruption}"
     )))
 }
 
@@ -174,7 +184,7 @@ impl Resolve for Resolver {
     }
 }
 
-/// The errors above it only name the layers of the HTTP client.
+/// The text of the innermost source of an error. The errors around it only name the layers of the HTTP client.
 fn root_cause(mut error: &dyn Error) -> String {
     while let Some(source) = error.source() {
         error = source;
@@ -182,6 +192,7 @@ fn root_cause(mut error: &dyn Error) -> String {
     error.to_string()
 }
 
+/// Removes `USER:PASSWORD@` from a URL, so that it can be shown.
 pub(super) fn without_credentials(url: &str) -> String {
     let Some((scheme, rest)) = url.split_once("://") else {
         return url.to_owned();
@@ -189,9 +200,10 @@ pub(super) fn without_credentials(url: &str) -> String {
 
     let path_start = rest.find('/').unwrap_or(rest.len());
     let (authority, path) = rest.split_at(path_start);
-    let host = authority
-        .rsplit_once('@')
-        .map_or(authority, |(_credentials, host)| host);
+    let host = match authority.rsplit_once('@') {
+        Some((_credentials, host)) => host,
+        None => authority,
+    };
     format!("{scheme}://{host}{path}")
 }
 

@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::error::ReleaseError;
 use super::http;
-use super::layout::{Location, label_location, mirror_hint};
+use super::server_layout::{Location, label_location, mirror_hint};
 use crate::image::error::ImageError;
 use crate::image::version::{MinorVersion, Version};
 use crate::sys::input;
@@ -29,24 +29,21 @@ enum LocalResolution {
     NeedsDownload { url: String },
 }
 
-/// The version of a label, `v1.36.3`. It blocks during a request; `release/v1.36.3` and `v1.36.3` need none.
-pub fn resolve_release_label(label: &str) -> Result<String, String> {
-    match resolve_label_blocking(label) {
-        Ok(version) => Ok(version.tagged()),
-        Err(error) => Err(error.to_string()),
-    }
-}
-
-/// Only needs a tokio runtime if it has to download.
-fn resolve_label_blocking(label: &str) -> Result<Version, ReleaseError> {
-    match resolve_locally(label)? {
-        LocalResolution::Resolved(version) => Ok(version),
+/// Returns the version that a label stands for, such as `v1.36.3` for `release/stable-1.36`.
+///
+/// This blocks the thread while the label's file is downloaded, which needs a tokio runtime. A label that contains
+/// its version (`release/v1.36.3`, `v1.36.3`) needs no download.
+pub fn resolve_release_label(label: &str) -> Result<String, ReleaseError> {
+    let version = match resolve_locally(label)? {
+        LocalResolution::Resolved(version) => version,
         LocalResolution::NeedsDownload { url } => {
-            block_in_place(|| Handle::current().block_on(download_label(label, &url)))
+            block_in_place(|| Handle::current().block_on(download_label(label, &url)))?
         }
-    }
+    };
+    Ok(version.tagged())
 }
 
+/// Returns the version that a label such as `release/stable-1.36` stands for.
 pub(super) async fn resolve_label(label: &str) -> Result<Version, ReleaseError> {
     match resolve_locally(label)? {
         LocalResolution::Resolved(version) => Ok(version),
@@ -54,15 +51,17 @@ pub(super) async fn resolve_label(label: &str) -> Result<Version, ReleaseError> 
     }
 }
 
-/// The newest release of a minor version. Before the first one, the newest pre-release.
+/// Asks the release server for the newest release of a minor version. Until the first release there is no label
+/// `stable-MINOR`, and the newest pre-release (`latest-MINOR`) is returned.
 pub(crate) async fn newest_release(minor: MinorVersion) -> Result<Version, ImageError> {
     let stable_label = format!("release/stable-{minor}");
     let latest_label = format!("release/latest-{minor}");
     let version = match resolve_label(&stable_label).await {
         Ok(version) => version,
-        Err(stable_error) => resolve_label(&latest_label)
-            .await
-            .map_err(|_| ImageError::release(&stable_label, stable_error))?,
+        Err(stable_error) => match resolve_label(&latest_label).await {
+            Ok(prerelease) => prerelease,
+            Err(_) => return Err(ImageError::release(&stable_label, stable_error)),
+        },
     };
 
     if version.minor_version() != minor {
@@ -74,6 +73,10 @@ pub(crate) async fn newest_release(minor: MinorVersion) -> Result<Version, Image
     Ok(version)
 }
 
+/// Resolves a label as far as that is possible without the network.
+///
+/// A label is `CHANNEL/NAME`, where the channel is `ci` or `release`. A name that is a version stands for itself, and
+/// needs no channel. Any other name is a file on the release server, or in the local folder that mirrors it.
 fn resolve_locally(label: &str) -> Result<LocalResolution, ReleaseError> {
     let (channel, name) = label.split_once('/').unwrap_or(("", label));
     let has_channel = matches!(channel, "ci" | "release");
@@ -84,8 +87,8 @@ fn resolve_locally(label: &str) -> Result<LocalResolution, ReleaseError> {
         return Ok(LocalResolution::Resolved(version));
     }
 
-    let leaves_layout = name.split('/').any(|part| part == "..");
-    if !has_channel || name.is_empty() || leaves_layout {
+    let escapes_channel_folder = name.split('/').any(|part| part == "..");
+    if !has_channel || name.is_empty() || escapes_channel_folder {
         return Err(ReleaseError::NotALabel(label.to_owned()));
     }
 
@@ -122,18 +125,19 @@ pub(super) fn read_version_file(path: &Path) -> io::Result<String> {
     io::read_to_string(file.take(MAX_VERSION_FILE_BYTES))
 }
 
-/// `description` names the file in errors.
+/// Downloads a small text file with a version, and tries again after transient errors until the timeout. `description`
+/// names the file in errors.
 pub(super) async fn download_version_file(
     description: &str,
     url: &str,
 ) -> Result<String, ReleaseError> {
-    let patience = WaitOptions {
+    let wait_options = WaitOptions {
         limit: DOWNLOAD_TIMEOUT,
         interval: RETRY_INTERVAL,
         stop: CancellationToken::new(),
     };
 
-    let result = wait(description, &patience, || try_download(url)).await;
+    let result = wait(description, &wait_options, || try_download(url)).await;
     result.map_err(|source| ReleaseError::TextDownload {
         source,
         hint: mirror_hint(url),
@@ -160,11 +164,8 @@ mod tests {
             ("release/v1.36.0", "v1.36.0"),
             ("ci/v1.37.0-a.1+b", "v1.37.0-a.1+b"),
         ] {
-            assert_eq!(
-                resolve_release_label(label).as_deref(),
-                Ok(expected),
-                "{label}"
-            );
+            let version = resolve_release_label(label).expect(label);
+            assert_eq!(version, expected, "{label}");
         }
     }
 
@@ -180,7 +181,7 @@ mod tests {
             "./dir",
             "https://x/y",
         ] {
-            let error = resolve_release_label(label).expect_err(label);
+            let error = resolve_release_label(label).expect_err(label).to_string();
             assert!(error.contains("is not a label"), "{label}");
         }
     }

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use super::error::{ReleaseError, file_error};
 use super::label::{download_version_file, read_version_file, resolve_label};
-use super::layout::{Location, artifact_location};
+use super::server_layout::{Location, artifact_location};
 use super::source::{
     IMAGE_ARCHIVES, ReleaseSource, RequestedFiles, VERSION_FILE, is_image_archive,
 };
@@ -32,6 +32,7 @@ impl LocatedFiles {
     }
 }
 
+/// Determines the URL or path of each requested file in a source, without getting the files themselves.
 pub(super) async fn locate(
     source: &ReleaseSource,
     requested: RequestedFiles,
@@ -44,6 +45,8 @@ pub(super) async fn locate(
     }
 }
 
+/// Locates the files on the release server or its mirror. A label is `CHANNEL/NAME`, such as `release/stable-1.36`, and
+/// stands for a version in that channel.
 async fn locate_by_label(
     label: &str,
     requested: RequestedFiles,
@@ -61,6 +64,8 @@ async fn locate_by_label(
     Ok(located)
 }
 
+/// Locates the files directly in a folder of an HTTP server. If the version is requested, it is downloaded from the
+/// file `version` there.
 async fn locate_on_server(
     folder_url: &str,
     requested: RequestedFiles,
@@ -87,7 +92,8 @@ fn locate_on_disk(path: &Path, requested: RequestedFiles) -> Result<LocatedFiles
     }
 }
 
-/// A single file is used for whatever is requested, regardless of its name.
+/// Takes a single local file as the requested program or image archive. A program gets its usual name, whatever the
+/// file is called. A request for several files fails.
 fn locate_single_file(
     path: &Path,
     requested: RequestedFiles,
@@ -105,6 +111,8 @@ fn locate_single_file(
     Ok(located)
 }
 
+/// Locates the requested files in a local folder, which must have all of them. For a whole release, its version is read
+/// too, and further image archives in the folder are included.
 fn locate_in_folder(dir: &Path, requested: RequestedFiles) -> Result<LocatedFiles, ReleaseError> {
     let mut names = required_names(dir, requested)?;
     check_complete(dir, &names, requested)?;
@@ -115,7 +123,7 @@ fn locate_in_folder(dir: &Path, requested: RequestedFiles) -> Result<LocatedFile
             .map_err(file_error(Path::new(VERSION_FILE)))?;
         located.version = Some(parse_version_file(&text)?);
 
-        // such as coredns and pause, in a folder that was extracted from an image
+        // A folder that was extracted from a node image also has archives such as those of CoreDNS and pause.
         let mut further_images = list_image_archives(dir)?;
         further_images.retain(|name| !IMAGE_ARCHIVES.contains(&name.as_str()));
         names.extend(further_images);
@@ -127,22 +135,22 @@ fn locate_in_folder(dir: &Path, requested: RequestedFiles) -> Result<LocatedFile
     Ok(located)
 }
 
+/// The names of the files to take from a folder: all its image archives if any images are requested, and else the
+/// fixed names of the requested files.
 fn required_names(dir: &Path, requested: RequestedFiles) -> Result<Vec<String>, ReleaseError> {
-    if requested != RequestedFiles::AnyImages {
-        return Ok(requested
-            .file_names()
-            .into_iter()
-            .map(str::to_owned)
-            .collect());
+    if requested == RequestedFiles::AnyImages {
+        let archives = list_image_archives(dir)?;
+        if archives.is_empty() {
+            return Err(ReleaseError::NoArchives);
+        }
+        return Ok(archives);
     }
 
-    let archives = list_image_archives(dir)?;
-    if archives.is_empty() {
-        return Err(ReleaseError::NoArchives);
-    }
-    Ok(archives)
+    let names = requested.file_names();
+    Ok(names.into_iter().map(str::to_owned).collect())
 }
 
+/// Fails with the names of all files that the folder lacks. The version file counts too if it is requested.
 fn check_complete(
     dir: &Path,
     names: &[String],

@@ -6,12 +6,13 @@ pub(super) mod fetch;
 mod from_image;
 mod http;
 pub(super) mod label;
-pub(super) mod layout;
 mod locate;
+pub(super) mod server_layout;
 pub(super) mod source;
 #[cfg(test)]
 mod test_server;
 
+pub use error::ReleaseError;
 pub use fetch::get_artifacts;
 pub use label::resolve_release_label;
-pub use source::{ReleaseSource, RequestedFiles};
+pub use source::{ParseSourceError, ReleaseSource, RequestedFiles};

@@ -5,8 +5,10 @@ use std::fmt;
 use std::path::PathBuf;
 use std::str::FromStr;
 
+use thiserror::Error;
+
 use super::http::without_credentials;
-use super::layout::{path_on_known_server, starts_with_channel};
+use super::server_layout::{path_on_known_server, starts_with_channel};
 use crate::image::host::binaries::KUBERNETES_BINARIES;
 use crate::image::host::files::has_extension;
 use crate::image::version::Version;
@@ -46,7 +48,7 @@ pub enum RequestedFiles {
 }
 
 impl RequestedFiles {
-    /// Without the version file.
+    /// The names of the programs and image archives on a release server. The version file is not among them.
     pub(super) fn file_names(self) -> Vec<&'static str> {
         match self {
             Self::All => [&NODE_BINARIES[..], &IMAGE_ARCHIVES].concat(),
@@ -77,7 +79,8 @@ pub enum ReleaseSource {
 }
 
 impl ReleaseSource {
-    /// The files of a release or, if the version has a `+`, of a CI build.
+    /// The source for a version: the official release or, if the version has a commit after a `+`, Kubernetes' CI
+    /// build.
     pub(crate) fn for_version(version: &Version) -> Self {
         let version = version.tagged();
         let channel = if version.contains('+') {
@@ -88,6 +91,8 @@ impl ReleaseSource {
         Self::Label(format!("{channel}/{version}"))
     }
 
+    /// A URL on an official release server or on the mirror becomes the label that it stands for. Any other one is a
+    /// plain folder on a server.
     fn from_url(url: &str) -> Self {
         let url = url.trim_end_matches('/');
         match path_on_known_server(url) {
@@ -97,16 +102,26 @@ impl ReleaseSource {
     }
 }
 
-impl FromStr for ReleaseSource {
-    type Err = String;
+/// Why a text is not a [`ReleaseSource`].
+#[derive(Clone, Copy, Debug, Error, PartialEq, Eq)]
+pub enum ParseSourceError {
+    #[error("name a version, a label, a URL, a folder or a file")]
+    Empty,
+    #[error("add the name of an image after image:")]
+    MissingImageName,
+}
 
-    /// In kinder's order: a text that looks like a version is never a folder.
+impl FromStr for ReleaseSource {
+    type Err = ParseSourceError;
+
+    /// Decides by its form what kind of source a text names. The order of the checks is kinder's, so a text that looks
+    /// like a version is never taken for a folder.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         if text.trim().is_empty() {
-            return Err("name a version, a label, a URL, a folder or a file".into());
+            return Err(ParseSourceError::Empty);
         }
         if text == IMAGE_PREFIX {
-            return Err("add the name of an image after image:".into());
+            return Err(ParseSourceError::MissingImageName);
         }
 
         let source = if let Some(name) = text.strip_prefix(IMAGE_PREFIX) {

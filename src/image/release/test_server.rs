@@ -47,8 +47,9 @@ impl TestServer {
 async fn serve(listener: TcpListener, script: Script, request_counts: RequestCounts) {
     while let Ok((mut stream, _)) = listener.accept().await {
         let path = read_request_path(&mut stream).await;
-        let index = count_request(&request_counts, &path);
-        let response = scripted_response(&script, &path, index).unwrap_or_else(|| status(404));
+        let earlier_requests = count_request(&request_counts, &path);
+        let response =
+            scripted_response(&script, &path, earlier_requests).unwrap_or_else(|| status(404));
         let _ = stream.write_all(response.as_bytes()).await;
     }
 }
@@ -60,7 +61,7 @@ async fn read_request_path(stream: &mut TcpStream) -> String {
     request.split(' ').nth(1).unwrap_or_default().to_owned()
 }
 
-/// Returns the number of earlier requests for the path.
+/// Adds a request to the count of its path, and returns the number of earlier requests for that path.
 fn count_request(request_counts: &RequestCounts, path: &str) -> usize {
     let mut counts = lock(request_counts);
     let count = counts.entry(path.to_owned()).or_default();

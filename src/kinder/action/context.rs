@@ -7,7 +7,9 @@ use std::time::Duration;
 
 use super::{ActionError, CommandFailure, Refusal, Result, secrets};
 use crate::agent::{Pipe, ProcessEvent};
-use crate::cluster::node::{DryRunEngine, FileOverrides, Node, Role, path, slow_machine_patches};
+use crate::cluster::node::{
+    DryRunEngine, FileOverrides, Node, PatchFile, Role, path, slow_machine_patches,
+};
 use crate::cluster::{self, Cluster, ClusterImages, ExistingCluster, PlannedNode, Topology};
 use crate::engine::ContainerEngine;
 use crate::engine::label::{self, Lifetime};
@@ -16,7 +18,7 @@ use crate::fault::FaultManager;
 use crate::kubeadm::overrides::KubeadmOverrides;
 use crate::state::Bus;
 use crate::step::{CaseContext, Order};
-use crate::sys::redact::Redactor;
+use crate::sys::secret::Redactor;
 use crate::sys::stop::Stop;
 use crate::sys::wait::{Attempt, WaitOptions, wait};
 use crate::sys::{random, shell};
@@ -41,21 +43,23 @@ pub struct ActionOptions {
     pub order: Order,
     /// Such as `v1.37.2`.
     pub upgrade_version: Option<String>,
-    /// Patches for kubeadm: file name and contents.
-    pub patches: Vec<(String, Vec<u8>)>,
+    /// The user's patches for kubeadm.
+    pub patches: Vec<PatchFile>,
     /// Other changes to how kubeadm runs.
     pub kubeadm_overrides: KubeadmOverrides,
 }
 
 pub(super) struct ActionContext {
-    pub(super) world: CaseContext,
+    /// What the steps of workflows, of which actions are made, need to run.
+    pub(super) step_context: CaseContext,
     pub(super) cluster: Arc<Cluster>,
     pub(super) options: ActionOptions,
     pub(super) stop: Stop,
 }
 
 impl ActionContext {
-    /// Finds the cluster and connects to its nodes.
+    /// Finds the cluster that the options name, and connects to its nodes. For a dry run, the engine is wrapped in one
+    /// that only reports what it would change.
     pub(super) async fn connect(
         mut options: ActionOptions,
         engine: &Arc<dyn ContainerEngine>,
@@ -66,26 +70,28 @@ impl ActionContext {
         if options.dry_run {
             engine = dry_run_engine(engine, events.clone());
             options.wait = Duration::ZERO;
-            // a dry run has not made a CA
+            // The dry run of `kubeadm init` has not created a CA, so later actions must not need one.
             options.kubeadm_overrides.allow_no_ca = true;
         }
 
         let existing = cluster::find_cluster(engine.as_ref(), &options.cluster_name).await?;
         let cluster = Arc::new(attach_cluster(&engine, &options).await?);
         let context = Self {
-            world: step_context(&existing, &cluster, &options, engine, events),
+            step_context: new_step_context(&existing, &cluster, &options, engine, events),
             cluster,
             options,
             stop: stop.clone(),
         };
 
-        // also refused by actions that do not read the option
+        // Refuse an unknown node here, so that actions that ignore `--only-node` do so too.
         if let Some(name) = &context.options.only_node {
             context.find_node(name)?;
         }
         Ok(context)
     }
 
+    /// The node with this full name. It is an error if the cluster has no such node, or if its container is not
+    /// running.
     fn find_node(&self, name: &str) -> Result<Arc<Node>> {
         if let Some(absent) = self.cluster.absent.iter().find(|node| node.name == name) {
             return Err(Refusal::AbsentNode(absent.clone()).into());
@@ -102,7 +108,8 @@ impl ActionContext {
         }
     }
 
-    /// Control planes, then workers; or only the node that the options name.
+    /// The nodes that the action works on: the one named by `--only-node`, or else all, with the control planes before
+    /// the workers.
     pub(super) fn selected_nodes(&self) -> Result<Vec<Arc<Node>>> {
         if let Some(name) = &self.options.only_node {
             return Ok(vec![self.find_node(name)?]);
@@ -113,7 +120,7 @@ impl ActionContext {
         Ok(nodes)
     }
 
-    /// Whether it is the control plane that runs `kubeadm init`.
+    /// Whether this node is the first control plane, which runs `kubeadm init`.
     pub(super) fn is_first(&self, node: &Node) -> bool {
         node.index == self.cluster.first_node().index
     }
@@ -125,21 +132,20 @@ impl ActionContext {
             .any(|node| node.role == Role::Worker)
     }
 
+    /// The first control plane whose API server is ready.
     pub(super) async fn node_with_ready_api_server(&self) -> Result<Arc<Node>> {
         match self.cluster.first_ready_control_plane().await {
             Ok(node) => Ok(node.clone()),
-            // only `kubeadm init` creates this file
-            Err(reason) if reason.contains("admin.conf: No such file") => {
-                Err(ActionError::NotInitialized {
-                    cluster: self.cluster.name.clone(),
-                    reason,
-                })
-            }
+            // Without `admin.conf`, `kubeadm init` has not run yet.
+            Err(reason) if reason.is_admin_conf_missing() => Err(ActionError::NotInitialized {
+                cluster: self.cluster.name.clone(),
+                reason,
+            }),
             Err(reason) => Err(ActionError::NoApiServer { reason }),
         }
     }
 
-    /// For a wait that is as long as the options say.
+    /// The options for a wait that lasts as long as `--wait` allows.
     pub(super) fn wait_options(&self) -> WaitOptions {
         WaitOptions {
             limit: self.options.wait,
@@ -154,7 +160,7 @@ impl ActionContext {
         if self.options.wait.is_zero() {
             return Ok(());
         }
-        let and_voter = if self.cluster.has_member(node) {
+        let voter_suffix = if self.cluster.has_member(node) {
             ", and a voter of etcd"
         } else {
             ""
@@ -164,27 +170,27 @@ impl ActionContext {
         wait(subject, &self.wait_options(), || async {
             match self.cluster.check_node_settled(node).await {
                 Ok(()) => Attempt::Done(()),
-                Err(reason) => Attempt::NotYet(reason),
+                Err(reason) => Attempt::NotYet(reason.to_string()),
             }
         })
         .await?;
 
-        self.note(format!("{} is Ready{and_voter}", node.name));
+        self.note(format!("{} is Ready{voter_suffix}", node.name));
         Ok(())
     }
 
     pub(super) fn note(&self, text: impl Into<String>) {
-        self.world.events.note(text);
+        self.step_context.events.note(text);
     }
 
     pub(super) fn warn(&self, text: impl Into<String>) {
-        self.world.events.warn(text);
+        self.step_context.events.warn(text);
     }
 
     /// Publishes a line of the action's output.
     pub(super) fn print(&self, node: &Node, line: &str) {
-        let line = self.world.redactor().apply(line);
-        self.world.events.publish(Event::Output {
+        let line = self.step_context.redactor().apply(line);
+        self.step_context.events.publish(Event::Output {
             task_index: 0,
             node: node.name.clone(),
             is_stderr: false,
@@ -192,13 +198,17 @@ impl ActionContext {
         });
     }
 
-    /// Runs kubectl in a node, prints its output, and returns what it wrote to standard output.
+    /// Runs kubectl with the administrator's kubeconfig in a node, and prints its output line by line. Returns what it
+    /// has written to standard output, if it succeeds.
     pub(super) async fn run_kubectl(&self, node: &Node, args: &[&str]) -> Result<String> {
         let mut argv = ["kubectl", "--kubeconfig", path::ADMIN_CONF]
             .map(String::from)
             .to_vec();
         argv.extend(args.iter().copied().map(String::from));
-        let command = self.world.redactor().apply(&shell::command_line(&argv));
+        let command = self
+            .step_context
+            .redactor()
+            .apply(&shell::command_line(&argv));
         if !self.options.dry_run {
             self.note(format!("{} $ {command}", node.name));
         }
@@ -206,10 +216,10 @@ impl ActionContext {
         let mut process = node.spawn(argv, BTreeMap::new());
         let mut stdout = String::new();
         let failure = loop {
-            let Some(output) = process.next_or_stop(&self.stop).await else {
+            let Some(event) = process.next_or_stop(&self.stop).await else {
                 break CommandFailure::Stopped;
             };
-            match output? {
+            match event? {
                 ProcessEvent::Line { pipe, text, .. } => {
                     self.print(node, &text);
                     if pipe == Pipe::Out {
@@ -220,11 +230,11 @@ impl ActionContext {
                 ProcessEvent::Exited { .. } if process.is_stopped() => {
                     break CommandFailure::Stopped;
                 }
-                ProcessEvent::Exited { code, .. } => match code {
-                    Some(0) => return Ok(stdout),
-                    Some(code) => break CommandFailure::ExitCode(code),
-                    None => break CommandFailure::Killed,
-                },
+                ProcessEvent::Exited { code: Some(0), .. } => return Ok(stdout),
+                ProcessEvent::Exited {
+                    code: Some(code), ..
+                } => break CommandFailure::ExitCode(code),
+                ProcessEvent::Exited { code: None, .. } => break CommandFailure::Killed,
             }
         };
 
@@ -235,7 +245,7 @@ impl ActionContext {
         })
     }
 
-    /// Runs one of joinder's scripts in a node; returns its output.
+    /// Runs a shell script with these arguments in a node, and returns its output. A stop ends the wait for it.
     pub(super) async fn run_script(
         &self,
         node: &Node,
@@ -254,22 +264,24 @@ impl ActionContext {
         for node in nodes {
             node.run(&["mkdir", "-p", path::PATCHES_DIR], QUICK_COMMAND_TIMEOUT)
                 .await?;
-            for (name, bytes) in slow_machine_patches().iter().chain(&self.options.patches) {
-                let file = format!("{}/{name}", path::PATCHES_DIR);
-                node.write_file(&file, 0o644, bytes).await?;
+            for patch in slow_machine_patches().iter().chain(&self.options.patches) {
+                let file = format!("{}/{}", path::PATCHES_DIR, patch.name);
+                node.write_file(&file, 0o644, &patch.contents).await?;
             }
         }
         Ok(())
     }
 }
 
-/// An engine that publishes what it would do as notes, without secrets.
+/// Wraps an engine in one that changes nothing, and instead publishes what it would do as notes, without secrets.
 fn dry_run_engine(engine: Arc<dyn ContainerEngine>, events: Bus) -> Arc<dyn ContainerEngine> {
     let redactor = Redactor::new([secrets::TOKEN.to_owned(), secrets::certificate_key()]);
     let sink = Arc::new(move |text: &str| events.note(redactor.apply(text)));
     Arc::new(DryRunEngine::new(engine, sink))
 }
 
+/// Connects to the nodes of an existing Kubernetes cluster. The cluster gets kinder's fixed token and certificate key,
+/// and a record of each node whose kubeadm has another version than the cluster (`skew`).
 async fn attach_cluster(
     engine: &Arc<dyn ContainerEngine>,
     options: &ActionOptions,
@@ -291,7 +303,8 @@ async fn attach_cluster(
     Ok(cluster)
 }
 
-/// The version of a node's kubeadm; if kubeadm does not answer, the one in the node's version file.
+/// The version of a node's kubeadm. In a dry run, or if kubeadm does not answer, it is read from the node's version
+/// file instead.
 async fn kubeadm_version(node: &Node, dry_run: bool) -> Result<String> {
     if !dry_run
         && let Ok(output) = node
@@ -306,8 +319,9 @@ async fn kubeadm_version(node: &Node, dry_run: bool) -> Result<String> {
     Ok(String::from_utf8_lossy(&version_file).trim().to_owned())
 }
 
-/// What the steps of workflows need to run on a cluster that no workflow has made.
-fn step_context(
+/// Actions are made of the steps of workflows, which expect the context of a running workflow. This makes such a
+/// context for a cluster that already exists, with everything that only a workflow has switched off.
+fn new_step_context(
     existing: &ExistingCluster,
     cluster: &Arc<Cluster>,
     options: &ActionOptions,
@@ -346,6 +360,7 @@ fn step_context(
     }
 }
 
+/// Describes an existing cluster in the form in which a workflow plans one.
 fn topology(existing: &ExistingCluster, cluster: &Cluster) -> Topology {
     let nodes = cluster
         .nodes
@@ -367,6 +382,7 @@ fn topology(existing: &ExistingCluster, cluster: &Cluster) -> Topology {
     }
 }
 
+/// The path of the cluster's kubeconfig on this machine, which a label on the nodes' containers records.
 fn kubeconfig_on_host(existing: &ExistingCluster) -> Option<PathBuf> {
     let path = existing.nodes.first()?.labels.get(label::KUBECONFIG)?;
     Some(PathBuf::from(path))

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use super::{
-    ActionContext, ActionOptions, Result, certs, config, external_ca, info, init, join,
-    load_balancer, reset, smoke, upgrade,
+    ActionContext, ActionOptions, Result, cluster_info, copy_certs, external_ca, init, join,
+    kubeadm_config, load_balancer, reset, smoke_test, upgrade,
 };
 use crate::engine::ContainerEngine;
 use crate::state::Bus;
@@ -43,20 +43,20 @@ pub async fn run_action(
     events: &Bus,
     stop: &Stop,
 ) -> Result<()> {
-    // the configuration may be written before `kubeadm init` has run
+    // Only `kubeadm-config` works without a CA: it may write the configuration before `kubeadm init` has created one.
     options.kubeadm_overrides.allow_no_ca = action == KinderAction::KubeadmConfig;
     let mut context = ActionContext::connect(options, engine, events, stop).await?;
 
     match action {
-        KinderAction::ClusterInfo => info::show_cluster(&context).await,
-        KinderAction::CopyCerts => certs::copy_to_other_control_planes(&context).await,
-        KinderAction::KubeadmConfig => config::write_configs(&context).await,
+        KinderAction::ClusterInfo => cluster_info::show_cluster(&context).await,
+        KinderAction::CopyCerts => copy_certs::copy_to_other_control_planes(&context).await,
+        KinderAction::KubeadmConfig => kubeadm_config::write_configs(&context).await,
         KinderAction::KubeadmInit => init::init_cluster(&mut context).await,
         KinderAction::KubeadmJoin => join::join_nodes(&mut context).await,
         KinderAction::KubeadmReset => reset::reset_nodes(&context).await,
         KinderAction::KubeadmUpgrade => upgrade::upgrade_nodes(&context).await,
         KinderAction::LoadBalancer => load_balancer::update_backends(&context).await,
         KinderAction::SetupExternalCa => external_ca::set_up_external_ca(&context).await,
-        KinderAction::SmokeTest => smoke::run_smoke_test(&context).await,
+        KinderAction::SmokeTest => smoke_test::run_smoke_test(&context).await,
     }
 }

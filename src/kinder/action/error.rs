@@ -4,7 +4,7 @@ use thiserror::Error;
 
 use crate::agent::AgentError;
 use crate::cluster::node::NodeError;
-use crate::cluster::{AbsentNode, InventoryError, PodSubnetError};
+use crate::cluster::{AbsentNode, ApiError, EtcdQueryError, InventoryError, PodSubnetError};
 use crate::step::StepError;
 use crate::sys::wait::WaitError;
 
@@ -33,13 +33,13 @@ pub enum ActionError {
     #[error("stopped")]
     Stopped,
     #[error("no control plane's API server is ready: {reason}")]
-    NoApiServer { reason: String },
+    NoApiServer { reason: ApiError },
     #[error(
         "no control plane's API server is ready: {reason}\nhint: is it initialised? `joinder do kubeadm-init --name {cluster}`"
     )]
-    NotInitialized { cluster: String, reason: String },
+    NotInitialized { cluster: String, reason: ApiError },
     #[error("cannot read the member list: {reason}")]
-    MemberList { reason: String },
+    MemberList { reason: EtcdQueryError },
     #[error("{node}: {command}: {failure}")]
     Command {
         node: String,

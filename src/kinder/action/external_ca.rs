@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{ActionContext, Result, certs};
+use super::{ActionContext, Result, copy_certs};
 use crate::cluster::node::{Node, Role, path};
 use crate::step;
 
@@ -17,11 +17,12 @@ const KUBELET_CONF: &str = "/etc/kubernetes/kubelet.conf";
 /// Only the first control plane has one.
 const SUPER_ADMIN_CONF: &str = "/etc/kubernetes/super-admin.conf";
 
-/// Signs what each node needs with kubeadm's own phases, then removes `ca.key` from all nodes.
+/// Simulates an external CA, whose key kubeadm never sees: signs the certificates and kubeconfigs of each node with
+/// kubeadm's own phases, and then removes `ca.key` from all nodes.
 pub(super) async fn set_up_external_ca(context: &ActionContext) -> Result<()> {
     for node in &context.cluster.nodes {
         if !context.is_first(node) {
-            certs::copy_authorities(context, std::slice::from_ref(node)).await?;
+            copy_certs::copy_authorities(context, std::slice::from_ref(node)).await?;
         }
         if node.role == Role::Worker {
             sign_for_worker(context, node).await?;
@@ -40,6 +41,8 @@ pub(super) async fn set_up_external_ca(context: &ActionContext) -> Result<()> {
     Ok(())
 }
 
+/// Creates the kubelet's kubeconfig on a worker. kubeadm writes the node's own address into it, where a worker has no
+/// API server, so the address is replaced by the cluster's endpoint.
 async fn sign_for_worker(context: &ActionContext, node: &Node) -> Result<()> {
     run_init_phase(context, node, "kubeconfig kubelet").await?;
 
@@ -55,6 +58,8 @@ async fn sign_for_worker(context: &ActionContext, node: &Node) -> Result<()> {
     Ok(())
 }
 
+/// Creates all certificates and kubeconfigs of a control plane. `super-admin.conf` stays only on the first one, as
+/// after an ordinary init and join.
 async fn sign_for_control_plane(context: &ActionContext, node: &Node) -> Result<()> {
     run_init_phase(context, node, "certs all").await?;
     run_init_phase(context, node, "kubeconfig all").await?;
@@ -64,17 +69,27 @@ async fn sign_for_control_plane(context: &ActionContext, node: &Node) -> Result<
     Ok(())
 }
 
+/// Runs `kubeadm init phase PHASE` on a node, with the configuration that `kubeadm init` would get there.
 async fn run_init_phase(context: &ActionContext, node: &Node, phase: &str) -> Result<()> {
     let ActionContext {
-        world,
+        step_context,
         cluster,
         stop,
         ..
     } = context;
 
-    let config = step::kubeadm_init_config(world, cluster, node, stop)?;
+    let config = step::kubeadm_init_config(step_context, cluster, node, stop)?;
     let command = format!("init phase {phase}");
-    step::run_kubeadm(world, cluster, node, &command, (Some(&config), &[]), stop).await?;
+    let config_and_flags: (Option<&str>, &[&str]) = (Some(&config), &[]);
+    step::run_kubeadm(
+        step_context,
+        cluster,
+        node,
+        &command,
+        config_and_flags,
+        stop,
+    )
+    .await?;
     Ok(())
 }
 

@@ -18,7 +18,8 @@ const UNTAINT_SCRIPT: &str = r#"kubectl --kubeconfig "$1" get node "$2" -o 'json
 kubectl --kubeconfig "$1" taint nodes "$2" "$3-" 2>&1"#;
 const CONTROL_PLANE_TAINT: &str = "node-role.kubernetes.io/control-plane";
 
-/// Runs `kubeadm init`, writes the kubeconfig to the host, and waits until the node is ready.
+/// Runs `kubeadm init` on the first control plane, which also writes the kubeconfig to this machine, and waits until
+/// the node is ready.
 pub(super) async fn init_cluster(context: &mut ActionContext) -> Result<()> {
     let first = context.cluster.first_node().clone();
     pod_subnet::assign_pod_ranges(context).await?;
@@ -26,13 +27,14 @@ pub(super) async fn init_cluster(context: &mut ActionContext) -> Result<()> {
 
     let stop = context.stop.clone();
     Init {}
-        .run_alone(&mut context.world, &TaskContext::without_task(&stop))
+        .run_alone(&mut context.step_context, &TaskContext::without_task(&stop))
         .await?;
-    // a cluster without a worker runs pods on control planes
+
+    // Without a worker, pods have to run on the control planes.
     if !context.has_workers() {
         remove_taint(context, &first).await?;
     }
-    if let Some(file) = &context.world.kubeconfig {
+    if let Some(file) = &context.step_context.kubeconfig {
         context.note(format!("wrote the kubeconfig to {}", file.display()));
     }
 
@@ -40,12 +42,13 @@ pub(super) async fn init_cluster(context: &mut ActionContext) -> Result<()> {
     wait_for_signed_token(context).await
 }
 
+/// Removes the taint that keeps ordinary pods off a control plane, if the node has it.
 async fn remove_taint(context: &ActionContext, node: &Node) -> Result<()> {
     let name = context
         .cluster
         .node_object_name(node)
         .await
-        .map_err(StepError::Failed)?;
+        .map_err(StepError::from)?;
 
     let args = [path::ADMIN_CONF, &name, CONTROL_PLANE_TAINT];
     context
@@ -54,8 +57,12 @@ async fn remove_taint(context: &ActionContext, node: &Node) -> Result<()> {
     Ok(())
 }
 
-/// With kinder, a node is only Ready when the controller manager has started the pods of its CNI. Workflows rely on the controllers
-/// running by then: `kubeadm join --dry-run` fails if a new token is not signed at once.
+/// Waits until the controller manager has signed the `ConfigMap` `cluster-info` for a bootstrap token. A timeout is
+/// only a warning.
+///
+/// With kinder, the controllers are always running by the time a node is Ready, and its workflows rely on that:
+/// `kubeadm join --dry-run` fails if a token is not signed at once. With joinder's network, a node can be Ready
+/// earlier.
 async fn wait_for_signed_token(context: &ActionContext) -> Result<()> {
     if context.options.wait.is_zero() {
         return Ok(());
@@ -65,19 +72,20 @@ async fn wait_for_signed_token(context: &ActionContext) -> Result<()> {
         limit: context.options.wait.min(SIGNATURE_TIMEOUT),
         ..context.wait_options()
     };
-    let signed = wait(
+    let wait_result = wait(
         "a token's signature in the ConfigMap cluster-info",
         &wait_options,
         || async {
             match context.cluster.get_from_api(CLUSTER_INFO).await {
                 Ok(body) if body.contains(SIGNATURE_KEY) => Attempt::Done(()),
                 Ok(_) => Attempt::NotYet("the controller manager has signed none".to_owned()),
-                Err(error) => Attempt::NotYet(error),
+                Err(error) => Attempt::NotYet(error.to_string()),
             }
         },
-    );
+    )
+    .await;
 
-    match signed.await {
+    match wait_result {
         Ok(()) => {}
         Err(error @ WaitError::Stopped { .. }) => return Err(error.into()),
         // a configuration may leave out the token, or the controller that signs it

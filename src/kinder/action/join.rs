@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{ActionContext, ActionError, Refusal, Result, certs, secrets};
+use super::{ActionContext, ActionError, Refusal, Result, copy_certs, secrets};
 use crate::cluster::node::{Node, Role, path};
 use crate::kubeadm::overrides::{CopyCerts, DiscoveryMode};
 use crate::step::{Join, Order, RunStep, TaskContext};
@@ -19,7 +19,10 @@ kubeadm --kubeconfig "$1" token create "$2" --ttl 24h 2>&1"#;
 const ENSURE_CERTS_SCRIPT: &str = r#"grep -qs "certificateKey: .*$2" "$3" && kubectl --kubeconfig "$1" -n kube-system get secret kubeadm-certs >/dev/null 2>&1 ||
 kubeadm init phase upload-certs --kubeconfig "$1" --upload-certs --certificate-key "$2" 2>&1"#;
 
-/// Joins all nodes except the first, or only the one that was named. In kinder's order, each is ready before the next begins.
+/// Runs `kubeadm join` on all nodes except the first control plane, or only on the one named by `--only-node`. Before
+/// that, it provides what a join needs: patches, a valid token, and the certificates.
+///
+/// In serial order, which is kinder's, each node is ready before the next one begins.
 pub(super) async fn join_nodes(context: &mut ActionContext) -> Result<()> {
     let mut nodes = context.selected_nodes()?;
     nodes.retain(|node| !context.is_first(node));
@@ -46,14 +49,15 @@ pub(super) async fn join_nodes(context: &mut ActionContext) -> Result<()> {
         }
         Order::Parallel => join_and_wait(context, &nodes).await,
         Order::Staged => {
-            // the next join starts when samples show the promotion of the learner before it
+            // Each join starts once etcd has promoted the learner of the one before. The observer polls etcd to see that.
             let cluster = context.cluster.clone();
-            context.world.start_observer(&cluster);
+            context.step_context.start_observer(&cluster);
             join_and_wait(context, &nodes).await
         }
     }
 }
 
+/// Joins these nodes with the workflow step `join`, in the order that the options give, and waits until all are ready.
 async fn join_and_wait(context: &ActionContext, nodes: &[Arc<Node>]) -> Result<()> {
     let names = nodes
         .iter()
@@ -64,8 +68,11 @@ async fn join_and_wait(context: &ActionContext, nodes: &[Arc<Node>]) -> Result<(
         order: context.options.order,
         ..Join::default()
     };
-    join.run(&context.world, &TaskContext::without_task(&context.stop))
-        .await?;
+    join.run(
+        &context.step_context,
+        &TaskContext::without_task(&context.stop),
+    )
+    .await?;
 
     for node in nodes {
         context.wait_until_ready(node).await?;
@@ -73,6 +80,7 @@ async fn join_and_wait(context: &ActionContext, nodes: &[Arc<Node>]) -> Result<(
     Ok(())
 }
 
+/// Whether the way in which joining nodes discover the cluster needs a bootstrap token. The default one does.
 fn joins_with_token(context: &ActionContext) -> bool {
     matches!(
         context.options.kubeadm_overrides.discovery,
@@ -90,11 +98,12 @@ async fn provide_certificates(context: &ActionContext, nodes: &[Arc<Node>]) -> R
 
     match context.options.kubeadm_overrides.copy_certs {
         CopyCerts::Auto => ensure_uploaded_certificates(context).await,
-        CopyCerts::Manual => certs::copy_authorities(context, &control_planes).await,
+        CopyCerts::Manual => copy_certs::copy_authorities(context, &control_planes).await,
         CopyCerts::None => Ok(()),
     }
 }
 
+/// Creates kinder's fixed bootstrap token in the cluster, unless it exists.
 async fn ensure_token(context: &ActionContext) -> Result<()> {
     let node = context.node_with_ready_api_server().await?;
 
@@ -105,6 +114,8 @@ async fn ensure_token(context: &ActionContext) -> Result<()> {
     Ok(())
 }
 
+/// Uploads the control plane's certificates, encrypted with kinder's fixed key, unless they are already in the cluster
+/// with that key.
 async fn ensure_uploaded_certificates(context: &ActionContext) -> Result<()> {
     let node = context.node_with_ready_api_server().await?;
 

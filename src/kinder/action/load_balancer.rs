@@ -2,7 +2,7 @@
 
 use super::{ActionContext, Result};
 
-/// Uses the control planes that have an API server.
+/// Makes the load balancer forward to the control planes that have an API server, and tells the user the result.
 pub(super) async fn update_backends(context: &ActionContext) -> Result<()> {
     let message = match context.cluster.sync_backends().await? {
         None => format!("cluster {:?} has no load balancer", context.cluster.name),

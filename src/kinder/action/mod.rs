@@ -1,20 +1,20 @@
 //! kinder's actions on an existing cluster: kubeadm's commands, and what belongs around them. Each is one file, built from the
 //! steps of workflows.
 
-mod certs;
-mod config;
+mod cluster_info;
 mod context;
+mod copy_certs;
 mod dispatch;
 mod error;
 mod external_ca;
-mod info;
 mod init;
 mod join;
+mod kubeadm_config;
 mod load_balancer;
 mod pod_subnet;
 mod reset;
 mod secrets;
-mod smoke;
+mod smoke_test;
 mod upgrade;
 
 pub use context::ActionOptions;

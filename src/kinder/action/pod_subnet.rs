@@ -3,7 +3,8 @@
 use super::{ActionContext, ActionError, Refusal, Result};
 use crate::cluster::{Cluster, PodRanges, PodSubnet};
 
-/// Gives the nodes their ranges from the subnet that `kubeadm init` is going to get.
+/// Gives each node its range of pod addresses from the pod subnet that `kubeadm init` is going to get. The nodes were
+/// created with ranges of the default subnet, before `--config-patch` could name another one.
 pub(super) async fn assign_pod_ranges(context: &ActionContext) -> Result<()> {
     let cluster = &context.cluster;
     let settings = context.options.kubeadm_overrides.pod_settings()?;
@@ -12,10 +13,15 @@ pub(super) async fn assign_pod_ranges(context: &ActionContext) -> Result<()> {
         context.warn(warning);
     }
 
-    // the pods of an initialized cluster keep their addresses
-    if has_ranges(cluster, &ranges).await? || !cluster.nodes_with_api_server().await?.is_empty() {
+    if nodes_have_ranges(cluster, &ranges).await? {
         return Ok(());
     }
+    // Once the cluster is initialized, its pods keep their addresses.
+    let is_initialized = !cluster.nodes_with_api_server().await?.is_empty();
+    if is_initialized {
+        return Ok(());
+    }
+    // A node whose container is not running cannot be changed.
     if let Some(node) = cluster.absent.first() {
         return Err(ActionError::Refused(Refusal::AbsentNodeNeedsPodRange {
             node: node.clone(),
@@ -28,12 +34,15 @@ pub(super) async fn assign_pod_ranges(context: &ActionContext) -> Result<()> {
     Ok(())
 }
 
-async fn has_ranges(cluster: &Cluster, expected: &PodRanges) -> Result<bool> {
-    let default = cluster.pod_ranges_from(&PodSubnet::default())?;
+/// Whether each node already has its `expected` range of pod addresses. A node without a recorded range has that of
+/// the default subnet.
+async fn nodes_have_ranges(cluster: &Cluster, expected: &PodRanges) -> Result<bool> {
+    let default_ranges = cluster.pod_ranges_from(&PodSubnet::default())?;
 
     for node in &cluster.nodes {
-        let current = node.pod_range().await?;
-        if current.as_ref().or(default.get(&node.index)) != expected.get(&node.index) {
+        let recorded_range = node.pod_range().await?;
+        let current_range = recorded_range.as_ref().or(default_ranges.get(&node.index));
+        if current_range != expected.get(&node.index) {
             return Ok(false);
         }
     }

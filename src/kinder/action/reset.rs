@@ -17,7 +17,10 @@ pub(super) async fn reset_nodes(context: &ActionContext) -> Result<()> {
     };
 
     reset
-        .run(&context.world, &TaskContext::without_task(&context.stop))
+        .run(
+            &context.step_context,
+            &TaskContext::without_task(&context.stop),
+        )
         .await?;
     Ok(())
 }

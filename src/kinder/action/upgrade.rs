@@ -4,24 +4,21 @@ use super::{ActionContext, Refusal, Result};
 use crate::cluster::node::{Node, path};
 use crate::step::UpgradeProcedure;
 
-/// Upgrades from the running version to the one in the nodes' upgrade folder.
+/// Upgrades the selected nodes with `kubeadm upgrade` to the version of `--upgrade-version`, whose files must be in
+/// each node's upgrade folder.
 pub(super) async fn upgrade_nodes(context: &ActionContext) -> Result<()> {
-    let version = parse_version(
-        context
-            .options
-            .upgrade_version
-            .as_deref()
-            .unwrap_or_default(),
-    )?;
+    let requested_version = context.options.upgrade_version.as_deref();
+    let version = parse_version(requested_version.unwrap_or_default())?;
     let nodes = context.selected_nodes()?;
-    // before any node is changed
+
+    // Check all nodes before any of them is changed.
     for node in &nodes {
         check_upgrade_folder(node, &version).await?;
     }
 
     context.copy_patches(&nodes).await?;
     let procedure = UpgradeProcedure {
-        context: &context.world,
+        context: &context.step_context,
         cluster: &context.cluster,
         version: &version,
         expected_etcd_tag: None,
@@ -33,7 +30,7 @@ pub(super) async fn upgrade_nodes(context: &ActionContext) -> Result<()> {
     Ok(())
 }
 
-/// Returns the version with a leading `v`.
+/// Checks the value of `--upgrade-version`, which is empty if the flag is missing, and returns it with a leading `v`.
 fn parse_version(text: &str) -> Result<String, Refusal> {
     if text.is_empty() {
         return Err(Refusal::NoUpgradeVersion);
@@ -49,6 +46,7 @@ fn parse_version(text: &str) -> Result<String, Refusal> {
     }
 }
 
+/// Fails unless the node's upgrade folder has the files of this version, as its file `version` says.
 async fn check_upgrade_folder(node: &Node, version: &str) -> Result<()> {
     let file = format!("{}/version", path::UPGRADE_DIR);
     let Some(content) = node.read_file_if_exists(&file).await? else {

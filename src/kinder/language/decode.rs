@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use thiserror::Error;
 
-use super::duration::{DurationError, parse_nanoseconds};
+use super::duration::{DurationError, parse_go_duration};
 use super::tree::scalar_text;
 use crate::workflow::expand::RawText;
 use crate::workflow::file::{
@@ -42,10 +42,10 @@ pub(super) struct KinderFile {
     pub(super) warnings: Vec<String>,
 }
 
-/// One task as it is written. A missing key is an empty text without a place.
+/// One task as it is written. A missing key is an empty text without a position.
 #[derive(Clone, Debug)]
 pub(super) struct KinderTask {
-    pub(super) place: Position,
+    pub(super) position: Position,
     pub(super) name: RawText,
     pub(super) description: String,
     pub(super) dir: String,
@@ -63,7 +63,8 @@ impl KinderTask {
     }
 }
 
-/// What is wrong goes to `problems`, and is replaced by a default.
+/// Decodes the tree of one of kinder's workflow files, without its imports. Each mistake is added to `problems`, and a
+/// default takes the place of the wrong value, so that decoding goes on.
 pub(super) fn decode_file(root: &YamlNode, problems: &mut Vec<Problem>) -> KinderFile {
     let mut decoder = Decoder { problems };
     let fields = decoder.decode_fields(root, &FILE_KEYS);
@@ -79,7 +80,8 @@ pub(super) fn decode_file(root: &YamlNode, problems: &mut Vec<Problem>) -> Kinde
     }
 }
 
-/// The timeout that this value gives a task; the default if it is not valid.
+/// The timeout that a task gets from this value of its key `timeout`. An invalid value gives the default, and is not
+/// reported.
 pub(in crate::kinder) fn task_timeout(node: &YamlNode) -> Duration {
     let mut decoder = Decoder {
         problems: &mut Vec::new(),
@@ -98,42 +100,48 @@ impl<'a> Fields<'a> {
     }
 }
 
-/// Its methods take `None` for a key that is missing.
+/// Decodes values, and collects what is wrong with them. Its methods take `None` for a key that is missing.
 struct Decoder<'a> {
     problems: &'a mut Vec<Problem>,
 }
 
 impl Decoder<'_> {
-    fn report(&mut self, place: Position, message: impl Into<String>, help: &str) {
+    fn report(&mut self, position: Position, message: impl Into<String>, help: &str) {
         self.problems
-            .push(Problem::at(place, message).with_help(help));
+            .push(Problem::at(position, message).with_help(help));
     }
 
-    fn decode_fields<'n>(&mut self, map: &'n YamlNode, keys: &[&'static str]) -> Fields<'n> {
+    /// Matches the entries of a map with the `known_keys`, ignoring letter case as Go's decoder does. Unknown and repeated
+    /// keys are reported and left out.
+    fn decode_fields<'n>(&mut self, map: &'n YamlNode, known_keys: &[&'static str]) -> Fields<'n> {
         if !matches!(map.value, YamlValue::Map(_)) && !is_null(map) {
-            let expected = format!("a map of {}", keys.join(", "));
+            let expected = format!("a map of {}", known_keys.join(", "));
             self.problems.push(wrong_type(map, &expected));
         }
 
-        let mut entries: BTreeMap<&'static str, &MapEntry> = BTreeMap::new();
+        let mut entries_by_key: BTreeMap<&'static str, &MapEntry> = BTreeMap::new();
         for entry in map.entries() {
-            // as Go's decoder does
-            let Some(key) = keys.iter().find(|key| key.eq_ignore_ascii_case(&entry.key)) else {
-                self.report_unknown_key(entry, keys);
+            let Some(key) = known_keys
+                .iter()
+                .find(|known| known.eq_ignore_ascii_case(&entry.key))
+            else {
+                self.report_unknown_key(entry, known_keys);
                 continue;
             };
 
-            if let Some(first) = entries.get(key) {
+            if let Some(earlier) = entries_by_key.get(key) {
                 let message = format!(
                     "the key `{key}` already exists, as `{}`: case is ignored",
-                    first.key
+                    earlier.key
                 );
                 self.report(entry.key_position, message, "remove one of them");
             } else {
-                entries.insert(key, entry);
+                entries_by_key.insert(key, entry);
             }
         }
-        Fields { entries }
+        Fields {
+            entries: entries_by_key,
+        }
     }
 
     fn report_unknown_key(&mut self, entry: &MapEntry, keys: &[&'static str]) {
@@ -148,6 +156,7 @@ impl Decoder<'_> {
         );
     }
 
+    /// Reports a problem unless the value of the key `version` is the number 1.
     fn check_version(&mut self, root: &YamlNode, version: Option<&YamlNode>) {
         let Some(version) = version else {
             self.report(
@@ -170,30 +179,35 @@ impl Decoder<'_> {
         }
     }
 
+    /// Decodes the value of the key `tasks`, which must be a list with at least one task.
     fn decode_tasks(&mut self, root: &YamlNode, list: Option<&YamlNode>) -> Vec<KinderTask> {
         let problems_before = self.problems.len();
-        let tasks = self.decode_list(list);
-        if tasks.is_empty() && self.problems.len() == problems_before {
-            let place = list.unwrap_or(root).position;
+        let task_nodes = self.decode_list(list);
+
+        // A value that is no list has just been reported as such.
+        let is_already_reported = self.problems.len() > problems_before;
+        if task_nodes.is_empty() && !is_already_reported {
+            let position = list.unwrap_or(root).position;
             self.problems.push(Problem::at(
-                place,
+                position,
                 "the workflow has no tasks; add at least one",
             ));
         }
 
-        tasks
+        task_nodes
             .iter()
-            .filter_map(|task| self.decode_task(task))
+            .filter_map(|node| self.decode_task(node))
             .collect()
     }
 
-    /// `None` if the node is no map.
+    /// Decodes one task, which must have either `cmd` or `import`. Mistakes are reported, and the task is still
+    /// returned, with defaults. `None` only if the node is not a map.
     fn decode_task(&mut self, node: &YamlNode) -> Option<KinderTask> {
         let problems_before = self.problems.len();
         let fields = self.decode_fields(node, &TASK_KEYS);
         let args = self.decode_text_list(fields.get("args"));
         let task = KinderTask {
-            place: node.position,
+            position: node.position,
             name: self.decode_text(fields.get("name")),
             description: self.decode_text(fields.get("description")).text,
             dir: self.decode_text(fields.get("dir")).text,
@@ -205,7 +219,7 @@ impl Decoder<'_> {
             timeout: self.decode_timeout(fields.get("timeout")),
         };
 
-        // what a task with errors seems to lack may be in the part that has the error
+        // A missing `cmd` is not reported on top of another problem, which may be its cause, such as a misspelled key.
         let has_problems = self.problems.len() > problems_before;
         if task.is_import() {
             self.check_keys_of_import(&fields);
@@ -217,9 +231,14 @@ impl Decoder<'_> {
             );
         }
 
-        matches!(node.value, YamlValue::Map(_)).then_some(task)
+        match node.value {
+            YamlValue::Map(_) => Some(task),
+            YamlValue::Scalar(_) | YamlValue::List(_) => None,
+        }
     }
 
+    /// Reports the keys that a task with `import` must not have. As in kinder, a key with an empty, false or zero value
+    /// counts as missing.
     fn check_keys_of_import(&mut self, fields: &Fields<'_>) {
         for key in KEYS_REFUSED_WITH_IMPORT {
             if let Some(entry) = fields.entries.get(key)
@@ -235,7 +254,8 @@ impl Decoder<'_> {
         }
     }
 
-    /// Numbers, booleans and null are converted.
+    /// Decodes a value as text; a number, a boolean or null is converted. A missing key gives an empty text without a
+    /// position.
     fn decode_text(&mut self, node: Option<&YamlNode>) -> RawText {
         let Some(node) = node else {
             return RawText::default();
@@ -254,6 +274,7 @@ impl Decoder<'_> {
         }
     }
 
+    /// Decodes a map whose values are texts. A missing key and null are an empty map.
     fn decode_text_map(&mut self, node: Option<&YamlNode>) -> BTreeMap<String, RawText> {
         let Some(node) = node else {
             return BTreeMap::new();
@@ -275,6 +296,7 @@ impl Decoder<'_> {
             .collect()
     }
 
+    /// The items of a list. A missing key and null are an empty list; any other value is reported.
     fn decode_list<'n>(&mut self, node: Option<&'n YamlNode>) -> &'n [YamlNode] {
         let Some(node) = node else { return &[] };
 
@@ -288,6 +310,7 @@ impl Decoder<'_> {
         }
     }
 
+    /// Decodes a boolean. A missing key and null are `false`; so is any other value, which is reported.
     fn decode_bool(&mut self, node: Option<&YamlNode>) -> bool {
         let Some(node) = node else { return false };
 
@@ -305,6 +328,7 @@ impl Decoder<'_> {
         }
     }
 
+    /// Decodes a task's timeout. A missing key gives the default; so does an invalid value, which is reported.
     fn decode_timeout(&mut self, node: Option<&YamlNode>) -> Duration {
         let Some(node) = node else {
             return DEFAULT_TASK_TIMEOUT;
@@ -332,7 +356,8 @@ enum TimeoutError {
     Negative { text: String },
 }
 
-/// 0 means the default.
+/// Parses a timeout as kinder does: a text is one of Go's durations, such as `5m`, and a number is nanoseconds. Zero
+/// and null mean the default. `text` is the node's text as it is written.
 fn parse_timeout(node: &YamlNode, text: &str) -> Result<Duration, TimeoutError> {
     let nanoseconds = match typed_value(node) {
         PlainScalar::Null => 0,
@@ -344,16 +369,18 @@ fn parse_timeout(node: &YamlNode, text: &str) -> Result<Duration, TimeoutError> 
         PlainScalar::Float(_) | PlainScalar::Bool(_) => {
             return Err(DurationError::invalid(text).into());
         }
-        PlainScalar::Text => parse_nanoseconds(text)?,
+        PlainScalar::Text => parse_go_duration(text)?,
     };
 
-    match u64::try_from(nanoseconds) {
-        Ok(0) => Ok(DEFAULT_TASK_TIMEOUT),
-        Ok(nanoseconds) => Ok(Duration::from_nanos(nanoseconds)),
-        Err(_) => Err(TimeoutError::Negative {
+    if nanoseconds < 0 {
+        return Err(TimeoutError::Negative {
             text: text.to_owned(),
-        }),
+        });
     }
+    if nanoseconds == 0 {
+        return Ok(DEFAULT_TASK_TIMEOUT);
+    }
+    Ok(Duration::from_nanos(nanoseconds.unsigned_abs()))
 }
 
 /// The value of an unquoted scalar; everything else counts as text.
@@ -381,6 +408,8 @@ fn is_null(node: &YamlNode) -> bool {
     typed_value(node) == PlainScalar::Null
 }
 
+/// Whether a value is empty, `false`, 0 or null. Go decodes these to its zero value, which kinder cannot tell from a
+/// missing key.
 fn is_go_zero_value(node: &YamlNode) -> bool {
     match &node.value {
         YamlValue::Map(_) => false,
@@ -395,6 +424,7 @@ fn is_go_zero_value(node: &YamlNode) -> bool {
     }
 }
 
+/// The problem that a node is not what was `expected`, as in "a list".
 fn wrong_type(node: &YamlNode, expected: &str) -> Problem {
     let actual = match &node.value {
         YamlValue::Map(_) => "a map".into(),

@@ -15,7 +15,7 @@ const UNITS: [(&str, u64); 8] = [
 ];
 
 #[derive(Debug, Error, PartialEq, Eq)]
-pub(super) enum DurationError {
+pub enum DurationError {
     #[error("{text:?} is not a duration")]
     Invalid { text: String },
     #[error("the duration {text:?} has no unit")]
@@ -32,12 +32,9 @@ impl DurationError {
     }
 }
 
-/// Returns nanoseconds, or why the text is not a duration.
-pub fn parse_go_duration(text: &str) -> Result<i64, String> {
-    parse_nanoseconds(text).map_err(|error| error.to_string())
-}
-
-pub(super) fn parse_nanoseconds(text: &str) -> Result<i64, DurationError> {
+/// Reads a duration as Go's `time.ParseDuration` does, and returns its nanoseconds. A duration is an optional sign and
+/// one or more pairs of a number and a unit, such as `-1h30.5m`.
+pub fn parse_go_duration(text: &str) -> Result<i64, DurationError> {
     let mut rest = text.strip_prefix(['+', '-']).unwrap_or(text);
     match rest {
         "0" => return Ok(0),
@@ -45,6 +42,7 @@ pub(super) fn parse_nanoseconds(text: &str) -> Result<i64, DurationError> {
         _ => {}
     }
 
+    let too_large = || DurationError::invalid(text);
     let mut total = 0_u64;
     while !rest.is_empty() {
         let (number, after_number) = split_prefix(rest, is_number_char);
@@ -53,14 +51,18 @@ pub(super) fn parse_nanoseconds(text: &str) -> Result<i64, DurationError> {
             return Err(DurationError::invalid(text));
         }
 
-        total = to_nanoseconds(number, unit_nanoseconds(unit, text)?)
-            .and_then(|part| total.checked_add(part))
-            .ok_or_else(|| DurationError::invalid(text))?;
+        let factor = unit_nanoseconds(unit, text)?;
+        let summand = to_nanoseconds(number, factor).ok_or_else(too_large)?;
+        total = total.checked_add(summand).ok_or_else(too_large)?;
         rest = after_unit;
     }
 
-    let total = i64::try_from(total).map_err(|_| DurationError::invalid(text))?;
-    Ok(if text.starts_with('-') { -total } else { total })
+    let magnitude = i64::try_from(total).map_err(|_| too_large())?;
+    Ok(if text.starts_with('-') {
+        -magnitude
+    } else {
+        magnitude
+    })
 }
 
 fn split_prefix(text: &str, is_in_prefix: fn(char) -> bool) -> (&str, &str) {
@@ -76,7 +78,7 @@ fn is_decimal_number(number: &str) -> bool {
     number.contains(|c: char| c.is_ascii_digit()) && number.matches('.').count() <= 1
 }
 
-/// `text` is the duration that the unit is part of.
+/// The nanoseconds in one `unit`. `text` is the whole duration, for errors.
 fn unit_nanoseconds(unit: &str, text: &str) -> Result<u64, DurationError> {
     match UNITS.into_iter().find(|(name, _)| *name == unit) {
         Some((_, nanoseconds)) => Ok(nanoseconds),
@@ -90,15 +92,22 @@ fn unit_nanoseconds(unit: &str, text: &str) -> Result<u64, DurationError> {
     }
 }
 
-/// `number` is a decimal such as `1.5`; digits below a nanosecond are ignored. `None` if the result is too large.
+/// Multiplies a decimal `number` such as `1.5` by the nanoseconds of its unit, without floating point. What is below a
+/// nanosecond is dropped. `None` if the result is too large.
 fn to_nanoseconds(number: &str, unit_nanoseconds: u64) -> Option<u64> {
-    let (integer, fraction) = number.split_once('.').unwrap_or((number, ""));
-    let integer: u64 = format!("0{integer}").parse().ok()?;
-    // enough digits: a nanosecond of an hour has thirteen
-    let fraction: u64 = format!("{fraction:0<18.18}").parse().ok()?;
+    // More than enough: a nanosecond is in the 13th decimal place of an hour.
+    const FRACTION_DIGITS: usize = 18;
+    const FRACTION_DENOMINATOR: u128 = 1_000_000_000_000_000_000;
+
+    let (integer_text, fraction_text) = number.split_once('.').unwrap_or((number, ""));
+    // The leading zero is for numbers such as `.5`.
+    let integer: u64 = format!("0{integer_text}").parse().ok()?;
+    // The fraction is cut off, or filled up with zeros, to exactly that many digits.
+    let numerator_text = format!("{fraction_text:0<FRACTION_DIGITS$.FRACTION_DIGITS$}");
+    let numerator: u64 = numerator_text.parse().ok()?;
 
     let unit = u128::from(unit_nanoseconds);
-    let total = u128::from(integer) * unit + u128::from(fraction) * unit / 10_u128.pow(18);
+    let total = u128::from(integer) * unit + u128::from(numerator) * unit / FRACTION_DENOMINATOR;
     u64::try_from(total).ok()
 }
 
@@ -124,7 +133,7 @@ mod tests {
             ("-5s", -5_000_000_000),
             ("1m1m", 120_000_000_000),
         ] {
-            assert_eq!(parse_nanoseconds(text), Ok(nanoseconds), "{text}");
+            assert_eq!(parse_go_duration(text), Ok(nanoseconds), "{text}");
         }
     }
 
@@ -143,7 +152,7 @@ mod tests {
             ("five", "is not a duration"),
             ("--5s", "is not a duration"),
         ] {
-            let error = parse_nanoseconds(text).expect_err(text).to_string();
+            let error = parse_go_duration(text).expect_err(text).to_string();
             assert!(error.contains(expected), "{text}: {error}");
         }
     }
@@ -154,8 +163,8 @@ mod tests {
         #[test]
         fn a_duration_is_the_sum_of_its_parts(hours in 0..99_i64, seconds in 0..99_i64, nanos in 0..1_000_000_000_i64) {
             let expected = (hours * 3_600 + seconds) * 1_000_000_000 + nanos;
-            assert_eq!(parse_nanoseconds(&format!("{hours}h{seconds}.{nanos:09}s")), Ok(expected));
-            assert_eq!(parse_nanoseconds(&format!("-{nanos}ns{seconds}s{hours}h")), Ok(-expected));
+            assert_eq!(parse_go_duration(&format!("{hours}h{seconds}.{nanos:09}s")), Ok(expected));
+            assert_eq!(parse_go_duration(&format!("-{nanos}ns{seconds}s{hours}h")), Ok(-expected));
         }
     }
 }

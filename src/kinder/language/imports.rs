@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use super::decode::{KinderFile, KinderTask, decode_file};
-use super::merge::resolve_merge_keys;
-use super::traps::changed_value_warnings;
+use super::merge_keys::resolve_merge_keys;
+use super::misread_values::misread_value_warnings;
 use crate::workflow::expand::RawText;
 use crate::workflow::file::{Dialect, Problem, Sources, YamlNode};
 
@@ -32,34 +32,41 @@ struct Importer<'a> {
 }
 
 impl Importer<'_> {
+    /// Decodes the tree of the file at `path`. Each task with the key `import` is replaced by the tasks of that file, whose
+    /// variables and warnings are added too.
     fn decode(&mut self, mut root: YamlNode, path: &Path) -> KinderFile {
         resolve_merge_keys(&mut root, self.problems);
         let mut file = decode_file(&root, self.problems);
-        file.warnings = changed_value_warnings(&root, self.sources);
+        file.warnings = misread_value_warnings(&root, self.sources);
 
-        self.open_files
-            .push(path.canonicalize().unwrap_or_else(|_| path.to_owned()));
-        for task in std::mem::take(&mut file.tasks) {
+        // While its imports are decoded, the file counts as open, so that a circle of imports is noticed.
+        let canonical_path = path.canonicalize().unwrap_or_else(|_| path.to_owned());
+        self.open_files.push(canonical_path);
+
+        let written_tasks = std::mem::take(&mut file.tasks);
+        for task in written_tasks {
             if !task.is_import() {
                 file.tasks.push(task);
             } else if let Some(imported) = self.import(&task, path) {
                 file.tasks.extend(imported.tasks);
                 file.warnings.extend(imported.warnings);
-                // the importing file overrides its imports; of two imports, the first wins
+                // The importing file's own variables win, and then those of earlier imports.
                 add_missing(&mut file.vars, imported.vars);
                 add_missing(&mut file.env, imported.env);
             }
         }
+
         self.open_files.pop();
         file
     }
 
-    /// `None` if the file cannot be read, which is reported as a problem.
+    /// Reads and decodes the file that a task imports. `None` if it cannot be read or closes a circle of imports, which
+    /// is reported as a problem.
     fn import(&mut self, task: &KinderTask, importing_file: &Path) -> Option<KinderFile> {
-        let place = task.import.position.unwrap_or(task.place);
+        let position = task.import.position.unwrap_or(task.position);
         let (path, root) = self.sources.import(
             &task.import.text,
-            place,
+            position,
             importing_file,
             &self.open_files,
             Dialect::Yaml11,

@@ -4,11 +4,11 @@
 mod decode;
 mod duration;
 mod imports;
-mod load;
-mod merge;
-mod traps;
+mod merge_keys;
+mod misread_values;
+mod planning;
 pub(super) mod tree;
 
 pub(super) use decode::task_timeout;
-pub use duration::parse_go_duration;
-pub use load::{plan_workflow_file, plan_workflow_text};
+pub use duration::{DurationError, parse_go_duration};
+pub use planning::{plan_workflow_file, plan_workflow_text};

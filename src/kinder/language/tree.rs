@@ -2,7 +2,7 @@
 
 use crate::workflow::file::{ScalarStyle, YamlNode, YamlScalar, YamlValue, yaml11_text};
 
-/// kinder ignores the letter case of keys.
+/// The value of a key in a map. As in kinder, the letter case of the key is ignored.
 pub(in crate::kinder) fn find_value<'a>(map: &'a YamlNode, key: &str) -> Option<&'a YamlNode> {
     map.entries()
         .iter()
@@ -10,7 +10,7 @@ pub(in crate::kinder) fn find_value<'a>(map: &'a YamlNode, key: &str) -> Option<
         .map(|entry| &entry.node)
 }
 
-/// The items of a key's list; none if the key is missing or has another value.
+/// The items of the list under a key. There are no items if the key is missing, or if its value is not a list.
 pub(in crate::kinder) fn list_items<'a>(map: &'a YamlNode, key: &str) -> &'a [YamlNode] {
     match find_value(map, key).map(|node| &node.value) {
         Some(YamlValue::List(items)) => items,

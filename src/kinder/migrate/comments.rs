@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-/// Where the line begins that has this position.
+/// The byte offset at which the line with this position begins.
 pub(super) fn line_start(text: &str, position: usize) -> usize {
     text[..position]
         .rfind('\n')
@@ -28,8 +28,10 @@ pub(super) fn comments_above(text: &str, start: usize, position: usize) -> Vec<S
     comment_lines(text[start.min(end)..end].lines())
 }
 
-/// Splits off the comment lines at the end of a range that are not indented beyond `max_indent`: they belong to what follows.
-/// Returns the new end of the range, and those comments.
+/// Splits the blank lines and comment lines off the end of a byte `range` of `text`, because they belong to whatever
+/// follows. A comment that is indented by more than `max_indent` stays, and so does the range's first line.
+///
+/// Returns the new end of the range, and the comments that were split off.
 pub(super) fn split_trailing_comments(
     text: &str,
     range: Range<usize>,
@@ -37,15 +39,21 @@ pub(super) fn split_trailing_comments(
 ) -> (usize, Vec<String>) {
     let mut end = range.end;
     while end > range.start {
-        let start = line_start(text, end - 1);
-        let line = &text[start..end];
-        let indent = line.len() - line.trim_start().len();
-        let is_comment = line.trim_start().starts_with('#') && indent <= max_indent;
+        let last_line_start = line_start(text, end - 1);
+        let last_line = &text[last_line_start..end];
+        let is_first_line = last_line_start <= range.start;
 
-        if start <= range.start || !(is_comment || line.trim().is_empty()) {
+        if is_first_line || !is_blank_or_outer_comment(last_line, max_indent) {
             break;
         }
-        end = start;
+        end = last_line_start;
     }
     (end, comment_lines(text[end..range.end].lines()))
+}
+
+/// Whether a line is blank, or is a comment that is indented by at most `max_indent`.
+fn is_blank_or_outer_comment(line: &str, max_indent: usize) -> bool {
+    let content = line.trim_start();
+    let indent = line.len() - content.len();
+    content.is_empty() || (content.starts_with('#') && indent <= max_indent)
 }

@@ -10,105 +10,108 @@ use crate::workflow::{ARTIFACTS_PLACEHOLDER, Problems};
 /// The variable that names the artifacts folder.
 const ARTIFACTS_VARIABLE: &str = "ARTIFACTS";
 
-/// Plans `text`, and compares it with the plan of the file at `path`.
+/// Checks that `new_text`, the migration of the file at `path` to version 2, gives the same plans as that file did.
 ///
 /// # Errors
 /// What is wrong with the text, or the first difference.
 pub(super) fn check_same_meaning(
     old: &PlannedFile,
-    text: &str,
+    new_text: &str,
     path: &Path,
-    request: &PlanOptions,
+    options: &PlanOptions,
 ) -> Result<(), Problems> {
     let name = format!("{} in version 2", path.display());
-    let new = plan_text(Path::new(&name), text, request, None)?;
+    let no_other_language = None;
+    let new = plan_text(Path::new(&name), new_text, options, no_other_language)?;
 
-    let in_plans = old
-        .plans
-        .iter()
-        .zip(&new.plans)
-        .find_map(|(old, new)| plan_difference(old, new));
-    let difference = match in_plans {
-        Some(difference) => difference,
-        None if old.vars != new.vars => "its vars".to_owned(),
-        None => return Ok(()),
-    };
-    Err(Problem::without_position(format!("{name}: {difference} would change")).into())
+    match file_difference(old, &new) {
+        Some(difference) => {
+            Err(Problem::without_position(format!("{name}: {difference} would change")).into())
+        }
+        None => Ok(()),
+    }
 }
 
-/// Names the first thing that differs, for the user.
+/// Names the first thing in which two planned files differ, for a message. `None` if they are the same.
+fn file_difference(old: &PlannedFile, new: &PlannedFile) -> Option<String> {
+    for (old_plan, new_plan) in old.plans.iter().zip(&new.plans) {
+        if let Some(difference) = plan_difference(old_plan, new_plan) {
+            return Some(difference);
+        }
+    }
+    if old.vars != new.vars {
+        return Some("its vars".to_owned());
+    }
+    None
+}
+
+/// Names the first thing in which two plans differ, for a message. `None` if they are the same.
 fn plan_difference(old: &Plan, new: &Plan) -> Option<String> {
-    let differences = [
-        ("its summary", old.summary != new.summary),
-        (
-            "the number of its tasks",
-            old.tasks.len() != new.tasks.len(),
-        ),
-        ("its environment", environment(old) != environment(new)),
-    ];
-    if let Some(difference) = first_difference(&differences) {
-        return Some(difference.to_owned());
+    if old.summary != new.summary {
+        return Some("its summary".to_owned());
+    }
+    if old.tasks.len() != new.tasks.len() {
+        return Some("the number of its tasks".to_owned());
+    }
+    if environment_without_artifacts(old) != environment_without_artifacts(new) {
+        return Some("its environment".to_owned());
     }
 
-    // a file that sets the artifacts folder itself has that text in its commands
-    let artifacts = new
-        .env
-        .iter()
-        .find(|(name, _)| name == ARTIFACTS_VARIABLE)
-        .map_or(ARTIFACTS_PLACEHOLDER, |(_, folder)| folder);
-    for (old, new) in old.tasks.iter().zip(&new.tasks) {
-        if let Some(difference) = task_difference(old, new, artifacts) {
-            return Some(format!("task {:?}: {difference}", new.name));
+    for (old_task, new_task) in old.tasks.iter().zip(&new.tasks) {
+        if let Some(difference) = task_difference(old_task, new_task, artifacts_folder(new)) {
+            return Some(format!("task {:?}: {difference}", new_task.name));
         }
     }
     None
 }
 
-fn environment(plan: &Plan) -> Vec<&(String, String)> {
+/// What stands for the artifacts folder in a plan's commands: the value of `ARTIFACTS` if the file sets that variable
+/// itself, and else a placeholder.
+fn artifacts_folder(plan: &Plan) -> &str {
+    match plan.env.iter().find(|(name, _)| name == ARTIFACTS_VARIABLE) {
+        Some((_, folder)) => folder,
+        None => ARTIFACTS_PLACEHOLDER,
+    }
+}
+
+fn environment_without_artifacts(plan: &Plan) -> Vec<&(String, String)> {
     plan.env
         .iter()
         .filter(|(name, _)| name != ARTIFACTS_VARIABLE)
         .collect()
 }
 
-fn task_difference(old: &Task, new: &Task, artifacts: &str) -> Option<&'static str> {
-    let in_keys = first_difference(&[
-        (
-            "its description",
-            old.description.trim_end() != new.description.trim_end(),
-        ),
-        ("its timeout", old.timeout != new.timeout),
-        ("`force`", old.force != new.force),
-        ("`ignoreError`", old.ignore_error != new.ignore_error),
-    ]);
-    match (&old.step, &new.step) {
-        (Step::Cmd(old), Step::Cmd(new)) => {
-            in_keys.or_else(|| command_difference(old, new, artifacts))
-        }
-        _ => in_keys,
+/// Names the first thing in which two tasks differ, for a message. A command that has become one of joinder's steps is
+/// not compared with that step.
+fn task_difference(old: &Task, new: &Task, artifacts_folder: &str) -> Option<&'static str> {
+    if old.description.trim_end() != new.description.trim_end() {
+        Some("its description")
+    } else if old.timeout != new.timeout {
+        Some("its timeout")
+    } else if old.force != new.force {
+        Some("`force`")
+    } else if old.ignore_error != new.ignore_error {
+        Some("`ignoreError`")
+    } else if let (Step::Cmd(old_command), Step::Cmd(new_command)) = (&old.step, &new.step) {
+        command_difference(old_command, new_command, artifacts_folder)
+    } else {
+        None
     }
 }
 
-fn command_difference(old: &Cmd, new: &Cmd, artifacts: &str) -> Option<&'static str> {
-    let old_args: Vec<String> = old
-        .args
-        .iter()
-        .map(|arg| arg.replace(ARTIFACTS_PLACEHOLDER, artifacts))
-        .collect();
-    first_difference(&[
-        (
-            "its command",
-            old.program.replace(ARTIFACTS_PLACEHOLDER, artifacts) != new.program,
-        ),
-        ("its arguments", old_args != new.args),
-        ("its folder", old.dir != new.dir),
-    ])
-}
+/// Names the first thing in which two commands differ, for a message. Where the old command has the placeholder for
+/// the artifacts folder, the new one has `artifacts_folder`.
+fn command_difference(old: &Cmd, new: &Cmd, artifacts_folder: &str) -> Option<&'static str> {
+    let fill_in_folder = |text: &String| text.replace(ARTIFACTS_PLACEHOLDER, artifacts_folder);
+    let old_args: Vec<String> = old.args.iter().map(fill_in_folder).collect();
 
-/// The first description whose condition holds.
-fn first_difference(differences: &[(&'static str, bool)]) -> Option<&'static str> {
-    differences
-        .iter()
-        .find(|(_, differs)| *differs)
-        .map(|(difference, _)| *difference)
+    if fill_in_folder(&old.program) != new.program {
+        Some("its command")
+    } else if old_args != new.args {
+        Some("its arguments")
+    } else if old.dir != new.dir {
+        Some("its folder")
+    } else {
+        None
+    }
 }

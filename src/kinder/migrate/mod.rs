@@ -3,13 +3,13 @@
 //! The file keeps its text and comments where both versions read them alike, its imports are inlined, and kinder's commands become
 //! joinder's steps. The result is planned, and must mean what the file means.
 
-mod call;
 mod comments;
 mod convert;
 mod equivalence;
-mod files;
-mod layout;
+mod fields;
+mod kinder_call;
 mod quote;
+mod source_file;
 mod steps;
 mod values;
 mod writer;

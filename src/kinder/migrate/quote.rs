@@ -2,7 +2,7 @@
 
 use crate::workflow::file::{PlainScalar, classify_plain_scalar};
 
-/// A scalar that every reader of YAML takes for this text.
+/// Writes a text as a YAML scalar, with quotes if any reader of YAML could take it for something else.
 pub(super) fn quoted(text: &str) -> String {
     if needs_no_quotes(text) {
         text.to_owned()
@@ -14,15 +14,18 @@ pub(super) fn quoted(text: &str) -> String {
     }
 }
 
+/// Whether a text is safe as an unquoted YAML scalar: it has only harmless characters, nothing that separates keys or
+/// items, and does not look like a number, a boolean or null.
 fn needs_no_quotes(text: &str) -> bool {
     let begins_plainly = text.starts_with(|c: char| c.is_ascii_alphanumeric() || "./_".contains(c));
     let has_plain_characters = text
         .chars()
         .all(|c| c.is_ascii_alphanumeric() || "./_-+@:=, ".contains(c));
     let has_separator = text.ends_with([' ', ':']) || text.contains(": ") || text.contains(", ");
-    let is_text = classify_plain_scalar(text) == PlainScalar::Text && text.parse::<f64>().is_err();
+    let is_read_as_text =
+        classify_plain_scalar(text) == PlainScalar::Text && text.parse::<f64>().is_err();
 
-    begins_plainly && has_plain_characters && !has_separator && is_text
+    begins_plainly && has_plain_characters && !has_separator && is_read_as_text
 }
 
 /// As [`quoted`], for a text between brackets or braces.
@@ -36,7 +39,10 @@ pub(super) fn quoted_in_flow(text: &str) -> String {
 
 /// As [`quoted`], but `3` stays a number.
 pub(super) fn number_or_text(text: &str) -> String {
-    let is_number = (1..10).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_digit());
+    const MAX_DIGITS: usize = 9;
+
+    let is_number =
+        (1..=MAX_DIGITS).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_digit());
     if is_number {
         text.to_owned()
     } else {
@@ -50,7 +56,7 @@ pub(super) fn flow_list(items: &[String]) -> String {
     format!("[{}]", items.join(", "))
 }
 
-/// A template that expands to this text.
+/// Escapes each `{{`, so that the text stays as it is when it is expanded as a Go template.
 pub(super) fn escape_templates(text: &str) -> String {
     text.replace("{{", "{{ `{{` }}")
 }

@@ -6,9 +6,9 @@ use std::collections::BTreeSet;
 
 use thiserror::Error;
 
-use super::call::{Call, DroppedFlag};
-use super::files::Command;
+use super::kinder_call::{DroppedFlag, KinderCall};
 use super::quote::{flow_list, number_or_text, quoted, quoted_in_flow};
+use super::source_file::Command;
 
 const CREATE: (&str, &str) = ("create", "cluster");
 const INIT: (&str, &str) = ("do", "kubeadm-init");
@@ -59,45 +59,52 @@ pub(super) enum Obstacle {
     Arguments(&'static str),
 }
 
-/// The steps for the commands of all tasks, or why they must stay commands.
+/// Converts the calls of kinder among the commands of all tasks into joinder's steps. Other commands stay as they are.
+///
+/// Steps only work on a cluster that steps have made. So if any call that changes the cluster cannot be converted, none
+/// is, and the error says why.
 pub(super) fn convert_commands(commands: &[Command]) -> Result<Steps, Obstacle> {
-    let parsed: Vec<Option<Call>> = commands.iter().map(Call::parse).collect();
-    let calls: Vec<&Call> = parsed.iter().flatten().collect();
-    let create = find_create(&calls)?;
+    let call_of_each_task: Vec<Option<KinderCall>> =
+        commands.iter().map(KinderCall::parse).collect();
+    let kinder_calls: Vec<&KinderCall> = call_of_each_task.iter().flatten().collect();
+    let create = find_only_create(&kinder_calls)?;
 
-    let mut tasks = Vec::new();
-    for call in &parsed {
-        match call {
-            Some(call) => tasks.push(convert_call(call, create.cluster_name())?),
-            None => tasks.push(None),
-        }
+    let mut step_of_each_task = Vec::new();
+    for call in &call_of_each_task {
+        let step = match call {
+            Some(call) => convert_call(call, create.cluster_name())?,
+            None => None,
+        };
+        step_of_each_task.push(step);
     }
 
-    let init_position = find_position(&calls, INIT).ok_or(Obstacle::NoInit)?;
-    if find_position(&calls, CREATE).is_some_and(|create_position| init_position < create_position)
+    let init_position = find_position(&kinder_calls, INIT).ok_or(Obstacle::NoInit)?;
+    if let Some(create_position) = find_position(&kinder_calls, CREATE)
+        && init_position < create_position
     {
         return Err(Obstacle::InitBeforeCreate);
     }
 
     let mut cluster = cluster_keys(create);
-    if find_position(&calls, JOIN).is_some() {
-        // kinder's default; joinder's is by file
+    if find_position(&kinder_calls, JOIN).is_some() {
+        // Nodes join with a token by default in kinder, but with a discovery file in joinder.
         cluster.push("discovery: token".into());
     }
     Ok(Steps {
         cluster,
-        tasks,
-        notes: describe_differences(&calls),
+        tasks: step_of_each_task,
+        notes: describe_differences(&kinder_calls),
     })
 }
 
-fn find_position(calls: &[&Call], subcommand: (&str, &str)) -> Option<usize> {
+fn find_position(calls: &[&KinderCall], subcommand: (&str, &str)) -> Option<usize> {
     calls
         .iter()
         .position(|call| call.subcommand() == subcommand)
 }
 
-fn find_create<'a>(calls: &[&'a Call]) -> Result<&'a Call, Obstacle> {
+/// The call `kinder create cluster`, of which there must be exactly one.
+fn find_only_create<'a>(calls: &[&'a KinderCall]) -> Result<&'a KinderCall, Obstacle> {
     let mut creates = calls.iter().filter(|call| call.subcommand() == CREATE);
     let create = creates.next().ok_or(Obstacle::NoCluster)?;
     if creates.next().is_some() {
@@ -107,7 +114,8 @@ fn find_create<'a>(calls: &[&'a Call]) -> Result<&'a Call, Obstacle> {
     }
 }
 
-fn cluster_keys(create: &Call) -> Vec<String> {
+/// Translates the flags of `kinder create cluster` into the lines of YAML below the key `cluster` of a workflow.
+fn cluster_keys(create: &KinderCall) -> Vec<String> {
     let mut keys = vec![format!("name: {}", quoted(create.cluster_name()))];
     if let Some(image) = create.flag("image") {
         keys.push(format!("image: {}", quoted(image)));
@@ -124,7 +132,8 @@ fn cluster_keys(create: &Call) -> Vec<String> {
     keys
 }
 
-fn describe_differences(calls: &[&Call]) -> Vec<String> {
+/// Notes for the user on what joinder's steps do differently from these calls of kinder, which they replace.
+fn describe_differences(calls: &[&KinderCall]) -> Vec<String> {
     let mut notes = Vec::new();
 
     let mut kubeadm_calls = calls
@@ -143,8 +152,10 @@ fn describe_differences(calls: &[&Call]) -> Vec<String> {
     notes
 }
 
-/// The step for a call; `None` if it does not change the cluster, and can stay a command.
-fn convert_call(call: &Call, cluster: &str) -> Result<Option<String>, Obstacle> {
+/// Translates a call of kinder into one of joinder's steps, as a line of YAML. `None` if the call does not change the
+/// cluster, and so can stay a command. It is an error if it changes the cluster in a way that no step does, or is not
+/// about `cluster`.
+fn convert_call(call: &KinderCall, cluster: &str) -> Result<Option<String>, Obstacle> {
     let step = match call.subcommand() {
         CREATE => "create: {}".to_owned(),
         INIT => "init: {}".to_owned(),
@@ -168,7 +179,7 @@ fn convert_call(call: &Call, cluster: &str) -> Result<Option<String>, Obstacle> 
 }
 
 /// The flags, other than `--name`, that the call's step can express.
-fn supported_flags(call: &Call) -> &'static [&'static str] {
+fn supported_flags(call: &KinderCall) -> &'static [&'static str] {
     match call.subcommand() {
         CREATE => &[
             "image",
@@ -183,9 +194,10 @@ fn supported_flags(call: &Call) -> &'static [&'static str] {
     }
 }
 
-fn check_flags(call: &Call, cluster: &str) -> Result<(), Obstacle> {
-    let (first, second) = call.subcommand();
-    let command = format!("{first} {second}");
+/// Fails if a call is about another cluster than `cluster`, or has a flag that joinder's step for it cannot express.
+fn check_flags(call: &KinderCall, cluster: &str) -> Result<(), Obstacle> {
+    let (first_word, second_word) = call.subcommand();
+    let command = format!("{first_word} {second_word}");
     if call.cluster_name() != cluster {
         return Err(Obstacle::OtherCluster {
             command,
@@ -193,19 +205,30 @@ fn check_flags(call: &Call, cluster: &str) -> Result<(), Obstacle> {
         });
     }
 
-    let flag = if let Some(flag) = call.unsupported_flag(supported_flags(call)) {
-        flag.to_owned()
-    } else if let Some(mode) = call.flag("discovery-mode").filter(|mode| *mode != "token") {
-        format!("discovery-mode={mode}")
-    } else if call.flag("copy-certs") == Some("none") {
-        "copy-certs=none".to_owned()
-    } else {
-        return Ok(());
-    };
-    Err(Obstacle::Flag { command, flag })
+    match find_inexpressible_flag(call) {
+        Some(flag) => Err(Obstacle::Flag { command, flag }),
+        None => Ok(()),
+    }
 }
 
-fn join_step(call: &Call) -> Result<String, Obstacle> {
+/// The first flag of a call that joinder's step for it cannot express: `NAME`, or `NAME=VALUE` if only the value is
+/// the problem.
+fn find_inexpressible_flag(call: &KinderCall) -> Option<String> {
+    if let Some(flag) = call.unsupported_flag(supported_flags(call)) {
+        return Some(flag.to_owned());
+    }
+    if let Some(mode) = call.flag("discovery-mode")
+        && mode != "token"
+    {
+        return Some(format!("discovery-mode={mode}"));
+    }
+    if call.flag("copy-certs") == Some("none") {
+        return Some("copy-certs=none".to_owned());
+    }
+    None
+}
+
+fn join_step(call: &KinderCall) -> Result<String, Obstacle> {
     // kinder joins one node after the other, and does not mind if none is left
     Ok(match only_node_selector(call)? {
         Some(node) => format!("join: {{nodes: {node}, order: serial}}"),
@@ -213,26 +236,28 @@ fn join_step(call: &Call) -> Result<String, Obstacle> {
     })
 }
 
-fn reset_step(call: &Call) -> Result<String, Obstacle> {
+fn reset_step(call: &KinderCall) -> Result<String, Obstacle> {
     let nodes = only_node_selector(call)?.unwrap_or_else(|| "all".to_owned());
     Ok(format!("reset: {{nodes: {nodes}}}"))
 }
 
-fn exec_step(call: &Call) -> Result<String, Obstacle> {
-    let [_, node, command @ ..] = call.positionals.as_slice() else {
+/// Translates `kinder exec NODE COMMAND… [-- ARGUMENT…]` into the step `exec`, as a line of YAML.
+fn exec_step(call: &KinderCall) -> Result<String, Obstacle> {
+    let [_exec, node, command @ ..] = call.positionals.as_slice() else {
         return Err(Obstacle::Arguments("exec"));
     };
     let nodes = node_selector(node).unwrap_or_else(|| node.clone());
     Ok(format!(
         "exec: {{nodes: {}, command: {}}}",
         quoted_in_flow(&nodes),
-        flow_list(&[command, &call.rest].concat())
+        flow_list(&[command, &call.trailing_args].concat())
     ))
 }
 
-fn copy_step(call: &Call) -> Result<String, Obstacle> {
-    refuse_dir(call)?;
-    let [_, from, to] = call.positionals.as_slice() else {
+/// Translates `kinder cp FROM TO` into the step `copy`, as a line of YAML.
+fn copy_step(call: &KinderCall) -> Result<String, Obstacle> {
+    refuse_working_dir(call)?;
+    let [_cp, from, to] = call.positionals.as_slice() else {
         return Err(Obstacle::Arguments("cp"));
     };
     Ok(format!(
@@ -242,35 +267,40 @@ fn copy_step(call: &Call) -> Result<String, Obstacle> {
     ))
 }
 
-fn export_step(call: &Call) -> Result<String, Obstacle> {
-    refuse_dir(call)?;
+/// Translates `kinder export logs [FOLDER]` into the step `export`, as a line of YAML. The artifacts folder is the
+/// step's default, and is left out.
+fn export_step(call: &KinderCall) -> Result<String, Obstacle> {
+    refuse_working_dir(call)?;
     Ok(match call.positionals.as_slice() {
-        [_, _, dir] if !is_artifacts_folder(dir) => {
+        [_export, _logs, dir] if !is_artifacts_folder(dir) => {
             format!("export: {{to: {}}}", quoted_in_flow(dir))
         }
         _ => "export: {}".to_owned(),
     })
 }
 
-/// Steps have no `dir`, so relative paths would mean other files.
-fn refuse_dir(call: &Call) -> Result<(), Obstacle> {
-    if call.has_dir {
+/// Fails if the call's task has a working folder (`dir`). Steps have none, so relative paths would mean other files.
+fn refuse_working_dir(call: &KinderCall) -> Result<(), Obstacle> {
+    if call.has_working_dir {
         Err(Obstacle::HasDir(call.subcommand().0.to_owned()))
     } else {
         Ok(())
     }
 }
 
-fn only_node_selector(call: &Call) -> Result<Option<String>, Obstacle> {
+/// joinder's selector, such as `cp2`, for the node that the call names with `--only-node`. `None` without that flag.
+fn only_node_selector(call: &KinderCall) -> Result<Option<String>, Obstacle> {
     let Some(node) = call.flag("only-node") else {
         return Ok(None);
     };
-    node_selector(node)
-        .map(Some)
-        .ok_or_else(|| Obstacle::Node(node.to_owned()))
+    match node_selector(node) {
+        Some(selector) => Ok(Some(selector)),
+        None => Err(Obstacle::Node(node.to_owned())),
+    }
 }
 
-/// `cp2` for a container whose name is `control-plane-2`, or ends with `-control-plane-2`.
+/// Translates the name of a node's container into joinder's selector: `[CLUSTER-]control-plane-2` into `cp2`, and
+/// `[CLUSTER-]worker-1` into `worker1`. `None` for any other name.
 fn node_selector(container: &str) -> Option<String> {
     let (name, number) = container.rsplit_once('-')?;
     let number: u8 = number.parse().ok()?;
@@ -283,6 +313,7 @@ fn node_selector(container: &str) -> Option<String> {
     None
 }
 
+/// Whether a text is just the Go template `{{ .env.ARTIFACTS }}`, with or without the dashes that trim space.
 fn is_artifacts_folder(text: &str) -> bool {
     let action = text
         .trim()
@@ -299,7 +330,7 @@ mod tests {
         Command {
             program: "kinder".into(),
             args: line.split(' ').map(str::to_owned).collect(),
-            has_dir: false,
+            has_working_dir: false,
         }
     }
 

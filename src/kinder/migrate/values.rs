@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use super::comments::column;
-use super::layout::Field;
+use super::fields::Field;
 use super::quote::{escape_templates, quoted, quoted_in_flow};
 use crate::kinder::language::task_timeout;
 use crate::kinder::language::tree::scalar_text;
@@ -13,7 +13,7 @@ use crate::workflow::file::{
     PlainScalar, ScalarStyle, YamlNode, YamlScalar, YamlValue, classify_plain_scalar,
 };
 
-/// What a value is for.
+/// How a value is used, which decides how it must be written in version 2.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ValueKind {
     /// A text whose templates both versions expand.
@@ -25,10 +25,13 @@ pub(super) enum ValueKind {
     Version,
 }
 
-/// The lines of a field under the name `key`, without indentation.
+/// Writes a key and its value as YAML for version 2, under the name `key` and without indentation.
+///
+/// If possible, the field's original lines are kept, with their comments, and only what version 2 would read
+/// differently is replaced. Otherwise the field is written on one line from the parsed tree.
 pub(super) fn write_field(field: &Field<'_>, key: &str, kind: ValueKind) -> String {
     let entry = field.entry;
-    // blank lines at the end of a block scalar would be lost
+    // Keeping the lines would lose the blank lines at the end of a block scalar.
     let ends_with_blank_line =
         matches!(&entry.node.value, YamlValue::Scalar(scalar) if scalar.text.ends_with("\n\n"));
     if !field.keeps_lines || ends_with_blank_line {
@@ -52,7 +55,8 @@ pub(super) fn write_field(field: &Field<'_>, key: &str, kind: ValueKind) -> Stri
     editor.edit_value(&entry.node, entry.key_position.end);
 
     let edited = editor.apply(field.range.clone());
-    dedent(&edited, column(field.source, field.range.start))
+    let indentation = column(field.source, field.range.start);
+    dedent(&edited, indentation)
 }
 
 /// Collects changes to the text of a file.
@@ -72,7 +76,8 @@ impl Editor<'_> {
         self.edits.push(Edit { range, replacement });
     }
 
-    /// `key_end`: where the value's key ends, or where its list item begins.
+    /// Records the edits that a value needs in version 2. `key_end` is the byte offset at which the value's key ends,
+    /// or at which its list item begins; it is needed if no value is written there.
     fn edit_value(&mut self, node: &YamlNode, key_end: usize) {
         match &node.value {
             YamlValue::Scalar(scalar) => self.edit_scalar(node, scalar, key_end),
@@ -85,6 +90,8 @@ impl Editor<'_> {
         }
     }
 
+    /// Records the edit, if any, that makes version 2 of the workflow language read a scalar as version 1 does.
+    /// `key_end` is the byte offset at which the scalar's key ends.
     fn edit_scalar(&mut self, node: &YamlNode, scalar: &YamlScalar, key_end: usize) {
         let start = node.position.start;
         let end = node.position.end;
@@ -94,26 +101,35 @@ impl Editor<'_> {
             return;
         }
 
-        let is_plain = scalar.style == ScalarStyle::Plain;
-        let is_omitted = is_plain
-            && classify_plain_scalar(&scalar.text) == PlainScalar::Null
-            && (scalar.text.is_empty() || !written.starts_with(&scalar.text));
-        let differs = !means_the_same(node, scalar, self.kind);
-        let converted = convert_scalar(node, scalar, self.kind);
+        let replacement = convert_scalar(node, scalar, self.kind);
+        let changes_meaning = !means_the_same(node, scalar, self.kind);
 
-        if is_omitted {
+        // `key:` without a value: the value is inserted.
+        if is_omitted(scalar, written) {
             let position = self.after_colon(key_end);
-            self.replace(position..position, format!(" {converted}"));
-        } else if is_plain && written.trim_end() == scalar.text {
-            if differs {
-                self.replace(start..start + scalar.text.len(), converted);
+            self.replace(position..position, format!(" {replacement}"));
+            return;
+        }
+
+        // An unquoted value on one line, such as `yes`, is replaced as a whole.
+        if scalar.style == ScalarStyle::Plain && written.trim_end() == scalar.text {
+            if changes_meaning {
+                self.replace(start..start + scalar.text.len(), replacement);
             }
-        } else if let Some(before_tag) = self.source[..start].trim_end().strip_suffix("!!str") {
+            return;
+        }
+
+        // `!!str 1.30`: quotes take the place of the tag.
+        if let Some(before_tag) = self.source[..start].trim_end().strip_suffix("!!str") {
             self.replace(before_tag.len()..end, quoted(&scalar.text));
-        } else if self.kind == ValueKind::Timeout && differs {
-            self.replace(start..end, converted);
-        } else if self.kind == ValueKind::Literal {
-            self.escape_templates(start, scalar);
+            return;
+        }
+
+        // The value is quoted or spans several lines, so both versions read the same text.
+        match self.kind {
+            ValueKind::Timeout if changes_meaning => self.replace(start..end, replacement),
+            ValueKind::Literal => self.escape_template_braces(start, scalar),
+            _ => {}
         }
     }
 
@@ -125,70 +141,87 @@ impl Editor<'_> {
         }
     }
 
-    fn escape_templates(&mut self, start: usize, scalar: &YamlScalar) {
-        let count = scalar.text.matches("{{").count();
-        for (offset, braces) in self.source[start..].match_indices("{{").take(count) {
-            self.replace(
-                start + offset..start + offset + braces.len(),
-                escape_templates(braces),
-            );
+    /// Escapes each `{{` in a scalar that begins at the byte offset `start`, so that version 2 sees no template in it.
+    fn escape_template_braces(&mut self, start: usize, scalar: &YamlScalar) {
+        // The search runs to the end of the file, so it stops after as many matches as the scalar has.
+        let count_in_scalar = scalar.text.matches("{{").count();
+        for (offset, braces) in self.source[start..]
+            .match_indices("{{")
+            .take(count_in_scalar)
+        {
+            let position = start + offset;
+            self.replace(position..position + braces.len(), escape_templates(braces));
         }
     }
 
-    /// The text in `range`, with the changes that lie in it.
+    /// Returns the source text in `range`, with the recorded edits applied. An edit is skipped if it lies outside that
+    /// range, or overlaps an earlier one.
     fn apply(mut self, range: Range<usize>) -> String {
         self.edits.sort_by_key(|edit| edit.range.start);
 
         let mut text = String::new();
-        let mut position = range.start;
+        let mut copied_until = range.start;
         for edit in &self.edits {
-            if edit.range.start >= position && edit.range.end <= range.end {
-                text += &self.source[position..edit.range.start];
+            if edit.range.start >= copied_until && edit.range.end <= range.end {
+                text += &self.source[copied_until..edit.range.start];
                 text += &edit.replacement;
-                position = edit.range.end;
+                copied_until = edit.range.end;
             }
         }
-        text + &self.source[position..range.end]
+        text + &self.source[copied_until..range.end]
     }
 }
 
-/// Does version 2 read the scalar as version 1 does?
+/// Whether a scalar is a null that stands for a value that was left out, as in `key:`. `written` is the source text at
+/// the scalar's position.
+fn is_omitted(scalar: &YamlScalar, written: &str) -> bool {
+    let is_spelled_out = !scalar.text.is_empty() && written.starts_with(&scalar.text);
+    is_unquoted_null(scalar) && !is_spelled_out
+}
+
+fn is_unquoted_null(scalar: &YamlScalar) -> bool {
+    scalar.style == ScalarStyle::Plain && classify_plain_scalar(&scalar.text) == PlainScalar::Null
+}
+
+/// Whether version 2 of the workflow language (YAML 1.2) gives a scalar the meaning that version 1 (kinder's, YAML 1.1)
+/// does, so that it can stay as it is written.
 fn means_the_same(node: &YamlNode, scalar: &YamlScalar, kind: ValueKind) -> bool {
+    // Version 1 reads `yes` as `true`, `1.30` as `1.3`, and null as an empty text.
+    let is_same_text = scalar_text(scalar) == scalar.text && !is_unquoted_null(scalar);
+
     match kind {
-        ValueKind::Template => {
-            scalar.style != ScalarStyle::Plain
-                || (scalar_text(scalar) == scalar.text
-                    && classify_plain_scalar(&scalar.text) != PlainScalar::Null)
-        }
-        ValueKind::Literal => {
-            !scalar.text.contains("{{") && means_the_same(node, scalar, ValueKind::Template)
-        }
+        ValueKind::Template => is_same_text,
+        // Only version 2 would expand a template here.
+        ValueKind::Literal => is_same_text && !scalar.text.contains("{{"),
         ValueKind::Boolean => matches!(
             scalar.text.as_str(),
             "true" | "True" | "TRUE" | "false" | "False" | "FALSE"
         ),
-        ValueKind::Timeout => scalar
-            .text
-            .parse::<DurationSpec>()
-            .is_ok_and(|span| span.0 == task_timeout(node)),
+        ValueKind::Timeout => match scalar.text.parse::<DurationSpec>() {
+            Ok(DurationSpec(in_version_2)) => in_version_2 == task_timeout(node),
+            Err(_) => false,
+        },
+        // The number of the version always changes.
         ValueKind::Version => false,
     }
 }
 
-/// The scalar as version 2 writes it.
+/// Writes a scalar so that version 2 of the workflow language gives it the meaning that it has in version 1.
 fn convert_scalar(node: &YamlNode, scalar: &YamlScalar, kind: ValueKind) -> String {
     match kind {
         ValueKind::Template => quoted(&scalar_text(scalar)),
         ValueKind::Literal => quoted(&escape_templates(&scalar_text(scalar))),
-        ValueKind::Boolean => (scalar.style == ScalarStyle::Plain
-            && classify_plain_scalar(&scalar.text) == PlainScalar::Bool(true))
-        .to_string(),
+        ValueKind::Boolean => {
+            let is_true = scalar.style == ScalarStyle::Plain
+                && classify_plain_scalar(&scalar.text) == PlainScalar::Bool(true);
+            is_true.to_string()
+        }
         ValueKind::Timeout => write_duration(task_timeout(node)),
         ValueKind::Version => "2".into(),
     }
 }
 
-/// In the largest unit that needs no fraction.
+/// Writes a duration in the largest unit that needs no fraction, such as `90s`.
 fn write_duration(duration: Duration) -> String {
     const UNITS: [(&str, u128); 5] = [
         ("h", 3_600_000_000_000),
@@ -206,7 +239,8 @@ fn write_duration(duration: Duration) -> String {
     format!("{}{unit}", nanoseconds / factor)
 }
 
-/// Writes a value from the tree alone.
+/// Writes a value for version 2 on one line, from the parsed tree and without its original text. A scalar stays as it
+/// is if it is unquoted and means the same in both versions. kinder has no nested maps, so a map is written empty.
 fn write_on_one_line(node: &YamlNode, kind: ValueKind) -> String {
     match &node.value {
         YamlValue::Scalar(scalar)

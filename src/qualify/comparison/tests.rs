@@ -93,6 +93,7 @@ fn case_of(workflow: &str) -> &'static str {
     }
 }
 
+/// The text of a ledger with one line for each of these rounds.
 fn ledger(rounds: &[RoundRow]) -> String {
     let mut text = String::new();
     for (index, (workflow, version, result)) in rounds.iter().enumerate() {
@@ -108,7 +109,8 @@ fn ledger(rounds: &[RoundRow]) -> String {
     text
 }
 
-/// The ledger with these keys in each round, in runs of their own.
+/// A copy of a ledger in which each round has these `keys` added or replaced. The rounds get new run ids, so that they
+/// are not taken for duplicates of the original ones.
 fn with_keys(ledger: &str, keys: &Value) -> String {
     let mut text = String::new();
     for line in ledger.lines() {
@@ -167,7 +169,8 @@ fn example_test(workflow: &str, summary: &str) -> Test {
     }
 }
 
-/// `in_use` is the image of the new side.
+/// A comparison of four tests that has read this ledger. `in_use` is the image that the new side is tested with, if one
+/// is set.
 fn compare(new: Candidate, old: Candidate, in_use: Option<&UsedImage>, ledger: &str) -> Comparison {
     let tests = vec![
         example_test(JOIN, "Two join"),

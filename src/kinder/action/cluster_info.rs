@@ -33,7 +33,7 @@ pub(super) async fn show_cluster(context: &ActionContext) -> Result<()> {
     Ok(())
 }
 
-/// As `etcdctl member list` prints it, with `learner` or `voter` in place of a boolean.
+/// One line about a member, as `etcdctl member list` prints it, but with `learner` or `voter` in place of a boolean.
 fn describe_member(member: &Member) -> String {
     let state = if member.has_started() {
         "started"

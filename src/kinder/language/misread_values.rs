@@ -6,8 +6,9 @@ use crate::workflow::file::{ScalarStyle, Sources, YamlNode, YamlValue, yaml11_te
 /// For one file; more would hide what else joinder prints.
 const MAX_WARNINGS: usize = 10;
 
-/// A warning for each value in `vars`, `env` and `args` whose text changes, such as `1.30`, which becomes `1.3`.
-pub(super) fn changed_value_warnings(root: &YamlNode, sources: &Sources) -> Vec<String> {
+/// Returns a warning for each value in `vars`, `env` and `args` that YAML 1.1 does not read as it is written. For
+/// example, an unquoted `1.30` is a number, and becomes the text `1.3`.
+pub(super) fn misread_value_warnings(root: &YamlNode, sources: &Sources) -> Vec<String> {
     let mut values = Vec::new();
     for key in ["vars", "env"] {
         if let Some(map) = find_value(root, key) {
@@ -20,12 +21,14 @@ pub(super) fn changed_value_warnings(root: &YamlNode, sources: &Sources) -> Vec<
 
     values
         .into_iter()
-        .filter_map(|node| warning_if_changed(node, sources))
+        .filter_map(|node| warning_if_misread(node, sources))
         .take(MAX_WARNINGS)
         .collect()
 }
 
-fn warning_if_changed(node: &YamlNode, sources: &Sources) -> Option<String> {
+/// A warning if the node is an unquoted scalar that YAML 1.1 reads as another text than what is written, such as `yes`
+/// as `true`.
+fn warning_if_misread(node: &YamlNode, sources: &Sources) -> Option<String> {
     let YamlValue::Scalar(written) = &node.value else {
         return None;
     };

@@ -27,33 +27,36 @@ pub(crate) struct NodeRecipe<'a> {
 }
 
 impl NodeRecipe<'_> {
+    /// Lets the engine build the node image under this name.
     pub(crate) async fn build(&self, session: Session<'_>, name: &str) -> Result<(), ImageError> {
         let build = DockerfileBuild::new(session)?;
-        let context = self
-            .build_context()
+        let files = self
+            .pack_files()
             .path_context("read the files for", Path::new(name))?;
         let dockerfile = self.dockerfile(&build.label());
-        build.run(name, &dockerfile, context).await
+        build.run(name, &dockerfile, files).await
     }
 
-    fn build_context(&self) -> io::Result<TarBuilder> {
+    /// Packs what the Dockerfile copies: the files of the release, if there is one, and the version of etcd that the
+    /// script `images/variant` records in the image.
+    fn pack_files(&self) -> io::Result<TarBuilder> {
         let request = VariantRequest {
             pulls_additional_images: true,
             ..VariantRequest::default()
         };
-        let mut context = match self.release {
-            Some(release) => release.build_context(&request)?,
-            None => VariantFiles::default().build_context(&request)?,
+        let mut archive = match self.release {
+            Some(release) => release.pack(&request)?,
+            None => VariantFiles::default().pack(&request)?,
         };
 
-        context.add_file(
-            "/work/etcd-version",
-            0o644,
-            self.etcd.to_string().as_bytes(),
-        )?;
-        Ok(context)
+        let etcd_version = self.etcd.to_string();
+        archive.add_file("/work/etcd-version", 0o644, etcd_version.as_bytes())?;
+        Ok(archive)
     }
 
+    /// The Dockerfile of the node image. Its stage `files` is the base image plus the programs of the release. In the
+    /// stage `work`, the script `images/variant` imports the release's images and etcd into containerd's store, and
+    /// collects what has changed in the folder `new`. The result is `files` plus that folder, without the script.
     fn dockerfile(&self, build_label: &str) -> String {
         let mut lines = Vec::new();
         if let Some(image) = self.etcd_image {
@@ -96,7 +99,8 @@ impl EtcdSource {
         }
     }
 
-    /// Makes an image with the layout that `joinder build etcd-image` gives.
+    /// Builds an image of etcd without Kubernetes from this source. It has the same layout as one of `joinder build
+    /// etcd-image`.
     pub(crate) async fn build_etcd_image(
         &self,
         session: Session<'_>,
@@ -105,11 +109,13 @@ impl EtcdSource {
     ) -> Result<(), ImageError> {
         let build = DockerfileBuild::new(session)?;
         let dockerfile = self.dockerfile(&build.label(), version);
-        let context =
-            etcd_build_context().path_context("pack the build context of", Path::new(name))?;
-        build.run(name, &dockerfile, context).await
+        let files =
+            pack_etcd_base_files().path_context("pack the build context of", Path::new(name))?;
+        build.run(name, &dockerfile, files).await
     }
 
+    /// The Dockerfile that copies etcd's programs from the source image into an empty one. A node image has them only
+    /// inside containerd's store, so the script `images/variant` first extracts them into its folder `out`.
     fn dockerfile(&self, build_label: &str, version: &Version) -> String {
         let mut lines = vec![format!("FROM {} AS source", image_reference(self.image()))];
         let programs_dir = match self {
@@ -133,13 +139,14 @@ impl EtcdSource {
     }
 }
 
-fn etcd_build_context() -> io::Result<TarBuilder> {
-    let mut context = TarBuilder::default();
-    context.add_file("/files/etc/passwd", 0o644, ETCD_IMAGE_PASSWD.as_bytes())?;
+/// Packs what an image of etcd needs besides the programs: `/etc/passwd`, and some empty folders.
+fn pack_etcd_base_files() -> io::Result<TarBuilder> {
+    let mut archive = TarBuilder::default();
+    archive.add_file("/files/etc/passwd", 0o644, ETCD_IMAGE_PASSWD.as_bytes())?;
 
-    // an archive creates the folders of its files
+    // The archive only gets the folders that have a file, so each gets an empty one.
     for folder in ["var/lib", "var/log", "tmp", "root"] {
-        context.add_file(&format!("/files/{folder}/.keep"), 0o644, b"")?;
+        archive.add_file(&format!("/files/{folder}/.keep"), 0o644, b"")?;
     }
-    Ok(context)
+    Ok(archive)
 }

@@ -21,6 +21,7 @@ pub(super) enum Location {
     Local(PathBuf),
 }
 
+/// The location of the text file that holds the version for a label such as `stable-1.36`.
 pub(super) fn label_location(channel: &str, label: &str) -> Location {
     let mirror = env::var(MIRROR_VARIABLE);
     file_location(channel, &format!("{label}.txt"), mirror.as_deref())
@@ -37,6 +38,8 @@ pub(super) fn artifact_location(channel: &str, version: &Version, name: &str) ->
     file_location(channel, &file, mirror.as_deref())
 }
 
+/// The location of a file of a channel (`release` or `ci`): on the channel's official server, or else in the `mirror`,
+/// which is a URL or a local folder.
 fn file_location(channel: &str, file: &str, mirror: Option<&str>) -> Location {
     let official_server = if channel == "ci" {
         CI_SERVER
@@ -67,7 +70,8 @@ pub(super) fn starts_with_channel(path: &str) -> bool {
     path.starts_with("release/") || path.starts_with("ci/")
 }
 
-/// The path of a URL, as in `release/v1.36.3`, if it leads into the layout of the mirror or of an official server.
+/// If a URL points into a channel (`release` or `ci`) of the mirror or of an official server, returns its path there,
+/// such as `release/v1.36.3`.
 pub(super) fn path_on_known_server(url: &str) -> Option<String> {
     let mirror = env::var(MIRROR_VARIABLE);
     let servers = [mirror.as_deref(), Some(RELEASE_SERVER), Some(CI_SERVER)];
@@ -83,7 +87,8 @@ pub(super) fn path_on_known_server(url: &str) -> Option<String> {
     None
 }
 
-/// Advice if a server cannot be reached; empty for a URL outside the layout, which a mirror does not replace.
+/// The end of an error message about an unreachable server, which suggests a mirror. It is empty if the URL is not in a
+/// channel (`release` or `ci`), because a mirror replaces only those.
 pub(super) fn mirror_hint(url: &str) -> String {
     match path_from_channel(url) {
         Some(file) => format!(

@@ -1,19 +1,21 @@
 //! `copy-certs`: copies the certificate authorities of the first control plane to the others.
 
+use std::ffi::OsStr;
+use std::path::Path;
 use std::sync::Arc;
 
 use super::{ActionContext, ActionError, Refusal, Result};
 use crate::cluster::node::{Node, Role, path};
 
-/// Files below the PKI folder, with their modes.
-const CLUSTER_CA_FILES: &[(&str, u32)] = &[("ca.crt", 0o644), ("ca.key", 0o600)];
-const CONTROL_PLANE_FILES: &[(&str, u32)] = &[
-    ("front-proxy-ca.crt", 0o644),
-    ("front-proxy-ca.key", 0o600),
-    ("sa.pub", 0o644),
-    ("sa.key", 0o600),
+// The paths are relative to kubeadm's PKI folder.
+const CLUSTER_CA_FILES: &[&str] = &["ca.crt", "ca.key"];
+const CONTROL_PLANE_FILES: &[&str] = &[
+    "front-proxy-ca.crt",
+    "front-proxy-ca.key",
+    "sa.pub",
+    "sa.key",
 ];
-const STACKED_ETCD_FILES: &[(&str, u32)] = &[("etcd/ca.crt", 0o644), ("etcd/ca.key", 0o600)];
+const STACKED_ETCD_FILES: &[&str] = &["etcd/ca.crt", "etcd/ca.key"];
 
 pub(super) async fn copy_to_other_control_planes(context: &ActionContext) -> Result<()> {
     let others: Vec<Arc<Node>> = context
@@ -29,18 +31,18 @@ pub(super) async fn copy_to_other_control_planes(context: &ActionContext) -> Res
     copy_authorities(context, &others).await
 }
 
-/// Copies from the first control plane to these nodes. If one is a worker, they only get the cluster's CA.
+/// Copies the certificates and keys of the certificate authorities from the first control plane to these nodes.
 pub(super) async fn copy_authorities(context: &ActionContext, nodes: &[Arc<Node>]) -> Result<()> {
     let first = context.cluster.first_node();
 
-    for (file, mode) in files_to_copy(context, nodes) {
+    for file in files_to_copy(context, nodes) {
         let path = format!("{}/{file}", path::PKI_DIR);
         let Some(bytes) = first.read_file_if_exists(&path).await? else {
-            accept_missing_file(context, path)?;
+            warn_or_refuse_missing_file(context, path)?;
             continue;
         };
         for node in nodes {
-            node.write_file(&path, mode, &bytes).await?;
+            node.write_file(&path, file_mode(file), &bytes).await?;
         }
     }
 
@@ -55,7 +57,9 @@ pub(super) async fn copy_authorities(context: &ActionContext, nodes: &[Arc<Node>
     Ok(())
 }
 
-fn files_to_copy(context: &ActionContext, nodes: &[Arc<Node>]) -> Vec<(&'static str, u32)> {
+/// The files that these nodes need. If any of them is a worker, that is only the cluster's CA. etcd's CA is only needed
+/// with stacked etcd.
+fn files_to_copy(context: &ActionContext, nodes: &[Arc<Node>]) -> Vec<&'static str> {
     if nodes.iter().any(|node| node.role == Role::Worker) {
         CLUSTER_CA_FILES.to_vec()
     } else if context.cluster.external_etcd.is_some() {
@@ -65,8 +69,15 @@ fn files_to_copy(context: &ActionContext, nodes: &[Arc<Node>]) -> Vec<(&'static 
     }
 }
 
-/// Reports a file that the first control plane lacks, and fails unless there is a good reason for that.
-fn accept_missing_file(context: &ActionContext, path: String) -> Result<()> {
+/// Private keys are readable only by their owner.
+fn file_mode(file: &str) -> u32 {
+    let is_private_key = Path::new(file).extension() == Some(OsStr::new("key"));
+    if is_private_key { 0o600 } else { 0o644 }
+}
+
+/// Handles a file that should be copied, but that the first control plane lacks. That is only reported if it is the key
+/// of a CA, or in a dry run. Otherwise it is an error.
+fn warn_or_refuse_missing_file(context: &ActionContext, path: String) -> Result<()> {
     let node = context.cluster.first_node().name.clone();
 
     if path.ends_with("ca.key") {

@@ -21,6 +21,7 @@ const DIRS: [&str; 6] = [
     "root",
 ];
 
+/// Writes an image whose only layer has etcd's programs from `bin_dir`, and loads it into the engine.
 pub(super) async fn assemble_etcd_image(
     session: Session<'_>,
     plan: &EtcdImagePlan,
@@ -46,6 +47,8 @@ pub(super) async fn assemble_etcd_image(
     archive.load_into_engine(session, work_dir).await
 }
 
+/// Adds all files of an etcd image to a layer: some folders, `/etc/passwd`, and those of etcd's programs that `bin_dir`
+/// has.
 fn add_etcd_files(layer: &mut LayerWriter, bin_dir: &Path) -> io::Result<()> {
     for dir in DIRS {
         layer.add_dir_with_parents(dir)?;
@@ -59,10 +62,12 @@ fn add_etcd_files(layer: &mut LayerWriter, bin_dir: &Path) -> io::Result<()> {
         }
     }
 
+    // Only Debian's etcd needs shared libraries. They are in a folder next to that of the programs.
     if let Some(stage_dir) = bin_dir.parent() {
         let libraries = stage_dir.join(LIBRARIES_DIR);
         if libraries.is_dir() {
-            layer.add_tree(&libraries, &[])?;
+            let emptied_dirs = [];
+            layer.add_tree(&libraries, &emptied_dirs)?;
         }
     }
     Ok(())

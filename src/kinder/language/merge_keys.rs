@@ -4,7 +4,7 @@ use crate::workflow::file::{MapEntry, Problem, YamlNode, YamlValue};
 
 const MERGE_KEY: &str = "<<";
 
-/// Replaces merge keys by the entries that they refer to, everywhere in a tree.
+/// Replaces each merge key of YAML 1.1 (`<<: *name`) in a tree by the entries of the map that it refers to.
 pub(super) fn resolve_merge_keys(node: &mut YamlNode, problems: &mut Vec<Problem>) {
     match &mut node.value {
         YamlValue::Scalar(_) => {}
@@ -25,7 +25,8 @@ pub(super) fn resolve_merge_keys(node: &mut YamlNode, problems: &mut Vec<Problem
     }
 }
 
-/// `source` is a map, or a list of maps of which the first one with a key wins.
+/// Adds to a map's `entries` those of `source`, which is the value of its merge key: a map, or a list of maps. An entry
+/// whose key is already there is skipped, so the map's own entries win, and then earlier maps over later ones.
 fn merge_into(entries: &mut Vec<MapEntry>, source: YamlNode, problems: &mut Vec<Problem>) {
     let maps = match source.value {
         YamlValue::List(maps) => maps,

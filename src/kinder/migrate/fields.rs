@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use super::comments::{column, comment_lines, comments_above, line_start, split_trailing_comments};
-use super::files::SourceFile;
+use super::source_file::SourceFile;
 use crate::workflow::file::{MapEntry, YamlNode, YamlValue};
 
 /// How much of a file's text stays.
@@ -49,6 +49,7 @@ pub(super) fn header_comments(file: &SourceFile) -> Vec<String> {
     comments_above(&file.text, 0, first_byte(&file.root))
 }
 
+/// The keys at the top level of a file, each with its value and comments.
 pub(super) fn top_fields(file: &SourceFile, layout: Layout) -> Vec<Field<'_>> {
     map_fields(
         &file.text,
@@ -75,7 +76,7 @@ impl<'a> Field<'a> {
         self.entry.key.eq_ignore_ascii_case(key)
     }
 
-    /// The comment after its key, if its value begins on another line.
+    /// The comment that directly follows the key on its line, as in `vars: # comment`.
     pub(super) fn comment_after_key(&self) -> Option<String> {
         let line = self.text_from(self.entry.key_position.end).lines().next()?;
         let comment = line.trim_start_matches([':', ' ', '\t']).trim_end();
@@ -97,7 +98,7 @@ impl<'a> Field<'a> {
         comment_lines(self.text_from(self.range.start).lines().skip(1))
     }
 
-    /// The rest of its own lines.
+    /// The source text from a byte offset to the end of this field. It is empty for a field whose lines are not kept.
     fn text_from(&self, position: usize) -> &str {
         if self.keeps_lines {
             self.source
@@ -118,7 +119,10 @@ impl<'a> Field<'a> {
         )
     }
 
-    /// The items of its value, if that is a list.
+    /// The items of this field's value, each with its keys; none if the value is not a list.
+    ///
+    /// The items keep their lines and comments only if the layout is preserved and the list is written with dashes, not
+    /// in brackets.
     pub(super) fn list(&self) -> List<'a> {
         let YamlValue::List(nodes) = &self.entry.node.value else {
             return List::default();
@@ -130,7 +134,7 @@ impl<'a> Field<'a> {
 
         let mut list = List::default();
         for node in nodes {
-            let fields = map_fields(self.source, node, 0..0, Layout::Rewritten);
+            let fields = fields_without_lines(self.source, node, Layout::Rewritten);
             list.items.push(Item {
                 node,
                 comments: Vec::new(),
@@ -141,7 +145,17 @@ impl<'a> Field<'a> {
     }
 }
 
-/// The keys of a map that is written in `range`.
+/// The keys of a map, each to be written from the parsed tree, without its original lines and comments.
+fn fields_without_lines<'a>(source: &'a str, map: &'a YamlNode, layout: Layout) -> Vec<Field<'a>> {
+    map.entries()
+        .iter()
+        .map(|entry| Field::without_lines(source, entry, layout))
+        .collect()
+}
+
+/// Cuts the text of a YAML map, which is the byte `range` of `source`, into one field for each key.
+///
+/// A field reaches from its key to the next one, except that the comment lines directly above a key belong to that key.
 fn map_fields<'a>(
     source: &'a str,
     map: &'a YamlNode,
@@ -149,14 +163,10 @@ fn map_fields<'a>(
     layout: Layout,
 ) -> Vec<Field<'a>> {
     if layout == Layout::Rewritten || source[map.position.start..].starts_with('{') {
-        return map
-            .entries()
-            .iter()
-            .map(|entry| Field::without_lines(source, entry, layout))
-            .collect();
+        return fields_without_lines(source, map, layout);
     }
 
-    // entries that an alias has copied stand elsewhere
+    // Entries that an alias has copied into the map are written elsewhere, and have no text in the range.
     let mut entries: Vec<&MapEntry> = map
         .entries()
         .iter()
@@ -165,13 +175,13 @@ fn map_fields<'a>(
     entries.sort_by_key(|entry| entry.key_position.start);
 
     let mut fields = Vec::new();
-    let mut comments = comments_above(source, range.start, first_byte(map));
+    let mut comments_above_key = comments_above(source, range.start, first_byte(map));
     for (index, entry) in entries.iter().enumerate() {
         let start = entry.key_position.start;
-        let (end, next_comments) = match entries.get(index + 1) {
+        let (end, comments_above_next_key) = match entries.get(index + 1) {
             Some(next) => {
-                let next_line = line_start(source, next.key_position.start).max(start);
-                split_trailing_comments(source, start..next_line, column(source, start))
+                let next_key_line = line_start(source, next.key_position.start).max(start);
+                split_trailing_comments(source, start..next_key_line, column(source, start))
             }
             None => (range.end, Vec::new()),
         };
@@ -179,52 +189,63 @@ fn map_fields<'a>(
         fields.push(Field {
             source,
             entry,
-            comments,
+            comments: comments_above_key,
             range: start..end,
             keeps_lines: true,
             layout,
         });
-        comments = next_comments;
+        comments_above_key = comments_above_next_key;
     }
     fields
 }
 
-/// A list whose items begin with dashes, and that is written in `range`.
+/// Cuts the text of a YAML list with dashes, which is the byte `range` of `source`, into one item for each of its `nodes`.
+///
+/// An item reaches from its dash to the next one, except that the comment lines directly above a dash belong to that item.
 fn block_list<'a>(source: &'a str, nodes: &'a [YamlNode], range: Range<usize>) -> List<'a> {
     let mut items = Vec::new();
-    let mut comments = nodes
-        .first()
-        .map(|first| comments_above(source, range.start, first_byte(first)))
-        .unwrap_or_default();
+    let mut pending_comments = match nodes.first() {
+        Some(first) => comments_above(source, range.start, first_byte(first)),
+        None => Vec::new(),
+    };
 
     for (index, node) in nodes.iter().enumerate() {
-        let dash = dash_before(source, node);
+        let dash_position = dash_before(source, node);
         let start = first_byte(node);
-        let next_item = match nodes.get(index + 1) {
+        let next_item_start = match nodes.get(index + 1) {
             Some(next) => line_start(source, dash_before(source, next)),
             None => range.end,
         };
-        let (end, next_comments) =
-            split_trailing_comments(source, start..next_item, column(source, dash));
+        let (end, comments_below) = split_trailing_comments(
+            source,
+            start..next_item_start,
+            column(source, dash_position),
+        );
 
-        // the first item has its other comment lines already
-        let max_lines = if index == 0 { 1 } else { usize::MAX };
-        let after_dash = source.get(dash + 1..start).unwrap_or_default();
-        comments.extend(comment_lines(after_dash.lines().take(max_lines)));
+        // Comments may also stand between the dash and the item's first key. For the first item, those on lines of
+        // their own were already collected before the loop, so only the dash's line is left.
+        let after_dash = source.get(dash_position + 1..start).unwrap_or_default();
+        if index == 0 {
+            pending_comments.extend(comment_lines(after_dash.lines().take(1)));
+        } else {
+            pending_comments.extend(comment_lines(after_dash.lines()));
+        }
 
         items.push(Item {
             node,
-            comments,
+            comments: pending_comments,
             fields: map_fields(source, node, start..end, Layout::Preserved),
         });
-        comments = next_comments;
+        pending_comments = comments_below;
     }
+
     List {
         items,
-        trailing_comments: comments,
+        trailing_comments: pending_comments,
     }
 }
 
+/// The byte offset of the dash that begins a list item.
 fn dash_before(source: &str, item: &YamlNode) -> usize {
     let start = first_byte(item);
     source[..start].rfind('-').unwrap_or(start)

@@ -4,25 +4,31 @@ use super::published::PublishedImages;
 use crate::engine::{Image, label};
 use crate::image::name::without_digest;
 
-/// Whether a user has built this image. That is so unless it has the name that joinder or kind gives to the image of its release, in any
-/// registry.
+/// Whether an image is a user's own build, as opposed to the image of a release. `requested_name` is the name by which
+/// the user has asked for it; `None` if joinder has chosen the image.
+///
+/// This is decided by names alone: the image of a release has the name that joinder or kind gives to it, in any registry.
 pub fn is_custom_build(image: &Image, requested_name: Option<&str>) -> bool {
     let has_release_tag = image.tags.iter().any(|tag| is_release_name(tag, image));
 
     if let Some(name) = requested_name {
-        return !(is_published(name) || has_release_tag || is_release_name(name, image));
+        let is_release = is_published(name) || has_release_tag || is_release_name(name, image);
+        return !is_release;
     }
 
-    // without our labels, joinder has chosen one of kind's images, which has no tag if it was pulled by its digest
-    let has_our_labels =
+    // If joinder has chosen an image without its own labels, that is one of kind's releases. It need not have a tag,
+    // because it may have been pulled by its digest.
+    let has_joinder_labels =
         image.labels.contains_key(label::IMAGE) || image.labels.contains_key(label::KUBERNETES);
-    has_our_labels && !has_release_tag
+    has_joinder_labels && !has_release_tag
 }
 
 fn is_published(name: &str) -> bool {
     PublishedImages::load().is_ok_and(|published| published.contains(name))
 }
 
+/// Whether `name`, a name of `image`, is one that kind or joinder gives to the image of a release. The name has the form
+/// `[REGISTRY/]OWNER/REPOSITORY[:TAG][@DIGEST]`, and its registry does not matter.
 fn is_release_name(name: &str, image: &Image) -> bool {
     let has_digest = name.contains('@');
     let (registry_and_owner, repository_and_tag) =
@@ -33,14 +39,16 @@ fn is_release_name(name: &str, image: &Image) -> bool {
         .unwrap_or((repository_and_tag, ""));
 
     match (owner, repository) {
-        ("kindest", "node") => (tag.is_empty() && has_digest) || is_release_version(tag),
-        ("joinder", "node") => is_default_tag_of_release(tag, image),
-        ("joinder", "release") => {
-            let kubernetes = tag
-                .split_once("-etcd")
-                .map_or(tag, |(kubernetes, _etcd)| kubernetes);
-            is_release_version(kubernetes)
+        ("kindest", "node") => {
+            let has_only_digest = has_digest && tag.is_empty();
+            has_only_digest || is_release_version(tag)
         }
+        ("joinder", "node") => is_default_tag_of_release(tag, image),
+        // The tag is `v1.36.3`, or `v1.36.3-etcd3.7.4` if etcd was replaced.
+        ("joinder", "release") => match tag.split_once("-etcd") {
+            Some((kubernetes, _etcd)) => is_release_version(kubernetes),
+            None => is_release_version(tag),
+        },
         ("joinder", "etcd" | "release-etcd") => is_release_version(tag),
         _ => false,
     }
@@ -56,7 +64,8 @@ fn is_default_tag_of_release(tag: &str, image: &Image) -> bool {
     is_release_version(kubernetes) && tag == format!("{kubernetes}-etcd{etcd}")
 }
 
-/// `v1.36.3` or `v1.38.0-rc.0`. Builds from a checkout have a commit or `dirty` in their version.
+/// Whether a version is that of an official release or pre-release, such as `v1.36.3` or `v1.38.0-rc.0`. A build from a
+/// checkout has a commit or `dirty` in its version.
 fn is_release_version(version: &str) -> bool {
     let Ok(version) = semver::Version::parse(version.trim_start_matches('v')) else {
         return false;

@@ -13,7 +13,7 @@ const SCRIPT_TIMEOUT: Duration = Duration::from_secs(30);
 const SERVICE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The same as kinder's.
 const DEFAULT_ROLLOUT_TIMEOUT: Duration = Duration::from_mins(5);
-/// Of the Deployment and its Service.
+/// The name of the Deployment and of its Service.
 const APP_NAME: &str = "smoke-test";
 
 const NODE_PORT_SCRIPT: &str =
@@ -27,17 +27,18 @@ answer=$(timeout 5 dd bs=512 count=1 <&3 2>/dev/null | od -An -v -tx1 | tr -d ' 
 echo "code ${answer:7:1} records $((16#0${answer:12:4}))""#;
 const QUERIED_NAME: &str = "kubernetes.default.svc.cluster.local.";
 
-/// Creates pod and Service, tests them, and removes them, also after a failure.
+/// Deploys one pod behind a Service, checks that both work, and removes them again, also after a failure.
 pub(super) async fn run_smoke_test(context: &ActionContext) -> Result<()> {
     let node = context.node_with_ready_api_server().await?;
     let test = SmokeTest {
         context,
         node: &node,
     };
+    // An earlier test may have left them behind.
     test.run_app_script(REMOVE_SCRIPT).await?;
 
     let test_result = test.deploy_and_check().await;
-    // not through the context, so that it also runs after a signal
+    // This calls the node directly, because `run_app_script` does nothing once a stop has been requested.
     let removal_result = node
         .run_script(REMOVE_SCRIPT, &[path::ADMIN_CONF, APP_NAME], SCRIPT_TIMEOUT)
         .await;
@@ -55,6 +56,8 @@ struct SmokeTest<'a> {
 }
 
 impl SmokeTest<'_> {
+    /// Deploys the test pod, which runs CoreDNS, and checks its Service on each node, a DNS query, `kubectl logs` and
+    /// `kubectl exec`.
     async fn deploy_and_check(&self) -> Result<()> {
         self.deploy().await?;
         if self.context.options.dry_run {
@@ -78,10 +81,12 @@ impl SmokeTest<'_> {
         self.check_exec(pod).await
     }
 
+    /// Waits for the cluster's DNS, creates the test's Deployment and Service, and waits until they are rolled out.
     async fn deploy(&self) -> Result<()> {
-        let timeout = match self.context.options.wait {
-            Duration::ZERO => DEFAULT_ROLLOUT_TIMEOUT,
-            wait => wait,
+        let timeout = if self.context.options.wait.is_zero() {
+            DEFAULT_ROLLOUT_TIMEOUT
+        } else {
+            self.context.options.wait
         };
         let timeout_flag = format!("--timeout={}s", timeout.as_secs());
 
@@ -105,6 +110,7 @@ impl SmokeTest<'_> {
         Ok(())
     }
 
+    /// Waits until the pod's health check answers through the Service's node port on this node.
     async fn check_service_on(&self, node: &Node, port: &str) -> Result<()> {
         let url = format!("http://{}:{port}/health", node.address);
         let curl = ["curl", "-fsS", "--max-time", "5", &url];
@@ -127,12 +133,14 @@ impl SmokeTest<'_> {
         Ok(())
     }
 
+    /// Sends the pod a DNS query for [`QUERIED_NAME`], and fails unless the answer has a record.
     async fn check_dns(&self, pod_address: &str) -> Result<()> {
-        let in_bash = r#"bash -c "$1" joinder "$2""#;
+        // Scripts run in `sh`, but this one needs bash. `joinder` is its `$0`, and the address its `$1`.
+        let run_in_bash = r#"bash -c "$1" joinder "$2""#;
         let args = [DNS_QUERY_SCRIPT, pod_address];
         let output = self
             .context
-            .run_script(self.node, in_bash, &args, SCRIPT_TIMEOUT)
+            .run_script(self.node, run_in_bash, &args, SCRIPT_TIMEOUT)
             .await?;
 
         let answer = output.trim().to_owned();
@@ -148,6 +156,7 @@ impl SmokeTest<'_> {
         Ok(())
     }
 
+    /// Checks that `kubectl logs` works: the pod's log must show the DNS query that was sent to it before.
     async fn check_log(&self, pod: &str) -> Result<()> {
         let log = self.run_kubectl(&["logs", pod]).await?;
         if !log.contains(QUERIED_NAME) {
@@ -160,6 +169,7 @@ impl SmokeTest<'_> {
         Ok(())
     }
 
+    /// Checks that `kubectl exec` works, by asking the pod's CoreDNS for its version.
     async fn check_exec(&self, pod: &str) -> Result<()> {
         let output = self
             .run_kubectl(&["exec", pod, "--", "/coredns", "-version"])
@@ -183,7 +193,8 @@ impl SmokeTest<'_> {
     }
 }
 
-/// `answer` is what [`DNS_QUERY_SCRIPT`] prints.
+/// Whether a DNS answer is a success (response code 0) with at least one record. `answer` is what [`DNS_QUERY_SCRIPT`]
+/// prints: `code CODE records COUNT`.
 fn has_dns_records(answer: &str) -> bool {
     let Some(count) = answer.strip_prefix("code 0 records ") else {
         return false;

@@ -12,7 +12,7 @@ use crate::invariant::Invariants;
 use crate::plan::{self, ArtifactsLocation, Language, Plan, PlanOptions, PlannedFile, Step, Task};
 use crate::step::Cmd;
 use crate::workflow::expand::{
-    RawText, TemplateValues, UnknownNames, render_template, resolve_values,
+    RawText, ResolveOptions, TemplateValues, UnknownNames, render_template, resolve_values,
 };
 use crate::workflow::file::{Problem, Problems, Sources, YamlNode, YamlValue, yaml11_key};
 use crate::workflow::{ClusterSpec, DurationSpec, Load};
@@ -31,20 +31,21 @@ const VERSION_1: plan::OtherLanguage = plan::OtherLanguage {
 ///
 /// # Errors
 /// All errors in the file, in any of its cases.
-pub fn plan_workflow_file(path: &Path, request: &PlanOptions) -> Result<PlannedFile, Problems> {
-    plan::plan_file(path, request, VERSION_1)
+pub fn plan_workflow_file(path: &Path, options: &PlanOptions) -> Result<PlannedFile, Problems> {
+    plan::plan_file(path, options, VERSION_1)
 }
 
 /// The plans of a text, as if it were in the file `path`.
 pub fn plan_workflow_text(
     path: &Path,
     text: &str,
-    request: &PlanOptions,
+    options: &PlanOptions,
 ) -> Result<PlannedFile, Problems> {
-    plan::plan_text(path, text, request, Some(VERSION_1))
+    plan::plan_text(path, text, options, Some(VERSION_1))
 }
 
-/// A 1 in quotes counts too, so that the decoder can explain that mistake.
+/// Whether a file is in kinder's language: it has `version: 1`. A 1 in quotes counts too, so that the decoder can
+/// explain that mistake.
 fn is_version_1(root: &YamlNode) -> bool {
     let Some(version) = find_value(root, "version") else {
         return false;
@@ -53,16 +54,19 @@ fn is_version_1(root: &YamlNode) -> bool {
         || matches!(&version.value, YamlValue::Scalar(scalar) if scalar.text == "1")
 }
 
-/// Errors in the file and in its imports go to `problems`.
+/// Makes the plan for a file in kinder's language from its YAML tree. Errors in the file and in its imports are added
+/// to `problems`.
 fn load_version_1(
     path: &Path,
     root: YamlNode,
-    request: &PlanOptions,
+    options: &PlanOptions,
     sources: &mut Sources,
     problems: &mut Vec<Problem>,
 ) -> PlannedFile {
     let mut file = decode_with_imports(root, path, sources, problems);
-    for (name, value) in &request.vars {
+
+    // `--var` replaces the values of variables that the file defines, and adds no others.
+    for (name, value) in &options.vars {
         if let Some(var) = file.vars.get_mut(name) {
             *var = RawText {
                 text: value.clone(),
@@ -71,40 +75,45 @@ fn load_version_1(
         }
     }
 
-    let mut loaded = PlannedFile {
+    let mut planned = PlannedFile {
         vars: file.vars.keys().cloned().collect(),
         ..PlannedFile::default()
     };
-    let plan = plan_file(path, file, request, sources, problems);
-    // version 1 has no matrix, so `--case` selects nothing
+    let plan = plan_decoded_file(path, file, options, sources, problems);
+    // kinder's files have no matrix of cases, so with `--case` nothing matches.
     if let Some(plan) = plan
-        && request.cases.is_empty()
+        && options.cases.is_empty()
     {
-        loaded.plans.push(plan);
+        planned.plans.push(plan);
     }
-    loaded
+    planned
 }
 
-fn plan_file(
+/// Expands the templates of a decoded file, and makes a plan in which each task runs one process. Errors in templates
+/// are added to `problems`. `None` if the name for the cluster in the `options` is invalid.
+fn plan_decoded_file(
     path: &Path,
     file: KinderFile,
-    request: &PlanOptions,
+    options: &PlanOptions,
     sources: &Sources,
     problems: &mut Vec<Problem>,
 ) -> Option<Plan> {
     let first_new_problem = problems.len();
-    let rules = (request.labels.clone(), UnknownNames::RejectIfEvaluated);
+    let resolve_options = ResolveOptions {
+        labels: options.labels.clone(),
+        unknown_names: UnknownNames::RejectIfEvaluated,
+    };
     let mut values = resolve_values(
         &file.vars,
         &file.env,
-        &request.env,
-        rules,
+        &options.env,
+        resolve_options,
         sources,
         problems,
     );
 
-    // set only now, as in kinder: templates of vars see the variable from the environment
-    let artifacts = artifacts_folder(&request.artifacts, &values);
+    // As in kinder, `ARTIFACTS` is set only after `vars` and `env` are expanded, so that they see its inherited value.
+    let artifacts = artifacts_folder(&options.artifacts, &values);
     values.env.insert(
         ARTIFACTS_VARIABLE.to_owned(),
         artifacts.display().to_string(),
@@ -123,11 +132,11 @@ fn plan_file(
         .map(|(index, task)| planner.plan_task(index, task))
         .collect();
     for problem in &mut problems[first_new_problem..] {
-        explain_changed_key(problem, &file.vars);
+        explain_misread_var_name(problem, &file.vars);
     }
 
     let mut topology =
-        Topology::from_spec(&ClusterSpec::default(), request.cluster_name.as_deref()).ok()?;
+        Topology::from_spec(&ClusterSpec::default(), options.cluster_name.as_deref()).ok()?;
     topology.warnings.extend(file.warnings);
     topology
         .warnings
@@ -151,6 +160,8 @@ fn plan_file(
     })
 }
 
+/// The folder for a run's artifacts. A fixed one wins; otherwise it is the one in the variable `ARTIFACTS`, if that is
+/// set, and else the fallback.
 fn artifacts_folder(requested: &ArtifactsLocation, values: &TemplateValues) -> PathBuf {
     let fallback = match requested {
         ArtifactsLocation::Fixed(dir) => return dir.clone(),
@@ -180,7 +191,8 @@ struct TaskPlanner<'a> {
 }
 
 impl TaskPlanner<'_> {
-    /// kinder counts tasks from 0.
+    /// Turns one of kinder's tasks into a task that runs its command. One without a name is named after its `index`, as
+    /// in kinder.
     fn plan_task(&mut self, index: usize, task: KinderTask) -> Task {
         let command = self.plan_command(&task);
         let name = if task.name.text.is_empty() {
@@ -199,6 +211,8 @@ impl TaskPlanner<'_> {
         }
     }
 
+    /// Expands the templates in a task's command and arguments. A command that expands to nothing is a problem, unless
+    /// its templates have already caused one.
     fn plan_command(&mut self, task: &KinderTask) -> Cmd {
         let problems_before = self.problems.len();
         let program = self.expand(&task.cmd);
@@ -207,7 +221,7 @@ impl TaskPlanner<'_> {
         let has_problems = self.problems.len() > problems_before;
         if program.is_empty() && !task.cmd.text.is_empty() && !has_problems {
             self.problems.push(Problem::at(
-                task.cmd.position.unwrap_or(task.place),
+                task.cmd.position.unwrap_or(task.position),
                 "`cmd` is empty after its templates are expanded",
             ));
         }
@@ -219,13 +233,14 @@ impl TaskPlanner<'_> {
         Cmd { program, args, dir }
     }
 
-    /// Empty if the template is missing or has problems.
+    /// Expands the templates in a text. The result is empty if the key is missing, which leaves the text without a
+    /// position, or if a template has a problem, which is recorded.
     fn expand(&mut self, template: &RawText) -> String {
-        let Some(place) = template.position else {
+        let Some(position) = template.position else {
             return String::new();
         };
 
-        match render_template(&template.text, place, self.values, self.sources) {
+        match render_template(&template.text, position, self.values, self.sources) {
             Ok(text) => text,
             Err(problems) => {
                 self.problems.extend(problems);
@@ -235,6 +250,7 @@ impl TaskPlanner<'_> {
     }
 }
 
+/// A warning if a task's timeout is so short that its unit was surely forgotten.
 fn short_timeout_warning(task: &Task) -> Option<String> {
     let DurationSpec(timeout) = task.timeout;
     if timeout >= MIN_PLAUSIBLE_TIMEOUT {
@@ -248,22 +264,16 @@ fn short_timeout_warning(task: &Task) -> Option<String> {
     ))
 }
 
-/// Explains why a var is missing if YAML 1.1 reads its key as another value.
-fn explain_changed_key(problem: &mut Problem, vars: &BTreeMap<String, RawText>) {
-    if let Some(name) = missing_var(problem)
-        && let Some(key) = yaml11_key(name)
-        && key != name
-        && vars.contains_key(&key)
+/// Adds help to a problem about a missing variable, if the file defines it under a name that YAML 1.1 misreads. For
+/// example, the unquoted key `y` defines a variable called `true`.
+fn explain_misread_var_name(problem: &mut Problem, vars: &BTreeMap<String, RawText>) {
+    if let Some(name) = &problem.missing_var
+        && let Some(read_as) = yaml11_key(name)
+        && read_as != *name
+        && vars.contains_key(&read_as)
     {
         problem.help = Some(format!(
-            "the key {name} without quotes is {key} in YAML 1.1: write \"{name}\" in `vars`"
+            "the key {name} without quotes is {read_as} in YAML 1.1: write \"{name}\" in `vars`"
         ));
     }
-}
-
-fn missing_var(problem: &Problem) -> Option<&str> {
-    problem
-        .message
-        .strip_prefix("there is no var `")?
-        .strip_suffix('`')
 }

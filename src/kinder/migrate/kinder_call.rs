@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::files::Command;
+use super::source_file::Command;
 
 /// Flags that take no value.
 const SWITCHES: [&str; 8] = [
@@ -18,12 +18,13 @@ const SWITCHES: [&str; 8] = [
 
 /// `kinder POSITIONAL… --FLAG=VALUE… -- REST…`.
 #[derive(Debug, Default)]
-pub(super) struct Call {
+pub(super) struct KinderCall {
     pub(super) positionals: Vec<String>,
     flags: BTreeMap<String, String>,
     pub(super) dropped_flags: BTreeSet<DroppedFlag>,
-    pub(super) rest: Vec<String>,
-    pub(super) has_dir: bool,
+    /// The arguments after `--`.
+    pub(super) trailing_args: Vec<String>,
+    pub(super) has_working_dir: bool,
 }
 
 /// A flag that no step has, and that does not change what happens to the cluster.
@@ -42,33 +43,32 @@ impl DroppedFlag {
     }
 }
 
-impl Call {
-    /// `None` if the command is not kinder.
+impl KinderCall {
+    /// Splits the arguments of a command as kinder would: into flags with their values, positional arguments, and
+    /// whatever follows `--`. `None` if the command is not kinder.
     pub(super) fn parse(command: &Command) -> Option<Self> {
         if !command.is_kinder() {
             return None;
         }
         let mut call = Self {
-            has_dir: command.has_dir,
+            has_working_dir: command.has_working_dir,
             ..Self::default()
         };
 
         let mut args = command.args.iter().cloned();
         while let Some(arg) = args.next() {
             if arg == "--" {
-                call.rest.extend(args.by_ref());
+                call.trailing_args.extend(args.by_ref());
             } else if let Some(flag) = arg.strip_prefix("--") {
                 match flag.split_once('=') {
                     Some((name, value)) => call.add_flag(name, value.to_owned()),
                     None if SWITCHES.contains(&flag) => call.add_flag(flag, "true".into()),
                     None => call.add_flag(flag, args.next().unwrap_or_default()),
                 }
+            } else if arg == "-v" {
+                call.add_flag("kubeadm-verbosity", args.next().unwrap_or_default());
             } else if let Some(level) = arg.strip_prefix("-v") {
-                let level = match level {
-                    "" => args.next().unwrap_or_default(),
-                    _ => level.to_owned(),
-                };
-                call.add_flag("kubeadm-verbosity", level);
+                call.add_flag("kubeadm-verbosity", level.to_owned());
             } else {
                 call.positionals.push(arg);
             }
@@ -76,6 +76,8 @@ impl Call {
         Some(call)
     }
 
+    /// Records a flag. Flags that do not change what happens to the cluster are dropped, so that they do not keep the
+    /// call from becoming one of joinder's steps. Some of those are remembered for a note to the user.
     fn add_flag(&mut self, name: &str, value: String) {
         let is_above_zero = value.contains(|digit| matches!(digit, '1'..='9'));
         match name {
@@ -83,7 +85,7 @@ impl Call {
             "kubeadm-verbosity" => {
                 self.dropped_flags.insert(DroppedFlag::KubeadmVerbosity);
             }
-            // a step always waits, so it cannot replace a call with `--wait=0`
+            // A step always waits. `--wait=0` therefore stays among the flags, and prevents the conversion.
             "wait" if is_above_zero => {
                 self.dropped_flags.insert(DroppedFlag::Wait);
             }

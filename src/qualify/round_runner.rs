@@ -13,7 +13,7 @@ use super::error::QualifyError;
 use super::folder::ComparisonFolder;
 use super::images::ImagePair;
 use super::schedule::{Round, next_round};
-use super::test::Test;
+use super::test_definition::Test;
 use crate::sys::clock::human_duration;
 use crate::sys::process::{self, ProcessExit, Program};
 use crate::sys::stop::Stop;
@@ -30,13 +30,15 @@ pub(crate) struct RoundRunner<'a> {
 }
 
 impl RoundRunner<'_> {
-    /// Runs one round after the other, until none is missing or the budget is used up.
+    /// Runs the rounds that the comparison still lacks, one after the other; a round is one test with one version. It
+    /// ends when none is missing, the time `budget` is used up, or a stop is requested.
     pub(crate) async fn run_missing_rounds(
         &self,
         comparison: &mut Comparison,
         budget: Duration,
     ) -> Result<(), QualifyError> {
         let started = Instant::now();
+        // A round that has left no result is not tried again.
         let mut without_result = Vec::new();
 
         while started.elapsed() < budget && !self.stop.soft.is_cancelled() {
@@ -58,7 +60,8 @@ impl RoundRunner<'_> {
         Ok(())
     }
 
-    /// Runs a test once, and updates the page. Returns whether the round is in the ledger.
+    /// Runs one test with one version, as a child process that appends its result to the ledger. Then reads the ledger
+    /// again, and updates the page. Returns whether the ledger has got that result.
     async fn run_round(
         &self,
         comparison: &mut Comparison,
@@ -85,6 +88,8 @@ impl RoundRunner<'_> {
         Ok(has_result)
     }
 
+    /// The `joinder run` that executes a test with the image of one side, and appends the result to the comparison's
+    /// ledger. The upgrade test starts with the old image instead, and upgrades to the tested one.
     fn program_for(
         &self,
         test: &Test,
@@ -121,6 +126,7 @@ impl RoundRunner<'_> {
         })
     }
 
+    /// Runs a program to its end, with all its output going to the file at `log_path`.
     async fn run_with_log(
         &self,
         program: &Program,
@@ -135,9 +141,10 @@ impl RoundRunner<'_> {
             program,
             GRACE_PERIOD,
             self.stop,
-            |_pipe, line, continues| {
-                let line_end = if continues { "" } else { "\n" };
-                let _ = write!(log, "{line}{line_end}");
+            |_pipe, text, line_continues| {
+                // A long line arrives in several pieces.
+                let line_end = if line_continues { "" } else { "\n" };
+                let _ = write!(log, "{text}{line_end}");
             },
         )
         .await;

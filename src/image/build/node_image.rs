@@ -32,6 +32,10 @@ const CONFIG_DIRS: [&str; 7] = [
     "etc/kubernetes",
     "etc/kubernetes/manifests",
 ];
+/// How much of the plan's digest is in the names of the temporary container and of its image.
+const CONTAINER_NAME_DIGITS: usize = 8;
+const IMAGE_TAG_DIGITS: usize = 12;
+
 const KIND_AND_KINDER_DIRS: [&str; 6] = [
     "kind/bin",
     "kind/images",
@@ -41,7 +45,10 @@ const KIND_AND_KINDER_DIRS: [&str; 6] = [
     "kinder/upgrade",
 ];
 
-/// Loads the image into the engine. What it creates there on the way is added to `temporary`.
+/// Writes the four layers of a node image from the built stages in `dirs`, and loads the image into the engine.
+///
+/// One layer is containerd's image store with the images of the control plane. Only containerd can write it, so it runs
+/// in a temporary container. That container and its image are added to `temporary`, for the caller to remove.
 pub(super) async fn assemble_node_image(
     session: Session<'_>,
     plan: &NodeImagePlan,
@@ -57,12 +64,15 @@ pub(super) async fn assemble_node_image(
     let rootfs_layer = rootfs::finished_layer(&dirs.rootfs)?;
     let files_layer = write_common_files_layer(dirs, work_dir).await?;
 
-    // these two layers are enough to run containerd, which makes the store
+    // These two layers are enough for the temporary image that runs containerd.
     let pid = std::process::id();
     let store_container = StoreContainer {
         session,
-        name: format!("joinder-build-{}-{pid}", &plan.digest[..8]),
-        image: format!("joinder/build:{}-{pid}", &plan.digest[..12]),
+        name: format!(
+            "joinder-build-{}-{pid}",
+            &plan.digest[..CONTAINER_NAME_DIGITS]
+        ),
+        image: format!("joinder/build:{}-{pid}", &plan.digest[..IMAGE_TAG_DIGITS]),
         work_dir,
     };
     let containerd_image = ImageArchive {
@@ -104,7 +114,8 @@ fn node_config(plan: &NodeImagePlan) -> ImageConfig {
     }
 }
 
-/// The files that are the same in every node image.
+/// Writes the layer with the files that are the same in every node image: configuration, systemd's units, containerd
+/// and crictl.
 async fn write_common_files_layer(dirs: &StageDirs, work_dir: &Path) -> Result<Layer, ImageError> {
     let dirs = dirs.clone();
     let path = work_dir.join("files.tar");
@@ -129,6 +140,7 @@ fn add_embedded_files(layer: &mut LayerWriter) -> io::Result<()> {
     Ok(())
 }
 
+/// Adds the links that `systemctl enable`, `mask` and `set-default` would create.
 fn add_systemd_links(layer: &mut LayerWriter) -> io::Result<()> {
     for unit_path in ENABLED_UNITS {
         let unit = unit_path.rsplit('/').next().unwrap_or(unit_path);
@@ -151,7 +163,8 @@ fn add_container_runtime(layer: &mut LayerWriter, dirs: &StageDirs) -> io::Resul
     install_program(layer, &dirs.crictl, "crictl")
 }
 
-/// The files that depend on the versions of Kubernetes and etcd.
+/// Writes the layer with the files that depend on the versions of Kubernetes and etcd: their tools, the version file,
+/// and containerd's configuration, which names the pause image.
 async fn write_binaries_layer(
     plan: &NodeImagePlan,
     dirs: &StageDirs,
@@ -175,6 +188,8 @@ async fn write_binaries_layer(
     .await
 }
 
+/// Adds kubeadm, kubelet and kubectl, with the links in `/kind/bin` that kind's images have, and those of etcd's tools
+/// that its source has.
 fn add_kubernetes_and_etcd_tools(layer: &mut LayerWriter, dirs: &StageDirs) -> io::Result<()> {
     for name in KUBERNETES_TOOLS {
         install_program(layer, &dirs.kubernetes, name)?;

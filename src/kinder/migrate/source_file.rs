@@ -21,10 +21,11 @@ pub(super) struct Command {
     pub(super) program: String,
     pub(super) args: Vec<String>,
     /// Does it run in a folder of its own?
-    pub(super) has_dir: bool,
+    pub(super) has_working_dir: bool,
 }
 
-/// Reads a workflow that has been planned, so that its imports form no circle.
+/// Parses the `text` of a workflow, and the files that it imports. The workflow must have been planned before, which
+/// rules out a circle of imports.
 pub(super) fn load_with_imports(path: &Path, text: String) -> Result<SourceFile, Problems> {
     let mut sources = Sources::default();
     let mut problems = Vec::new();
@@ -32,12 +33,16 @@ pub(super) fn load_with_imports(path: &Path, text: String) -> Result<SourceFile,
     match SourceFile::parse(path, text, &mut sources, &mut problems) {
         Ok(file) if problems.is_empty() => return Ok(file),
         Ok(_) => {}
-        Err(problem) => problems.push(problem),
+        Err(fatal_problem) => problems.push(fatal_problem),
     }
-    Err(Problems::new(sources, problems, false))
+
+    let has_skipped_checks = false;
+    Err(Problems::new(sources, problems, has_skipped_checks))
 }
 
 impl SourceFile {
+    /// Parses a file and, recursively, the files that its tasks import. A file that cannot be read or is not YAML ends
+    /// this with an error; lesser problems are added to `problems`.
     fn parse(
         path: &Path,
         text: String,
@@ -96,7 +101,7 @@ impl Command {
         Self {
             program: text_value(task, "cmd"),
             args,
-            has_dir: !text_value(task, "dir").is_empty(),
+            has_working_dir: !text_value(task, "dir").is_empty(),
         }
     }
 
@@ -105,6 +110,7 @@ impl Command {
     }
 }
 
+/// Reports each merge key of YAML 1.1 (`<<`) anywhere in a tree, because version 2 of the workflow language has none.
 fn refuse_merge_keys(node: &YamlNode, problems: &mut Vec<Problem>) {
     if let YamlValue::List(items) = &node.value {
         for item in items {

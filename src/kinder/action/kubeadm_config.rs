@@ -4,16 +4,21 @@ use super::{ActionContext, Result, pod_subnet};
 use crate::cluster::node::path;
 use crate::step;
 
-/// For `init` on the first control plane, for `join` on the others.
+/// Writes kubeadm's configuration file into each selected node: the one for `kubeadm init` on the first control plane,
+/// and the one for `kubeadm join` on the others.
 pub(super) async fn write_configs(context: &ActionContext) -> Result<()> {
     for node in context.selected_nodes()? {
         if context.is_first(&node) {
             pod_subnet::assign_pod_ranges(context).await?;
         }
 
-        let config =
-            step::prepare_kubeadm_config(&context.world, &context.cluster, &node, &context.stop)
-                .await?;
+        let config = step::prepare_kubeadm_config(
+            &context.step_context,
+            &context.cluster,
+            &node,
+            &context.stop,
+        )
+        .await?;
         node.write_file(path::KUBEADM_CONFIG, 0o600, config.as_bytes())
             .await?;
         if !context.options.dry_run {

@@ -1,8 +1,9 @@
 //! One test of a comparison.
 
+/// A built-in workflow with one set of values from its matrix. It is run with both versions.
 #[derive(Clone, Debug)]
 pub(crate) struct Test {
-    /// The name of its example, `join/parallel`.
+    /// The name of its built-in workflow, `join/parallel`.
     pub(crate) workflow: String,
     /// Its matrix values and variables as in a ledger, `boundary=added`.
     pub(crate) case: String,
@@ -10,7 +11,7 @@ pub(crate) struct Test {
     pub(crate) summary: String,
     /// The options of `joinder run` that select the case.
     pub(super) options: Vec<String>,
-    /// It upgrades the old version to the new one, so it runs once for both.
+    /// Whether it is the test that upgrades from the old version to the new one. Its rounds count for the new side only.
     pub(super) is_upgrade: bool,
     /// It runs `kubeadm upgrade` by the step `upgrade`.
     pub(super) has_upgrade_step: bool,
@@ -25,7 +26,8 @@ impl Test {
         name.trim_end().to_owned()
     }
 
-    /// joinder's arguments that run it with a version.
+    /// The arguments for joinder that run this test with a `version` of Kubernetes. The cluster starts with the node
+    /// `image`; if the test upgrades it, then to `upgrade_image`.
     pub(super) fn arguments(
         &self,
         version: &str,
