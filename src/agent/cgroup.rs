@@ -14,6 +14,10 @@ use super::file_error::FileError;
 use super::procfs_reader::{Component, ProcFs};
 use crate::event::ResourceUsage;
 
+/// Written to `cgroup.procs` in place of a PID, this moves the process that writes it.
+const WRITING_PROCESS: &str = "0";
+const NANOS_PER_MICRO: u64 = 1_000;
+
 #[derive(Debug, Error)]
 pub(super) enum CgroupError {
     #[error(transparent)]
@@ -42,8 +46,8 @@ impl CgroupFs {
         Self { root: root.into() }
     }
 
-    /// Moves this process out of the node's root cgroup, where it ends up if it starts at the same time as systemd. With a process
-    /// there, cgroup v2 does not let systemd use any controller (kubernetes-sigs/kind#2409).
+    /// Moves this process from the node's root cgroup to one named `joinder`. It ends up in the root if it starts at the same time
+    /// as systemd, and with a process there, cgroup v2 lets systemd use no controller (kubernetes-sigs/kind#2409).
     pub(super) fn leave_root(&self, proc: &ProcFs) {
         if !self.is_v2() {
             return;
@@ -53,12 +57,15 @@ impl CgroupFs {
             return;
         }
 
-        // this fails while the cgroups are read-only: before systemd starts, which moves all processes itself, and with etcd alone
+        // Errors are ignored. They occur while the cgroups are read-only: in a node without systemd, and before systemd has
+        // started, which then moves all processes itself.
         let dir = self.root.join("joinder");
-        let _ = fs::create_dir_all(&dir).and_then(|()| fs::write(dir.join("cgroup.procs"), "0"));
+        if fs::create_dir_all(&dir).is_ok() {
+            let _ = fs::write(dir.join("cgroup.procs"), WRITING_PROCESS);
+        }
     }
 
-    /// What all processes in the node have used.
+    /// The CPU time, memory, disk I/O and network traffic of all processes in the node.
     pub(super) fn node_usage(&self, proc: &ProcFs) -> Result<ResourceUsage, CgroupError> {
         let usage = if self.is_v2() {
             read_v2_usage(&self.root)?
@@ -74,31 +81,33 @@ impl CgroupFs {
         })
     }
 
-    /// What a component has used. Where its cgroup has no value, that of its process is used.
+    /// The resources that a component, such as etcd or the kubelet, has used. They are read from its cgroup. Values that are 0
+    /// there are not counted by the cgroup, and are taken from `/proc/PID` instead.
     pub(super) fn component_usage(&self, proc: &ProcFs, component: &Component) -> ResourceUsage {
         let cgroups = proc.cgroups(component.pid);
         let mut usage = self.dedicated_cgroup_usage(&cgroups).unwrap_or_default();
-        let process = proc.usage(component.pid);
+        let process_usage = proc.usage(component.pid);
 
         if usage.cpu_us == 0 {
-            usage.cpu_us = process.cpu_us;
+            usage.cpu_us = process_usage.cpu_us;
         }
         if usage.memory == 0 {
-            usage.memory = process.memory;
-            usage.rss = process.rss;
-            usage.working_set = process.working_set;
+            usage.memory = process_usage.memory;
+            usage.rss = process_usage.rss;
+            usage.working_set = process_usage.working_set;
         }
         if usage.memory_peak == 0 {
-            usage.memory_peak = process.memory_peak;
+            usage.memory_peak = process_usage.memory_peak;
         }
         if usage.io_read == 0 && usage.io_write == 0 {
-            usage.io_read = process.io_read;
-            usage.io_write = process.io_write;
+            usage.io_read = process_usage.io_read;
+            usage.io_write = process_usage.io_write;
         }
         usage
     }
 
-    /// The usage of the cgroup that systemd has created for a process with these cgroups.
+    /// Reads the usage of the cgroup that systemd has created for one process. `cgroups` are the lines of its `/proc/PID/cgroup`.
+    /// `None` if it has no cgroup of its own, or that cannot be read.
     fn dedicated_cgroup_usage(&self, cgroups: &[ProcessCGroup]) -> Option<ResourceUsage> {
         let dedicated = cgroups
             .iter()
@@ -112,15 +121,15 @@ impl CgroupFs {
             return read_v2_usage(&self.root.join(relative_path)).ok();
         }
 
-        // A controller says nothing about the process if it counts it in another, shared cgroup.
-        read_v1_usage(|controller| {
+        // In cgroup v1, each controller has its own tree. One that puts the process into another, shared cgroup is skipped.
+        let dir_of_controller = |controller: &str| {
             let cgroup = find_by_controller(cgroups, controller)?;
             if cgroup.pathname != dedicated.pathname {
                 return None;
             }
             Some(self.root.join(controller).join(relative_path))
-        })
-        .ok()
+        };
+        read_v1_usage(dir_of_controller).ok()
     }
 
     fn is_v2(&self) -> bool {
@@ -132,7 +141,7 @@ fn is_root(cgroup: &ProcessCGroup) -> bool {
     cgroup.pathname == "/"
 }
 
-/// The only hierarchy of cgroup v2, or the named one of cgroup v1.
+/// Whether this cgroup is in the hierarchy that systemd manages: the only one of cgroup v2, or `name=systemd` of cgroup v1.
 fn is_managed_by_systemd(cgroup: &ProcessCGroup) -> bool {
     cgroup.controllers.is_empty() || cgroup.controllers == ["name=systemd"]
 }
@@ -146,7 +155,8 @@ fn find_by_controller<'a>(
         .find(|cgroup| cgroup.controllers.iter().any(|name| name == controller))
 }
 
-/// In cgroup v2, one folder has all values of a cgroup.
+/// Reads the usage of the cgroup v2 in this folder. CPU time and current memory are required; other values are 0 if their file is
+/// missing.
 fn read_v2_usage(dir: &Path) -> Result<ResourceUsage, CgroupError> {
     let cpu_stat = read_text(&dir.join("cpu.stat"))?;
     let memory = read_number(&dir.join("memory.current"))?;
@@ -165,12 +175,13 @@ fn read_v2_usage(dir: &Path) -> Result<ResourceUsage, CgroupError> {
     })
 }
 
-/// In cgroup v1, a cgroup has a folder for each controller; `dir_of` returns it, if there is one.
+/// Reads the usage of a cgroup v1, which has a separate folder for each controller. `dir_of` returns the folder for a controller's
+/// name; if it returns `None`, that controller's values stay 0.
 fn read_v1_usage(dir_of: impl Fn(&str) -> Option<PathBuf>) -> Result<ResourceUsage, CgroupError> {
     let mut usage = ResourceUsage::default();
 
     if let Some(dir) = dir_of("cpuacct") {
-        usage.cpu_us = read_number(&dir.join("cpuacct.usage"))? / 1_000;
+        usage.cpu_us = read_number(&dir.join("cpuacct.usage"))? / NANOS_PER_MICRO;
     }
 
     if let Some(dir) = dir_of("memory") {
@@ -190,7 +201,7 @@ fn read_v1_usage(dir_of: impl Fn(&str) -> Option<PathBuf>) -> Result<ResourceUsa
     Ok(usage)
 }
 
-/// The first file that has counted anything.
+/// The text of the first of two files with disk statistics that has counted anything; `None` if neither has.
 fn read_v1_io_stat(dir: &Path) -> Option<String> {
     [
         "blkio.throttle.io_service_bytes_recursive",
@@ -201,9 +212,12 @@ fn read_v1_io_stat(dir: &Path) -> Option<String> {
     .find(|text| text.trim() != "Total 0")
 }
 
-/// Zero if it is unknown.
+/// The working set as the kubelet defines it: the memory without inactive file pages. It is 0 if those are unknown.
 fn working_set(memory: u64, inactive_files: Option<u64>) -> u64 {
-    inactive_files.map_or(0, |inactive| memory.saturating_sub(inactive))
+    match inactive_files {
+        Some(inactive) => memory.saturating_sub(inactive),
+        None => 0,
+    }
 }
 
 fn read_text(path: &Path) -> Result<String, FileError> {
@@ -228,7 +242,7 @@ fn find_field(text: &str, name: &str) -> Option<u64> {
     })
 }
 
-/// Sums over the disks, which each have a line: `8:0 rbytes=1 wbytes=2 …`.
+/// Adds up one counter, such as `rbytes=`, over all disks. `io.stat` has a line for each: `8:0 rbytes=1 wbytes=2 …`.
 fn sum_v2_io(io_stat: &str, prefix: &str) -> u64 {
     io_stat
         .split_whitespace()
@@ -236,7 +250,7 @@ fn sum_v2_io(io_stat: &str, prefix: &str) -> u64 {
         .sum()
 }
 
-/// Sums over the disks, which have a line for each operation: `8:0 Read 1`.
+/// Adds up the bytes of one operation, `Read` or `Write`, over all disks. The lines have the form `8:0 Read 4096`.
 fn sum_v1_io(io_stat: &str, operation: &str) -> u64 {
     let mut total = 0;
     for line in io_stat.lines() {

@@ -9,7 +9,7 @@ use hyper::Request;
 use thiserror::Error;
 use tokio::net::UnixStream;
 
-use super::proxy::{GrpcStatus, read_body};
+use super::proxy::{END_OF_STREAM, GrpcStatus, MORE_FOLLOWS, read_body};
 
 /// Exists in each version of the CRI since Kubernetes 1.26, and needs no pod.
 const VERSION_URL: &str = "http://localhost/runtime.v1.RuntimeService/Version";
@@ -43,7 +43,7 @@ enum VersionCallError {
     NoStatus,
 }
 
-/// Asks the runtime at a socket for its version, and accepts any.
+/// Checks that the container runtime at this Unix socket answers a call of the CRI.
 pub(super) async fn check_ready(socket: &str) -> Result<(), CriError> {
     call_version(socket).await.map_err(|source| CriError {
         socket: socket.to_owned(),
@@ -51,6 +51,7 @@ pub(super) async fn check_ready(socket: &str) -> Result<(), CriError> {
     })
 }
 
+/// Calls the CRI's gRPC method `Version`, and succeeds if its status is OK. The version itself is not read.
 async fn call_version(socket: &str) -> Result<(), VersionCallError> {
     let stream = UnixStream::connect(socket).await?;
     let (sender, connection) = client::handshake(stream).await?;
@@ -59,6 +60,7 @@ async fn call_version(socket: &str) -> Result<(), VersionCallError> {
         .header("te", "trailers")
         .body(())?;
 
+    // `connection` must be polled to transfer the bytes. If it ends first, no answer can come.
     let GrpcStatus { code, message } = tokio::select! {
         status = send_empty_message(sender, request) => status?,
         ended = connection => return Err(match ended {
@@ -75,18 +77,20 @@ async fn call_version(socket: &str) -> Result<(), VersionCallError> {
     }
 }
 
+/// Makes a gRPC call whose message has no fields, and returns the status of the response.
 async fn send_empty_message(
     sender: SendRequest<Bytes>,
     request: Request<()>,
 ) -> Result<GrpcStatus, h2::Error> {
-    let (response, mut request_body) = sender.ready().await?.send_request(request, false)?;
-    request_body.send_data(Bytes::from_static(&EMPTY_MESSAGE), true)?;
-    let response = response.await?;
+    let (pending_response, mut request_body) =
+        sender.ready().await?.send_request(request, MORE_FOLLOWS)?;
+    request_body.send_data(Bytes::from_static(&EMPTY_MESSAGE), END_OF_STREAM)?;
+    let response = pending_response.await?;
 
-    // an error has headers only
-    let status = GrpcStatus::from_headers(response.headers());
-    if status.code.is_some() {
-        return Ok(status);
+    // gRPC puts the status into the headers if the response has no body, and otherwise into the trailers.
+    let status_in_headers = GrpcStatus::from_headers(response.headers());
+    if status_in_headers.code.is_some() {
+        return Ok(status_in_headers);
     }
 
     let body = read_body(response.into_body()).await?;

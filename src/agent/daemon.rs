@@ -14,8 +14,8 @@ use thiserror::Error;
 use tokio_util::sync::CancellationToken;
 
 use super::file_error::FileError;
+use super::process_group::{GroupCommand, ProcessError};
 use super::procfs_reader::{Component, ProcFs};
-use super::spawn::{GroupCommand, ProcessError};
 use crate::sys::wait::{Attempt, WaitError, WaitOptions, wait};
 
 /// Before it exits, etcd transfers its leadership, which may take some seconds.
@@ -41,7 +41,8 @@ pub(super) enum DaemonError {
     Wait(#[from] WaitError),
 }
 
-/// Starts a process in its own process group, and appends its output to `log`. When it returns, [`find`] finds the process.
+/// Starts a process that outlives the agent, and appends its output to the file `log`. Returns once the process has its own name,
+/// so that [`find`] finds it.
 pub(super) async fn start(
     argv: &[String],
     env: &BTreeMap<String, String>,
@@ -53,15 +54,15 @@ pub(super) async fn start(
         .try_clone()
         .map_err(|source| FileError::new(log, source))?;
 
-    let parent_name = read_name("thread-self");
-    // the runtime or the container's first process collects its exit code
+    let starting_thread_name = read_name("thread-self");
+    // Nobody waits for the child here: tokio or the container's first process reaps it.
     let child = command.spawn(stdout.into(), stderr.into())?;
 
-    // the kernel may name the new process a moment later; until then it has the name of the thread that started it
+    // For a moment, the new process still has the name of the thread that started it.
     let options = WaitOptions::without_stop(NAME_TIMEOUT, NAME_POLL_INTERVAL);
     wait(format!("name of {}", command.program), &options, || async {
-        let name = child.id().and_then(|pid| read_name(&pid.to_string()));
-        if name.is_some() && name == parent_name {
+        let child_name = child.id().and_then(|pid| read_name(&pid.to_string()));
+        if child_name.is_some() && child_name == starting_thread_name {
             Attempt::NotYet("it has that of its parent".into())
         } else {
             Attempt::Done(())
@@ -78,6 +79,7 @@ fn open_log(path: &Path) -> io::Result<File> {
     OpenOptions::new().create(true).append(true).open(path)
 }
 
+/// The name that the kernel has for a process, given by its folder in `/proc`; `None` if it does not exist.
 fn read_name(process: &str) -> Option<String> {
     fs::read_to_string(format!("/proc/{process}/comm")).ok()
 }
@@ -96,8 +98,8 @@ pub(super) async fn end(
     signal: Signal,
     stop: &CancellationToken,
 ) -> Result<(), DaemonError> {
-    let component = find(program)?;
-    let pid = Pid::from_raw(i32::try_from(component.pid)?);
+    let process = find(program)?;
+    let pid = Pid::from_raw(i32::try_from(process.pid)?);
     kill(pid, signal).map_err(|source| DaemonError::Signal {
         program: program.to_owned(),
         source,
@@ -110,7 +112,7 @@ pub(super) async fn end(
         stop: stop.clone(),
     };
     wait(format!("end of {program}"), &options, || async {
-        if proc.is_running(&component) {
+        if proc.is_running(&process) {
             Attempt::NotYet("it still runs".into())
         } else {
             Attempt::Done(())

@@ -15,11 +15,11 @@ use super::etcd_sampler::sample_etcd;
 use super::http_client::{ApiClient, HttpError, HttpResponse, Method};
 use super::inspect::{self, InspectError};
 use super::load::{self, MemberError};
+use super::node_sampler::{fetch_etcd_metrics, sample_node};
+use super::process_group::{ProcessError, run_process};
 use super::procfs_reader::ProcFs;
 use super::protocol::{Call, CallResult, Responder};
 use super::proxy::{self, FaultRules, ProxyError};
-use super::spawn::{ProcessError, run_process};
-use super::usage_sampler::{fetch_etcd_metrics, sample_node};
 use crate::sys::clock::Stamp;
 
 /// The host receives its text as [`CallResult::Failed`].
@@ -56,6 +56,7 @@ pub(super) struct CallHandler {
 }
 
 impl CallHandler {
+    /// Executes a call and sends its last reply, which is [`CallResult::Failed`] after an error.
     pub(super) async fn handle(&self, call: Call) {
         let last_reply = match self.execute_until_cancelled(call).await {
             Ok(result) => result,
@@ -66,27 +67,31 @@ impl CallHandler {
         self.responder.send(last_reply);
     }
 
+    /// Executes a call, and abandons it if the host cancels it. Calls that have to clean up are never abandoned here.
     async fn execute_until_cancelled(&self, call: Call) -> Result<CallResult, CallError> {
         if must_run_to_its_end(&call) {
             return self.execute(call).await;
         }
 
         tokio::select! {
-            // so that what ends immediately is always done
+            // The call is polled first, so that one that needs no waiting is executed even if it was cancelled already.
             biased;
             result = self.execute(call) => result,
             () = self.stop.cancelled() => Err(CallError::Cancelled),
         }
     }
 
-    /// Returns the last reply.
+    /// Executes a call of the host, and returns its last reply. Calls with several replies send the earlier ones through
+    /// `responder`.
     async fn execute(&self, call: Call) -> Result<CallResult, CallError> {
         let responder = &self.responder;
         match call {
+            // The last reply to these calls carries their result.
             Call::Hello => return Ok(CallResult::hello()),
             Call::Run { argv, env } => {
-                let exit = run_process(&argv, &env, responder, &self.stop, self.process_grace);
-                return Ok(exit.await?);
+                let exit =
+                    run_process(&argv, &env, responder, &self.stop, self.process_grace).await?;
+                return Ok(exit);
             }
             Call::ApiGet { server, path } => {
                 let client = ApiClient::admin(Some(&server));
@@ -114,8 +119,11 @@ impl CallHandler {
                 return Ok(CallResult::FinalRead { final_read });
             }
             Call::Inspect { options } => {
-                let inspection = Box::new(Box::pin(inspect::inspect_node(&options)).await?);
-                return Ok(CallResult::Inspected { inspection });
+                // The future is boxed because it is large.
+                let inspection = Box::pin(inspect::inspect_node(&options)).await?;
+                return Ok(CallResult::Inspected {
+                    inspection: Box::new(inspection),
+                });
             }
             Call::Reach {
                 urls,
@@ -130,17 +138,17 @@ impl CallHandler {
             Call::CheckCri { socket } => cri::check_ready(&socket).await?,
             Call::SampleEtcd {
                 etcd,
-                interval: every,
-                joining_interval: busy,
-            } => sample_etcd(etcd, every, busy, responder).await,
+                interval,
+                joining_interval,
+            } => sample_etcd(etcd, interval, joining_interval, responder).await,
             Call::SampleNode {
                 node,
-                interval: every,
+                interval,
                 log,
-            } => sample_node(&node, log, every, responder).await,
+            } => sample_node(&node, log, interval, responder).await,
             Call::DataHash { etcd, revision } => {
                 let hash = etcd_calls::read_data_hash(&etcd, revision).await?;
-                responder.notice(Stamp::now(), hash);
+                responder.send_notice(Stamp::now(), hash);
             }
             Call::StartDaemon { argv, env, log } => daemon::start(&argv, &env, &log).await?,
             Call::StopDaemon { program, kill } => {
@@ -155,7 +163,7 @@ impl CallHandler {
                 daemon::find(&program)?;
             }
             Call::Proxy => self.run_proxy().await?,
-            Call::AddFault { fault: disturb } => self.proxy_faults.add(disturb),
+            Call::AddFault { fault } => self.proxy_faults.add(fault),
             Call::RemoveFault { key } => self.proxy_faults.remove(&key),
             Call::Load { load } => load::run_client(&load, responder).await,
             Call::Preload {
@@ -163,12 +171,13 @@ impl CallHandler {
                 prefix,
                 bytes,
             } => load::preload(&etcd, &prefix, bytes).await?,
-            // the main loop handles it
+            // The main loop cancels calls itself, so this never arrives here.
             Call::Cancel { .. } => {}
         }
         Ok(CallResult::Done)
     }
 
+    /// Runs the proxy between kubeadm and etcd until this call is cancelled, and sends its reports to the host.
     async fn run_proxy(&self) -> Result<(), ProxyError> {
         let responder = self.responder.clone();
         let publish = Arc::new(move |result| responder.send(result));
@@ -176,8 +185,8 @@ impl CallHandler {
     }
 }
 
-/// Whether a call must not be dropped when it is cancelled. A process and the proxy have to clean up, and etcd would change the member
-/// list although nobody waits for it.
+/// Whether a call must not simply be dropped when it is cancelled. A process and the proxy have to clean up, and etcd would change
+/// the member list even if nobody waited for its answer.
 fn must_run_to_its_end(call: &Call) -> bool {
     matches!(
         call,

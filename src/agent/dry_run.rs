@@ -1,8 +1,11 @@
 //! An agent for dry runs: it does nothing, reports each command, and answers as if the command had succeeded.
 
+use http::StatusCode;
+
 use super::protocol::{Call, CallResult, Reply, Request};
 
-/// The reply to one request, as a line; empty if it gets no reply.
+/// Answers one request line as an agent would if everything succeeded, but executes nothing. A command is passed to `on_command`
+/// instead of being run. Returns the reply as a JSON line, or an empty string if the request gets no reply.
 pub fn dry_run_reply(request: &str, on_command: impl FnOnce(&[String])) -> String {
     let Ok(Request { id, call }) = serde_json::from_str(request) else {
         return String::new();
@@ -18,11 +21,11 @@ pub fn dry_run_reply(request: &str, on_command: impl FnOnce(&[String])) -> Strin
             }
         }
         Call::ApiGet { path, .. } if path == "/api/v1/nodes" => CallResult::HttpResponse {
-            status: 200,
+            status: StatusCode::OK.as_u16(),
             body: r#"{"items":[]}"#.into(),
         },
         Call::ApiGet { .. } => CallResult::HttpResponse {
-            status: 200,
+            status: StatusCode::OK.as_u16(),
             body: String::new(),
         },
         // an empty list: no member has to be removed or waited for

@@ -46,7 +46,7 @@ pub(super) async fn read_data_hash(
     Ok(client.data_hash(revision).await?)
 }
 
-/// Replies with the new member list, or with a refusal.
+/// Adds, promotes, removes or updates a member. Returns the reply for the host: the new member list, or why the call has failed.
 pub(super) async fn change_members(etcd: &EtcdAccess, change: &MemberChange) -> CallResult {
     let call = async {
         let client = create_client(etcd, WRITE_TIMEOUT).await?;
@@ -60,6 +60,7 @@ pub(super) async fn change_members(etcd: &EtcdAccess, change: &MemberChange) -> 
     }
 }
 
+/// Makes the store larger by this many entries. Returns the reply for the host: that it is done, or why the call has failed.
 pub(super) async fn fill(etcd: &EtcdAccess, entries: u32, value_size: usize) -> CallResult {
     let call = async {
         let client = create_client(etcd, WRITE_TIMEOUT).await?;
@@ -73,6 +74,7 @@ pub(super) async fn fill(etcd: &EtcdAccess, entries: u32, value_size: usize) -> 
     }
 }
 
+/// The reply for a failed call to etcd, which also tells the host whether the call may have taken effect.
 fn refusal(error: &EtcdCallError) -> CallResult {
     let failure = match error {
         EtcdCallError::NoCertificates(_) => CallFailure::NotSent,

@@ -7,7 +7,7 @@ use std::time::SystemTime;
 
 use serde_json::Value;
 
-use crate::event::upstream::etcd::LOG_MESSAGES;
+use crate::event::upstream::etcd::LOG_PATTERNS;
 use crate::event::{MemberId, Notice};
 use crate::sys::clock::Stamp;
 
@@ -49,22 +49,29 @@ impl EtcdLog {
         }
     }
 
-    /// What was written since the last call.
+    /// Returns the events that etcd has logged since the last call. When etcd's container is restarted, it gets a new log file,
+    /// which is followed once the old one has been read to its end.
     pub(super) fn read_new_entries(&mut self) -> Vec<LogEntry> {
-        // read one container's log to its end before the next one's
-        if let Some(entries) = self.file.as_mut().and_then(FollowedFile::read_entries) {
+        if let Some(current_file) = &mut self.file
+            && let Some(entries) = current_file.read_entries()
+        {
             return entries;
         }
 
-        let Some(newest) = self.pod_logs_dir.as_deref().and_then(find_newest_log) else {
+        // The current file has not grown, so look for a newer one.
+        let Some(newest_path) = self.pod_logs_dir.as_deref().and_then(find_newest_log) else {
             return Vec::new();
         };
-        if self.file.as_ref().is_some_and(|file| file.path == newest) {
+        if self
+            .file
+            .as_ref()
+            .is_some_and(|file| file.path == newest_path)
+        {
             return Vec::new();
         }
 
-        let file = self.file.insert(FollowedFile::new(newest));
-        file.read_entries().unwrap_or_default()
+        let newest_file = self.file.insert(FollowedFile::new(newest_path));
+        newest_file.read_entries().unwrap_or_default()
     }
 }
 
@@ -83,9 +90,13 @@ impl FollowedFile {
         }
     }
 
-    /// `None` if the file has not grown, or cannot be read.
+    /// Reads what was appended to the file, and returns the events in its complete lines. `None` if the file has not grown, or
+    /// cannot be read.
     fn read_entries(&mut self) -> Option<Vec<LogEntry>> {
-        let chunk = self.read_chunk().ok().filter(|chunk| !chunk.is_empty())?;
+        let chunk = self.read_chunk().ok()?;
+        if chunk.is_empty() {
+            return None;
+        }
         self.offset += chunk.len() as u64;
         self.unparsed.extend(chunk);
 
@@ -109,7 +120,8 @@ impl FollowedFile {
     }
 }
 
-/// The newest `kube-system_etcd-NODE_UID/etcd/RESTARTS.log`.
+/// Finds the log of etcd's current container, `kube-system_etcd-NODE_UID/etcd/RESTARTS.log`: in the most recently changed pod
+/// folder, the one with the most restarts.
 fn find_newest_log(pod_logs_dir: &Path) -> Option<PathBuf> {
     let etcd_pods = list_dir(pod_logs_dir)
         .into_iter()
@@ -143,29 +155,29 @@ fn file_name(path: &Path) -> String {
         .into_owned()
 }
 
-/// Parses a line, in containerd's format `TIME stderr F {"level":…,"ts":…,"msg":…}` or in etcd's own.
+/// Parses a line of etcd's log, which is JSON, perhaps after containerd's prefix `TIME stderr F `. `None` unless its message is one
+/// of [`LOG_PATTERNS`].
 pub(super) fn parse_line(line: &str) -> Option<LogEntry> {
     let json = &line[line.find('{')?..];
-    // most lines are not worth parsing
-    if !LOG_MESSAGES
+    // A search for the texts is cheaper than parsing, and rules most lines out.
+    if !LOG_PATTERNS
         .iter()
-        .any(|(message, ..)| json.contains(message))
+        .any(|pattern| json.contains(pattern.text))
     {
         return None;
     }
 
     let fields: Value = serde_json::from_str(json.trim_end()).ok()?;
-    let message = fields["msg"].as_str()?;
-    let &(_, kind, member_field) = LOG_MESSAGES.iter().find(|(known, ..)| *known == message)?;
-    let member = fields[member_field]
-        .as_str()
-        .and_then(|id| id.parse::<MemberId>().ok());
+    let text = fields["msg"].as_str()?;
+    let pattern = LOG_PATTERNS.iter().find(|pattern| pattern.text == text)?;
+    let member_id_text = pattern.member_key.and_then(|key| fields[key].as_str());
+    let member = member_id_text.and_then(|id| id.parse::<MemberId>().ok());
     let wall_time = fields["ts"].as_str()?.parse().ok()?;
 
     Some(LogEntry {
         time: Stamp::from_wall(wall_time),
         notice: Notice::EtcdLog {
-            message: kind,
+            message: pattern.message,
             member,
         },
     })
@@ -176,7 +188,7 @@ mod tests {
     use std::io::Write;
 
     use super::*;
-    use crate::event::upstream::etcd::LogMessage;
+    use crate::event::EtcdLogMessage;
 
     const ADDED: &str = r#"2026-12-01T16:53:46.692228698Z stderr F {"level":"info","ts":"2026-12-01T16:53:46.692175Z","caller":"membership/cluster.go:424","msg":"added member","cluster-id":"9100a088ccd66453","local-member-id":"db7e56acd2e2150","added-peer-id":"c5fb9a2395c2a7a1","added-peer-peer-urls":["https://10.213.1.11:2380"],"added-peer-is-learner":true}"#;
     const SERVES: &str = r#"2026-12-01T16:53:47.473786278Z stderr F {"level":"info","ts":"2026-12-01T16:53:47.473563Z","caller":"embed/serve.go:139","msg":"ready to serve client requests"}"#;
@@ -188,7 +200,7 @@ mod tests {
         assert_eq!(
             entry.notice,
             Notice::EtcdLog {
-                message: LogMessage::Added,
+                message: EtcdLogMessage::Added,
                 member: Some(MemberId(0xc5fb_9a23_95c2_a7a1))
             }
         );
@@ -228,7 +240,7 @@ mod tests {
         assert_eq!(
             notices,
             [Notice::EtcdLog {
-                message: LogMessage::Serving,
+                message: EtcdLogMessage::Serving,
                 member: None
             }]
         );

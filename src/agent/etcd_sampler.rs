@@ -28,8 +28,10 @@ enum ConnectError {
     Client(#[from] EtcdCallError),
 }
 
-/// Samples forever, with `joining_interval` while a member joins. Samples that are skipped because an earlier one took too long are
-/// counted as missed.
+/// Asks the node's etcd member for its status and member list at a constant rate, forever, and reports changes to the host. While a
+/// member is joining, the rate is `joining_interval`.
+///
+/// If a sample takes longer than the interval, the samples that were due meanwhile are skipped, and counted as missed.
 pub(super) async fn sample_etcd(
     etcd: EtcdAccess,
     usual_interval: Duration,
@@ -37,7 +39,7 @@ pub(super) async fn sample_etcd(
     responder: &Responder,
 ) {
     let mut sampler = Sampler { etcd, client: None };
-    let mut list_gaps = ListGaps::default();
+    let mut list_timer = MemberListTimer::default();
     let mut reporter = ChangeReporter::default();
 
     loop {
@@ -45,7 +47,7 @@ pub(super) async fn sample_etcd(
         let requested_at = Stamp::now();
         let mut sample = sampler.take_sample().await;
         if sample.members.is_some() {
-            sample.ms_since_last_list = list_gaps.record(requested_at, &sample);
+            sample.ms_since_last_list = list_timer.restart(requested_at, &sample);
         }
 
         let interval = if is_member_joining(&sample) {
@@ -54,7 +56,7 @@ pub(super) async fn sample_etcd(
             usual_interval
         };
         let missed = count_full_intervals(start.elapsed(), interval);
-        reporter.record(sample, missed, responder);
+        reporter.report_if_due(sample, missed, responder);
 
         sleep_until(start + interval * missed.saturating_add(1)).await;
     }
@@ -82,6 +84,8 @@ struct Sampler {
 }
 
 impl Sampler {
+    /// Asks the member for its status and its member list. A failure is recorded in the sample, and the next sample uses a new
+    /// connection.
     async fn take_sample(&mut self) -> EtcdSample {
         let client = match self.take_or_open_client().await {
             Ok(client) => client,
@@ -95,12 +99,15 @@ impl Sampler {
 
         let (status, members) = tokio::join!(client.status(), client.members());
         let error = match (&status, &members) {
-            (Err(error), _) => Some(error.to_string()),
-            // it is normal that a learner refuses to return its member list
-            (_, Err(error)) if !is_refusal_of_learner(error) => Some(error.to_string()),
+            (Err(status_error), _) => Some(status_error.to_string()),
+            // It is normal that a learner refuses to return its member list.
+            (_, Err(list_error)) if !is_refusal_of_learner(list_error) => {
+                Some(list_error.to_string())
+            }
             _ => None,
         };
         if error.is_none() {
+            // The connection works, so it is kept for the next sample.
             self.client = Some(client);
         }
 
@@ -112,12 +119,13 @@ impl Sampler {
         }
     }
 
+    /// Takes the client of the previous sample out of `self`, or opens a new one.
     async fn take_or_open_client(&mut self) -> Result<EtcdClient, ConnectError> {
         if let Some(client) = self.client.take() {
             return Ok(client);
         }
 
-        // check the port first: the gRPC channel would wait for its whole timeout if the connection is refused
+        // Try the port first, because the gRPC client would wait for its whole timeout if the connection is refused.
         let address = self.etcd.address.clone();
         let connection = timeout(READ_TIMEOUT, TcpStream::connect(&address)).await;
         match connection {
@@ -128,6 +136,7 @@ impl Sampler {
     }
 }
 
+/// A sample with the current time and nothing else.
 fn empty_sample() -> EtcdSample {
     EtcdSample {
         observed_at: Stamp::now(),
@@ -152,7 +161,7 @@ fn is_refusal_of_learner(error: &EtcdError) -> bool {
 
 /// Measures how long before a sample a change in its member list can have happened.
 #[derive(Default)]
-struct ListGaps {
+struct MemberListTimer {
     last_request: Option<ListRequest>,
 }
 
@@ -163,16 +172,18 @@ struct ListRequest {
     time: Stamp,
 }
 
-impl ListGaps {
-    /// Returns the milliseconds from the previous request to this answer. The previous answer would be too late a start: its list
-    /// can be as old as its request, if the status or the agent itself was slow.
-    fn record(&mut self, requested_at: Stamp, sample: &EtcdSample) -> Option<u64> {
+impl MemberListTimer {
+    /// Notes that the member list in `sample` was requested at `requested_at`. Returns the milliseconds from the previous request
+    /// to this answer, the time within which any change in the list must have happened. `None` for the first list of a member.
+    ///
+    /// The time counts from the previous request, not from its answer, because a slow answer can hold a list as old as its request.
+    fn restart(&mut self, requested_at: Stamp, sample: &EtcdSample) -> Option<u64> {
         let current = ListRequest {
             member: sample.status.as_ref().map(|status| status.id),
             time: requested_at,
         };
         let previous = self.last_request.replace(current)?;
-        // after a reset this is another member, without an earlier list
+        // After `kubeadm reset` and a new join, the node has another member.
         if previous.member != current.member {
             return None;
         }
@@ -186,8 +197,8 @@ impl ListGaps {
 #[derive(Default)]
 struct ChangeReporter {
     last_report: Option<Report>,
-    samples_since_report: u64,
-    missed_since_report: u64,
+    unreported_samples: u64,
+    unreported_misses: u64,
 }
 
 struct Report {
@@ -196,11 +207,13 @@ struct Report {
 }
 
 impl ChangeReporter {
-    fn record(&mut self, mut sample: EtcdSample, missed: u32, responder: &Responder) {
-        self.samples_since_report += 1;
-        self.missed_since_report += u64::from(missed);
-        sample.samples_taken = self.samples_since_report;
-        sample.samples_missed = self.missed_since_report;
+    /// Counts a sample, and the `missed` ones that were skipped because of it. If a report is due, sends the sample to the host
+    /// with the counts since the last report.
+    fn report_if_due(&mut self, mut sample: EtcdSample, missed: u32, responder: &Responder) {
+        self.unreported_samples += 1;
+        self.unreported_misses += u64::from(missed);
+        sample.samples_taken = self.unreported_samples;
+        sample.samples_missed = self.unreported_misses;
 
         if self.is_report_due(&sample) {
             responder.send(CallResult::Sample {
@@ -210,11 +223,12 @@ impl ChangeReporter {
                 sample,
                 time: Instant::now(),
             });
-            self.samples_since_report = 0;
-            self.missed_since_report = 0;
+            self.unreported_samples = 0;
+            self.unreported_misses = 0;
         }
     }
 
+    /// Whether this is the first sample, differs from the last reported one, or [`HEARTBEAT_INTERVAL`] has passed since that.
     fn is_report_due(&self, sample: &EtcdSample) -> bool {
         self.last_report.as_ref().is_none_or(|last| {
             sample.differs_from(&last.sample) || last.time.elapsed() >= HEARTBEAT_INTERVAL
@@ -229,7 +243,7 @@ mod tests {
     #[test]
     fn a_slow_answer_widens_the_gap_of_the_next_list() {
         let start = Stamp::now();
-        let mut gaps = ListGaps::default();
+        let mut timer = MemberListTimer::default();
 
         for (requested_ms, answered_ms, expected) in [
             (0, 2, None),
@@ -244,7 +258,7 @@ mod tests {
                 ..empty_sample()
             };
 
-            assert_eq!(gaps.record(requested_at, &sample), expected);
+            assert_eq!(timer.restart(requested_at, &sample), expected);
         }
     }
 }

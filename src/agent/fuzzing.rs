@@ -4,11 +4,12 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::protocol::{Reply, Request};
-pub(crate) use super::proxy::fuzzing::check_proxy_frames;
+pub(crate) use super::proxy::frame_fuzzing::check_proxy_frames;
 use super::reply_router::{ReplyDecoder, ReplyRouter};
 use super::{etcd, etcd_log, kubelet_log};
 use crate::event::upstream::etcd::{Alarm, EtcdRules, Refusal};
 
+/// Checks that no input makes the protocol's parsers panic, and that each message that they accept can be written and read again.
 pub(crate) fn check_protocol(input: &[u8]) {
     ReplyDecoder::new(ReplyRouter::default()).feed(input);
 
@@ -18,6 +19,7 @@ pub(crate) fn check_protocol(input: &[u8]) {
     }
 }
 
+/// If `line` is a valid message, asserts that it is written as one line, which can be read again.
 fn assert_round_trips<Message: Serialize + DeserializeOwned>(line: &[u8]) {
     let Ok(message) = serde_json::from_slice::<Message>(line) else {
         return;
@@ -31,6 +33,7 @@ fn assert_round_trips<Message: Serialize + DeserializeOwned>(line: &[u8]) {
     );
 }
 
+/// Checks that no input makes the parsers of etcd's metrics, log and errors, or of the kubelet's log, panic.
 pub(crate) fn check_etcd_output(input: &[u8]) {
     let text = String::from_utf8_lossy(input);
     etcd::parse_metrics(&text);

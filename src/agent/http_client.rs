@@ -19,7 +19,7 @@ use tokio::time::{Instant, timeout_at};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
-use super::api_access::{ADMIN_CONF, ApiAccess, KubeconfigError};
+use super::api_credentials::{ADMIN_CONF, ApiAccess, KubeconfigError};
 use crate::sys::wait::{extend_by_patience, timeout};
 
 /// A starting API server may accept a connection and never answer; the next request will find it ready.
@@ -82,6 +82,8 @@ impl<'a> ApiClient<'a> {
         }
     }
 
+    /// Sends one request to the API server over a new TLS connection, and returns the response, whatever its status. Connecting and
+    /// the exchange share one deadline.
     pub(super) async fn request(
         self,
         method: Method,
@@ -111,17 +113,21 @@ impl<'a> ApiClient<'a> {
     }
 }
 
+/// Opens a TLS connection to `server`, which is `HOST:PORT`, and checks that its certificate is valid for that host.
 async fn connect_tls(tls: Arc<ClientConfig>, server: &str) -> io::Result<TlsStream<TcpStream>> {
-    let host = server
-        .rsplit_once(':')
-        .map_or(server, |(host, _port)| host)
-        .trim_matches(['[', ']']);
-    let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
+    let host = match server.rsplit_once(':') {
+        Some((host, _port)) => host,
+        None => server,
+    };
+    // An IPv6 address stands in brackets.
+    let bare_host = host.trim_matches(['[', ']']);
+    let name = ServerName::try_from(bare_host.to_owned()).map_err(io::Error::other)?;
 
     let stream = TcpStream::connect(server).await?;
     TlsConnector::from(tls).connect(name, stream).await
 }
 
+/// Sends a GET request to `server`, which is `HOST:PORT`, over plain HTTP.
 pub(super) async fn get_without_tls(server: &str, path: &str) -> Result<HttpResponse, HttpError> {
     let url = format!("{server}{path}");
     let request = async {
@@ -164,13 +170,15 @@ pub(super) async fn request_over(
         })
 }
 
+/// Sends an HTTP/1 request over an open connection, and reads the whole response.
 async fn exchange(
     stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
     request: Request<Full<Bytes>>,
 ) -> hyper::Result<HttpResponse> {
     let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
-    let mut driver = JoinSet::new();
-    driver.spawn(connection);
+    // This task transfers the bytes. It is aborted when the set is dropped, on return.
+    let mut connection_task = JoinSet::new();
+    connection_task.spawn(connection);
 
     let response = sender.send_request(request).await?;
     let status = response.status().as_u16();

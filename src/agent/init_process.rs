@@ -14,13 +14,17 @@ use crate::sys::wait::{WaitOptions, sample_until};
 const EXIT_TIMEOUT: Duration = Duration::from_secs(8);
 const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
+/// For `kill`: all processes that the caller can see, except itself.
+const ALL_OTHER_PROCESSES: Pid = Pid::from_raw(-1);
+
 #[derive(PartialEq, Eq)]
 enum Children {
     StillRunning,
     AllExited,
 }
 
-/// Waits for SIGTERM, then asks all other processes to end too.
+/// Does the work of PID 1 in a container: reaps orphaned processes until SIGTERM comes. Then it sends SIGTERM to all other
+/// processes, and waits a limited time for them to exit.
 ///
 /// # Errors
 /// If it cannot listen for signals.
@@ -34,9 +38,9 @@ pub async fn run_init_process() -> std::io::Result<()> {
         };
     }
 
+    // Only PID 1 may do this: elsewhere it would end processes that do not belong to the container.
     if std::process::id() == 1 {
-        // all processes that this one can see, except itself
-        let _ = kill(Pid::from_raw(-1), Signal::SIGTERM);
+        let _ = kill(ALL_OTHER_PROCESSES, Signal::SIGTERM);
     }
 
     let options = WaitOptions::without_stop(EXIT_TIMEOUT, EXIT_POLL_INTERVAL);
@@ -49,12 +53,14 @@ pub async fn run_init_process() -> std::io::Result<()> {
     Ok(())
 }
 
-/// Reaps all children that have exited.
+/// Reaps all children that have exited, without blocking, and returns whether any are left.
 fn reap_children() -> Children {
     loop {
-        match waitpid(None, Some(WaitPidFlag::WNOHANG)) {
+        let any_child = None;
+        match waitpid(any_child, Some(WaitPidFlag::WNOHANG)) {
             Ok(WaitStatus::StillAlive) => return Children::StillRunning,
             Err(Errno::ECHILD) => return Children::AllExited,
+            // A child was reaped, or the call was interrupted.
             _ => {}
         }
     }

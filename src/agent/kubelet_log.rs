@@ -18,7 +18,8 @@ const REOPEN_DELAY: Duration = Duration::from_secs(5);
 const CERTIFICATE_SOURCE_FILES: [&str; 3] =
     [" certificate_manager.go:", " csr.go:", " bootstrap.go:"];
 
-/// Follows the journal until dropped; without a journal, reports nothing.
+/// Reports the kubelet's log lines about its certificate request, forever. If the journal cannot be read, it is tried again after a
+/// pause.
 pub(super) async fn follow_journal(responder: &Responder) {
     loop {
         let _ = report_until_closed(responder).await;
@@ -26,6 +27,8 @@ pub(super) async fn follow_journal(responder: &Responder) {
     }
 }
 
+/// Follows the kubelet's journal with `journalctl` until that exits, and sends the host each new line about the kubelet's
+/// certificate request.
 async fn report_until_closed(responder: &Responder) -> io::Result<()> {
     let mut journalctl = Command::new("journalctl")
         // only new lines: the old ones are in the exported logs
@@ -51,13 +54,14 @@ async fn report_until_closed(responder: &Responder) -> io::Result<()> {
             let notice = Notice::CertificateRequest {
                 message: message.to_owned(),
             };
-            responder.notice(Stamp::now(), notice);
+            responder.send_notice(Stamp::now(), notice);
         }
     }
     Ok(())
 }
 
-/// The message, if it is about the certificate: `I1201 16:53:45.3  526 csr.go:274] "Certificate signing request is issued"`.
+/// The message of a line of the kubelet's log, if the line comes from the code that requests its certificate, as in
+/// `I1201 16:53:45.3  526 csr.go:274] "Certificate signing request is issued"`.
 pub(super) fn certificate_message(line: &str) -> Option<&str> {
     let (_, after_file) = CERTIFICATE_SOURCE_FILES
         .iter()

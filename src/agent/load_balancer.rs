@@ -1,6 +1,6 @@
 //! The load balancer for the API servers: the first process of a container without systemd.
 //!
-//! [`BACKENDS`] is read for each connection, so a change takes effect as soon as the file is written.
+//! [`BACKENDS_FILE`] is read for each connection, so a change takes effect as soon as the file is written.
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -31,7 +31,8 @@ const FAILURE_THRESHOLD: u32 = 2;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// Forwards connections on `port` until it gets a signal to end.
+/// Forwards connections on `port` to the API servers and checks their health, until SIGTERM comes. It also does the work of PID 1
+/// in its container.
 ///
 /// # Errors
 /// If it cannot listen on the port or for signals.
@@ -73,8 +74,9 @@ impl Pool {
         }
     }
 
-    /// The backends in the order in which the next connection tries them: round robin, with those that are down last.
-    fn next_order(&self) -> Vec<SocketAddr> {
+    /// Reads the list of backends again, advances the round robin, and returns the order in which a connection should try them.
+    /// Backends that fail their health checks come last.
+    fn rotate_backends(&self) -> Vec<SocketAddr> {
         let mut state = lock(&self.state);
         // while the engine replaces the file, it may be missing or empty
         if let Ok(text) = fs::read_to_string(&self.file)
@@ -85,13 +87,19 @@ impl Pool {
         state.turn = state.turn.wrapping_add(1);
 
         let mut order = state.backends.clone();
-        let first = state.turn.checked_rem(order.len()).unwrap_or(0);
-        order.rotate_left(first);
-        order.sort_by_key(|backend| state.failures_of(*backend) >= FAILURE_THRESHOLD);
+        if !order.is_empty() {
+            let first_index = state.turn % order.len();
+            order.rotate_left(first_index);
+        }
+
+        // The sort is stable, and `false` comes first.
+        let is_down = |backend: &SocketAddr| state.failures_of(*backend) >= FAILURE_THRESHOLD;
+        order.sort_by_key(is_down);
         order
     }
 
-    /// Takes whether each backend is ready, and forgets the backends that were not checked.
+    /// Records one round of health checks, each a backend and whether it was ready: counts the failures in a row of each. Backends
+    /// that were not checked are forgotten.
     fn record_checks(&self, checks: &[(SocketAddr, bool)]) {
         let mut state = lock(&self.state);
         let mut failures = BTreeMap::new();
@@ -113,21 +121,23 @@ fn parse_backends(text: &str) -> Vec<SocketAddr> {
         .collect()
 }
 
+/// Accepts connections forever, and forwards each to a backend in a task of its own.
 async fn accept_clients(listener: &TcpListener, pool: &Pool) {
     let mut connections = JoinSet::new();
     loop {
         match listener.accept().await {
             Ok((client, _)) => {
-                connections.spawn(forward_client(client, pool.next_order()));
+                connections.spawn(forward_client(client, pool.rotate_backends()));
             }
             // most likely too many open files: some connections have to end first
             Err(_) => sleep(ACCEPT_RETRY_DELAY).await,
         }
+        // Free the tasks of connections that have ended.
         while connections.try_join_next().is_some() {}
     }
 }
 
-/// Connects a client to the first backend that accepts.
+/// Connects a client to the first of `backends` that accepts, and copies bytes in both directions until the connection ends.
 async fn forward_client(mut client: TcpStream, backends: Vec<SocketAddr>) {
     for backend in backends {
         if let Ok(Ok(mut server)) = timeout(CONNECT_TIMEOUT, TcpStream::connect(backend)).await {
@@ -140,12 +150,13 @@ async fn forward_client(mut client: TcpStream, backends: Vec<SocketAddr>) {
     }
 }
 
+/// Checks all backends in parallel, again and again, and records the results in the pool.
 async fn run_health_checks(pool: &Pool) {
-    // the container does not have the cluster's CA
+    // Certificates are not verified, because this container does not have the cluster's CA.
     let tls = TlsConnector::from(Arc::new(anonymous_client()));
     loop {
         let mut checks = JoinSet::new();
-        for backend in pool.next_order() {
+        for backend in pool.rotate_backends() {
             let tls = tls.clone();
             checks.spawn(async move { (backend, is_backend_ready(backend, &tls).await) });
         }
@@ -155,7 +166,7 @@ async fn run_health_checks(pool: &Pool) {
     }
 }
 
-/// An API server without etcd still accepts connections, so `/readyz` has to answer.
+/// Whether the API server answers `/readyz` with 200 in time. Connecting is not enough: one without etcd still accepts connections.
 async fn is_backend_ready(backend: SocketAddr, tls: &TlsConnector) -> bool {
     let status = timeout(HEALTH_CHECK_TIMEOUT, fetch_readyz_status(backend, tls)).await;
     status == Ok(Some(200))
@@ -209,7 +220,7 @@ mod tests {
 
     /// The backends that the next two connections try first.
     fn first_choices(pool: &Pool) -> BTreeSet<SocketAddr> {
-        [pool.next_order()[0], pool.next_order()[0]].into()
+        [pool.rotate_backends()[0], pool.rotate_backends()[0]].into()
     }
 
     #[tokio::test]
@@ -258,7 +269,7 @@ mod tests {
 
         pool.record_checks(&[(a, false), (b, true)]);
         assert_eq!(first_choices(&pool), [b].into());
-        assert_eq!(pool.next_order().len(), 2);
+        assert_eq!(pool.rotate_backends().len(), 2);
 
         pool.record_checks(&[(a, true), (b, true)]);
         assert_eq!(first_choices(&pool), [a, b].into());

@@ -36,34 +36,28 @@ enum Awaited {
     Readiness,
 }
 
-/// Reports forever, and starts again after each new certificate.
+/// Reports the three steps by which the kubelet registers its node: it gets its client certificate, the Node object exists, and the
+/// Node is Ready. Runs forever, and starts over with each new certificate.
 pub(super) async fn follow_registration(default_name: &str, responder: &Responder) {
-    let mut certificate_written = None;
+    let mut previous_certificate_time = None;
     let mut awaited = Awaited::Certificate;
 
     loop {
-        let written = certificate_link_modified();
-        if written != certificate_written {
-            certificate_written = written;
-            if let Some(time) = written.and_then(|time| Timestamp::try_from(time).ok()) {
-                responder.notice(Stamp::from_wall(time), Notice::KubeletCertificate);
-                awaited = Awaited::NodeObject;
-            }
+        let certificate_time = certificate_link_modified();
+        if certificate_time != previous_certificate_time
+            && let Some(modified) = certificate_time
+            && let Ok(wall_time) = Timestamp::try_from(modified)
+        {
+            responder.send_notice(Stamp::from_wall(wall_time), Notice::KubeletCertificate);
+            awaited = Awaited::NodeObject;
         }
+        previous_certificate_time = certificate_time;
 
         if awaited != Awaited::Certificate
-            && written.is_some()
-            && let Some(body) = fetch_node_object(default_name).await
+            && certificate_time.is_some()
+            && let Some(node_json) = fetch_node_object(default_name).await
         {
-            let now = Stamp::now();
-            if awaited == Awaited::NodeObject {
-                responder.notice(now, Notice::NodeRegistered);
-                awaited = Awaited::Readiness;
-            }
-            if is_node_ready(&serde_json::from_str(&body).unwrap_or_default()) {
-                responder.notice(now, Notice::NodeReady);
-                awaited = Awaited::Certificate;
-            }
+            awaited = report_node_object(&node_json, awaited, responder);
         }
 
         let interval = match awaited {
@@ -74,24 +68,48 @@ pub(super) async fn follow_registration(default_name: &str, responder: &Responde
     }
 }
 
-/// The link is replaced with each certificate. Before a registration it does not exist.
+/// Reports that the Node object exists, if that was `awaited`, and that it is Ready, if it is. Returns what to wait for next.
+fn report_node_object(node_json: &str, awaited: Awaited, responder: &Responder) -> Awaited {
+    let now = Stamp::now();
+    if awaited == Awaited::NodeObject {
+        responder.send_notice(now, Notice::NodeRegistered);
+    }
+
+    let node: Value = serde_json::from_str(node_json).unwrap_or_default();
+    if is_node_ready(&node) {
+        responder.send_notice(now, Notice::NodeReady);
+        // The registration is complete. Only a new certificate starts another one.
+        Awaited::Certificate
+    } else {
+        Awaited::Readiness
+    }
+}
+
+/// When the link to the kubelet's client certificate was written, which is replaced with each certificate. `None` before the first
+/// one.
 fn certificate_link_modified() -> Option<SystemTime> {
     let link = fs::symlink_metadata(KUBELET_CERTIFICATE).ok()?;
     link.modified().ok()
 }
 
-/// The JSON of this node's Node object; `None` if it does not exist or cannot be read.
+/// Fetches the JSON of this node's Node object; `None` if it does not exist or cannot be read. Its name is taken from the kubelet's
+/// certificate, or else is `default_name`.
 async fn fetch_node_object(default_name: &str) -> Option<String> {
     let certificate = fs::read(KUBELET_CERTIFICATE).ok();
     let name = certificate.as_deref().and_then(node_name_in_certificate);
     let path = format!("/api/v1/nodes/{}", name.as_deref().unwrap_or(default_name));
 
+    // Only a control plane has the administrator's kubeconfig; a worker uses the kubelet's.
     let client = [CONTROL_PLANE_CLIENT, WORKER_CLIENT]
         .into_iter()
         .find(|client| Path::new(client.kubeconfig).exists())
         .unwrap_or(CONTROL_PLANE_CLIENT);
     let response = client.request(Method::Get, &path).await.ok()?;
-    (response.status == 200).then_some(response.body)
+    if response.status == 200 {
+        Some(response.body)
+    } else {
+        None
+    }
 }
 
 /// The name of the Node object that a kubelet's certificate is for. It need not be the host name.
@@ -138,7 +156,7 @@ mod tests {
 
     #[test]
     fn the_node_object_has_the_name_in_the_kubelets_certificate() {
-        let (authority, _) = Authority::generate("kubernetes").expect("generated");
+        let authority = Authority::generate("kubernetes").expect("generated");
         let leaf = CertificateSpec::new("system:node:master-02.lab.example", KeyUsage::Client);
         let issued = authority.issue(&leaf).expect("issued");
         let pem = issued.cert + &issued.key;

@@ -23,12 +23,12 @@ pub(super) struct Component {
 }
 
 impl Component {
-    /// When it started, to 10 ms.
+    /// When the process started, with a precision of 10 ms. The kernel counts that in ticks since boot, like the monotonic clock;
+    /// the wall time follows from the process' age.
     pub(super) fn start_time(&self) -> Stamp {
         let now = Stamp::now();
-        let start_ns = self
-            .start_ticks
-            .saturating_mul(proc::MICROS_PER_TICK * 1_000);
+        let nanos_per_tick = proc::MICROS_PER_TICK * 1_000;
+        let start_ns = self.start_ticks.saturating_mul(nanos_per_tick);
         let mono = start_ns.min(now.mono);
 
         let age = Duration::from_nanos(now.mono - mono);
@@ -61,7 +61,7 @@ impl ProcFs {
         Self { root: root.into() }
     }
 
-    /// The oldest process of each of these names.
+    /// For each of these program names, the oldest running process with that name. Names without a process are left out.
     pub(super) fn find_oldest(&self, names: &[&str]) -> Vec<Component> {
         let mut oldest: Vec<Component> = Vec::new();
         for pid in self.pids() {
@@ -69,10 +69,14 @@ impl ProcFs {
                 continue;
             };
 
-            match oldest.iter_mut().find(|other| other.name == component.name) {
-                Some(other) if component.start_ticks < other.start_ticks => *other = component,
-                Some(_) => {}
-                None => oldest.push(component),
+            if let Some(oldest_so_far) =
+                oldest.iter_mut().find(|found| found.name == component.name)
+            {
+                if component.start_ticks < oldest_so_far.start_ticks {
+                    *oldest_so_far = component;
+                }
+            } else {
+                oldest.push(component);
             }
         }
         oldest
@@ -83,7 +87,7 @@ impl ProcFs {
             .is_some_and(|stat| stat.starttime == component.start_ticks)
     }
 
-    /// The cgroups of a process. That of cgroup v2 lists no controllers.
+    /// The cgroups of a process, one for each hierarchy; none if they cannot be read.
     pub(super) fn cgroups(&self, pid: u32) -> Vec<ProcessCGroup> {
         match ProcessCGroups::from_file(self.process_file(pid, "cgroup")) {
             Ok(ProcessCGroups(cgroups)) => cgroups,
@@ -91,7 +95,7 @@ impl ProcFs {
         }
     }
 
-    /// What a process has used, as far as the kernel counts it for each process.
+    /// The CPU time, memory and disk I/O of a process, from `/proc/PID`. Values that cannot be read are 0.
     pub(super) fn usage(&self, pid: u32) -> ResourceUsage {
         let status = self.read_process_file(pid, "status").unwrap_or_default();
         let io = self.read_process_file(pid, "io").unwrap_or_default();
@@ -111,6 +115,7 @@ impl ProcFs {
         }
     }
 
+    /// The bytes that all network interfaces except loopback have received and sent; 0 if that cannot be read.
     pub(super) fn network_traffic(&self) -> NetworkTraffic {
         let mut traffic = NetworkTraffic::default();
         let Ok(InterfaceDeviceStatus(interfaces)) =
@@ -134,6 +139,7 @@ impl ProcFs {
         entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok())
     }
 
+    /// Describes the process with this PID if it is running and has one of these names.
     fn component_if_named(&self, pid: u32, names: &[&str]) -> Option<Component> {
         let comm = self.read_process_file(pid, "comm")?;
         let name = comm.trim_end();
@@ -162,7 +168,7 @@ impl ProcFs {
     }
 }
 
-/// `status` counts memory in KiB.
+/// An amount of memory from the text of `/proc/PID/status`, converted from KiB to bytes; 0 if it is missing.
 fn status_bytes(status: &str, name: &str) -> u64 {
     proc::find_number(status, name).unwrap_or(0) << 10
 }

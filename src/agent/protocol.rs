@@ -47,7 +47,7 @@ pub enum Call {
     /// Asks the container runtime at a Unix socket for its version: [`CallResult::Done`] or [`CallResult::Failed`].
     #[serde(rename = "cri")]
     CheckCri { socket: String },
-    /// Asks an API server with the administrator's credentials in the node: [`CallResult::Answer`].
+    /// Asks an API server with the administrator's credentials in the node: [`CallResult::HttpResponse`].
     #[serde(rename = "get")]
     ApiGet {
         /// `https://IP:PORT`.
@@ -67,7 +67,7 @@ pub enum Call {
     },
     /// The member list after a linearizable read: [`CallResult::Members`].
     Members { etcd: EtcdAccess },
-    /// The hash of all data of the member: [`CallResult::Noticed`] with [`Notice::DataHash`], then [`CallResult::Done`].
+    /// The hash of all data of the member: [`CallResult::Notice`] with [`Notice::DataHash`], then [`CallResult::Done`].
     DataHash {
         etcd: EtcdAccess,
         /// The last revision to include; default: the newest.
@@ -106,12 +106,12 @@ pub enum Call {
     /// Is a process of this name running? [`CallResult::Done`] or [`CallResult::Failed`].
     #[serde(rename = "runs")]
     CheckDaemon { program: String },
-    /// The metrics of the member, from port 2381, which answers even if the member serves no clients: [`CallResult::Answer`].
+    /// The metrics of the member, from port 2381, which answers even if the member serves no clients: [`CallResult::HttpResponse`].
     Metrics,
-    /// What the node has used: [`CallResult::Used`].
+    /// What the node has used: [`CallResult::Usage`].
     Usage,
-    /// Reports until cancelled what the node and its components use, and what happens in the node: [`CallResult::Metered`] at a constant
-    /// rate, [`CallResult::Noticed`] for each event.
+    /// Reports until cancelled what the node and its components use, and what happens in the node: [`CallResult::NodeSample`] at a constant
+    /// rate, [`CallResult::Notice`] for each event.
     #[serde(rename = "meter")]
     SampleNode {
         /// The name of its Node object.
@@ -121,8 +121,8 @@ pub enum Call {
         /// The file that etcd logs to; default: the log of its pod.
         log: Option<String>,
     },
-    /// Runs a proxy between the node's kubeadm and etcd until cancelled: [`CallResult::Proxying`], then [`CallResult::Proxied`] for each
-    /// call and [`CallResult::Disturbed`] for each call that a fault changes, then [`CallResult::Done`]. Also removes its `nft` rule.
+    /// Runs a proxy between the node's kubeadm and etcd until cancelled: [`CallResult::ProxyStarted`], then [`CallResult::ProxiedCall`] for each
+    /// call and [`CallResult::FaultApplied`] for each call that a fault changes, then [`CallResult::Done`]. Also removes its `nft` rule.
     Proxy,
     /// Adds a fault to the node's proxy: [`CallResult::Done`].
     #[serde(rename = "disturb")]
@@ -133,7 +133,7 @@ pub enum Call {
     /// Removes a fault from the proxy, and releases the calls that it holds: [`CallResult::Done`].
     #[serde(rename = "lift")]
     RemoveFault { key: String },
-    /// Calls etcd or the API server at a constant rate until cancelled: [`CallResult::Called`] after each call.
+    /// Calls etcd or the API server at a constant rate until cancelled: [`CallResult::ClientCall`] after each call.
     Load { load: LoadSpec },
     /// Writes this many bytes to keys below `prefix`: [`CallResult::Done`].
     Preload {
@@ -141,7 +141,7 @@ pub enum Call {
         prefix: String,
         bytes: u64,
     },
-    /// Reads everything that the writers have written below `prefix`: [`CallResult::Kept`].
+    /// Reads everything that the writers have written below `prefix`: [`CallResult::FinalRead`].
     #[serde(rename = "kept")]
     FinalRead {
         etcd: EtcdAccess,
@@ -329,7 +329,7 @@ impl Responder {
         Self { id, replies }
     }
 
-    /// Does nothing if the host is gone.
+    /// Sends a reply to the host. Does nothing if the host is gone.
     pub(super) fn send(&self, result: CallResult) {
         let _ = self.replies.send(Reply {
             id: self.id,
@@ -338,12 +338,12 @@ impl Responder {
     }
 
     /// Reports that something has happened in the node.
-    pub(super) fn notice(&self, time: Stamp, notice: Notice) {
+    pub(super) fn send_notice(&self, time: Stamp, notice: Notice) {
         self.send(CallResult::Notice { time, notice });
     }
 }
 
-/// Writes a request or a reply as one line. One that cannot be serialized is skipped.
+/// Writes a request or a reply as one line of JSON. A message that cannot be serialized is skipped.
 pub(super) async fn write_message(
     output: &mut (impl AsyncWrite + Unpin),
     message: &impl Serialize,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::client::{Agent, AgentError, Replies};
+use super::host_connection::{Agent, AgentError, Replies};
 use super::protocol::{Call, CallResult};
 use crate::sys::clock::Stamp;
 use crate::sys::process::Pipe;
@@ -41,7 +41,7 @@ impl Agent {
         self.run_with_env(argv, BTreeMap::new())
     }
 
-    /// The same, with additional environment variables.
+    /// Starts a process in the node, with these environment variables in addition to the agent's.
     pub fn run_with_env(&self, argv: Vec<String>, env: BTreeMap<String, String>) -> RemoteProcess {
         RemoteProcess {
             replies: self.call(Call::Run { argv, env }),
@@ -51,15 +51,18 @@ impl Agent {
 }
 
 impl RemoteProcess {
-    /// The next event. After a soft `stop` the process group is asked to end, and [`ProcessEvent::Exited`] still comes. After a hard one, returns
-    /// `None`: the agent kills the group after its grace period.
+    /// Waits for the next line of the process or its exit, while watching for stop requests.
+    ///
+    /// A soft stop (the first Ctrl-C) asks the process to end; its remaining lines and its exit still arrive. After a hard stop,
+    /// this returns `None` at once, and the agent kills the process after its grace period.
     ///
     /// # Errors
     /// [`AgentError::Refused`] if it could not be started; [`AgentError::Lost`] if the connection was lost.
     pub async fn next_or_stop(&mut self, stop: &Stop) -> Option<Result<ProcessEvent, AgentError>> {
         loop {
             tokio::select! {
-                output = self.next() => return Some(output),
+                event = self.next() => return Some(event),
+                // This fires only once. The loop then goes on waiting for the other two.
                 () = stop.soft.cancelled(), if !self.is_stopped => {
                     self.is_stopped = true;
                     self.replies.cancel();
@@ -69,12 +72,12 @@ impl RemoteProcess {
         }
     }
 
-    /// Was it asked to end?
+    /// Whether a stop request has asked the process to end.
     pub fn is_stopped(&self) -> bool {
         self.is_stopped
     }
 
-    /// The next event, regardless of any stop.
+    /// Waits for the next line of the process or its exit, regardless of any stop request.
     ///
     /// # Errors
     /// As [`Self::next_or_stop`].
@@ -83,20 +86,21 @@ impl RemoteProcess {
             match self.replies.next().await? {
                 CallResult::Line {
                     pipe,
-                    time: seen,
+                    time,
                     text,
-                    continues: more,
+                    continues,
                 } => {
                     return Ok(ProcessEvent::Line {
                         pipe,
-                        time: seen,
+                        time,
                         text,
-                        continues: more,
+                        continues,
                     });
                 }
                 CallResult::Exited { code, signal } => {
                     return Ok(ProcessEvent::Exited { code, signal });
                 }
+                // The only other reply says that the process has started.
                 _ => {}
             }
         }

@@ -29,7 +29,8 @@ struct Routes {
 }
 
 impl ReplyRouter {
-    /// The replies to a new call. They end at once if the connection has ended.
+    /// Registers a new call, and returns the channel on which its replies will arrive. If the connection has ended, that channel is
+    /// closed already.
     pub(super) fn open_call(&self, id: u64) -> mpsc::UnboundedReceiver<CallResult> {
         let (sender, receiver) = mpsc::unbounded_channel();
         let mut routes = lock(&self.0);
@@ -39,22 +40,24 @@ impl ReplyRouter {
         receiver
     }
 
-    /// Returns whether the call was still open.
+    /// Forgets a call, and returns whether it was still open.
     pub(super) fn remove_call(&self, id: u64) -> bool {
         lock(&self.0).callers.remove(&id).is_some()
     }
 
-    /// Ends all open calls: no more replies can come.
+    /// Ends all open calls, because the connection has ended. Only the first `reason` is kept. If the agent had written a line that
+    /// belongs to no call, the error about that line is added to it.
     pub(super) fn close(&self, reason: &str) {
         let reason = reason.trim();
         let mut routes = lock(&self.0);
-        let reason = match routes.stray_line_error.take() {
-            Some(stray) if reason.is_empty() => stray,
-            Some(stray) => format!("{reason}; {stray}"),
+        let full_reason = match routes.stray_line_error.take() {
+            Some(line_error) if reason.is_empty() => line_error,
+            Some(line_error) => format!("{reason}; {line_error}"),
             None => reason.to_owned(),
         };
 
-        routes.close_reason.get_or_insert(reason);
+        routes.close_reason.get_or_insert(full_reason);
+        // Dropping the senders closes the callers' channels.
         routes.callers.clear();
     }
 
@@ -69,6 +72,8 @@ impl ReplyRouter {
         }
     }
 
+    /// Passes a reply to its call, if that is still open. The call is forgotten after its last reply, or if nobody reads its
+    /// replies any more.
     fn deliver(&self, reply: Reply) {
         let id = call_id(&reply);
         let is_last = reply.result.is_last();
@@ -83,7 +88,9 @@ impl ReplyRouter {
         }
     }
 
-    /// Fails the call that the line belongs to. The call stays open, so that it is cancelled when its caller gives up.
+    /// Handles a line of the agent that is no valid reply. If it contains the id of an open call, that call gets an error, but
+    /// stays registered, so that it is cancelled when its caller gives up. Otherwise the error is kept, to be reported when the
+    /// connection ends.
     fn report_unreadable(&self, line: &[u8], error: &serde_json::Error) {
         let reason = format!("cannot read a reply of the agent: {error}");
         let id = find_call_id(&String::from_utf8_lossy(line));
@@ -114,19 +121,21 @@ impl ReplyDecoder {
         }
     }
 
+    /// Takes the next bytes of the agent's standard output, and routes each line that they complete to its call.
     pub(super) fn feed(&mut self, bytes: &[u8]) {
         for &byte in bytes {
             if byte == b'\n' {
                 self.router.route_line(&self.line);
                 self.line.clear();
             } else if self.line.len() < MAX_LINE_BYTES {
-                // a line that is cut off is not valid JSON, so its call fails
+                // Bytes beyond the limit are dropped. The line is then no valid JSON, and its call fails.
                 self.line.push(byte);
             }
         }
     }
 }
 
+/// The id of the call that a reply belongs to.
 fn call_id(reply: &Reply) -> u64 {
     match &reply.result {
         // An agent that cannot read a request does not know its id, but quotes the request.

@@ -89,9 +89,17 @@ pub struct ContainerSpec {
     /// Signal that asks the first process to shut down.
     pub stop_signal: Option<String>,
     /// Network and fixed address.
-    pub network: Option<(String, Ipv4Addr)>,
+    pub network: Option<NetworkAttachment>,
     /// Container ports, and the ports on 127.0.0.1 that lead to them.
     pub ports: BTreeMap<u16, u16>,
+}
+
+/// The network that a container is connected to, and its fixed address there.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NetworkAttachment {
+    /// The name of the network.
+    pub network: String,
+    pub address: Ipv4Addr,
 }
 
 /// An existing container.
@@ -183,8 +191,15 @@ pub struct PullProgress {
     pub total_bytes: u64,
 }
 
-/// A process's output in chunks, which are not lines. Ends when the process ends.
-pub type ExecOutputStream = BoxStream<'static, Result<(Pipe, Bytes)>>;
+/// Some bytes that a process has written. They need not be whole lines.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OutputChunk {
+    pub pipe: Pipe,
+    pub bytes: Bytes,
+}
+
+/// A process's output. Ends when the process ends.
+pub type ExecOutputStream = BoxStream<'static, Result<OutputChunk>>;
 
 /// A process started in a container. Dropping it does not end the process: the engine has no call for that.
 pub struct Exec {

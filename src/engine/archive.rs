@@ -55,26 +55,30 @@ impl TarBuilder {
         append_bytes(&mut self.builder, path, mode, bytes)
     }
 
-    /// Opens `source` now, but only reads it when the archive is sent.
+    /// Adds the file `source` of this machine as `path`. The file is opened now, but only read when the archive is sent, so that it
+    /// is not held in memory.
     pub fn add_local_file(&mut self, path: &str, mode: u32, source: &Path) -> io::Result<()> {
-        let file = File::open(source).map_err(|error| error_with_path(&error, source))?;
-        let size = file
-            .metadata()
-            .map_err(|error| error_with_path(&error, source))?
-            .len();
+        let name_source = |error| error_with_path(&error, source);
+        let file = File::open(source).map_err(name_source)?;
+        let size = file.metadata().map_err(name_source)?.len();
 
-        let path = path.trim_start_matches('/');
-        self.add_parent_dirs(path)?;
+        // Only the header goes into the builder. It states the real size.
+        let relative_path = path.trim_start_matches('/');
+        self.add_parent_dirs(relative_path)?;
         let mut header = fixed_header(EntryType::Regular, mode, size);
-        self.builder.append_data(&mut header, path, io::empty())?;
+        self.builder
+            .append_data(&mut header, relative_path, io::empty())?;
 
+        // The bytes so far become one segment of the archive, and the file's content the next.
         let bytes_before_file = std::mem::take(self.builder.get_mut());
         self.finished_segments
             .push(Segment::Bytes(bytes_before_file.into()));
         self.finished_segments.push(Segment::File { file, size });
 
-        let padding = size..size.next_multiple_of(TAR_BLOCK_BYTES);
-        self.builder.get_mut().extend(padding.map(|_| 0));
+        // tar fills the last block of a file with zeros.
+        for _ in size..size.next_multiple_of(TAR_BLOCK_BYTES) {
+            self.builder.get_mut().push(0);
+        }
         Ok(())
     }
 
@@ -91,10 +95,11 @@ impl TarBuilder {
         Ok(Tar(segments))
     }
 
+    /// Adds an entry for each folder above the relative `path` that has none yet. Top-level folders are skipped, except `/kind`:
+    /// every image has them, and an entry for `/etc` would reset its mode.
     fn add_parent_dirs(&mut self, path: &str) -> io::Result<()> {
         for (end, _) in path.match_indices('/') {
             let dir = &path[..end];
-            // an entry for `/etc` would reset its mode
             let is_in_every_image = !dir.contains('/') && dir != "kind";
             if !is_in_every_image && self.added_dirs.insert(dir.to_owned()) {
                 append_dir(&mut self.builder, dir)?;
@@ -117,6 +122,7 @@ impl Tar {
         archive.finish()
     }
 
+    /// The bytes of the archive in chunks. Local files are read as the stream advances.
     pub fn into_stream(self) -> impl Stream<Item = io::Result<Bytes>> + Send {
         stream::iter(self.0).flat_map(|segment| match segment {
             Segment::Bytes(bytes) => stream::iter([Ok(bytes)]).left_stream(),
@@ -127,7 +133,7 @@ impl Tar {
         })
     }
 
-    /// Fails if a local file cannot be read.
+    /// The whole archive in memory. Fails if one of its local files cannot be read.
     pub fn into_bytes(self) -> io::Result<Vec<u8>> {
         let mut archive = Vec::new();
         for segment in self.0 {
@@ -200,7 +206,7 @@ pub fn read_files(tar: &[u8]) -> io::Result<Vec<(String, Vec<u8>)>> {
 /// The contents of the file in an archive that has only one.
 pub fn read_single_file(tar: &[u8]) -> io::Result<Vec<u8>> {
     match read_files(tar)?.into_iter().next() {
-        Some((_, bytes)) => Ok(bytes),
+        Some((_path, bytes)) => Ok(bytes),
         None => Err(io::Error::new(
             io::ErrorKind::NotFound,
             "the archive contains no file",

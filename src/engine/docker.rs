@@ -1,7 +1,7 @@
 //! Docker's API. Only this file and those in `docker/` use bollard.
 
+mod classify_error;
 mod endpoint;
-mod error;
 mod exec;
 mod login;
 mod pull;
@@ -28,11 +28,12 @@ use super::api::{
 };
 use super::archive::Tar;
 use super::error::{EngineError, EngineErrorKind, Result};
+use classify_error::{ignore_not_found, with_action};
 use endpoint::CONNECT_ACTION;
 pub use endpoint::{Endpoint, EndpointSource};
-use error::{ignore_not_found, with_action};
+pub use exec::TerminalSize;
 
-/// bollard's timeout. [`super::timeouts::Deadline`] has shorter ones for each call.
+/// bollard's timeout. [`super::timeouts::TimeoutEngine`] has shorter ones for each call.
 const REQUEST_TIMEOUT_SECONDS: u64 = 3600;
 /// The oldest API with cgroup namespaces (Docker 20.10).
 const MIN_API_VERSION: (usize, usize) = (1, 41);
@@ -71,10 +72,12 @@ impl DockerEngine {
         Self::connect_to(&endpoint).await
     }
 
+    /// Connects to the engine at `endpoint`, and negotiates an API version. Fails if the engine is too old. The result does not
+    /// know the user's logins for registries.
     async fn connect_to(endpoint: &Endpoint) -> Result<Self> {
         let socket_path = endpoint.socket_path()?;
 
-        // Connect directly first: the API client does not distinguish a missing socket from missing permission.
+        // Try the socket directly first, because the API client does not tell a missing socket from missing permission.
         let stream = UnixStream::connect(socket_path)
             .await
             .map_err(|error| endpoint.connect_error(&error))?;
@@ -105,8 +108,8 @@ impl DockerEngine {
         })
     }
 
-    /// The MTU of the default bridge, as an option for a new network. New networks do not inherit it, and through a VPN larger packets
-    /// are lost. An engine without that bridge has its own default.
+    /// The MTU of Docker's default bridge, as the options for a new network. A new network does not inherit it, and larger packets
+    /// would be lost in a VPN. `None` if there is no such bridge, or it sets no MTU.
     async fn mtu_option(&self) -> Option<HashMap<String, String>> {
         let bridge = self.api.inspect_network("bridge", None).await.ok()?;
         let mtu = bridge.options?.remove_entry(MTU_OPTION)?;
@@ -183,6 +186,7 @@ impl ContainerEngine for DockerEngine {
     async fn stop_container(&self, name: &str, grace: Duration) -> Result<()> {
         let grace_seconds = i32::try_from(grace.as_secs()).unwrap_or(i32::MAX);
         let options = query::StopContainerOptions {
+            // Docker's name for the time until it kills the container
             t: Some(grace_seconds),
             ..Default::default()
         };
@@ -195,6 +199,7 @@ impl ContainerEngine for DockerEngine {
 
     async fn resume_container(&self, name: &str) -> Result<()> {
         match self.api.unpause_container(name).await {
+            // A container that is not paused is in the wanted state already.
             Err(ApiError::DockerResponseServerError { message, .. })
                 if message.contains("is not paused") =>
             {
@@ -207,6 +212,7 @@ impl ContainerEngine for DockerEngine {
     async fn remove_container(&self, name: &str) -> Result<()> {
         let options = query::RemoveContainerOptions {
             force: true,
+            // also its anonymous volumes
             v: true,
             link: false,
         };
@@ -267,7 +273,9 @@ impl ContainerEngine for DockerEngine {
     }
 
     async fn exec(&self, name: &str, argv: &[String]) -> Result<Exec> {
-        self.start_exec(name, argv, Vec::new(), false).await
+        let extra_env = Vec::new();
+        let tty = false;
+        self.start_exec(name, argv, extra_env, tty).await
     }
 
     async fn exec_exit_code(&self, id: &str) -> Result<Option<i64>> {
@@ -339,12 +347,14 @@ impl ContainerEngine for DockerEngine {
             quiet: true,
             ..Default::default()
         };
+        let no_credentials = None;
         let replies: Vec<_> = self
             .api
-            .import_image_stream(options, chunks, None)
+            .import_image_stream(options, chunks, no_credentials)
             .try_collect()
             .await?;
 
+        // The engine may report a failure in one of its replies, although the request has succeeded.
         let first_error = replies
             .into_iter()
             .find_map(|reply| reply.error_detail?.message);
@@ -355,6 +365,7 @@ impl ContainerEngine for DockerEngine {
     }
 
     async fn build_image(&self, name: &str, context: Tar) -> Result<String> {
+        // `t` is the image's tag. `rm` and `forcerm` remove intermediate containers, also after a failure.
         let options = query::BuildImageOptions {
             t: Some(name.to_owned()),
             rm: true,
@@ -362,16 +373,17 @@ impl ContainerEngine for DockerEngine {
             nocache: true,
             ..Default::default()
         };
+        let no_credentials = None;
         let body = bollard::body_try_stream(context.into_stream());
-        let mut replies = self.api.build_image(options, None, Some(body));
+        let mut replies = self.api.build_image(options, no_credentials, Some(body));
 
         let mut output = String::new();
-        loop {
-            match replies.try_next().await.map_err(EngineError::from) {
-                Ok(Some(reply)) => output.push_str(&reply.stream.unwrap_or_default()),
-                Ok(None) => return Ok(output),
-                Err(mut error) => {
-                    // the error only names the failed step; the reason is in the output
+        while let Some(reply) = replies.next().await {
+            match reply {
+                Ok(progress) => output.push_str(&progress.stream.unwrap_or_default()),
+                Err(api_error) => {
+                    // The engine's error only names the failed step. The reason is at the end of the output.
+                    let mut error = EngineError::from(api_error);
                     error.message.push('\n');
                     error
                         .message
@@ -380,6 +392,7 @@ impl ContainerEngine for DockerEngine {
                 }
             }
         }
+        Ok(output)
     }
 
     async fn pull_image(
@@ -396,6 +409,11 @@ impl ContainerEngine for DockerEngine {
             noprune: false,
             ..Default::default()
         };
-        ignore_not_found(self.api.remove_image(name, Some(options), None).await)
+        let no_credentials = None;
+        ignore_not_found(
+            self.api
+                .remove_image(name, Some(options), no_credentials)
+                .await,
+        )
     }
 }

@@ -27,6 +27,7 @@ pub enum EngineErrorKind {
 }
 
 impl EngineErrorKind {
+    /// What the user can do about any error of this kind; `None` if there is no general advice.
     fn hint(self) -> Option<&'static str> {
         match self {
             Self::Unreachable => Some(
@@ -47,23 +48,27 @@ impl EngineErrorKind {
 /// A failed engine call: the action, its object, and the engine's message.
 #[derive(Debug)]
 pub struct EngineError {
-    /// A verb phrase: `create container`. Empty until [`super::timeouts::limited`] has set it and the target.
+    /// A verb phrase: `create container`. Empty until [`super::timeouts::call_with_timeout`] has set it and the target.
     pub action: &'static str,
     /// The object of the action.
     pub target: String,
     /// The engine's message.
     pub message: String,
     pub kind: EngineErrorKind,
+    /// What the user can do about this particular error. It replaces the general hint of its kind.
+    pub specific_hint: Option<String>,
 }
 
 impl EngineError {
-    /// An error of the current call; [`super::timeouts`] adds the action and its target.
+    /// An error that does not name its action and target yet. [`super::timeouts::call_with_timeout`] adds those of the current
+    /// call.
     pub(super) fn new(kind: EngineErrorKind, message: String) -> Self {
         Self {
             action: "",
             target: String::new(),
             message,
             kind,
+            specific_hint: None,
         }
     }
 
@@ -82,16 +87,29 @@ impl EngineError {
     pub fn has_kind(&self, kind: EngineErrorKind) -> bool {
         self.kind == kind
     }
+
+    pub(super) fn with_hint(self, hint: String) -> Self {
+        Self {
+            specific_hint: Some(hint),
+            ..self
+        }
+    }
+
+    /// What the user can do about it, if anything is known.
+    pub fn hint(&self) -> Option<&str> {
+        self.specific_hint.as_deref().or(self.kind.hint())
+    }
+
+    /// The text of the error, without the line with its hint.
+    pub fn without_hint(&self) -> String {
+        format!("cannot {} {}: {}", self.action, self.target, self.message)
+    }
 }
 
 impl fmt::Display for EngineError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "cannot {} {}: {}",
-            self.action, self.target, self.message
-        )?;
-        if let Some(hint) = self.kind.hint() {
+        f.write_str(&self.without_hint())?;
+        if let Some(hint) = self.hint() {
             write!(f, "\nhint: {hint}")?;
         }
         Ok(())

@@ -58,7 +58,8 @@ pub fn from_pairs<const N: usize>(pairs: [(&str, &str); N]) -> Labels {
         .into()
 }
 
-/// The labels of everything in one run and cluster.
+/// The labels that all objects of one run and cluster get. Objects that end with this process also name it and its machine, so that
+/// `joinder gc` can remove them if the process is killed.
 pub fn for_cluster(run: &str, cluster: &str, lifetime: Lifetime) -> Labels {
     let now = Stamp::now().wall.to_string();
     let mut labels = from_pairs([(RUN, run), (CLUSTER, cluster), (CREATED, &now)]);

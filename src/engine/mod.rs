@@ -17,7 +17,7 @@ pub mod fake;
 
 pub use api::{
     Container, ContainerEngine, ContainerSpec, EngineInfo, Exec, ExecOutputStream, Image, Network,
-    NetworkSpec, PullProgress, Volume,
+    NetworkAttachment, NetworkSpec, OutputChunk, PullProgress, Volume,
 };
 pub use archive::{Tar, TarBuilder};
 pub use error::{EngineError, EngineErrorKind};

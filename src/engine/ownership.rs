@@ -9,7 +9,8 @@ use crate::sys::owner::{Liveness, Owner, Uncertainty, boot_time, machine_fingerp
 /// The states of a container without processes.
 const STOPPED_STATES: [&str; 4] = ["created", "exited", "stopped", "dead"];
 
-/// Whether the owner of an object with these labels still runs; `None` if it has no owner. `containers` must include all of that owner.
+/// Finds out whether the joinder process that created an object with these labels still runs. `None` if the labels name no such
+/// owner. `containers` must include all containers of that owner.
 pub fn owner_liveness(labels: &Labels, containers: &[Container]) -> Option<Liveness> {
     let owner = labels.get(label::OWNER)?;
     let has_active_container = containers
@@ -28,6 +29,15 @@ fn is_active(container: &Container) -> bool {
     !STOPPED_STATES.contains(&container.state.as_str())
 }
 
+/// The machine on which an object was created.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Origin {
+    ThisMachine,
+    OtherMachine,
+    /// The object or this machine has no fingerprint.
+    Unknown,
+}
+
 /// The machine that this process runs on.
 struct Machine {
     fingerprint: Option<String>,
@@ -35,30 +45,41 @@ struct Machine {
 }
 
 impl Machine {
+    /// Decides whether the process that the label `owner` describes still runs. `labels` are those of an object that it has
+    /// created, and `has_active_container` says whether one of its containers is not stopped.
+    ///
+    /// The process table alone is not enough, because several machines may share one engine.
     fn judge_owner(&self, owner: &str, labels: &Labels, has_active_container: bool) -> Liveness {
-        let Ok(owner) = owner.parse::<Owner>() else {
+        let Ok(owner_process) = owner.parse::<Owner>() else {
             return Liveness::Unknown(Uncertainty::Unidentified);
         };
-        let is_same_machine = self.is_named_in(labels);
+        let origin = self.origin_of(labels);
 
-        // A clone may have our fingerprint, so the rest must fit a restart too, which stops all containers.
-        let has_restarted =
-            is_same_machine == Some(true) && self.has_booted_after(labels) && !has_active_container;
-        match owner.liveness() {
-            Liveness::Unknown(Uncertainty::OtherKernel) if has_restarted => Liveness::Ended,
-            // Virtual machines that are resumed from one snapshot share their boot id.
-            Liveness::Ended if is_same_machine == Some(false) => {
+        // A clone of this machine may have the same fingerprint, so the rest must fit a restart too, which stops all containers.
+        let was_machine_restarted =
+            origin == Origin::ThisMachine && self.has_booted_after(labels) && !has_active_container;
+
+        match owner_process.liveness() {
+            // The process ran under another boot id, and the restart has ended it.
+            Liveness::Unknown(Uncertainty::OtherKernel) if was_machine_restarted => Liveness::Ended,
+            // Virtual machines that are resumed from one snapshot share their boot id, so the process may run on the other one.
+            Liveness::Ended if origin == Origin::OtherMachine => {
                 Liveness::Unknown(Uncertainty::OtherKernel)
             }
             liveness => liveness,
         }
     }
 
-    /// `None` if the labels or this machine have no fingerprint.
-    fn is_named_in(&self, labels: &Labels) -> Option<bool> {
-        Some(labels.get(label::MACHINE)? == self.fingerprint.as_ref()?)
+    /// On which machine an object with these labels was created, according to the fingerprint in them.
+    fn origin_of(&self, labels: &Labels) -> Origin {
+        match (labels.get(label::MACHINE), &self.fingerprint) {
+            (Some(labelled), Some(local)) if labelled == local => Origin::ThisMachine,
+            (Some(_), Some(_)) => Origin::OtherMachine,
+            _ => Origin::Unknown,
+        }
     }
 
+    /// Whether this machine was started after the object with these labels was created; `false` if either time is unknown.
     fn has_booted_after(&self, labels: &Labels) -> bool {
         match (label::creation_time(labels), self.boot_time) {
             (Some(created), Some(booted)) => created < booted,

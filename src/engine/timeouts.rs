@@ -24,7 +24,9 @@ const LIFECYCLE_TIMEOUT: Duration = Duration::from_mins(2);
 /// For archives and images.
 const TRANSFER_TIMEOUT: Duration = Duration::from_mins(30);
 
-/// Ends `call` at `limit` with [`Fault::Late`]. Errors that name no action yet get `action` and `target`.
+/// Awaits an engine call, and fails with [`EngineErrorKind::TimedOut`] if it takes longer than `limit`.
+///
+/// `action` and `target`, such as "start container" and its name, are put into each error that does not name its own action yet.
 pub async fn call_with_timeout<T>(
     limit: Duration,
     action: &'static str,
@@ -35,9 +37,11 @@ pub async fn call_with_timeout<T>(
         Ok(Err(error)) if !error.has_action() => Err(error.with_action(action, target)),
         Ok(result) => result,
         Err(_elapsed) => {
+            // `timeout` multiplies the limit by the factor of `--patience`, the flag for slow machines. The message does the same.
+            let time_waited = extend_by_patience(limit);
             let message = format!(
                 "no answer from the engine in {}",
-                human_duration(extend_by_patience(limit))
+                human_duration(time_waited)
             );
             Err(EngineError::new(EngineErrorKind::TimedOut, message).with_action(action, target))
         }
@@ -59,7 +63,8 @@ impl TimeoutEngine {
         }
     }
 
-    /// Makes a call that creates something. It stays counted if it times out or the caller is dropped.
+    /// Makes a call that creates something, and counts it in `unanswered_creations` until the engine answers. If the call times out
+    /// or this future is dropped, it stays counted, because the engine may still create the object.
     async fn track_creation(
         &self,
         action: &'static str,

@@ -19,6 +19,7 @@ pub(crate) fn seeded() -> Config {
     }
 }
 
+/// Generates short texts, mostly from fragments that mean something to a shell, a terminal or Markdown.
 pub(crate) fn texts() -> impl Strategy<Value = String> {
     let fragments: Vec<&str> = FRAGMENTS.split(',').collect();
     let fragment = proptest::sample::select(fragments).prop_map(str::to_owned);
@@ -28,7 +29,7 @@ pub(crate) fn texts() -> impl Strategy<Value = String> {
     proptest::collection::vec(piece, 0..8).prop_map(|pieces| pieces.concat())
 }
 
-/// Checks a property, which panics if it does not hold, with this many texts.
+/// Calls `property` with `cases` generated texts, the same ones in each run. `property` panics if it does not hold.
 pub(crate) fn check_texts(cases: u32, property: impl Fn(&str)) {
     let result = TestRunner::new(Config { cases, ..seeded() }).run(&texts(), |text| {
         property(&text);

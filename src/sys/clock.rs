@@ -27,7 +27,8 @@ impl Stamp {
         }
     }
 
-    /// The stamp of a time on the wall clock, assuming that the clock was not changed since.
+    /// Converts a time on the wall clock, such as one in a log, by subtracting its age from the monotonic clock. Assumes that the
+    /// wall clock was not set since. For a time before boot, `mono` is 0.
     pub fn from_wall(wall: Timestamp) -> Self {
         let now = Self::now();
         let age_ns = now.wall.as_nanosecond() - wall.as_nanosecond();
@@ -35,7 +36,7 @@ impl Stamp {
         Self { mono, wall }
     }
 
-    /// This time plus a duration.
+    /// This time plus a duration, on both clocks. It never overflows.
     #[must_use]
     pub fn after(self, duration: Duration) -> Self {
         let nanos = u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX);
@@ -51,14 +52,16 @@ impl Stamp {
     }
 }
 
+/// The nanoseconds since this machine was started.
 fn monotonic_nanos() -> u64 {
     // CLOCK_MONOTONIC always exists on Linux; 0 keeps the stamp readable if it ever does not.
-    clock_gettime(ClockId::CLOCK_MONOTONIC).map_or(0, |time| {
-        u64::try_from(Duration::from(time).as_nanos()).unwrap_or(0)
-    })
+    let Ok(since_boot) = clock_gettime(ClockId::CLOCK_MONOTONIC) else {
+        return 0;
+    };
+    u64::try_from(Duration::from(since_boot).as_nanos()).unwrap_or(0)
 }
 
-/// A duration as displayed: `83.4s`, `2m03s`, `412ms`.
+/// Formats a duration for people: `412ms` below a second, `83.4s` below two minutes, and otherwise `2m03s` or `10m`.
 pub fn human_duration(duration: Duration) -> String {
     let millis = duration.as_millis();
     let minutes = duration.as_secs() / 60;

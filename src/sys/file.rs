@@ -11,29 +11,32 @@ use tempfile::NamedTempFile;
 /// Writes `bytes` to `path` with the given mode, through a temporary file in the same folder and a rename.
 ///
 /// # Errors
-/// File system errors, and if `path` is not [`replaceable`]. `path` is then unchanged.
+/// File system errors, and if `path` is not accepted by [`check_replaceable`]. `path` is then unchanged.
 pub fn write_atomic(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
     check_replaceable(path)?;
-    let dir = path
-        .parent()
-        .filter(|parent| !parent.as_os_str().is_empty())
-        .unwrap_or(Path::new("."));
+    let dir = match path.parent() {
+        Some(parent) if !parent.as_os_str().is_empty() => parent,
+        _ => Path::new("."),
+    };
     fs::create_dir_all(dir)?;
 
-    let mut file = NamedTempFile::new_in(dir)?;
-    file.write_all(bytes)?;
-    file.as_file()
+    let mut temporary = NamedTempFile::new_in(dir)?;
+    temporary.write_all(bytes)?;
+    temporary
+        .as_file()
         .set_permissions(Permissions::from_mode(mode))?;
 
-    file.persist(path).map_err(|failure| failure.error)?;
+    temporary.persist(path).map_err(|failure| failure.error)?;
     Ok(())
 }
 
-/// Opens a regular file for reading. Reading a FIFO could block forever, and a device may never end.
+/// Opens a file for reading, and refuses anything but a regular file: reading a FIFO could block forever, and a device may never
+/// end.
 ///
 /// # Errors
 /// If the path is not a regular file.
 pub fn open_regular(path: &Path) -> io::Result<File> {
+    // Without `O_NONBLOCK`, opening a FIFO would already wait for a writer.
     let file = OpenOptions::new()
         .read(true)
         .custom_flags(OFlag::O_NONBLOCK.bits())
@@ -52,8 +55,8 @@ fn not_regular_error(path: &Path) -> io::Error {
     )
 }
 
-/// Accepts a regular file, or a path that does not exist yet. Links are followed. A rename would replace a device with a file,
-/// and opening a FIFO blocks until there is a reader.
+/// Checks that `path` may be written: it is a regular file, a link to one, or does not exist yet. Anything else is refused, because
+/// a rename would replace a device with a file, and opening a FIFO blocks until there is a reader.
 ///
 /// # Errors
 /// If the path is anything else.

@@ -3,6 +3,7 @@
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Cursor, ErrorKind, Read};
+use std::ops::RangeInclusive;
 use std::path::Path;
 
 use flate2::bufread::MultiGzDecoder;
@@ -15,14 +16,14 @@ const SHELL_PIPES: [&str; 3] = ["/dev/fd", "/proc/self/fd", "/dev/stdin"];
 /// Enough bytes to tell all formats apart.
 const SIGNATURE_LENGTH: u64 = 6;
 
-/// What a file's first bytes say about it.
+/// What a file's first bytes say about it. `bom_length` is the length of its byte order mark in bytes, 0 if it has none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Format {
     Utf8 {
-        mark_length: usize,
+        bom_length: usize,
     },
     Utf16 {
-        mark_length: usize,
+        bom_length: usize,
         is_big_endian: bool,
     },
     Gzip,
@@ -33,6 +34,8 @@ enum Format {
 }
 
 impl Format {
+    /// Recognises a format by the magic number or the byte order mark (BOM) in a file's first bytes. Anything else is taken for
+    /// UTF-8.
     fn detect(start: &[u8]) -> Self {
         match start {
             [0x1f, 0x8b, ..] => Self::Gzip,
@@ -56,24 +59,26 @@ impl Format {
                 description: "in UTF-32",
                 advice: "save it as UTF-8",
             },
-            [0xef, 0xbb, 0xbf, ..] => Self::Utf8 { mark_length: 3 },
+            // byte order marks
+            [0xef, 0xbb, 0xbf, ..] => Self::Utf8 { bom_length: 3 },
             [0xff, 0xfe, ..] => Self::Utf16 {
-                mark_length: 2,
+                bom_length: 2,
                 is_big_endian: false,
             },
             [0xfe, 0xff, ..] => Self::Utf16 {
-                mark_length: 2,
+                bom_length: 2,
                 is_big_endian: true,
             },
+            // Without a mark, UTF-16 shows in two ASCII characters that each have a zero byte.
             [1..=127, 0, 1..=127, 0, ..] => Self::Utf16 {
-                mark_length: 0,
+                bom_length: 0,
                 is_big_endian: false,
             },
             [0, 1..=127, 0, 1..=127, ..] => Self::Utf16 {
-                mark_length: 0,
+                bom_length: 0,
                 is_big_endian: true,
             },
-            _ => Self::Utf8 { mark_length: 0 },
+            _ => Self::Utf8 { bom_length: 0 },
         }
     }
 }
@@ -94,24 +99,28 @@ pub fn open(path: &Path) -> io::Result<Box<dyn BufRead>> {
     }
 }
 
-/// Reads a whole text of at most `max_bytes`, counted after it is unpacked.
+/// Reads a whole text file, unpacked and converted to UTF-8. `max_bytes` limits the size of the result.
 ///
 /// # Errors
 /// [`ErrorKind::FileTooLarge`] above the limit; [`ErrorKind::InvalidData`] with advice if it is not a text.
 pub fn read_to_string(path: &Path, max_bytes: u64) -> io::Result<String> {
+    // One byte more than allowed shows whether the text is too large.
     let mut bytes = Vec::new();
     open(path)?.take(max_bytes + 1).read_to_end(&mut bytes)?;
     if bytes.len() as u64 > max_bytes {
+        let max_mib = max_bytes >> 20;
         return Err(io::Error::new(
             ErrorKind::FileTooLarge,
-            format!("it is larger than {} MiB", max_bytes >> 20),
+            format!("it is larger than {max_mib} MiB"),
         ));
     }
 
     String::from_utf8(bytes).map_err(|error| {
-        let valid = &error.as_bytes()[..error.utf8_error().valid_up_to()];
-        let line = valid.split(|byte| *byte == b'\n').count();
-        invalid_data(format!("line {line} is not UTF-8; save the file as UTF-8"))
+        let valid_part = &error.as_bytes()[..error.utf8_error().valid_up_to()];
+        let line_number = valid_part.split(|byte| *byte == b'\n').count();
+        invalid_data(format!(
+            "line {line_number} is not UTF-8; save the file as UTF-8"
+        ))
     })
 }
 
@@ -121,17 +130,18 @@ pub fn is_plain_utf8(start: impl Read) -> io::Result<bool> {
     Ok(matches!(format, Format::Utf8 { .. }))
 }
 
+/// Wraps a reader so that it yields UTF-8. If the input is compressed with gzip, it is unpacked first.
 fn decode(reader: impl Read + 'static) -> io::Result<Box<dyn BufRead>> {
-    match peek_format(reader)? {
-        (Format::Gzip, compressed) => {
-            let (format, text) = peek_format(GzipReader(MultiGzDecoder::new(compressed)))?;
-            as_utf8(format, text)
-        }
-        (format, text) => as_utf8(format, text),
+    let (format, content) = peek_format(reader)?;
+    if format != Format::Gzip {
+        return convert_to_utf8(format, content);
     }
+
+    let (unpacked_format, unpacked) = peek_format(GzipReader(MultiGzDecoder::new(content)))?;
+    convert_to_utf8(unpacked_format, unpacked)
 }
 
-/// The format, and a reader that begins at the first byte again.
+/// Detects the format from the first bytes. Also returns a reader that yields the whole input, including those bytes.
 fn peek_format<R: Read>(mut reader: R) -> io::Result<(Format, impl BufRead + use<R>)> {
     let mut start = Vec::new();
     reader
@@ -144,17 +154,22 @@ fn peek_format<R: Read>(mut reader: R) -> io::Result<(Format, impl BufRead + use
     Ok((format, rewound))
 }
 
-fn as_utf8(format: Format, mut text: impl BufRead + 'static) -> io::Result<Box<dyn BufRead>> {
+/// Wraps a reader of a text in this format so that it yields UTF-8 without a byte order mark. The caller has already unpacked one
+/// layer of gzip, so another one is an error.
+fn convert_to_utf8(
+    format: Format,
+    mut text: impl BufRead + 'static,
+) -> io::Result<Box<dyn BufRead>> {
     match format {
-        Format::Utf8 { mark_length } => {
-            text.consume(mark_length);
+        Format::Utf8 { bom_length } => {
+            text.consume(bom_length);
             Ok(Box::new(text))
         }
         Format::Utf16 {
-            mark_length,
+            bom_length,
             is_big_endian,
         } => {
-            text.consume(mark_length);
+            text.consume(bom_length);
             Ok(Box::new(BufReader::new(Utf16Reader {
                 bytes: text,
                 is_big_endian,
@@ -175,7 +190,7 @@ fn invalid_data(message: String) -> io::Error {
     io::Error::new(ErrorKind::InvalidData, message)
 }
 
-/// Says in its errors that they are about the compression.
+/// Unpacks gzip. Its errors say that they are about the compression, and what to do.
 struct GzipReader<R>(MultiGzDecoder<R>);
 
 impl<R: BufRead> Read for GzipReader<R> {
@@ -198,8 +213,15 @@ struct Utf16Reader<R> {
 
 impl<R: Read> Utf16Reader<R> {
     const CHUNK_BYTES: u64 = 8 << 10;
+    /// This byte occurs in no UTF-8.
     const INVALID_BYTE: u8 = 0xff;
+    const BYTES_PER_UNIT: u64 = 2;
+    /// The code units that are the first half of a surrogate pair.
+    const HIGH_SURROGATES: RangeInclusive<u16> = 0xd800..=0xdbff;
+    /// The second half of a surrogate pair, which is invalid on its own.
+    const LOW_SURROGATE: u16 = 0xdc00;
 
+    /// Reads up to `max_bytes`, and appends them to `units` as UTF-16 code units.
     fn read_units(&mut self, max_bytes: u64, units: &mut Vec<u16>) -> io::Result<()> {
         let mut bytes = Vec::new();
         self.bytes
@@ -207,25 +229,31 @@ impl<R: Read> Utf16Reader<R> {
             .take(max_bytes)
             .read_to_end(&mut bytes)?;
 
-        let from_bytes = if self.is_big_endian {
-            u16::from_be_bytes
-        } else {
-            u16::from_le_bytes
-        };
-        // a single last byte becomes half of a surrogate pair, which is invalid
-        units.extend(
-            bytes
-                .chunks(2)
-                .map(|pair| pair.try_into().map_or(0xdc00, from_bytes)),
-        );
+        let (pairs, odd_byte) = bytes.as_chunks::<2>();
+        for &pair in pairs {
+            if self.is_big_endian {
+                units.push(u16::from_be_bytes(pair));
+            } else {
+                units.push(u16::from_le_bytes(pair));
+            }
+        }
+
+        if !odd_byte.is_empty() {
+            // The file ends in the middle of a unit. Half of a surrogate pair makes the decoder report that as invalid.
+            units.push(Self::LOW_SURROGATE);
+        }
         Ok(())
     }
 
+    /// Reads the next chunk of UTF-16 and returns it as UTF-8. The result is empty at the end of the input.
     fn decode_chunk(&mut self) -> io::Result<Vec<u8>> {
         let mut units = Vec::new();
         self.read_units(Self::CHUNK_BYTES, &mut units)?;
-        if matches!(units.last(), Some(0xd800..=0xdbff)) {
-            self.read_units(2, &mut units)?;
+        let ends_within_character = units
+            .last()
+            .is_some_and(|unit| Self::HIGH_SURROGATES.contains(unit));
+        if ends_within_character {
+            self.read_units(Self::BYTES_PER_UNIT, &mut units)?;
         }
 
         let mut utf8 = Vec::new();

@@ -15,7 +15,6 @@ pub mod packed;
 pub mod proc;
 pub mod process;
 pub mod random;
-pub mod redact;
 pub mod resolve;
 pub mod secret;
 pub mod self_usage;

@@ -19,9 +19,9 @@ const UNKNOWN_START: u64 = 0;
 pub struct Owner {
     pid: u32,
     /// In clock ticks since boot, because the kernel reuses ids.
-    start: u64,
+    start_ticks: u64,
     /// The first eight digits of the kernel's boot id; empty if unknown.
-    boot: String,
+    boot_id: String,
     /// The number of its PID namespace; empty if unknown.
     namespace: String,
 }
@@ -65,13 +65,13 @@ impl Owner {
         let stat = read_stat("self").and_then(|text| proc::parse_running_stat(&text));
         Self {
             pid: std::process::id(),
-            start: stat.map_or(UNKNOWN_START, |stat| stat.starttime),
-            boot: boot_id(),
+            start_ticks: stat.map_or(UNKNOWN_START, |stat| stat.starttime),
+            boot_id: boot_id(),
             namespace: pid_namespace(),
         }
     }
 
-    /// Whether this process still runs.
+    /// Finds out whether the process that `self` describes still runs, as far as the calling process can tell.
     pub fn liveness(&self) -> Liveness {
         match self.check_visible_from(&Self::current()) {
             Ok(()) => self.look_up_process(),
@@ -79,13 +79,13 @@ impl Owner {
         }
     }
 
-    /// Checks that the process id means the same to the observer.
+    /// Checks that `observer` can look this process up by its PID. That needs the same running kernel and the same PID namespace.
     fn check_visible_from(&self, observer: &Self) -> Result<(), Uncertainty> {
-        if observer.boot.is_empty() || observer.namespace.is_empty() {
+        if observer.boot_id.is_empty() || observer.namespace.is_empty() {
             Err(Uncertainty::Hidden)
-        } else if self.boot.is_empty() || self.namespace.is_empty() {
+        } else if self.boot_id.is_empty() || self.namespace.is_empty() {
             Err(Uncertainty::Unidentified)
-        } else if self.boot != observer.boot {
+        } else if self.boot_id != observer.boot_id {
             Err(Uncertainty::OtherKernel)
         } else if self.namespace != observer.namespace {
             Err(Uncertainty::OtherNamespace)
@@ -94,24 +94,33 @@ impl Owner {
         }
     }
 
+    /// Asks the kernel whether the process still runs. PIDs are reused, so its start time must match too.
     fn look_up_process(&self) -> Liveness {
-        let Ok(pid @ 1..) = i32::try_from(self.pid) else {
-            return Liveness::Unknown(Uncertainty::Unidentified);
+        let pid = match i32::try_from(self.pid) {
+            Ok(pid) if pid > 0 => pid,
+            _ => return Liveness::Unknown(Uncertainty::Unidentified),
         };
 
-        // No signal is sent. The kernel answers also where `hidepid` hides the processes of other users.
+        // `kill` without a signal only tests whether the process exists. That works even if `/proc` hides other users' processes.
         if kill(Pid::from_raw(pid), None) == Err(Errno::ESRCH) {
             return Liveness::Ended;
         }
 
-        let Some(stat) = read_stat(&pid.to_string()) else {
+        let Some(stat_text) = read_stat(&pid.to_string()) else {
             return Liveness::Unknown(Uncertainty::Hidden);
         };
-        match proc::parse_running_stat(&stat) {
-            Some(_) if self.start == UNKNOWN_START => Liveness::Unknown(Uncertainty::Unidentified),
-            Some(stat) if stat.starttime == self.start => Liveness::Running,
-            // a later process with the same id, or a zombie
-            _ => Liveness::Ended,
+        let Some(stat) = proc::parse_running_stat(&stat_text) else {
+            // It is a zombie.
+            return Liveness::Ended;
+        };
+
+        if self.start_ticks == UNKNOWN_START {
+            Liveness::Unknown(Uncertainty::Unidentified)
+        } else if stat.starttime == self.start_ticks {
+            Liveness::Running
+        } else {
+            // A later process has the same PID.
+            Liveness::Ended
         }
     }
 }
@@ -121,7 +130,7 @@ impl fmt::Display for Owner {
         write!(
             f,
             "{}@{}@{}@{}",
-            self.pid, self.start, self.boot, self.namespace
+            self.pid, self.start_ticks, self.boot_id, self.namespace
         )
     }
 }
@@ -131,17 +140,14 @@ impl FromStr for Owner {
 
     fn from_str(text: &str) -> Result<Self, ParseOwnerError> {
         let parts: Vec<&str> = text.split('@').collect();
-        let [pid, start, boot, namespace] = parts[..] else {
-            return Err(ParseOwnerError);
-        };
-        let (Ok(pid), Ok(start)) = (pid.parse(), start.parse()) else {
+        let [pid, start_ticks, boot_id, namespace] = parts[..] else {
             return Err(ParseOwnerError);
         };
 
         Ok(Self {
-            pid,
-            start,
-            boot: boot.to_owned(),
+            pid: pid.parse().map_err(|_| ParseOwnerError)?,
+            start_ticks: start_ticks.parse().map_err(|_| ParseOwnerError)?,
+            boot_id: boot_id.to_owned(),
             namespace: namespace.to_owned(),
         })
     }
@@ -154,18 +160,19 @@ pub fn machine_fingerprint() -> Option<String> {
     fingerprint(machine_id.trim(), host_name.trim())
 }
 
-/// A hash, because the machine id is confidential (machine-id(5)). Copies of one disk image often differ only in their host names.
+/// Hashes a machine id and a host name to 16 hexadecimal digits. `None` if the id is zero or not hexadecimal.
+///
+/// The id is hashed because it is confidential (machine-id(5)). The host name is included because copies of one disk image often
+/// share their id.
 fn fingerprint(machine_id: &str, host_name: &str) -> Option<String> {
-    let number = u128::from_str_radix(machine_id, 16).ok()?;
-    if number == 0 {
+    let id_as_number = u128::from_str_radix(machine_id, 16).ok()?;
+    if id_as_number == 0 {
         return None;
     }
 
     let digest = Sha256::digest(format!("joinder {machine_id} {host_name}"));
-    Some(format!(
-        "{:016x}",
-        u64::from_be_bytes(*digest.first_chunk()?)
-    ))
+    let first_bytes: [u8; 8] = *digest.first_chunk()?;
+    Some(format!("{:016x}", u64::from_be_bytes(first_bytes)))
 }
 
 /// When this machine was started, by its wall clock.
@@ -175,6 +182,7 @@ pub fn boot_time() -> Option<jiff::Timestamp> {
     jiff::Timestamp::from_second(i64::try_from(seconds).ok()?).ok()
 }
 
+/// The first eight digits of the id that the kernel chooses at each boot; empty if it cannot be read.
 fn boot_id() -> String {
     fs::read_to_string("/proc/sys/kernel/random/boot_id")
         .unwrap_or_default()
@@ -192,7 +200,8 @@ fn pid_namespace() -> String {
         .collect()
 }
 
-/// `/proc/PROCESS/stat`; `None` also if its id or start time would mean something else to other processes.
+/// Reads `/proc/PROCESS/stat`, where `process` is a PID or `self`. Returns `None` if it cannot be read, and also if other processes
+/// would see other values: if `/proc` belongs to another PID namespace, or start times are shifted.
 fn read_stat(process: &str) -> Option<String> {
     let pid_in_proc = fs::read_link("/proc/self").ok()?;
     let is_same_namespace = pid_in_proc.to_str() == Some(&std::process::id().to_string());
@@ -202,7 +211,7 @@ fn read_stat(process: &str) -> Option<String> {
     fs::read_to_string(format!("/proc/{process}/stat")).ok()
 }
 
-/// In a time namespace, the kernel adds an offset to all start times.
+/// Whether this process is in a time namespace in which the kernel adds an offset to the start times of all processes.
 fn is_boot_time_shifted() -> bool {
     let offsets = fs::read_to_string("/proc/self/timens_offsets").unwrap_or_default();
     let offset = offsets
@@ -233,14 +242,14 @@ mod tests {
             (ended.clone(), Liveness::Ended),
             (
                 Owner {
-                    start: current.start + 1,
+                    start_ticks: current.start_ticks + 1,
                     ..current.clone()
                 },
                 Liveness::Ended,
             ),
             (
                 Owner {
-                    start: UNKNOWN_START,
+                    start_ticks: UNKNOWN_START,
                     ..current.clone()
                 },
                 Liveness::Unknown(Unidentified),
@@ -248,14 +257,14 @@ mod tests {
             (Owner { pid: 0, ..current }, Liveness::Unknown(Unidentified)),
             (
                 Owner {
-                    boot: "00000000".into(),
+                    boot_id: "00000000".into(),
                     ..ended.clone()
                 },
                 Liveness::Unknown(OtherKernel),
             ),
             (
                 Owner {
-                    boot: String::new(),
+                    boot_id: String::new(),
                     ..ended.clone()
                 },
                 Liveness::Unknown(Unidentified),

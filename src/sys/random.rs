@@ -24,6 +24,7 @@ pub fn seed() -> io::Result<u64> {
     Ok(u32::from_be_bytes(bytes).into())
 }
 
+/// A text of `length` characters, each chosen at random from `alphabet`.
 fn random_text(length: usize, alphabet: &[u8]) -> io::Result<String> {
     let mut bytes = vec![0; length];
     fill_randomly(&mut bytes)?;

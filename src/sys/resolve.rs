@@ -22,7 +22,7 @@ pub struct ResolveError {
     reason: String,
 }
 
-/// The addresses of a host, IPv4 first.
+/// Finds the addresses of a host, IPv4 first.
 pub async fn resolve(host: &str) -> Result<Vec<IpAddr>, ResolveError> {
     Sources::from_system().resolve(host).await
 }
@@ -35,8 +35,9 @@ struct Sources {
 }
 
 impl Sources {
+    /// Reads `/etc/resolv.conf` and `/etc/hosts`. Without a usable `resolv.conf`, the name server on this machine is asked, as
+    /// glibc does.
     fn from_system() -> Self {
-        // without a name server in resolv.conf, glibc asks this machine too
         let (servers, options) = system_conf::read_system_conf().unwrap_or_else(|_| {
             let local = NameServerConfig::udp_and_tcp(Ipv4Addr::LOCALHOST.into());
             (
@@ -52,12 +53,13 @@ impl Sources {
         }
     }
 
+    /// Finds the addresses of a host, which may itself be an IP address. The hosts file comes before the name servers.
     async fn resolve(self, host: &str) -> Result<Vec<IpAddr>, ResolveError> {
         if let Ok(address) = host.parse() {
             return Ok(vec![address]);
         }
 
-        // hickory alone would first ask the servers for each search domain, and for the kind of address that the file lacks
+        // The resolver (hickory) can read the hosts file too, but it would first ask the servers about each search domain.
         let listed = self.find_in_hosts(host);
         if !listed.is_empty() {
             return Ok(listed);
@@ -76,6 +78,7 @@ impl Sources {
         })
     }
 
+    /// The addresses that the hosts file lists for a name, IPv4 first.
     fn find_in_hosts(&self, host: &str) -> Vec<IpAddr> {
         let Ok(name) = Name::from_str_relaxed(host) else {
             return Vec::new();
@@ -92,6 +95,7 @@ impl Sources {
         addresses
     }
 
+    /// Asks only the name servers for the addresses of a host, and returns them with IPv4 first.
     async fn query_name_servers(mut self, host: &str) -> Result<Vec<IpAddr>, NetError> {
         self.options.use_hosts_file = ResolveHosts::Never;
         self.options.ip_strategy = LookupIpStrategy::Ipv4AndIpv6;
@@ -99,7 +103,7 @@ impl Sources {
             TokioResolver::builder_with_config(self.servers, TokioRuntimeProvider::default());
         let resolver = builder.with_options(self.options).build()?;
 
-        // names of containers may have underscores
+        // The relaxed parser accepts underscores, which names of containers may have.
         let name = Name::from_str_relaxed(host)?;
         let mut addresses: Vec<IpAddr> = resolver.lookup_ip(name).await?.iter().collect();
         addresses.sort_by_key(IpAddr::is_ipv6);
@@ -118,35 +122,38 @@ mod tests {
         "192.0.2.1 listed.corp.test listed # a comment\n2001:db8::1 both\n192.0.2.2 both\n";
     const HEADER_LENGTH: usize = 12;
 
-    /// Answers that each name in `corp.test` has the address 192.0.2.53, and that there are no others.
+    /// Builds the reply to a DNS query (RFC 1035, 4.1): each name in `corp.test` has the address 192.0.2.53, and no other name
+    /// exists.
     fn answer_query(query: &[u8]) -> Vec<u8> {
-        let name_end = HEADER_LENGTH
-            + query[HEADER_LENGTH..]
-                .iter()
-                .position(|byte| *byte == 0)
-                .expect("a name");
-        let exists = query[..name_end].ends_with(b"\x04corp\x04test");
-        let has_address = exists && query[name_end + 2] == 1;
+        const TYPE_A: u8 = 1;
+        const NO_ERROR: [u8; 2] = [0x81, 0x80];
+        const NO_SUCH_NAME: [u8; 2] = [0x81, 0x83];
+        /// A pointer to the name in the question, type A, class IN, a TTL of 60 s, and four bytes of address.
+        const ADDRESS_RECORD: [u8; 16] = [0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 60, 0, 4, 192, 0, 2, 53];
 
-        let mut reply = query[..name_end + 5].to_vec();
-        reply[2..HEADER_LENGTH].copy_from_slice(&[
-            0x81,
-            if exists { 0x80 } else { 0x83 },
-            0,
-            1,
-            0,
-            has_address.into(),
-            0,
-            0,
-            0,
-            0,
-        ]);
-        if has_address {
-            reply.extend([0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 60, 0, 4, 192, 0, 2, 53]);
+        // The question is a name that ends with a zero byte, and two bytes each for type and class.
+        let name_length = query[HEADER_LENGTH..]
+            .iter()
+            .position(|byte| *byte == 0)
+            .expect("a name");
+        let name_end = HEADER_LENGTH + name_length;
+        let question = &query[HEADER_LENGTH..name_end + 5];
+        let name_exists = query[..name_end].ends_with(b"\x04corp\x04test");
+        let has_answer = name_exists && query[name_end + 2] == TYPE_A;
+
+        let id = &query[..2];
+        let flags = if name_exists { NO_ERROR } else { NO_SUCH_NAME };
+        // The numbers of questions, answers, name servers and additional records.
+        let counts = [0, 1, 0, u8::from(has_answer), 0, 0, 0, 0];
+
+        let mut reply = [id, &flags, &counts, question].concat();
+        if has_answer {
+            reply.extend(ADDRESS_RECORD);
         }
         reply
     }
 
+    /// Resolves a host with [`HOSTS`] and a name server in this process. Returns the addresses or the error as text.
     async fn resolve_with_test_server(host: &str) -> String {
         let socket = UdpSocket::bind("127.0.0.1:0").await.expect("a port");
         let mut server = NameServerConfig::udp(Ipv4Addr::LOCALHOST.into());

@@ -31,14 +31,15 @@ impl ProcessUsage {
         })
     }
 
-    /// Describes the usage relative to the elapsed time.
+    /// Describes the usage in a sentence. The share of a core is the CPU time divided by `elapsed`.
     pub fn describe(self, elapsed: Duration) -> String {
-        let percent =
-            100.0 * self.cpu_time.as_secs_f64() / elapsed.as_secs_f64().max(f64::MIN_POSITIVE);
+        let nonzero_seconds = elapsed.as_secs_f64().max(f64::MIN_POSITIVE);
+        let percent = 100.0 * self.cpu_time.as_secs_f64() / nonzero_seconds;
+        let peak_mib = self.peak_memory >> 20;
+
         format!(
-            "{} of CPU time, {percent:.1} % of a core, and at most {} MiB of memory",
-            human_duration(self.cpu_time),
-            self.peak_memory >> 20
+            "{} of CPU time, {percent:.1} % of a core, and at most {peak_mib} MiB of memory",
+            human_duration(self.cpu_time)
         )
     }
 }

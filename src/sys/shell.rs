@@ -7,26 +7,27 @@ use super::terminal::{is_invisible, make_printable};
 /// The word, quoted if a shell would change it. The result is one line that a terminal and a CI log show unchanged, so that it can be
 /// copied from there.
 pub fn quoted(word: &str) -> String {
-    let is_bare = !word.is_empty()
-        && word
-            .chars()
-            .all(|c| c.is_ascii_alphanumeric() || "-_./:=,@%+".contains(c));
-    if is_bare {
-        word.to_owned()
-    } else if word.contains('\n') || word.contains("##[") || make_printable(word) != word {
+    let is_safe = |c: char| c.is_ascii_alphanumeric() || "-_./:=,@%+".contains(c);
+    if !word.is_empty() && word.chars().all(is_safe) {
+        return word.to_owned();
+    }
+
+    // In a log, GitHub's runner reads what follows `##[` as a command.
+    let needs_escapes = word.contains('\n') || word.contains("##[") || make_printable(word) != word;
+    if needs_escapes {
         quoted_with_escapes(word)
     } else {
         format!("'{}'", word.replace('\'', r"'\''"))
     }
 }
 
-/// `$'…'`, as in bash, zsh and POSIX.1-2024.
+/// Quotes a word as `$'…'`, with backslash escapes for what would not be shown as it is. bash, zsh and POSIX.1-2024 read this form.
 fn quoted_with_escapes(word: &str) -> String {
     let mut escaped = String::new();
     for c in word.chars() {
         match c {
             '\\' | '\'' | '\n' | '\r' | '\t' => escaped.extend(c.escape_default()),
-            // GitHub's runner reads a command after `##[`
+            // GitHub's runner reads a command after `##[`, so that bracket is written by its code.
             '[' if escaped.ends_with("##") => escaped.push_str(r"\x5b"),
             _ if is_invisible(c) => {
                 for byte in c.to_string().bytes() {

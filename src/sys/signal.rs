@@ -32,7 +32,10 @@ impl SignalHandlers {
         })
     }
 
-    /// Turns signals into stops while it is polled.
+    /// Turns signals into stop requests, and never returns. The first signal is published in `first_signal` and requests the soft
+    /// stop, which ends the work but lets the clean-up run. Each later one requests the next, harder level.
+    ///
+    /// SIGHUP never requests a harder level, because a closed terminal sends it twice.
     pub async fn listen(mut self, stop: Stop, first_signal: watch::Sender<Option<CaughtSignal>>) {
         loop {
             let (signal, may_escalate) = tokio::select! {
@@ -53,7 +56,7 @@ impl SignalHandlers {
     }
 }
 
-/// Requests the next level after a soft stop.
+/// Requests the next level after the soft stop: first `hard`, and if that was requested already, `after_hard`.
 fn escalate(stop: &Stop) {
     if stop.hard.is_cancelled() {
         stop.after_hard.cancel();

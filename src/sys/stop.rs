@@ -39,7 +39,7 @@ impl Abort {
 }
 
 impl Stop {
-    /// A stop that has not been requested.
+    /// A stop that has not been requested. Cancelling `hard` also cancels `soft`, and so does an abort.
     pub fn new() -> Self {
         let hard = CancellationToken::new();
         let soft = hard.child_token();

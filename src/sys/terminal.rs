@@ -1,5 +1,8 @@
 //! Quoting for terminals.
 
+const ZERO_WIDTH_NON_JOINER: char = '\u{200c}';
+const ZERO_WIDTH_JOINER: char = '\u{200d}';
+
 /// Makes all characters in `text` visible that could control a terminal, hide or reverse text, or that XML 1.0 does not
 /// allow. The text may come from files, nodes and programs. Line feeds are kept, tabs become spaces, and colours are left out.
 pub fn make_printable(text: &str) -> String {
@@ -10,8 +13,9 @@ pub fn make_printable(text: &str) -> String {
         match c {
             '\t' => printable.push_str("    "),
             '\n' => printable.push(c),
-            '\u{200c}' | '\u{200d}'
-                if joins_symbols(&text[..index], &text[index + c.len_utf8()..]) =>
+            // Emoji and some scripts need these two between their characters.
+            ZERO_WIDTH_NON_JOINER | ZERO_WIDTH_JOINER
+                if is_between_symbols(&text[..index], &text[index + c.len_utf8()..]) =>
             {
                 printable.push(c);
             }
@@ -22,8 +26,8 @@ pub fn make_printable(text: &str) -> String {
     printable
 }
 
-/// Emoji and some scripts need a zero-width joiner or non-joiner between two of their characters.
-fn joins_symbols(before: &str, after: &str) -> bool {
+/// Whether the characters on both sides of a position are visible and not ASCII.
+fn is_between_symbols(before: &str, after: &str) -> bool {
     before.ends_with(is_symbol) && after.starts_with(is_symbol)
 }
 
@@ -31,21 +35,25 @@ fn is_symbol(c: char) -> bool {
     !c.is_ascii() && !is_invisible(c)
 }
 
-/// The text without the escape sequences that set colours.
+/// Removes the escape sequences that set colours, such as `ESC[31;1m`. Other escape sequences stay.
 pub(super) fn without_colours(text: &str) -> String {
-    let mut parts = text.split("\x1b[");
+    const SEQUENCE_START: &str = "\x1b[";
+
+    let mut parts = text.split(SEQUENCE_START);
     let mut uncoloured = parts.next().unwrap_or_default().to_owned();
     for part in parts {
         let after_codes = part.trim_start_matches(|c: char| c.is_ascii_digit() || c == ';');
-        match after_codes.strip_prefix('m') {
-            Some(rest) => uncoloured.push_str(rest),
-            None => uncoloured.extend(["\x1b[", part]),
+        if let Some(after_colour) = after_codes.strip_prefix('m') {
+            uncoloured.push_str(after_colour);
+        } else {
+            uncoloured.push_str(SEQUENCE_START);
+            uncoloured.push_str(part);
         }
     }
     uncoloured
 }
 
-/// Control characters, zero-width and direction marks, and code points that are not characters.
+/// Whether this is a control character, a zero-width or direction mark, or a code point that is no character.
 pub(super) fn is_invisible(c: char) -> bool {
     let is_format_character = matches!(
         c,

@@ -83,7 +83,7 @@ impl WaitOptions {
     }
 }
 
-/// Multiplies all time limits of this process, because the machine is slow.
+/// Sets the factor of the flag `--patience`, which multiplies all time limits of this process on a slow machine. `None` means 1.
 pub fn set_patience_factor(factor: Option<u32>) {
     PATIENCE_FACTOR.store(factor.unwrap_or(1), Ordering::Relaxed);
 }
@@ -93,18 +93,18 @@ pub fn patience_factor() -> u32 {
     PATIENCE_FACTOR.load(Ordering::Relaxed)
 }
 
-/// A time limit as it applies on this machine.
+/// Multiplies a time limit by the factor of `--patience`, the flag for slow machines.
 pub fn extend_by_patience(limit: Duration) -> Duration {
     limit.saturating_mul(patience_factor())
 }
 
-/// Ends some work at its limit, which `--patience` extends.
+/// Like tokio's `timeout`, but first multiplies `limit` by the factor of `--patience`, the flag for slow machines.
 pub async fn timeout<T>(limit: Duration, work: impl Future<Output = T>) -> Result<T, Elapsed> {
     #[expect(clippy::disallowed_methods, reason = "this is what others call")]
     tokio::time::timeout(extend_by_patience(limit), work).await
 }
 
-/// Sleeps, unless it is stopped.
+/// Sleeps for `duration`, unless `stop` is cancelled first.
 ///
 /// # Errors
 /// [`WaitError::Stopped`] with this name.
@@ -119,7 +119,8 @@ pub async fn pause(
     }
 }
 
-/// Checks a condition until it holds.
+/// Calls `check` repeatedly until it says that the condition holds, and returns its value. `condition` names the wait in errors.
+/// The time limit is multiplied by the factor of `--patience`, the flag for slow machines.
 ///
 /// # Errors
 /// If the limit is reached, the condition can never hold, or the stop fires. A check that hangs is ended at the limit.
@@ -155,6 +156,7 @@ where
                 first_observation.get_or_insert_with(|| observation.clone());
                 last_observation = observation;
             }
+            // The check was cut off at the deadline, which is reported below.
             Err(_elapsed) => {}
         }
 
@@ -166,6 +168,8 @@ where
                 last_observation,
             });
         }
+
+        // A stop only shortens this pause. The next iteration reports it.
         tokio::select! {
             () = options.stop.cancelled() => {}
             () = sleep(options.interval) => {}
@@ -173,7 +177,8 @@ where
     }
 }
 
-/// Takes samples until one is enough, the limit is reached or the stop fires; returns the last one. At least one is taken.
+/// Takes samples until `is_enough` accepts one, the time limit is reached or the stop is requested. Returns the last sample; at
+/// least one is taken. The limit is multiplied by the factor of `--patience`, the flag for slow machines.
 pub async fn sample_until<T>(
     options: &WaitOptions,
     mut take_sample: impl AsyncFnMut() -> T,

@@ -4,7 +4,10 @@ use std::fmt::Write as _;
 
 use super::style::{make_printable, one_line};
 
-/// Text in a paragraph, heading, list item or table cell.
+const MIN_SPAN_BACKTICKS: usize = 1;
+const MIN_BLOCK_BACKTICKS: usize = 3;
+
+/// Escapes a text so that Markdown shows it literally in a paragraph, heading, list item or table cell.
 pub(crate) fn escape_markdown(text: &str) -> String {
     let text = make_printable(text);
     let mut escaped = String::with_capacity(text.len());
@@ -29,34 +32,37 @@ pub(crate) fn escape_markdown(text: &str) -> String {
     escaped
 }
 
+/// Whether Markdown would read the character `c` as markup, given the text before and after it.
 fn is_markup(before: &str, c: char, after: &str) -> bool {
     match c {
+        // At the start of a line, these begin a list or underline a heading.
         '-' | '+' | '=' => before.is_empty(),
-        // A bare address becomes a link, in which backslashes are shown.
+        // GitHub turns `https://…` and `www.…` into links, in which it would show the backslashes of other escapes.
         ':' => after.starts_with("//"),
         '.' => before.ends_with("www") || is_dot_of_list_number(before, after),
         _ => "\\`*_{}[]()!|~$".contains(c),
     }
 }
 
+/// Whether a dot between these two texts would begin a numbered list, as in `1. item`.
 fn is_dot_of_list_number(before: &str, after: &str) -> bool {
     before.bytes().all(|byte| byte.is_ascii_digit()) && (after.is_empty() || after.starts_with(' '))
 }
 
-/// Code within a line, outside of tables.
+/// Formats a text as inline code, on one line. In a table, use [`code_cell`] instead.
 pub(crate) fn code_span(code: &str) -> String {
     let code = one_line(code);
     if code.trim_matches(' ').is_empty() {
         return escape_markdown(&code);
     }
 
-    // One space on each side is dropped when it is shown.
+    // Markdown drops one space on each side. The padding protects the code's own spaces, and keeps its backticks off the fence.
     let padding = if code.starts_with(['`', ' ']) || code.ends_with(['`', ' ']) {
         " "
     } else {
         ""
     };
-    let fence = fence(&code, 1);
+    let fence = backtick_fence(&code, MIN_SPAN_BACKTICKS);
     format!("{fence}{padding}{code}{padding}{fence}")
 }
 
@@ -65,15 +71,15 @@ pub(crate) fn code_cell(code: &str) -> String {
     code_span(code).replace('|', "\\|")
 }
 
-/// Lines of code. The block must begin at the start of a line.
+/// Formats a text as a fenced code block. The result must be placed at the start of a line.
 pub(crate) fn code_block(code: &str) -> String {
     let code = make_printable(code);
-    let fence = fence(&code, 3);
+    let fence = backtick_fence(&code, MIN_BLOCK_BACKTICKS);
     format!("{fence}\n{code}\n{fence}\n")
 }
 
-/// More backticks than the code has in a row.
-fn fence(code: &str, min_length: usize) -> String {
+/// The backticks to put around `code`: at least `min_length`, and more than the code itself has in a row.
+fn backtick_fence(code: &str, min_length: usize) -> String {
     let longest_run = code.split(|c| c != '`').map(str::len).max().unwrap_or(0);
     "`".repeat(min_length.max(longest_run + 1))
 }

@@ -80,7 +80,7 @@ pub(crate) fn verdict_label(verdict: Verdict) -> &'static str {
     }
 }
 
-/// [`plain`] text on one line.
+/// Makes a text printable, and shows its line feeds as `\n`, so that it takes one line.
 pub(crate) fn one_line(text: &str) -> String {
     make_printable(text).replace('\n', "\\n")
 }
@@ -94,7 +94,7 @@ pub(crate) fn surround_nonempty(prefix: &str, text: &str, suffix: &str) -> Strin
     }
 }
 
-/// `3 passed, 1 known`; zeros are left out.
+/// Joins counts and their labels, as in `3 passed, 1 known`. Counts of zero are left out.
 pub(crate) fn join_counts(counts: &[(usize, &str)]) -> String {
     let parts: Vec<String> = counts
         .iter()
@@ -104,6 +104,7 @@ pub(crate) fn join_counts(counts: &[(usize, &str)]) -> String {
     parts.join(", ")
 }
 
+/// Surrounds a text with the terminal's escape sequences for the colour of `tone`, if colours are used.
 pub(crate) fn paint(tone: Tone, text: &str, use_colour: bool) -> String {
     match tone.ansi_code() {
         Some(code) if use_colour => format!("\x1b[{code}m{text}\x1b[0m"),
@@ -138,7 +139,8 @@ pub(crate) fn fit_to_width(text: &str, columns: usize) -> String {
     text + &" ".repeat(padding)
 }
 
-/// Cuts out the middle of a long message, because an error ends with its cause, and a verdict with its caveats.
+/// Shortens a text to at most `max_chars` characters by replacing its middle with `…`. The end is kept because an error ends with
+/// its cause, and a verdict with its caveats.
 pub(crate) fn shorten_middle(text: &str, max_chars: usize) -> String {
     let chars: Vec<char> = text.chars().collect();
     if chars.len() <= max_chars {

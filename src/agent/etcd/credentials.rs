@@ -43,7 +43,8 @@ pub(in crate::agent) struct Credentials {
 }
 
 impl Credentials {
-    /// Reads the files, and signs a certificate if none is named.
+    /// Reads the credentials of an etcd client from the files that `access` names. If it names no client certificate, its `key` is
+    /// the CA's, and a new client certificate is signed with that.
     pub(in crate::agent) fn load(access: &EtcdAccess) -> Result<Self, CredentialsError> {
         let ca = read_file(&access.ca)?;
         let key = read_file(&access.key)?;

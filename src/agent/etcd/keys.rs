@@ -3,8 +3,8 @@
 use etcd_client::{GetOptions, ResponseHeader};
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 
-use super::client::EtcdClient;
-use super::error::EtcdError;
+use super::call_error::EtcdError;
+use super::member_client::EtcdClient;
 
 /// Keeps an answer far below the client's limit of 4 MiB.
 const KEYS_PER_PAGE: i64 = 4_000;
@@ -43,7 +43,8 @@ impl EtcdClient {
         })
     }
 
-    /// All keys with this prefix, at one revision, sorted. The first request is linearizable.
+    /// Lists all keys with this prefix, sorted. They are read in pages: the first one linearizably, and the others at the same
+    /// revision.
     pub(in crate::agent) async fn list_keys(&self, prefix: &str) -> Result<Vec<String>, EtcdError> {
         let mut keys = Vec::new();
         let mut page_start = prefix.as_bytes().to_vec();
@@ -59,7 +60,8 @@ impl EtcdClient {
                 .call("list keys", self.grpc().get(page_start, Some(options)))
                 .await?;
 
-            if revision == NEWEST_REVISION {
+            let is_first_page = revision == NEWEST_REVISION;
+            if is_first_page {
                 revision = page
                     .header()
                     .map_or(NEWEST_REVISION, ResponseHeader::revision);
@@ -69,14 +71,13 @@ impl EtcdClient {
             }
 
             match page.kvs().last() {
-                // the next possible key
-                Some(last) if page.more() => page_start = [last.key(), &[0]].concat(),
+                Some(last) if page.more() => page_start = next_possible_key(last.key()),
                 _ => return Ok(keys),
             }
         }
     }
 
-    /// Writes entries below [`FILL_PREFIX`], several in parallel, each with its own key.
+    /// Makes the store larger by writing this many entries below [`FILL_PREFIX`], several in parallel.
     ///
     /// # Errors
     /// The first failure; other writes in progress are abandoned.
@@ -101,7 +102,7 @@ impl EtcdClient {
     }
 }
 
-/// The first key after all keys with this prefix; joinder's prefixes end in a letter or a slash.
+/// The first key after all keys with this prefix. It assumes that the last byte is below 0xff, which holds for joinder's prefixes.
 fn range_end(prefix: &str) -> Vec<u8> {
     let mut end = prefix.as_bytes().to_vec();
     if let Some(last) = end.last_mut() {
@@ -110,6 +111,12 @@ fn range_end(prefix: &str) -> Vec<u8> {
     end
 }
 
+/// The smallest key that sorts after this one.
+fn next_possible_key(key: &[u8]) -> Vec<u8> {
+    [key, &[0]].concat()
+}
+
+/// The revision of the store in the header of a response; 0 if it is missing.
 fn store_revision(header: Option<&ResponseHeader>) -> u64 {
     header
         .and_then(|header| u64::try_from(header.revision()).ok())

@@ -3,8 +3,8 @@
 use etcd_client::{MemberAddOptions, MemberListResponse, ResponseHeader};
 use serde::{Deserialize, Serialize};
 
-use super::client::EtcdClient;
-use super::error::EtcdError;
+use super::call_error::EtcdError;
+use super::member_client::EtcdClient;
 use crate::event::{Member, MemberId};
 
 /// A change to the member list.
@@ -24,7 +24,7 @@ impl EtcdClient {
         Ok(sorted_members(list.members()))
     }
 
-    /// The member list, at least as fresh as the moment of the call. Gets no answer without quorum.
+    /// The member list, including all changes that were made before this call. Without quorum, no answer comes.
     pub(in crate::agent) async fn linearizable_members(&self) -> Result<Vec<Member>, EtcdError> {
         self.catch_up().await?;
         self.members().await
@@ -82,7 +82,7 @@ impl EtcdClient {
         }
     }
 
-    /// etcd's `MemberList` with `linearizable: false`, which is all that the client crate sends.
+    /// Reads the member list as this member holds it, which may be out of date: the client crate cannot ask for a linearizable one.
     async fn read_member_list(&self) -> Result<MemberListResponse, EtcdError> {
         self.call("read the member list", self.grpc().member_list())
             .await

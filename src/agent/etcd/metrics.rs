@@ -8,20 +8,23 @@ use crate::event::{EtcdMetrics, MemberId};
 const LEADER_CHANGES: &str = "etcd_server_leader_changes_seen_total";
 const PROPOSALS: &str = "etcd_server_proposals_committed_total";
 
-/// A metric that is missing or invalid counts as zero: versions have different metrics, and a member that has not
-/// started has only a few. Only for the peers is zero a possible value, so their absence is reported.
+/// Extracts the metrics that joinder uses from the text of etcd's `/metrics`.
+///
+/// One that is missing or invalid counts as zero, because versions differ, and a member that has not started has only a few. If the
+/// metric of active peers is missing, that is reported, because having no active peer means something else.
 pub(in crate::agent) fn parse_metrics(text: &str) -> EtcdMetrics {
     let mut metrics = EtcdMetrics::default();
     let mut fsync_buckets = Vec::new();
-    let mut peer_connections: BTreeMap<MemberId, f64> = BTreeMap::new();
+    let mut connections_by_peer: BTreeMap<MemberId, f64> = BTreeMap::new();
 
     for line in text.lines().filter_map(MetricLine::parse) {
         match line.name {
             metric::ACTIVE_PEERS => {
                 if let Some(peer) = line.parse_label("Remote") {
-                    peer_connections.insert(peer, line.value);
+                    connections_by_peer.insert(peer, line.value);
                 }
             }
+            // These two have a line for each peer.
             metric::PEER_SENT => {
                 metrics.peer_sent_bytes = metrics.peer_sent_bytes.saturating_add(line.count());
             }
@@ -32,24 +35,16 @@ pub(in crate::agent) fn parse_metrics(text: &str) -> EtcdMetrics {
             metric::DB_SIZE => metrics.db_size = line.count(),
             LEADER_CHANGES => metrics.leader_changes = line.count(),
             PROPOSALS => metrics.proposals = line.count(),
-            name => match name.strip_prefix(metric::FSYNC) {
-                Some("_bucket") => {
-                    if let Some(upper_bound) = line.parse_label("le") {
-                        fsync_buckets.push(Bucket {
-                            upper_bound,
-                            count: line.count(),
-                        });
-                    }
-                }
-                Some("_count") => metrics.fsyncs = line.count(),
-                _ => {}
-            },
+            // The durations of fsync are a histogram, whose lines have these suffixes.
+            _ if line.has_name(metric::FSYNC, "_bucket") => fsync_buckets.extend(line.to_bucket()),
+            _ if line.has_name(metric::FSYNC, "_count") => metrics.fsyncs = line.count(),
+            _ => {}
         }
     }
 
-    metrics.lacks_active_peers = peer_connections.is_empty();
-    peer_connections.retain(|_, connections| *connections > 0.0);
-    metrics.active_peers = peer_connections.into_keys().collect();
+    metrics.lacks_active_peers = connections_by_peer.is_empty();
+    connections_by_peer.retain(|_, connections| *connections > 0.0);
+    metrics.active_peers = connections_by_peer.into_keys().collect();
     metrics.fsync_p99 = percentile_99(&fsync_buckets, metrics.fsyncs);
     metrics
 }
@@ -62,6 +57,7 @@ struct MetricLine<'a> {
 }
 
 impl<'a> MetricLine<'a> {
+    /// Parses a line of the Prometheus text format, `name{labels} value`. `None` if it is invalid, or not a metric of etcd itself.
     fn parse(line: &'a str) -> Option<Self> {
         if !line.starts_with("etcd_") {
             return None;
@@ -76,6 +72,19 @@ impl<'a> MetricLine<'a> {
         })
     }
 
+    fn has_name(&self, base_name: &str, suffix: &str) -> bool {
+        self.name.strip_prefix(base_name) == Some(suffix)
+    }
+
+    /// Reads this line as a bucket of a histogram, whose upper bound is in the label `le`.
+    fn to_bucket(&self) -> Option<Bucket> {
+        Some(Bucket {
+            upper_bound: self.parse_label("le")?,
+            count: self.count(),
+        })
+    }
+
+    /// The value of the label `name="value"`; `None` if it is missing or no valid `T`.
     fn parse_label<T: std::str::FromStr>(&self, name: &str) -> Option<T> {
         let value = self.labels.split(',').find_map(|label| {
             let quoted = label.strip_prefix(name)?.strip_prefix('=')?;
@@ -84,6 +93,7 @@ impl<'a> MetricLine<'a> {
         value.parse().ok()
     }
 
+    /// The value as a whole number; 0 if it is negative or not finite.
     #[expect(
         clippy::cast_possible_truncation,
         clippy::cast_sign_loss,
@@ -104,28 +114,31 @@ struct Bucket {
     count: u64,
 }
 
-/// The upper bound of the first bucket that includes 99 % of all values; without one, twice the last bound, since JSON has no
-/// infinity.
+/// Estimates the 99th percentile of a histogram of `total` values, as the upper bound of the first bucket that includes 99 % of
+/// them. `None` if there are no values, or no finite buckets.
 fn percentile_99(buckets: &[Bucket], total: u64) -> Option<f64> {
     if total == 0 {
         return None;
     }
 
-    let required = total - total / 100;
-    let finite = buckets
+    let required_count = total - total / 100;
+    let finite_buckets = buckets
         .iter()
         .filter(|bucket| bucket.upper_bound.is_finite());
-    let smallest_sufficient = finite
+    let smallest_sufficient_bound = finite_buckets
         .clone()
-        .filter(|bucket| bucket.count >= required)
+        .filter(|bucket| bucket.count >= required_count)
         .map(|bucket| bucket.upper_bound)
         .min_by(f64::total_cmp);
+    if smallest_sufficient_bound.is_some() {
+        return smallest_sufficient_bound;
+    }
 
-    smallest_sufficient.or_else(|| {
-        finite
-            .map(|bucket| bucket.upper_bound * 2.0)
-            .max_by(f64::total_cmp)
-    })
+    // Only the bucket `+Inf` has enough values. JSON has no infinity, so twice the largest finite bound stands for it.
+    let largest_bound = finite_buckets
+        .map(|bucket| bucket.upper_bound)
+        .max_by(f64::total_cmp)?;
+    Some(largest_bound * 2.0)
 }
 
 #[cfg(test)]

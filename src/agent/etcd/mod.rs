@@ -1,16 +1,16 @@
 //! The only etcd client: member list, status, keys and metrics of one member, with errors that say whether a call may have taken
 //! effect.
 
-mod client;
+mod call_error;
 mod credentials;
-mod error;
 mod keys;
+mod member_client;
 mod members;
 mod metrics;
 
-pub(super) use client::EtcdClient;
+pub(super) use call_error::EtcdError;
 pub use credentials::EtcdAccess;
 pub(super) use credentials::{Credentials, CredentialsError};
-pub(super) use error::EtcdError;
+pub(super) use member_client::EtcdClient;
 pub use members::MemberChange;
 pub(super) use metrics::parse_metrics;

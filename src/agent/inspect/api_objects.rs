@@ -26,7 +26,7 @@ impl ApiServer {
         }
     }
 
-    /// The YAML document under this key of one of kubeadm's `ConfigMap`s.
+    /// Reads the YAML document that kubeadm has stored under `key` in a `ConfigMap` of `kube-system`.
     pub(super) async fn read_stored_config(
         &self,
         config_map: &str,
@@ -41,6 +41,7 @@ impl ApiServer {
         Ok(serde_saphyr::from_str(text)?)
     }
 
+    /// Reads the labels and taints of a Node object.
     pub(super) async fn read_node_object(&self, name: &str) -> Result<NodeObject, InspectError> {
         let path = format!("/api/v1/nodes/{name}");
         let object = self.request(Method::Get, &path).await?;
@@ -52,7 +53,8 @@ impl ApiServer {
         })
     }
 
-    /// Writes a new value: the API server would not store one that it already has.
+    /// Tests that a write through this API server succeeds, by applying a `ConfigMap`. It contains the current time, because the
+    /// API server would not store an unchanged object.
     pub(super) async fn write_probe(&self, node: &str) -> Result<(), InspectError> {
         let object = json!({
             "apiVersion": "v1",
@@ -67,6 +69,8 @@ impl ApiServer {
         Ok(())
     }
 
+    /// Sends a request with the administrator's credentials, and returns the JSON of the response. A status other than 2xx is an
+    /// error, with the API server's message.
     async fn request(&self, method: Method, path: &str) -> Result<Value, InspectError> {
         let client = ApiClient::admin(Some(&self.url));
         let HttpResponse { status, body } = client.request(method, path).await?;
@@ -84,7 +88,7 @@ impl ApiServer {
     }
 }
 
-/// Empty if it is not a list.
+/// Formats each taint of a JSON list as `KEY=VALUE:EFFECT`. The result is empty if the value is not a list.
 pub(super) fn describe_taints(list: &Value) -> BTreeSet<String> {
     list.as_array()
         .into_iter()

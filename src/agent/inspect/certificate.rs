@@ -20,7 +20,8 @@ use crate::event::inspection::Certificate;
 /// Hexadecimal digits of a fingerprint: enough to tell the keys of a cluster apart.
 const FINGERPRINT_DIGITS: usize = 16;
 
-/// The certificates in a PEM file, at least one. `written`: when the file was written.
+/// Describes each certificate in a PEM file; a file without any is an error. `written` is when the file was written, from which
+/// their lifetimes are counted.
 pub(super) fn parse_certificates(
     pem: &[u8],
     written: Timestamp,
@@ -39,7 +40,8 @@ pub(super) fn parse_certificates(
     Ok(certificates)
 }
 
-/// The fingerprint of the public key that belongs to a private one; `None` if its algorithm is not known here.
+/// The fingerprint of the public key that belongs to a private key in PEM. `None` if the key's algorithm is not supported; an error
+/// if it is no private key at all.
 pub(super) fn fingerprint_private_key(pem: &[u8]) -> Result<Option<String>, InspectError> {
     PrivateKeyDer::from_pem_slice(pem).map_err(InspectError::invalid_pem)?;
 
@@ -52,6 +54,8 @@ pub(super) fn fingerprint_public_key(pem: &[u8]) -> Result<String, InspectError>
     Ok(fingerprint(&key))
 }
 
+/// Extracts the fields of a certificate that the invariants compare. Its lifetime is counted from `written`, the time at which its
+/// file was written.
 fn describe_certificate(
     certificate: &X509Certificate<'_>,
     written: Timestamp,
@@ -66,6 +70,7 @@ fn describe_certificate(
             .pop_first()
             .unwrap_or_default(),
         organizations: attribute_texts(subject.iter_organization()),
+        // These two and the key ids are filled in from the extensions below.
         alt_names: BTreeSet::new(),
         usages: BTreeSet::new(),
         key_type: key_type(certificate),
@@ -86,6 +91,8 @@ fn to_timestamp(time: ASN1Time) -> Result<Timestamp, InspectError> {
     Timestamp::from_second(time.timestamp()).map_err(InspectError::invalid_pem)
 }
 
+/// Copies what an X.509 extension says into the description of its certificate: usages, alternative names or key ids. Other
+/// extensions are ignored.
 fn add_extension(certificate: &mut Certificate, extension: &ParsedExtension<'_>) {
     match extension {
         ParsedExtension::KeyUsage(usage) => {
@@ -135,6 +142,7 @@ fn parse_address(bytes: &[u8]) -> Option<IpAddr> {
     <[u8; 16]>::try_from(bytes).ok().map(IpAddr::from)
 }
 
+/// The algorithm and size of a certificate's key in kubeadm's spelling, such as `RSA-2048`; for other algorithms, their OID.
 fn key_type(certificate: &X509Certificate<'_>) -> String {
     match certificate.public_key().parsed() {
         Ok(PublicKey::RSA(key)) => format!("RSA-{}", key.key_size()),
@@ -152,6 +160,7 @@ fn attribute_texts<'a>(
         .collect()
 }
 
+/// The first hexadecimal digits of the SHA-256 of these bytes.
 fn fingerprint(bytes: &[u8]) -> String {
     let mut digest = format!("{:x}", Sha256::digest(bytes));
     digest.truncate(FINGERPRINT_DIGITS);

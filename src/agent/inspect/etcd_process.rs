@@ -13,7 +13,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::TlsConnector;
 
 use super::InspectError;
-use super::connect::{connect_directly, with_probe_timeout};
+use super::probe_connection::{connect_directly, with_probe_timeout};
 use crate::agent::http_client::{Method, request_over};
 use crate::agent::procfs_reader::ProcFs;
 use crate::agent::{PROBE_SOURCE, tls};
@@ -34,7 +34,7 @@ impl EtcdProcess {
         Ok(Self(Process::new(etcd.pid.cast_signed())?))
     }
 
-    /// Where its database and its write-ahead log are.
+    /// Finds etcd's database and its write-ahead log among its open files, and for each, where it is stored on the node.
     pub(super) fn locate_storage(&self) -> Result<Vec<StoredFile>, InspectError> {
         let container_mounts = self.0.mountinfo()?.0;
         let node_mounts = Process::myself()?.mountinfo()?.0;
@@ -55,7 +55,7 @@ impl EtcdProcess {
         Ok(storage)
     }
 
-    /// Sends a request to each socket on which it listens, with and without TLS, and without a certificate.
+    /// Tests on each socket on which etcd listens whether it serves a client that has no certificate.
     pub(super) async fn probe_listeners(&self) -> Result<Vec<Listener>, InspectError> {
         let addresses = self.listening_addresses()?;
         if addresses.is_empty() {
@@ -68,6 +68,8 @@ impl EtcdProcess {
         try_join_all(probes).await
     }
 
+    /// The addresses of the TCP sockets on which this process listens. The kernel's table has those of all processes, so they are
+    /// selected by inode.
     fn listening_addresses(&self) -> Result<BTreeSet<SocketAddr>, InspectError> {
         let inodes = self.socket_inodes()?;
         let mut sockets = self.0.tcp()?;
@@ -97,18 +99,19 @@ impl EtcdProcess {
     }
 
     fn descriptors(&self) -> Result<impl Iterator<Item = FDTarget>, InspectError> {
-        // one that is closed meanwhile is no error
+        // `flatten` skips descriptors that are closed while the list is read.
         Ok(self.0.fd()?.flatten().map(|descriptor| descriptor.target))
     }
 }
 
-/// Finds the file system of a path in the container, and the same file among the mounts of the node.
+/// Describes where a file in etcd's container is stored: on which kind of file system, and, if it is in a volume, under which path
+/// on the node. `None` if no mount contains it.
 fn locate_file(
     path: &Path,
     container_mounts: &[MountInfo],
     node_mounts: &[MountInfo],
 ) -> Option<StoredFile> {
-    // of several mounts at one place, the last hides the others
+    // The mount with the longest matching path holds the file. Of equal ones, `max_by_key` takes the last, which hides the others.
     let mount = container_mounts
         .iter()
         .filter(|mount| path.starts_with(&mount.mount_point))
@@ -128,48 +131,57 @@ fn locate_file(
     })
 }
 
-/// The path of a file of a volume, in the node's mount that shows most of the same file system.
+/// Translates the path of a file in a container's `volume` into its path on the node. `None` if the node has not mounted that part
+/// of the file system.
 fn find_on_node(path: &Path, volume: &MountInfo, node_mounts: &[MountInfo]) -> Option<PathBuf> {
-    let in_volume = path.strip_prefix(&volume.mount_point).ok()?;
-    let in_file_system = Path::new(&volume.root).join(in_volume);
+    // A mount shows the folder `root` of a file system at `mount_point`. `majmin` identifies the file system's device.
+    let path_in_volume = path.strip_prefix(&volume.mount_point).ok()?;
+    let path_in_file_system = Path::new(&volume.root).join(path_in_volume);
 
-    let widest = node_mounts
+    // Of the node's mounts that contain the file, take the one that shows the most of the file system.
+    let node_mount = node_mounts
         .iter()
-        .filter(|mount| mount.majmin == volume.majmin && in_file_system.starts_with(&mount.root))
+        .filter(|mount| {
+            mount.majmin == volume.majmin && path_in_file_system.starts_with(&mount.root)
+        })
         .min_by_key(|mount| mount.root.len())?;
-    let in_mount = in_file_system.strip_prefix(&widest.root).ok()?;
-    Some(widest.mount_point.join(in_mount))
+    let path_in_node_mount = path_in_file_system.strip_prefix(&node_mount.root).ok()?;
+    Some(node_mount.mount_point.join(path_in_node_mount))
 }
 
+/// Tests whether etcd serves a client without a certificate on one of its sockets, over HTTP and over HTTPS. The connections come
+/// from [`PROBE_SOURCE`], so that their refusals can be recognised in etcd's log.
 async fn probe_listener(address: SocketAddr) -> Result<Listener, InspectError> {
+    // A socket that listens on all addresses is reached through localhost.
     let ip = if address.ip().is_unspecified() {
         IpAddr::V4(Ipv4Addr::LOCALHOST)
     } else {
         address.ip().to_canonical()
     };
     let target = SocketAddr::new(ip, address.port());
-    let mut schemes = Vec::new();
+    let mut served_schemes = Vec::new();
 
-    let stream = connect_directly(target, Some(PROBE_SOURCE)).await?;
-    if is_served(stream, target).await {
-        schemes.push("http");
+    let http_stream = connect_directly(target, Some(PROBE_SOURCE)).await?;
+    if is_served(http_stream, target).await {
+        served_schemes.push("http");
     }
 
     let connector = TlsConnector::from(Arc::new(tls::anonymous_client()));
-    let stream = connect_directly(target, Some(PROBE_SOURCE)).await?;
-    if let Ok(stream) = connector.connect(ServerName::from(ip), stream).await
-        && is_served(stream, target).await
+    let tcp_stream = connect_directly(target, Some(PROBE_SOURCE)).await?;
+    if let Ok(https_stream) = connector.connect(ServerName::from(ip), tcp_stream).await
+        && is_served(https_stream, target).await
     {
-        schemes.push("https");
+        served_schemes.push("https");
     }
 
     Ok(Listener {
         address,
-        served_anonymously: schemes.into_iter().map(str::to_owned).collect(),
+        served_anonymously: served_schemes.into_iter().map(str::to_owned).collect(),
     })
 }
 
-/// With TLS 1.3 a client learns only from the answer to its first request that it is refused.
+/// Whether etcd answers a request over this connection with 200. A successful handshake proves nothing: with TLS 1.3, a client
+/// learns only at its first request that it is refused.
 async fn is_served(
     stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
     target: SocketAddr,

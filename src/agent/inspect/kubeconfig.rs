@@ -19,7 +19,8 @@ const USUAL_SETTINGS: [&str; 4] = [
     "client-key",
 ];
 
-/// Reads the cluster and the user of the current context. `written`: when the file was written.
+/// Describes the cluster and the user of a kubeconfig's current context, without any secret. `written` is when the file was
+/// written, from which the lifetimes of certificates are counted.
 pub(super) fn parse(text: &str, written: Timestamp) -> Result<Kubeconfig, InspectError> {
     let file: Value = serde_saphyr::from_str(text)?;
     let context = find_entry(&file, "context", &file["current-context"])?;
@@ -42,7 +43,8 @@ pub(super) fn parse(text: &str, written: Timestamp) -> Result<Kubeconfig, Inspec
     })
 }
 
-/// The context, cluster or user with this name.
+/// Finds the entry with this name in a kubeconfig's list `contexts`, `clusters` or `users`, and returns its settings. `kind` is the
+/// singular, such as `cluster`.
 fn find_entry<'a>(file: &'a Value, kind: &str, name: &Value) -> Result<&'a Value, InspectError> {
     let mut entries = file[format!("{kind}s")].as_array().into_iter().flatten();
     match entries.find(|entry| entry["name"] == *name) {
@@ -51,7 +53,8 @@ fn find_entry<'a>(file: &'a Value, kind: &str, name: &Value) -> Result<&'a Value
     }
 }
 
-/// The certificates of a setting, inline or in the file that it names.
+/// Reads the certificates of a kubeconfig's cluster or user `entry`: inline from `SETTING-data`, or else from the file that
+/// `SETTING` names. Returns none if it has neither.
 fn read_certificates(
     entry: &Value,
     setting: &str,
@@ -67,6 +70,7 @@ fn read_certificates(
     parse_certificates(&pem, written)
 }
 
+/// The names of the settings of a cluster or user that kubeadm's own kubeconfigs do not have.
 fn unusual_settings(entry: &Value) -> BTreeSet<String> {
     let Some(settings) = entry.as_object() else {
         return BTreeSet::new();

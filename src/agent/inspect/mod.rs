@@ -1,20 +1,20 @@
 //! Inspects a control plane after kubeadm has set it up: reads what kubeadm wrote, and tries what has to work. The invariants judge it.
 
-mod advertised;
+mod advertised_urls;
 mod api_objects;
 mod certificate;
-mod connect;
-mod error;
+mod control_plane;
 mod etcd_process;
-mod files;
-mod inputs;
+mod inspect_error;
+mod kubeadm_files;
+mod kubeadm_inputs;
 mod kubeconfig;
-mod node;
+mod probe_connection;
 mod retry;
 
-pub(super) use advertised::reach_neighbour;
-pub(super) use error::InspectError;
-pub use node::InspectOptions;
-pub(super) use node::inspect_node;
+pub(super) use advertised_urls::reach_neighbour;
+pub use control_plane::InspectOptions;
+pub(super) use control_plane::inspect_node;
+pub(super) use inspect_error::InspectError;
 
 use retry::retry;

@@ -10,7 +10,8 @@ use crate::sys::wait::extend_by_patience;
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
-/// The first success, or the last error after `limit`. There is at least one attempt.
+/// Repeats an attempt until it succeeds, at least once, and returns the last error if `limit` passes first. The limit is multiplied
+/// by the factor of `--patience`, the flag for slow machines.
 pub(super) async fn retry<T, F>(limit: Duration, attempt: impl Fn() -> F) -> Collected<T>
 where
     F: Future<Output = Result<T, InspectError>>,
@@ -18,9 +19,9 @@ where
     let deadline = Instant::now() + extend_by_patience(limit);
     loop {
         match attempt().await {
-            Err(_) if Instant::now() < deadline => {}
-            result => return Ok(result?),
+            Ok(value) => return Ok(value),
+            Err(error) if Instant::now() >= deadline => return Err(error.into()),
+            Err(_) => sleep(RETRY_INTERVAL).await,
         }
-        sleep(RETRY_INTERVAL).await;
     }
 }

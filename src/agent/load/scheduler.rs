@@ -6,9 +6,9 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
-use super::api::ConfigMapRegister;
-use super::config::{LoadClient, LoadSpec};
-use super::etcd::MemberConnection;
+use super::config_map_register::ConfigMapRegister;
+use super::load_spec::{LoadClient, LoadSpec};
+use super::member_connection::MemberConnection;
 use crate::agent::protocol::{CallResult, Responder};
 use crate::event::write_ids::{self, MAX_CALLS_IN_FLIGHT};
 use crate::event::{CallKind, ClientCall};
@@ -20,17 +20,19 @@ const RESERVED_SLOT_INTERVAL: Duration = Duration::from_millis(250);
 /// The key that calls to the API server are reported with.
 const CONFIG_MAP_KEY: &str = "config-map";
 
-/// Makes calls at a constant rate forever, and reports each when it has ended.
+/// Runs one of joinder's test clients forever: starts a numbered call to etcd or the API server at each interval, even if earlier
+/// calls have not ended, and reports each to the host when it ends.
 pub(in crate::agent) async fn run_client(load: &LoadSpec, responder: &Responder) {
     let caller = Arc::new(Caller::new(load));
     let mut ticks = interval(load.interval);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
 
     let mut open_calls = JoinSet::new();
-    let mut number = load.first_number;
+    let mut call_number = load.first_number;
     let mut last_start = Instant::now();
     loop {
         ticks.tick().await;
+        // Remove the calls that have ended, so that only open ones are counted.
         while open_calls.try_join_next().is_some() {}
         if !may_start_call(open_calls.len(), last_start.elapsed()) {
             continue;
@@ -40,16 +42,19 @@ pub(in crate::agent) async fn run_client(load: &LoadSpec, responder: &Responder)
         let caller = caller.clone();
         let responder = responder.clone();
         open_calls.spawn(async move {
-            let call = caller.call(number).await;
+            let call = caller.call(call_number).await;
             responder.send(CallResult::ClientCall { call });
         });
-        number += 1;
+        call_number += 1;
     }
 }
 
+/// Whether another call may start while `open_calls` have not ended. Their number is limited. Close to the limit, calls start at a
+/// slower rate, so that there are still new ones when all others hang.
 fn may_start_call(open_calls: usize, since_last_start: Duration) -> bool {
-    let slots = usize::try_from(MAX_CALLS_IN_FLIGHT).unwrap_or(usize::MAX);
-    match slots.saturating_sub(open_calls) {
+    let max_open_calls = usize::try_from(MAX_CALLS_IN_FLIGHT).unwrap_or(usize::MAX);
+    let free_slots = max_open_calls.saturating_sub(open_calls);
+    match free_slots {
         0 => false,
         1..=RESERVED_SLOTS => since_last_start >= RESERVED_SLOT_INTERVAL,
         _ => true,
@@ -74,6 +79,7 @@ enum Role {
 }
 
 impl Caller {
+    /// Prepares the client that `load` describes: a writer or a reader, of etcd or of the API server. Nothing is sent yet.
     fn new(load: &LoadSpec) -> Self {
         let role = match &load.client {
             LoadClient::Writer {
@@ -103,47 +109,45 @@ impl Caller {
         }
     }
 
-    /// Makes the call with this number.
-    async fn call(&self, number: u64) -> ClientCall {
+    /// Makes this client's call with this number, which determines its key and value, and returns the record of the call.
+    async fn call(&self, call_number: u64) -> ClientCall {
         let began = Stamp::now();
-        let (key, written_value, outcome) = match &self.role {
+        let (key, value_written, finished) = match &self.role {
             Role::EtcdWriter {
                 member,
                 index,
                 value_size,
             } => {
-                let write = write_ids::plan_write(&self.node, *index, number);
-                let outcome = member.put(&write.key, write.value, *value_size).await;
-                (write.key, Some(write.value), outcome)
+                let write = write_ids::plan_write(&self.node, *index, call_number);
+                let finished = member.put(&write.key, write.value, *value_size).await;
+                (write.key, Some(write.value), finished)
             }
             Role::EtcdReader(member) => {
-                let key = write_ids::register_key(number);
-                let outcome = member.get(&key).await;
-                (key, None, outcome)
+                let key = write_ids::register_key(call_number);
+                let finished = member.get(&key).await;
+                (key, None, finished)
             }
-            Role::ApiWriter(register) => (
-                CONFIG_MAP_KEY.into(),
-                Some(number),
-                register.write(number).await,
-            ),
-            Role::ApiReader(register) => (CONFIG_MAP_KEY.into(), None, register.read().await),
+            Role::ApiWriter(config_map) => {
+                let finished = config_map.write(call_number).await;
+                (CONFIG_MAP_KEY.into(), Some(call_number), finished)
+            }
+            Role::ApiReader(config_map) => (CONFIG_MAP_KEY.into(), None, config_map.read().await),
         };
 
-        let op = if written_value.is_some() {
-            CallKind::Write
-        } else {
-            CallKind::Read
+        let (kind, value) = match value_written {
+            Some(value) => (CallKind::Write, Some(value)),
+            None => (CallKind::Read, finished.value_read),
         };
         ClientCall {
             client: self.name.clone(),
             node: self.node.clone(),
-            kind: op,
+            kind,
             key,
-            value: written_value.or(outcome.value),
+            value,
             began,
             ended: Stamp::now(),
-            outcome: outcome.end,
-            revision: outcome.revision,
+            outcome: finished.outcome,
+            revision: finished.revision,
         }
     }
 }

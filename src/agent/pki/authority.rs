@@ -6,8 +6,8 @@ use jiff::Timestamp;
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, KeyUsagePurpose};
 use thiserror::Error;
 
-use super::key::{KeyError, parse_key};
-use super::leaf::{BACKDATING, CertificateSpec, to_date_time};
+use super::certificate_spec::{BACKDATING, CertificateSpec, to_date_time};
+use super::private_key::{KeyError, parse_key};
 
 const CA_LIFETIME: Duration = Duration::from_hours(24 * 365);
 
@@ -51,8 +51,8 @@ impl Authority {
         })
     }
 
-    /// Makes a new CA, valid for a year, and returns its certificate and key too.
-    pub fn generate(common_name: &str) -> Result<(Self, IssuedCertificate), PkiError> {
+    /// Makes a new CA that is valid for a year.
+    pub fn generate(common_name: &str) -> Result<Self, PkiError> {
         Self::self_signed(common_name).map_err(|source| PkiError::Sign {
             common_name: common_name.to_owned(),
             source,
@@ -62,6 +62,12 @@ impl Authority {
     /// Its certificate, in PEM.
     pub fn cert(&self) -> &str {
         &self.cert
+    }
+
+    /// Its private key, in PKCS#8 PEM.
+    #[cfg(test)]
+    pub(in crate::agent) fn key(&self) -> String {
+        self.issuer.key().serialize_pem()
     }
 
     /// Signs a certificate with a new P-256 key.
@@ -76,17 +82,13 @@ impl Authority {
             })
     }
 
-    fn self_signed(common_name: &str) -> Result<(Self, IssuedCertificate), rcgen::Error> {
+    fn self_signed(common_name: &str) -> Result<Self, rcgen::Error> {
         let key = KeyPair::generate()?;
         let params = ca_params(common_name);
         let cert = params.self_signed(&key)?.pem();
 
-        let issued = IssuedCertificate {
-            cert: cert.clone(),
-            key: key.serialize_pem(),
-        };
         let issuer = Issuer::new(params, key);
-        Ok((Self { cert, issuer }, issued))
+        Ok(Self { cert, issuer })
     }
 
     fn sign_with_new_key(&self, leaf: &CertificateSpec) -> Result<IssuedCertificate, rcgen::Error> {
@@ -99,6 +101,7 @@ impl Authority {
     }
 }
 
+/// The contents of a new CA's certificate. It is valid from some minutes ago, because clocks differ.
 fn ca_params(common_name: &str) -> CertificateParams {
     let mut params = CertificateParams::default();
     params
@@ -168,8 +171,10 @@ mod tests {
 
     #[test]
     fn a_generated_authority_signs_for_names_addresses_and_times() {
-        let (generated, ca) = Authority::generate("joinder-etcd").expect("generated");
-        let read_again = Authority::from_pem(&ca.cert, ca.key.as_bytes()).expect("valid PEM");
+        let generated = Authority::generate("joinder-etcd").expect("generated");
+        let ca_cert = generated.cert().to_owned();
+        let read_again =
+            Authority::from_pem(&ca_cert, generated.key().as_bytes()).expect("valid PEM");
         let leaf = CertificateSpec {
             addresses: vec!["10.0.0.2".parse().expect("an address")],
             dns_names: vec!["localhost".into()],
@@ -180,7 +185,7 @@ mod tests {
 
         for authority in [generated, read_again] {
             let issued = authority.issue(&leaf).expect("signed");
-            assert_signed_by(&issued.cert, &ca.cert);
+            assert_signed_by(&issued.cert, &ca_cert);
 
             let der = to_der(&issued.cert);
             let (_, cert) = X509Certificate::from_der(&der).expect("DER");

@@ -2,10 +2,10 @@
 //! Does not know where files are stored.
 
 mod authority;
-mod key;
-mod leaf;
+mod certificate_spec;
+mod private_key;
 
 pub use authority::{Authority, IssuedCertificate, PkiError};
-pub use key::KeyError;
-pub(super) use key::parse_key;
-pub use leaf::{CertificateSpec, KeyUsage};
+pub use certificate_spec::{CertificateSpec, KeyUsage};
+pub use private_key::KeyError;
+pub(super) use private_key::parse_key;

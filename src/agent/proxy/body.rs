@@ -6,6 +6,10 @@ use bytes::Bytes;
 use h2::{Error, Reason, RecvStream, SendStream};
 use http::HeaderMap;
 
+/// Values for the parameter `end_of_stream` of h2's methods.
+pub(in crate::agent) const END_OF_STREAM: bool = true;
+pub(in crate::agent) const MORE_FOLLOWS: bool = false;
+
 /// Answers that faults change have only some hundred bytes.
 const MAX_BUFFERED_BYTES: usize = 4 << 20;
 
@@ -16,6 +20,8 @@ pub(super) async fn copy_body_or_reset(mut source: RecvStream, mut destination: 
     }
 }
 
+/// Copies a body and its trailers from one HTTP/2 stream to another. The source may send more only after the destination has taken
+/// a chunk.
 async fn copy_body(
     source: &mut RecvStream,
     destination: &mut SendStream<Bytes>,
@@ -30,30 +36,33 @@ async fn copy_body(
     end_body(source.trailers().await?, destination)
 }
 
-/// Sends the chunk in parts, as the destination has capacity.
+/// Sends a chunk over an HTTP/2 stream, in as many parts as its flow control requires. Fails if the stream is closed first.
 pub(super) async fn send_chunk(
     mut chunk: Bytes,
     destination: &mut SendStream<Bytes>,
 ) -> Result<(), Error> {
     while !chunk.is_empty() {
         destination.reserve_capacity(chunk.len());
-        let Some(capacity) = poll_fn(|context| destination.poll_capacity(context)).await else {
-            return Err(Reason::CANCEL.into());
+        let capacity = match poll_fn(|context| destination.poll_capacity(context)).await {
+            Some(granted) => granted?,
+            // The stream is closed.
+            None => return Err(Reason::CANCEL.into()),
         };
 
-        let part = chunk.split_to(capacity?.min(chunk.len()));
-        destination.send_data(part, false)?;
+        let part = chunk.split_to(capacity.min(chunk.len()));
+        destination.send_data(part, MORE_FOLLOWS)?;
     }
     Ok(())
 }
 
+/// Ends an HTTP/2 stream, with these trailers or else with an empty frame.
 pub(super) fn end_body(
     trailers: Option<HeaderMap>,
     destination: &mut SendStream<Bytes>,
 ) -> Result<(), Error> {
     match trailers {
         Some(trailers) => destination.send_trailers(trailers),
-        None => destination.send_data(Bytes::new(), true),
+        None => destination.send_data(Bytes::new(), END_OF_STREAM),
     }
 }
 
@@ -63,7 +72,7 @@ pub(in crate::agent) struct BufferedBody {
     pub(in crate::agent) trailers: Option<HeaderMap>,
 }
 
-/// Reads a body to its end.
+/// Reads a body and its trailers into memory. Fails if it is larger than [`MAX_BUFFERED_BYTES`].
 pub(in crate::agent) async fn read_body(mut source: RecvStream) -> Result<BufferedBody, Error> {
     let mut chunks = Vec::new();
     let mut total_bytes = 0;
@@ -71,6 +80,7 @@ pub(in crate::agent) async fn read_body(mut source: RecvStream) -> Result<Buffer
         let chunk = chunk?;
         total_bytes += chunk.len();
         if total_bytes > MAX_BUFFERED_BYTES {
+            // This is HTTP/2's error code for excessive load.
             return Err(Reason::ENHANCE_YOUR_CALM.into());
         }
         source.flow_control().release_capacity(chunk.len())?;

@@ -32,8 +32,10 @@ pub(super) struct ProxyTls {
 }
 
 impl ProxyTls {
-    /// Signs new certificates with `ca.crt` and `ca.key` in a folder. They cannot be made in advance: kubeadm fetches the CA during the
-    /// join, and after a reset it may be another cluster's.
+    /// Signs two certificates with etcd's CA in `ca_dir`: one with which the proxy appears to kubeadm as the member at
+    /// `member_address`, and one with which it calls that member.
+    ///
+    /// They cannot be made in advance: kubeadm fetches the CA during the join, and after a reset it may be another cluster's.
     pub(super) fn issue(ca_dir: &Path, member_address: Ipv4Addr) -> Result<Self, CertificateError> {
         let ca = read_file(ca_dir.join("ca.crt"))?;
         let ca_key = read_file(ca_dir.join("ca.key"))?;

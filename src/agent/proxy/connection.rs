@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use h2::server::SendResponse;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::task::JoinSet;
 
-use super::call::{CallContext, Publisher, handle_call};
 use super::fault_rules::FaultRules;
+use super::proxied_call::{CallContext, CallEnd, Publisher, handle_call};
 use crate::sys::wait::timeout;
 
 /// After kubeadm's connection has ended, how long to wait for etcd's answers to open calls.
@@ -20,13 +21,14 @@ enum ClosedBy {
     Etcd,
 }
 
-/// Forwards calls until either side closes its connection.
+/// Forwards the gRPC calls of one connection from kubeadm to the member at `endpoint`, each in its own task, until either side
+/// closes its connection. Calls that are still open then get some time to end and be reported.
 ///
 /// # Errors
 /// If an HTTP/2 connection could not be established.
 pub(super) async fn forward_calls<K, E>(
-    kubeadm: K,
-    etcd: E,
+    kubeadm_stream: K,
+    etcd_stream: E,
     endpoint: &str,
     faults: &FaultRules,
     publish: &Publisher,
@@ -35,58 +37,66 @@ where
     K: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     E: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    let mut kubeadm = h2::server::handshake(kubeadm).await?;
-    let (etcd, etcd_connection) = h2::client::Builder::new()
+    let mut kubeadm_connection = h2::server::handshake(kubeadm_stream).await?;
+    let (etcd_sender, etcd_connection) = h2::client::Builder::new()
         .enable_push(false)
-        .handshake::<_, Bytes>(etcd)
+        .handshake::<_, Bytes>(etcd_stream)
         .await?;
-    let mut etcd_driver = JoinSet::new();
-    etcd_driver.spawn(etcd_connection);
+    // This task transfers the bytes to and from etcd, and ends with that connection.
+    let mut etcd_task = JoinSet::new();
+    etcd_task.spawn(etcd_connection);
 
     let context = CallContext {
         endpoint: endpoint.to_owned(),
-        etcd,
+        etcd: etcd_sender,
         faults: faults.clone(),
         publish: publish.clone(),
     };
     let mut calls = JoinSet::new();
-    // Dropping these would reset them. Without the proxy, only the end of kubeadm's connection would end them.
-    let mut broken_calls = Vec::new();
+    // The streams of calls that lost etcd are kept until the end. Dropping one would reset it, which etcd did not do.
+    let mut unanswered_streams = Vec::new();
 
     let closed_by = loop {
         tokio::select! {
-            next = kubeadm.accept() => {
-                let Some(Ok((request, respond))) = next else {
+            accepted = kubeadm_connection.accept() => {
+                let Some(Ok((request, respond))) = accepted else {
                     break ClosedBy::Kubeadm;
                 };
                 calls.spawn(handle_call(request, respond, context.clone()));
             }
-            Some(ended) = calls.join_next() => {
-                if let Ok(Some(broken)) = ended {
-                    broken_calls.push(broken);
+            Some(call_end) = calls.join_next() => {
+                if let Ok(CallEnd::EtcdConnectionBroken(stream)) = call_end {
+                    unanswered_streams.push(stream);
                     break ClosedBy::Etcd;
                 }
             }
-            _ = etcd_driver.join_next() => break ClosedBy::Etcd,
+            _ = etcd_task.join_next() => break ClosedBy::Etcd,
         }
     };
 
     match closed_by {
         ClosedBy::Etcd => {
-            let remaining = async {
-                while let Some(ended) = calls.join_next().await {
-                    if let Ok(Some(broken)) = ended {
-                        broken_calls.push(broken);
-                    }
-                }
-            };
-            let _ = timeout(BROKEN_CALLS_TIMEOUT, remaining).await;
+            let remaining_calls = join_broken_calls(&mut calls, &mut unanswered_streams);
+            let _ = timeout(BROKEN_CALLS_TIMEOUT, remaining_calls).await;
         }
         ClosedBy::Kubeadm => {
-            drop(kubeadm);
-            let remaining = async { while calls.join_next().await.is_some() {} };
-            let _ = timeout(ORPHANED_CALLS_TIMEOUT, remaining).await;
+            // etcd's answers are still awaited, because they show what it has done.
+            drop(kubeadm_connection);
+            let remaining_calls = async { while calls.join_next().await.is_some() {} };
+            let _ = timeout(ORPHANED_CALLS_TIMEOUT, remaining_calls).await;
         }
     }
     Ok(())
+}
+
+/// Waits for all calls after the connection to etcd has ended, and keeps the streams of those that got no answer.
+async fn join_broken_calls(
+    calls: &mut JoinSet<CallEnd>,
+    unanswered_streams: &mut Vec<SendResponse<Bytes>>,
+) {
+    while let Some(call_end) = calls.join_next().await {
+        if let Ok(CallEnd::EtcdConnectionBroken(stream)) = call_end {
+            unanswered_streams.push(stream);
+        }
+    }
 }

@@ -34,7 +34,7 @@ impl CallFault {
         self.method == method && matches_endpoint
     }
 
-    /// Whether it changes the matching call with this number.
+    /// Whether this fault changes the matching call with this number, counted from 1: it changes `times` calls, from the `nth` on.
     fn selects(&self, number: u32) -> bool {
         number >= self.nth && number - self.nth < self.times
     }
@@ -61,7 +61,7 @@ pub enum CallAction {
 }
 
 impl CallAction {
-    /// When a call is counted for a fault with this action.
+    /// The stage of a call at which a fault with this action counts it, and decides whether to change it.
     fn counting_stage(self) -> CallStage {
         match self {
             Self::DropAnswer => CallStage::Answer,
@@ -103,7 +103,13 @@ impl ActiveFault {
         self.fault.action
     }
 
-    fn counts(&self, method: &str, endpoint: &str, stage: CallStage) -> bool {
+    /// Whether this fault holds calls at this stage until it ends.
+    pub(super) fn holds(&self, stage: CallStage) -> bool {
+        self.action() == CallAction::Hold { stage }
+    }
+
+    /// Whether this fault counts such a call at this stage. Which of the counted calls it changes depends on their number.
+    fn watches(&self, method: &str, endpoint: &str, stage: CallStage) -> bool {
         self.action().counting_stage() == stage && self.fault.matches(method, endpoint)
     }
 }
@@ -139,11 +145,12 @@ impl FaultRules {
     pub(super) fn may_change_answer(&self, method: &str, endpoint: &str) -> bool {
         lock(&self.0)
             .iter()
-            .any(|active| active.counts(method, endpoint, CallStage::Answer))
+            .any(|active| active.watches(method, endpoint, CallStage::Answer))
     }
 
-    /// Counts a call at this stage, and returns the faults that apply to it. Count an answer only if etcd has executed the call.
-    pub(super) fn count_call(
+    /// Counts a call for each fault that watches this method, endpoint and stage. Returns the faults for which it is one of the
+    /// calls to change, such as the second `MemberAdd`. Record an answer only if etcd has executed the call.
+    pub(super) fn record_call(
         &self,
         method: &str,
         endpoint: &str,
@@ -151,7 +158,7 @@ impl FaultRules {
     ) -> Vec<ActiveFault> {
         let mut applying = Vec::new();
         for active in lock(&self.0).iter_mut() {
-            if !active.counts(method, endpoint, stage) {
+            if !active.watches(method, endpoint, stage) {
                 continue;
             }
 
@@ -193,7 +200,7 @@ mod tests {
             ("MemberAdd", "b:2379", vec!["second"]),
             ("MemberAdd", "b:2379", vec![]),
         ] {
-            let applying = rules.count_call(method, endpoint, CallStage::Request);
+            let applying = rules.record_call(method, endpoint, CallStage::Request);
             let names: Vec<&str> = applying.iter().map(ActiveFault::name).collect();
             assert_eq!(names, expected, "{method} to {endpoint}");
         }
@@ -203,13 +210,13 @@ mod tests {
     fn a_removed_fault_releases_its_calls_and_changes_no_more() {
         let rules = FaultRules::default();
         rules.add(refuse_member_add("held", 1, 5, &[]));
-        let before = rules.count_call("MemberAdd", "a:2379", CallStage::Request);
+        let before = rules.record_call("MemberAdd", "a:2379", CallStage::Request);
         assert!(!before[0].removed.is_cancelled());
 
         rules.remove("held");
 
         assert!(before[0].removed.is_cancelled());
-        let after = rules.count_call("MemberAdd", "a:2379", CallStage::Request);
+        let after = rules.record_call("MemberAdd", "a:2379", CallStage::Request);
         assert!(after.is_empty());
     }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use h2::client::{ResponseFuture, SendRequest};
 use h2::server::SendResponse;
-use h2::{Error, Reason, RecvStream};
+use h2::{Error, Reason, RecvStream, SendStream};
 use http::{HeaderMap, Request, Response, response};
 
 use super::body::{BufferedBody, copy_body_or_reset, end_body, read_body, send_chunk};
@@ -36,7 +36,8 @@ impl Outcome {
         }
     }
 
-    /// A call without an answer. If etcd has reset it, kubeadm's call is reset for the same reason.
+    /// The outcome of a call that has failed between the proxy and etcd. If etcd has reset its stream, `reset_call` is called to
+    /// reset kubeadm's for the same reason. Any other error means that the connection to etcd is broken.
     pub(super) fn propagate_error(error: &Error, reset_call: impl FnOnce(Reason)) -> Self {
         if error.is_reset()
             && let Some(reason) = error.reason()
@@ -59,6 +60,7 @@ impl Outcome {
         }
     }
 
+    /// Whether etcd has answered with the status OK.
     pub(super) fn was_executed(&self) -> bool {
         self.code == Some(GrpcStatus::OK)
     }
@@ -72,32 +74,36 @@ impl Outcome {
     }
 }
 
-/// Copies both directions at the same time, so that streams work too.
+/// Forwards a call to etcd and its response to kubeadm, unchanged. Both directions are copied at the same time, so that streaming
+/// calls such as `Watch` work too.
 pub(super) async fn forward_streaming(
     request: Request<RecvStream>,
     respond: &mut SendResponse<Bytes>,
     etcd: SendRequest<Bytes>,
 ) -> Outcome {
-    let (response, upload) = match start_request(request, etcd).await {
+    let (pending_response, copy_request) = match start_request(request, etcd).await {
         Ok(started) => started,
         Err(error) => return Outcome::propagate_error(&error, |reason| respond.send_reset(reason)),
     };
 
-    let download = async {
-        match response.await {
+    let copy_response = async {
+        match pending_response.await {
             Ok(response) => stream_response(response, respond).await,
             Err(error) => Outcome::propagate_error(&error, |reason| respond.send_reset(reason)),
         }
     };
-    tokio::pin!(download);
+
+    // The call is over when the response has ended, whether or not the request has.
+    tokio::pin!(copy_response);
     tokio::select! {
         biased;
-        outcome = &mut download => outcome,
-        () = upload => download.await,
+        outcome = &mut copy_response => outcome,
+        () = copy_request => copy_response.await,
     }
 }
 
-/// Sends the request's headers; returns the future response, and a future that sends the body.
+/// Sends the headers of kubeadm's request to etcd. Returns two futures: etcd's response, and one that copies the request's body to
+/// etcd.
 async fn start_request(
     request: Request<RecvStream>,
     etcd: SendRequest<Bytes>,
@@ -105,17 +111,19 @@ async fn start_request(
     let (head, body) = request.into_parts();
     let is_headers_only = body.is_end_stream();
 
-    let mut etcd = etcd.ready().await?;
-    let (response, to_etcd) = etcd.send_request(Request::from_parts(head, ()), is_headers_only)?;
-    let upload = async move {
+    let mut sender = etcd.ready().await?;
+    let (pending_response, to_etcd) =
+        sender.send_request(Request::from_parts(head, ()), is_headers_only)?;
+    let copy_request = async move {
         if !is_headers_only {
             copy_body_or_reset(body, to_etcd).await;
         }
     };
-    Ok((response, upload))
+    Ok((pending_response, copy_request))
 }
 
-/// Forwards a response as it arrives.
+/// Forwards etcd's response to kubeadm as it arrives, and returns its gRPC status. That is in the trailers, or in the headers of a
+/// response without a body.
 async fn stream_response(
     response: Response<RecvStream>,
     respond: &mut SendResponse<Bytes>,
@@ -124,49 +132,65 @@ async fn stream_response(
     let outcome_in_headers = Outcome::from_headers(&head.headers);
     let is_headers_only = body.is_end_stream();
 
-    let sent = respond.send_response(Response::from_parts(head, ()), is_headers_only);
+    let sent_headers = respond.send_response(Response::from_parts(head, ()), is_headers_only);
     if is_headers_only {
         return outcome_in_headers;
     }
-    let Ok(mut to_kubeadm) = sent else {
+    let Ok(mut to_kubeadm) = sent_headers else {
         return read_abandoned_response(body).await;
     };
 
-    loop {
-        let next = tokio::select! {
-            next = body.data() => next,
-            _ = poll_fn(|context| to_kubeadm.poll_reset(context)) => {
-                return read_abandoned_response(body).await;
-            }
-        };
-        let chunk = match next {
-            Some(Ok(chunk)) => chunk,
-            Some(Err(error)) => {
-                return Outcome::propagate_error(&error, |reason| to_kubeadm.send_reset(reason));
-            }
-            None => break,
-        };
-
-        let length = chunk.len();
-        if send_chunk(chunk, &mut to_kubeadm).await.is_err() {
-            return read_abandoned_response(body).await;
-        }
-        let _ = body.flow_control().release_capacity(length);
-    }
-
-    match body.trailers().await {
+    match forward_body(&mut body, &mut to_kubeadm).await {
         Ok(trailers) => {
-            let outcome = trailers
-                .as_ref()
-                .map_or(outcome_in_headers, Outcome::from_headers);
+            let outcome = match &trailers {
+                Some(trailers) => Outcome::from_headers(trailers),
+                None => outcome_in_headers,
+            };
             let _ = end_body(trailers, &mut to_kubeadm);
             outcome
         }
-        Err(error) => Outcome::propagate_error(&error, |reason| to_kubeadm.send_reset(reason)),
+        Err(Interruption::KubeadmGaveUp) => read_abandoned_response(body).await,
+        Err(Interruption::EtcdFailed(error)) => {
+            Outcome::propagate_error(&error, |reason| to_kubeadm.send_reset(reason))
+        }
     }
 }
 
-/// kubeadm has given up after etcd's response began; the rest of the response shows the call's result.
+/// Why a response was not forwarded to its end.
+enum Interruption {
+    KubeadmGaveUp,
+    EtcdFailed(Error),
+}
+
+/// Copies the body of etcd's response to kubeadm, chunk by chunk. Returns its trailers, if it has any, without sending them.
+async fn forward_body(
+    from_etcd: &mut RecvStream,
+    to_kubeadm: &mut SendStream<Bytes>,
+) -> Result<Option<HeaderMap>, Interruption> {
+    loop {
+        // kubeadm may reset the stream while etcd is silent.
+        let received = tokio::select! {
+            received = from_etcd.data() => received,
+            _ = poll_fn(|context| to_kubeadm.poll_reset(context)) => {
+                return Err(Interruption::KubeadmGaveUp);
+            }
+        };
+        let chunk = match received {
+            Some(Ok(chunk)) => chunk,
+            Some(Err(error)) => return Err(Interruption::EtcdFailed(error)),
+            None => return from_etcd.trailers().await.map_err(Interruption::EtcdFailed),
+        };
+
+        let length = chunk.len();
+        if send_chunk(chunk, to_kubeadm).await.is_err() {
+            return Err(Interruption::KubeadmGaveUp);
+        }
+        // This lets etcd send as many bytes again.
+        let _ = from_etcd.flow_control().release_capacity(length);
+    }
+}
+
+/// Reads the rest of etcd's response after kubeadm has given up, because its trailers show whether etcd has executed the call.
 async fn read_abandoned_response(body: RecvStream) -> Outcome {
     let trailers = match timeout(ABANDONED_RESPONSE_TIMEOUT, read_body(body)).await {
         Ok(Ok(rest)) => rest.trailers.unwrap_or_default(),
@@ -187,18 +211,20 @@ impl BufferedResponse {
         request: Request<RecvStream>,
         etcd: SendRequest<Bytes>,
     ) -> Result<Self, Error> {
-        let (response, upload) = start_request(request, etcd).await?;
-        upload.await;
+        let (pending_response, copy_request) = start_request(request, etcd).await?;
+        copy_request.await;
 
-        let (head, body) = response.await?.into_parts();
-        let body = read_body(body).await?;
+        let (head, body_stream) = pending_response.await?.into_parts();
+        let body = read_body(body_stream).await?;
         Ok(Self { head, body })
     }
 
+    /// The gRPC status of the response: in its trailers, or else in its headers.
     pub(super) fn outcome(&self) -> Outcome {
         Outcome::from_headers(self.body.trailers.as_ref().unwrap_or(&self.head.headers))
     }
 
+    /// Sends the buffered response to kubeadm. Fails if kubeadm has given up.
     pub(super) async fn send(self, respond: &mut SendResponse<Bytes>) -> Result<(), Error> {
         let BufferedBody { chunks, trailers } = self.body;
         let is_headers_only = chunks.is_empty() && trailers.is_none();

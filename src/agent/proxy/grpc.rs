@@ -47,7 +47,8 @@ fn header_text<'a>(headers: &'a HeaderMap, name: &str) -> &'a str {
         .unwrap_or_default()
 }
 
-/// gRPC's messages have `%0A` for characters that a header cannot contain.
+/// Decodes a gRPC message, in which characters that a header cannot contain are written like `%0A`. A `%` without two hexadecimal
+/// digits stays.
 fn percent_decode(text: &str) -> String {
     let mut parts = text.split('%');
     let mut bytes = parts.next().unwrap_or_default().as_bytes().to_vec();

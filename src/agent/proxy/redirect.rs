@@ -30,7 +30,8 @@ pub(in crate::agent) enum NftError {
     TimedOut,
 }
 
-/// Redirects connections to this port, except those to 127.0.0.0/8. First removes what a killed agent may have left.
+/// Adds the nftables rule that redirects this node's outgoing connections to etcd's client port to the proxy on `port`. Connections
+/// to 127.0.0.0/8 and those with [`BYPASS_MARK`] are exempt. A rule that a killed agent has left is removed first.
 pub(super) async fn install(port: u16) -> Result<(), NftError> {
     remove().await?;
 
@@ -51,6 +52,7 @@ pub(super) async fn remove() -> Result<(), NftError> {
     apply_rules(&format!("add table ip {TABLE}\ndelete table ip {TABLE}\n")).await
 }
 
+/// Runs `nft` with these rules as its input, and fails if it does not succeed in time.
 async fn apply_rules(rules: &str) -> Result<(), NftError> {
     match timeout(NFT_TIMEOUT, run_nft(rules)).await {
         Ok(Ok(output)) if output.status.success() => Ok(()),

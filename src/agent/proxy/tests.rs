@@ -22,12 +22,12 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 use tokio_util::sync::CancellationToken;
 
 use super::body::{read_body, send_chunk};
-use super::call::Publisher;
 use super::certificates::ProxyTls;
 use super::connection::forward_calls;
 use super::fault_rules::{CallAction, CallFault, CallStage, FaultRules};
 use super::grpc::method_name;
-use super::serve::Proxy;
+use super::listener::Proxy;
+use super::proxied_call::Publisher;
 use crate::agent::pki::{Authority, CertificateSpec, KeyUsage};
 use crate::agent::protocol::CallResult;
 use crate::agent::tls::Identity;
@@ -228,10 +228,8 @@ impl Reports {
     async fn expect_fault(&mut self) -> (String, bool) {
         match self.next().await {
             CallResult::FaultApplied {
-                description: how,
-                held,
-                ..
-            } => (how, held),
+                description, held, ..
+            } => (description, held),
             other => panic!("{other:?}"),
         }
     }
@@ -538,10 +536,10 @@ fn a_missing_ca_is_named() {
 #[tokio::test]
 async fn kubeadm_takes_the_proxy_for_etcd_and_etcd_takes_it_for_a_client() {
     let member: SocketAddrV4 = ENDPOINT.parse().expect("an address");
-    let (authority, ca) = Authority::generate("etcd-ca").expect("a CA");
+    let authority = Authority::generate("etcd-ca").expect("a CA");
     let ca_dir = tempfile::tempdir().expect("a folder");
-    fs::write(ca_dir.path().join("ca.crt"), &ca.cert).expect("written");
-    fs::write(ca_dir.path().join("ca.key"), &ca.key).expect("written");
+    fs::write(ca_dir.path().join("ca.crt"), authority.cert()).expect("written");
+    fs::write(ca_dir.path().join("ca.key"), authority.key()).expect("written");
 
     let (kubeadm_end, to_kubeadm) = duplex(BUFFER_BYTES);
     let (to_etcd, etcd_end) = duplex(BUFFER_BYTES);

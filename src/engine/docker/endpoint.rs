@@ -66,7 +66,8 @@ struct Settings {
 }
 
 impl Endpoint {
-    /// The first of `DOCKER_HOST`, `DOCKER_CONTEXT`, the current context, and the default sockets.
+    /// Chooses the engine as the `docker` program does: by the first of `DOCKER_HOST`, `DOCKER_CONTEXT`, the current context, and
+    /// the default sockets.
     ///
     /// # Errors
     /// If the selected context cannot be read.
@@ -79,24 +80,27 @@ impl Endpoint {
         .choose()
     }
 
-    /// Fails if the engine is not reached through a Unix socket.
+    /// The path of the engine's Unix socket. For any other kind of address, the error says how to select the local engine.
     pub(super) fn socket_path(&self) -> Result<&str, EngineError> {
         if let Some(path) = self.address.strip_prefix("unix://") {
             return Ok(path);
         }
 
         let remedy = match &self.source {
-            EndpointSource::Context(context) => context.command_to_leave(),
+            EndpointSource::Context(context) => context.command_to_select_default(),
             EndpointSource::Variable | EndpointSource::Default => "unset DOCKER_HOST",
         };
-        let message = format!(
-            "only unix:// sockets are supported, because nodes must share joinder's clock\n\
-             hint: run joinder on the engine's machine, or use this machine's engine: {remedy}"
-        );
-        Err(self.error(EngineErrorKind::Other, message))
+        let message =
+            "only unix:// sockets are supported, because nodes must share joinder's clock";
+        let hint =
+            format!("run joinder on the engine's machine, or use this machine's engine: {remedy}");
+        Err(self
+            .error(EngineErrorKind::Other, message.to_owned())
+            .with_hint(hint))
     }
 
-    /// An error while connecting. A context is named, because it may have been selected long ago.
+    /// Builds the error for a failed connection to this engine. If a Docker context has selected the engine, the error names that
+    /// context, because the user may have forgotten it.
     pub(super) fn error(&self, kind: EngineErrorKind, message: String) -> EngineError {
         let target = if matches!(self.source, EndpointSource::Context(_)) {
             self.to_string()
@@ -106,7 +110,7 @@ impl Endpoint {
         EngineError::new(kind, message).with_action(CONNECT_ACTION, &target)
     }
 
-    /// Explains why its socket cannot be opened.
+    /// Converts the error from opening the engine's socket into one whose hint says what to do.
     pub(super) fn connect_error(&self, error: &std::io::Error) -> EngineError {
         if error.kind() == ErrorKind::PermissionDenied {
             return self.error(EngineErrorKind::Denied, error.to_string());
@@ -114,10 +118,10 @@ impl Endpoint {
 
         match &self.source {
             EndpointSource::Context(context) => {
-                let command = context.command_to_leave();
-                let message =
-                    format!("{error}\nhint: start that engine, or use the default one: {command}");
-                self.error(EngineErrorKind::Other, message)
+                let command = context.command_to_select_default();
+                let hint = format!("start that engine, or use the default one: {command}");
+                self.error(EngineErrorKind::Other, error.to_string())
+                    .with_hint(hint)
             }
             EndpointSource::Variable | EndpointSource::Default => {
                 self.error(EngineErrorKind::Unreachable, error.to_string())
@@ -125,14 +129,15 @@ impl Endpoint {
         }
     }
 
+    /// The address for messages: without the `user:password@` that a remote address may have.
     fn address_without_user(&self) -> String {
-        match self.address.split_once("://") {
-            Some((scheme, rest)) if scheme != "unix" => {
-                let host = rest.rsplit_once('@').map_or(rest, |(_user, host)| host);
-                format!("{scheme}://{host}")
-            }
-            _ => self.address.clone(),
+        if let Some((scheme, rest)) = self.address.split_once("://")
+            && scheme != "unix"
+            && let Some((_user, host)) = rest.rsplit_once('@')
+        {
+            return format!("{scheme}://{host}");
         }
+        self.address.clone()
     }
 }
 
@@ -149,7 +154,7 @@ impl fmt::Display for Endpoint {
 
 impl Context {
     /// The command that selects the default context.
-    fn command_to_leave(&self) -> &'static str {
+    fn command_to_select_default(&self) -> &'static str {
         if self.is_from_variable {
             "export DOCKER_CONTEXT=default"
         } else {
@@ -157,7 +162,8 @@ impl Context {
         }
     }
 
-    /// `None` if it names no address.
+    /// Reads the engine's address from the file in which `docker` stores this context, in a folder that is named by the hash of the
+    /// context's name. `None` if the file names no address.
     fn read_address(&self, config_dir: Option<&Path>) -> Result<Option<String>, ContextError> {
         let config_dir = config_dir.ok_or(ContextError::Missing)?;
         let id = Sha256::digest(&self.name);
@@ -171,11 +177,13 @@ impl Context {
     }
 
     fn explain_error(&self, error: &ContextError) -> EngineError {
-        let message = format!(
-            "{error}\nhint: choose one of `docker context ls`, or use the default engine: {}",
-            self.command_to_leave()
+        let hint = format!(
+            "choose one of `docker context ls`, or use the default engine: {}",
+            self.command_to_select_default()
         );
-        EngineError::new(EngineErrorKind::Other, message).with_action("use", &self.to_string())
+        EngineError::new(EngineErrorKind::Other, error.to_string())
+            .with_action("use", &self.to_string())
+            .with_hint(hint)
     }
 }
 
@@ -190,6 +198,7 @@ impl fmt::Display for Context {
 }
 
 impl Settings {
+    /// Chooses the engine that `DOCKER_HOST` names, or else that of the selected Docker context, or else the default one.
     fn choose(self) -> Result<Endpoint, EngineError> {
         if let Some(address) = self.host {
             return Ok(Endpoint {
@@ -213,6 +222,8 @@ impl Settings {
         })
     }
 
+    /// The context that `DOCKER_CONTEXT` names, or else the one from `docker context use`. `None` if that is the default context,
+    /// or if neither names one.
     fn selected_context(&self) -> Option<Context> {
         let name = self.context.clone().or_else(|| self.current_context())?;
         if name == DEFAULT_CONTEXT {
@@ -224,7 +235,7 @@ impl Settings {
         })
     }
 
-    /// `docker` too goes on without a configuration that it cannot read.
+    /// The name that `docker context use` has stored. A configuration that cannot be read is ignored, as `docker` does.
     fn current_context(&self) -> Option<String> {
         let config = read_json(&self.config_dir.as_ref()?.join("config.json")).ok()?;
         non_empty_text(&config["currentContext"])
@@ -240,6 +251,7 @@ pub(super) fn config_dir() -> Option<PathBuf> {
     Some(Path::new(&home).join(".docker"))
 }
 
+/// The address of the first default socket that exists, or Docker's if none does.
 fn default_address() -> String {
     let socket = DEFAULT_SOCKETS
         .into_iter()

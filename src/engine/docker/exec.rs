@@ -2,14 +2,20 @@
 
 use bollard::container::LogOutput;
 use bollard::exec::{CreateExecOptions, ResizeExecOptions, StartExecOptions, StartExecResults};
-use bytes::Bytes;
 use futures_util::StreamExt;
 
 use super::DockerEngine;
-use crate::engine::api::{Exec, Pipe};
+use crate::engine::api::{Exec, OutputChunk, Pipe};
 use crate::engine::error::{EngineError, EngineErrorKind, Result};
 
 const OUTPUT_BUFFER_BYTES: usize = 64 * 1024;
+
+/// The size of a terminal, in characters.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct TerminalSize {
+    pub rows: u16,
+    pub columns: u16,
+}
 
 impl DockerEngine {
     /// Starts a command in a container with additional variables (`NAME=VALUE`), and with a terminal if `tty` is set.
@@ -42,33 +48,36 @@ impl DockerEngine {
             return Err(EngineError::new(EngineErrorKind::Other, message));
         };
 
-        let container = container.to_owned();
-        let output =
-            output.map(move |chunk| match chunk {
-                Ok(chunk) => Ok(pipe_and_bytes(chunk)),
-                Err(error) => Err(EngineError::from(error)
-                    .with_action("follow a command in container", &container)),
-            });
+        let container_name = container.to_owned();
+        let chunks = output.map(move |chunk| match chunk {
+            Ok(chunk) => Ok(convert_chunk(chunk)),
+            Err(error) => Err(EngineError::from(error)
+                .with_action("follow a command in container", &container_name)),
+        });
         Ok(Exec {
             id,
             input,
-            output: output.boxed(),
+            output: chunks.boxed(),
         })
     }
 
-    /// Fails if the command has ended.
-    pub async fn resize_terminal(&self, exec_id: &str, (rows, columns): (u16, u16)) -> Result<()> {
+    /// Sets the size of the terminal of a running command. Fails if the command has ended.
+    pub async fn resize_terminal(&self, exec_id: &str, size: TerminalSize) -> Result<()> {
         let options = ResizeExecOptions {
-            height: rows,
-            width: columns,
+            height: size.rows,
+            width: size.columns,
         };
         Ok(self.api.resize_exec(exec_id, options).await?)
     }
 }
 
-fn pipe_and_bytes(chunk: LogOutput) -> (Pipe, Bytes) {
-    match chunk {
-        LogOutput::StdErr { message } => (Pipe::Err, message),
-        other => (Pipe::Out, other.into_bytes()),
+fn convert_chunk(chunk: LogOutput) -> OutputChunk {
+    let pipe = match chunk {
+        LogOutput::StdErr { .. } => Pipe::Err,
+        _ => Pipe::Out,
+    };
+    OutputChunk {
+        pipe,
+        bytes: chunk.into_bytes(),
     }
 }

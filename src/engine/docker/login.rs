@@ -39,6 +39,7 @@ pub(super) enum LoginError {
 pub(super) struct Registry(String);
 
 impl Registry {
+    /// The registry that an image is pulled from: the host at the start of its name, or else Docker Hub.
     pub(super) fn for_image(image: &str) -> Self {
         let name = match image.split_once('/') {
             Some(("docker.io" | "index.docker.io", _)) => DOCKER_HUB,
@@ -56,7 +57,8 @@ impl Registry {
         }
     }
 
-    /// `None` if the user is not logged in.
+    /// Looks up what `docker login` has stored for this registry, which may run a credential helper. `None` if the user is not
+    /// logged in.
     pub(super) async fn credentials(
         &self,
         config_dir: &Path,
@@ -64,11 +66,11 @@ impl Registry {
         let config = config_dir.join("config.json");
         let (sender, receiver) = oneshot::channel();
 
-        // not one of tokio's threads: joinder could not exit while a helper hangs
+        // A plain thread is used, because tokio waits for its own at exit, and a helper may hang.
         let registry = self.clone();
         let path = config.clone();
         std::thread::spawn(move || {
-            // nobody receives it after the timeout
+            // Sending fails if the timeout below has passed.
             let _ = sender.send(registry.read_credentials(path));
         });
 
@@ -78,6 +80,8 @@ impl Registry {
         }
     }
 
+    /// Reads this registry's credentials from Docker's `config.json`, or from the credential helper that the file names. Blocks
+    /// while the helper runs. `None` if the user is not logged in.
     fn read_credentials(&self, config: PathBuf) -> Result<Option<DockerCredentials>, LoginError> {
         let file = match File::open(&config) {
             Ok(file) => file,
@@ -86,7 +90,7 @@ impl Registry {
         };
 
         match docker_credential::get_credential_from_reader(BufReader::new(file), &self.0) {
-            Ok(credential) => Ok(Some(self.to_request(credential))),
+            Ok(credential) => Ok(Some(self.to_api_credentials(credential))),
             Err(CredentialRetrievalError::NoCredentialConfigured) => Ok(None),
             Err(CredentialRetrievalError::HelperFailure { stdout, .. })
                 if stdout.contains(HELPER_HAS_NOTHING) =>
@@ -104,8 +108,9 @@ impl Registry {
         }
     }
 
-    fn to_request(&self, credential: DockerCredential) -> DockerCredentials {
-        let anonymous = DockerCredentials {
+    /// Converts a stored credential for Docker's API. Also registers its secrets, so that they are masked in all output.
+    fn to_api_credentials(&self, credential: DockerCredential) -> DockerCredentials {
+        let only_server = DockerCredentials {
             serveraddress: Some(self.0.clone()),
             ..DockerCredentials::default()
         };
@@ -115,7 +120,7 @@ impl Registry {
                 secret::remember(&token);
                 DockerCredentials {
                     identitytoken: Some(token),
-                    ..anonymous
+                    ..only_server
                 }
             }
             DockerCredential::UsernamePassword(user, password) => {
@@ -124,7 +129,7 @@ impl Registry {
                 DockerCredentials {
                     username: Some(user),
                     password: Some(password),
-                    ..anonymous
+                    ..only_server
                 }
             }
         }
@@ -138,8 +143,8 @@ fn is_registry_host(first_part: &str) -> bool {
         || first_part.contains(char::is_uppercase)
 }
 
-/// bollard writes credentials in standard base64, but the engine reads the alphabet for URLs and ignores a header that it cannot read.
-/// They differ for passwords with `~`, `?` or `>`.
+/// Converts the credentials in a request from standard base64, which the client library bollard writes, to the base64 for URLs that
+/// the engine reads. The two differ for passwords with `~`, `?` or `>`, and the engine ignores a header that it cannot read.
 pub(super) fn correct_auth_header<B>(mut request: Request<B>) -> Request<B> {
     if let Some(header) = request.headers_mut().get_mut("x-registry-auth")
         && let Ok(text) = header.to_str()

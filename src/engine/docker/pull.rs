@@ -10,7 +10,7 @@ use futures_util::TryStreamExt;
 use tokio::time::{Instant, sleep_until};
 
 use super::DockerEngine;
-use super::error::contains_any;
+use super::classify_error::contains_any;
 use super::login::Registry;
 use crate::engine::api::PullProgress;
 use crate::engine::error::{EngineError, EngineErrorKind, Result};
@@ -36,7 +36,8 @@ const LOGIN_REFUSALS: [&str; 8] = [
 type OnProgress<'a> = dyn FnMut(PullProgress) + Send + 'a;
 
 impl DockerEngine {
-    /// Neither an expired login nor a broken credential helper keeps a public image from being pulled.
+    /// Pulls an image with the credentials of `docker login`. If they are missing, or the registry refuses them, it pulls without
+    /// credentials, so that an expired login or a broken credential helper does not block a public image.
     pub(super) async fn pull_with_login(
         &self,
         name: &str,
@@ -48,30 +49,33 @@ impl DockerEngine {
             None => Ok(None),
         };
 
+        // Why no login is used for the pull below. This is only shown if that pull is refused.
         let login_problem = match credentials {
             Ok(Some(credentials)) => {
-                let result = self.pull_once(name, Some(credentials), on_progress).await;
-                match result {
+                match self.pull_once(name, Some(credentials), on_progress).await {
                     Err(error) if is_login_refusal(&error) => {
                         format!("with your login: {}", mask(&error.message))
                     }
-                    result => return result,
+                    success_or_other_error => return success_or_other_error,
                 }
             }
             Ok(None) => "you are not logged in".to_owned(),
             Err(error) => error.to_string(),
         };
 
-        match self.pull_once(name, None, on_progress).await {
+        let no_credentials = None;
+        match self.pull_once(name, no_credentials, on_progress).await {
             Err(error) if is_login_refusal(&error) => {
                 let command = registry.login_command();
                 let message = format!("{} ({login_problem}; to log in: {command})", error.message);
                 Err(EngineError::new(EngineErrorKind::NotFound, message))
             }
-            result => result,
+            success_or_other_error => success_or_other_error,
         }
     }
 
+    /// Pulls an image and reports the progress. Fails if the registry sends no new data for [`IDLE_TIMEOUT`], because Docker itself
+    /// would wait forever.
     async fn pull_once(
         &self,
         name: &str,
@@ -82,17 +86,20 @@ impl DockerEngine {
             from_image: Some(with_tag(name)),
             ..Default::default()
         };
-        let mut messages = self.api.create_image(Some(options), None, credentials);
+        let no_request_body = None;
+        let mut messages = self
+            .api
+            .create_image(Some(options), no_request_body, credentials);
         let mut state = PullState::new();
 
         loop {
-            // if a registry stops in the middle of a layer, Docker waits, and some versions report the same number of bytes again and again
-            let idle_timeout = sleep_until(state.last_change + extend_by_patience(IDLE_TIMEOUT));
-            let message = tokio::select! {
-                message = messages.try_next() => message?,
-                () = idle_timeout, if state.is_waiting_for_registry() => return Err(idle_error()),
+            // The time counts from the last change, since some versions of Docker repeat their message while a download hangs.
+            let idle_deadline = state.last_change + idle_timeout();
+            let next_message = tokio::select! {
+                received = messages.try_next() => received?,
+                () = sleep_until(idle_deadline), if state.is_waiting_for_registry() => return Err(idle_error()),
             };
-            let Some(message) = message else {
+            let Some(message) = next_message else {
                 return Ok(());
             };
 
@@ -133,7 +140,8 @@ impl PullState {
         }
     }
 
-    /// Only then silence is a problem: unpacking can be silent for minutes.
+    /// Whether the engine is waiting for data from the registry. Only then is a lack of progress a problem: unpacking a layer can
+    /// take minutes without a message.
     fn is_waiting_for_registry(&self) -> bool {
         let has_no_layers_yet = self
             .statuses()
@@ -150,6 +158,8 @@ impl PullState {
             .filter_map(|report| report.status.as_deref())
     }
 
+    /// Stores what a message says about its layer. If that differs from the layer's previous message, the pull has made progress
+    /// now.
     fn update_status(&mut self, message: &CreateImageInfo) {
         let detail = message.progress_detail.as_ref();
         let report = LayerReport {
@@ -163,7 +173,8 @@ impl PullState {
         }
     }
 
-    /// Returns the sum over all layers that have had the message's status; `None` if the message has no numbers.
+    /// Stores the byte counts of the message's layer, and returns their sums over all layers that have had the same status, such as
+    /// `Downloading`. `None` if the message has no byte counts.
     fn update_bytes(&mut self, message: CreateImageInfo) -> Option<PullProgress> {
         let status = message.status?;
         let layer_id = message.id?;
@@ -185,14 +196,16 @@ impl PullState {
 }
 
 fn idle_error() -> EngineError {
-    let message = format!(
-        "no data for {}",
-        human_duration(extend_by_patience(IDLE_TIMEOUT))
-    );
+    let message = format!("no data for {}", human_duration(idle_timeout()));
     EngineError::new(EngineErrorKind::TimedOut, message)
 }
 
-/// Without a tag, the engine would pull all tags.
+/// [`IDLE_TIMEOUT`], multiplied by the factor of `--patience`, the flag for slow machines.
+fn idle_timeout() -> Duration {
+    extend_by_patience(IDLE_TIMEOUT)
+}
+
+/// Adds `:latest` to an image name that has neither a tag nor a digest. The engine would otherwise pull all tags.
 fn with_tag(name: &str) -> String {
     let last_part = name.rsplit('/').next().unwrap_or(name);
     if last_part.contains([':', '@']) {
@@ -202,8 +215,9 @@ fn with_tag(name: &str) -> String {
     }
 }
 
+/// Whether a pull has failed because the registry wants a login, or another one.
 fn is_login_refusal(error: &EngineError) -> bool {
-    // the engine may also be denied access to its own files
+    // "permission denied" is about the engine's own files, and must not count as a registry's "denied".
     let message = error
         .message
         .to_lowercase()

@@ -1,7 +1,6 @@
 //! Translates joinder's specifications into requests to Docker's API.
 
 use std::collections::{BTreeMap, HashMap};
-use std::net::Ipv4Addr;
 
 use bollard::models::{
     ContainerCreateBody, DeviceMapping, EndpointIpamConfig, EndpointSettings, HostConfig,
@@ -9,7 +8,7 @@ use bollard::models::{
     NetworkCreateRequest, NetworkingConfig, PortBinding, PortMap,
 };
 
-use crate::engine::api::{ContainerSpec, NetworkSpec};
+use crate::engine::api::{ContainerSpec, NetworkAttachment, NetworkSpec};
 use crate::engine::label::Labels;
 
 const MAX_HOSTNAME_CHARS: usize = 63;
@@ -19,6 +18,8 @@ pub(super) fn label_filters(labels: &[String]) -> Option<HashMap<String, Vec<Str
     Some(HashMap::from([("label".to_owned(), labels)]))
 }
 
+/// The request that creates a bridge network, whose gateway has the first address of its subnet. `options` are those of the bridge
+/// driver.
 pub(super) fn network_body(
     spec: &NetworkSpec,
     options: Option<HashMap<String, String>>,
@@ -42,11 +43,9 @@ pub(super) fn network_body(
     }
 }
 
+/// The request that creates a container.
 pub(super) fn container_body(spec: &ContainerSpec) -> ContainerCreateBody {
-    let networking_config = spec
-        .network
-        .as_ref()
-        .map(|(network, address)| fixed_address(network, *address));
+    let networking_config = spec.network.as_ref().map(fixed_address);
 
     ContainerCreateBody {
         hostname: Some(spec.name.chars().take(MAX_HOSTNAME_CHARS).collect()),
@@ -63,6 +62,7 @@ pub(super) fn container_body(spec: &ContainerSpec) -> ContainerCreateBody {
     }
 }
 
+/// The part of the request for a new container that Docker calls `HostConfig`: privileges, devices, mounts, ports and network.
 fn host_config(spec: &ContainerSpec) -> HostConfig {
     let confinement = if spec.unconfined {
         unconfined_host_config()
@@ -83,23 +83,26 @@ fn host_config(spec: &ContainerSpec) -> HostConfig {
         mounts: Some(volumes.collect()),
         binds: non_empty(&spec.binds),
         port_bindings: Some(loopback_bindings(&spec.ports)),
-        network_mode: spec.network.as_ref().map(|(name, _)| name.clone()),
+        network_mode: spec
+            .network
+            .as_ref()
+            .map(|attachment| attachment.network.clone()),
         ..confinement
     }
 }
 
-/// The settings that systemd and containerd need, without `--privileged`.
+/// The settings that systemd and containerd need in order to run inside a container, without `--privileged`.
 fn unconfined_host_config() -> HostConfig {
     HostConfig {
-        // seccomp: mount, unshare and keyctl; apparmor: mounts inside; the empty lists of masked and read-only paths are the API's form
-        // of `systempaths=unconfined`, needed to remount /sys and to write /proc/sys
+        // The default seccomp profile forbids mount, unshare and keyctl, and the default AppArmor profile forbids mounts.
         security_opt: Some(vec![
             "seccomp=unconfined".into(),
             "apparmor=unconfined".into(),
         ]),
+        // Two empty lists are the API's form of `systempaths=unconfined`. They allow remounting /sys and writing /proc/sys.
         masked_paths: Some(Vec::new()),
         readonly_paths: Some(Vec::new()),
-        // nested containers get their own device rules, which must be allowed here too
+        // All devices are allowed, because a nested container can only be given what this one has.
         device_cgroup_rules: Some(vec!["a *:* rwm".into()]),
         // a daemon's defaults could put another program in front of systemd, or map its root to another user
         init: Some(false),
@@ -130,6 +133,7 @@ fn anonymous_volume(path: &str, labels: &Labels) -> Mount {
     }
 }
 
+/// Publishes container ports on 127.0.0.1 only. `ports` maps each container port to its host port.
 fn loopback_bindings(ports: &BTreeMap<u16, u16>) -> PortMap {
     let mut bindings = PortMap::new();
     for (&container_port, host_port) in ports {
@@ -142,9 +146,10 @@ fn loopback_bindings(ports: &BTreeMap<u16, u16>) -> PortMap {
     bindings
 }
 
-fn fixed_address(network: &str, address: Ipv4Addr) -> NetworkingConfig {
+/// The settings that connect a container to a network with a fixed address.
+fn fixed_address(attachment: &NetworkAttachment) -> NetworkingConfig {
     let ipam_config = EndpointIpamConfig {
-        ipv4_address: Some(address.to_string()),
+        ipv4_address: Some(attachment.address.to_string()),
         ..Default::default()
     };
     let endpoint = EndpointSettings {
@@ -152,7 +157,7 @@ fn fixed_address(network: &str, address: Ipv4Addr) -> NetworkingConfig {
         ..Default::default()
     };
     NetworkingConfig {
-        endpoints_config: Some(HashMap::from([(network.to_owned(), endpoint)])),
+        endpoints_config: Some(HashMap::from([(attachment.network.clone(), endpoint)])),
     }
 }
 
@@ -164,7 +169,7 @@ fn label_map(labels: &Labels) -> HashMap<String, String> {
     labels.clone().into_iter().collect()
 }
 
-/// A missing list leaves the engine's default in place.
+/// The list for a request; `None` if it is empty, which leaves the engine's default in place.
 fn non_empty(list: &[String]) -> Option<Vec<String>> {
     if list.is_empty() {
         None

@@ -13,7 +13,7 @@ use crate::engine::label::Labels;
 /// Before API 1.43, untagged images have this name.
 const NO_TAG: &str = "<none>:<none>";
 
-/// As in `Docker 20.10.24`.
+/// The name and version of the engine, as in `Docker 20.10.24`.
 pub(super) fn product_and_version(version: &SystemVersion) -> String {
     let mut components = version.components.iter().flatten();
     let is_podman = components.any(|component| component.name.starts_with("Podman"));
@@ -23,9 +23,10 @@ pub(super) fn product_and_version(version: &SystemVersion) -> String {
     format!("{product} {number}")
 }
 
+/// Describes the engine's machine from the answer to `docker info`. `pid` is the process that listens on the engine's socket.
 pub(super) fn host_from_info(info: SystemInfo, pid: Option<i32>) -> EngineHost {
     let data_dir = info.docker_root_dir.unwrap_or_default();
-    // containerd's image store and the storage drivers btrfs and zfs do not report a file system
+    // containerd's image store and the storage drivers btrfs and zfs report no file system. The last resort is the driver's name.
     let filesystem = reported_filesystem(&info.driver_status.unwrap_or_default())
         .or_else(|| local_filesystem(&data_dir))
         .or(info.driver);
@@ -43,6 +44,7 @@ pub(super) fn host_from_info(info: SystemInfo, pid: Option<i32>) -> EngineHost {
     }
 }
 
+/// The file system that the storage driver reports in its status, which is a list of pairs of a name and a value.
 fn reported_filesystem(driver_status: &[Vec<String>]) -> Option<String> {
     driver_status.iter().find_map(|pair| match pair.as_slice() {
         [name, value] if name == "Backing Filesystem" => Some(value.clone()),
@@ -50,7 +52,8 @@ fn reported_filesystem(driver_status: &[Vec<String>]) -> Option<String> {
     })
 }
 
-/// The file system of a folder on this machine, if it is one on which nodes need more.
+/// The name of the file system of a folder on this machine, if it is btrfs or XFS, on which nodes have additional requirements.
+/// `None` for all others.
 fn local_filesystem(folder: &str) -> Option<String> {
     match statfs(folder).ok()?.filesystem_type() {
         statfs::BTRFS_SUPER_MAGIC => Some("btrfs".to_owned()),
@@ -90,7 +93,7 @@ impl From<models::ContainerInspectResponse> for Container {
         let networks = details
             .network_settings
             .and_then(|settings| settings.networks);
-        // the active bindings are missing for a stopped container
+        // The configured port bindings are used, because a stopped container has no active ones.
         let configured_bindings = details.host_config.and_then(|host| host.port_bindings);
 
         Self {
@@ -110,12 +113,12 @@ fn container_name(name: Option<String>) -> String {
     name.unwrap_or_default().trim_start_matches('/').to_owned()
 }
 
-/// Host ports by container port.
+/// Converts Docker's port bindings to a map from each container port to its first host port.
 fn host_ports(bindings: PortMap) -> BTreeMap<u16, u16> {
     let mut ports = BTreeMap::new();
-    for (port_and_protocol, bindings) in bindings {
+    for (port_and_protocol, host_bindings) in bindings {
         if let Some(container_port) = port_number(&port_and_protocol)
-            && let Some(host_port) = first_host_port(&bindings.unwrap_or_default())
+            && let Some(host_port) = first_host_port(&host_bindings.unwrap_or_default())
         {
             ports.insert(container_port, host_port);
         }
@@ -132,7 +135,8 @@ fn first_host_port(bindings: &[PortBinding]) -> Option<u16> {
     bindings.first()?.host_port.as_ref()?.parse().ok()
 }
 
-/// Prefers the configured address: the active one is missing while a container is stopped.
+/// The container's address in the first network in which it has one. The configured address is preferred, because a stopped
+/// container has no active one.
 fn first_address(networks: HashMap<String, EndpointSettings>) -> Option<Ipv4Addr> {
     networks
         .into_values()

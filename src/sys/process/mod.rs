@@ -1,13 +1,13 @@
 //! Programs on this machine: each runs in its own process group, is read line by line, and is cleaned up with everything it started.
 
-mod leftovers;
-mod lines;
-mod output;
+mod descendants;
+mod line_splitter;
+mod output_reader;
 mod process_tree;
 mod program;
 mod run;
 
-pub use lines::LineSplitter;
+pub use line_splitter::LineSplitter;
 pub use program::{Pipe, ProcessExit, ProcessResult, Program};
 pub use run::{run, run_with_background};
 

@@ -7,7 +7,7 @@ use nix::unistd::Pid;
 use tokio::process::Child;
 use tokio::time::{Instant, sleep};
 
-use super::leftovers::{Descendants, describe_process};
+use super::descendants::{Descendants, describe_process};
 use crate::sys::stop::Stop;
 
 /// Processes that still run this long after the program has ended count as leaked. Before that,
@@ -26,10 +26,15 @@ pub(super) struct ProcessTree {
 }
 
 impl ProcessTree {
+    /// Tracks the program `leader`, which leads its own process group. `mark` is a value in its environment, by which descendants
+    /// are found that leave the group.
     pub(super) fn new(leader: &Child, mark: Option<String>) -> Self {
-        let leader = leader.id().and_then(|pid| i32::try_from(pid).ok());
+        let leader_pid = leader.id().and_then(|pid| i32::try_from(pid).ok());
         Self {
-            descendants: Descendants { leader, mark },
+            descendants: Descendants {
+                leader: leader_pid,
+                mark,
+            },
             is_leader_reaped: false,
             kill_on_drop: true,
         }
@@ -44,7 +49,7 @@ impl ProcessTree {
         self.kill_on_drop = false;
     }
 
-    /// Describes the processes that still run some time after the program has ended.
+    /// After the program has ended, waits up to [`LEAK_TIMEOUT`] for its descendants to end too. Describes those that still run.
     pub(super) async fn find_leaked(&self) -> Vec<String> {
         let deadline = Instant::now() + LEAK_TIMEOUT;
         loop {
@@ -56,15 +61,19 @@ impl ProcessTree {
         }
     }
 
-    /// Sends TERM and, after the grace period, KILL; also to the program itself if it still runs.
-    /// Describes the processes that survived.
+    /// Ends the program `leader` and all its descendants: with SIGTERM, and with SIGKILL after `grace` or at a hard stop. Describes
+    /// the processes that survived even that.
     pub(super) async fn shut_down(
         &mut self,
         leader: &mut Child,
         grace: Duration,
         stop: &Stop,
     ) -> Vec<String> {
-        if self.terminate(leader, grace, stop).await || self.kill(leader).await {
+        let mut have_all_ended = self.terminate(leader, grace, stop).await;
+        if !have_all_ended {
+            have_all_ended = self.kill(leader).await;
+        }
+        if have_all_ended {
             return Vec::new();
         }
 
@@ -72,12 +81,13 @@ impl ProcessTree {
         survivors.into_iter().map(describe_process).collect()
     }
 
-    /// Returns whether all processes ended within the grace period, and before a hard stop.
+    /// Sends SIGTERM to all processes, and waits for them. Returns `true` if they have all ended, and `false` if `grace` is over
+    /// first, or a hard stop (the user's second Ctrl-C) comes.
     async fn terminate(&mut self, leader: &mut Child, grace: Duration, stop: &Stop) -> bool {
         let deadline = Instant::now() + grace;
         self.send_signal(Signal::SIGTERM);
 
-        while !self.has_ended(leader) {
+        while !self.poll_all_ended(leader) {
             if stop.hard.is_cancelled() || Instant::now() >= deadline {
                 return false;
             }
@@ -89,12 +99,12 @@ impl ProcessTree {
         true
     }
 
-    /// Returns whether all processes ended.
+    /// Sends SIGKILL until all processes have ended. Returns `false` if some are left after [`KILL_TIMEOUT`].
     async fn kill(&mut self, leader: &mut Child) -> bool {
         let deadline = Instant::now() + KILL_TIMEOUT;
         self.send_signal(Signal::SIGKILL);
 
-        while !self.has_ended(leader) {
+        while !self.poll_all_ended(leader) {
             if Instant::now() >= deadline {
                 return false;
             }
@@ -105,7 +115,8 @@ impl ProcessTree {
         true
     }
 
-    fn has_ended(&mut self, leader: &mut Child) -> bool {
+    /// Reaps the program if it has exited, and returns whether it and all its descendants have ended.
+    fn poll_all_ended(&mut self, leader: &mut Child) -> bool {
         if !self.is_leader_reaped {
             let is_running = matches!(leader.try_wait(), Ok(None));
             self.is_leader_reaped = !is_running;
@@ -113,16 +124,18 @@ impl ProcessTree {
         self.is_leader_reaped && self.descendants.find().is_empty()
     }
 
+    /// Sends a signal to each process of the tree, exactly once: a second SIGTERM would end what a shell's trap has started at the
+    /// first.
     fn send_signal(&self, signal: Signal) {
-        match self.descendants.leader {
-            // Each process gets TERM once: a second one would end what a shell's trap has started at the first.
-            Some(group) if !self.is_leader_reaped => {
-                let outside_group = self.descendants.find_outside_group();
-                let _ = killpg(Pid::from_raw(group), signal);
-                signal_each(&outside_group, signal);
-            }
-            // The id of a group that has ended may have been reused.
-            _ => signal_each(&self.descendants.find(), signal),
+        if let Some(group_id) = self.descendants.leader
+            && !self.is_leader_reaped
+        {
+            let outside_group = self.descendants.find_outside_group();
+            let _ = killpg(Pid::from_raw(group_id), signal);
+            signal_each(&outside_group, signal);
+        } else {
+            // After the leader was reaped, the id of its group may have been reused, so the group is not signalled as a whole.
+            signal_each(&self.descendants.find(), signal);
         }
     }
 }

@@ -64,9 +64,9 @@ pub struct ProcessResult {
 }
 
 impl ProcessResult {
-    pub(super) fn without_leftovers(end: ProcessExit) -> Self {
+    pub(super) fn without_leftovers(exit: ProcessExit) -> Self {
         Self {
-            exit: end,
+            exit,
             leaked: Vec::new(),
             survivors: Vec::new(),
         }

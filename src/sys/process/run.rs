@@ -11,8 +11,8 @@ use thiserror::Error;
 use tokio::process::{Child, ChildStdout, Command};
 use tokio::task::JoinSet;
 
-use super::leftovers::MARK_VARIABLE;
-use super::output::OutputReader;
+use super::descendants::MARK_VARIABLE;
+use super::output_reader::OutputReader;
 use super::process_tree::ProcessTree;
 use super::program::{Pipe, ProcessExit, ProcessResult, Program};
 use crate::sys::random;
@@ -44,8 +44,10 @@ pub async fn run(
     run_with_background(program, grace, stop, on_line, None).await
 }
 
-/// Like [`run`]. With `background`, children may outlive the program: those in its group are reported and keep running, and tasks in
-/// `background` read and discard their output. A stop then ends only the group, not daemons that have left it.
+/// Runs a program until it exits or is stopped, and reports each line of its output to `on_line`.
+///
+/// `background` decides what happens to processes that the program leaves running. With `None`, they are ended, as in [`run`]. With
+/// `Some`, they keep running, and tasks in that set discard their output; a stop then ends only the program's process group.
 pub async fn run_with_background(
     program: &Program,
     grace: Duration,
@@ -53,10 +55,11 @@ pub async fn run_with_background(
     on_line: impl FnMut(Pipe, String, bool),
     background: Option<&mut JoinSet<()>>,
 ) -> ProcessResult {
-    let mark = match background {
-        Some(_) => None,
-        // each run of joinder has read random bytes before
-        None => random::word(MARK_LENGTH).ok(),
+    // All descendants inherit this mark in their environment, so that they are found even if they leave the process group.
+    let mark = if background.is_none() {
+        random::word(MARK_LENGTH).ok()
+    } else {
+        None
     };
     let mut child = match spawn(program, mark.as_deref()) {
         Ok(child) => child,
@@ -67,15 +70,10 @@ pub async fn run_with_background(
     let mut tree = ProcessTree::new(&child, mark);
     let mut output = OutputReader::new(child.stdout.take(), child.stderr.take(), on_line);
 
-    let end = loop {
-        tokio::select! {
-            status = child.wait() => break classify_exit(status),
-            () = stop.soft.cancelled() => break ProcessExit::Stopped,
-            () = output.read_next() => {}
-        }
-    };
-
-    let mut result = ProcessResult::without_leftovers(end);
+    let exit = output
+        .read_during(wait_for_exit_or_stop(&mut child, stop))
+        .await;
+    let mut result = ProcessResult::without_leftovers(exit);
     if result.exit == ProcessExit::Stopped {
         result.survivors = output
             .read_during(tree.shut_down(&mut child, grace, stop))
@@ -96,10 +94,21 @@ pub async fn run_with_background(
     }
 
     output.finish().await;
+    // Without this, dropping the tree would kill what is left.
     tree.release();
     result
 }
 
+/// Waits until the program exits or a stop is requested. After a stop, the program still runs.
+async fn wait_for_exit_or_stop(child: &mut Child, stop: &Stop) -> ProcessExit {
+    tokio::select! {
+        status = child.wait() => classify_exit(status),
+        () = stop.soft.cancelled() => ProcessExit::Stopped,
+    }
+}
+
+/// Starts a program in its own process group, with pipes for its output. `mark` is put into its environment, where all its
+/// descendants inherit it and can be recognised by it.
 fn spawn(program: &Program, mark: Option<&str>) -> Result<Child, SpawnError> {
     let mut command = Command::new(&program.program);
     command
@@ -125,7 +134,7 @@ fn spawn(program: &Program, mark: Option<&str>) -> Result<Child, SpawnError> {
         return command.spawn().map_err(SpawnError::Spawn);
     }
 
-    // `command` holds the write ends of the pipe, so it must not outlive this function
+    // `command` holds write ends of the pipe. It is dropped on return; otherwise the reader would never see the end.
     let merged = merge_output_streams(&mut command).map_err(SpawnError::Pipe)?;
     let mut child = command.spawn().map_err(SpawnError::Spawn)?;
     child.stdout = Some(merged);
@@ -139,6 +148,7 @@ fn merge_output_streams(command: &mut Command) -> io::Result<ChildStdout> {
     ChildStdout::from_std(std::process::ChildStdout::from(OwnedFd::from(reader)))
 }
 
+/// Converts the result of waiting for a process.
 fn classify_exit(status: io::Result<ExitStatus>) -> ProcessExit {
     match status {
         Ok(status) => match status.code() {

@@ -1,18 +1,27 @@
-//! Masks secrets in texts and data, by their shape and by the values that this process knows. `SECURITY.md` has the rules.
+//! Masks secrets in texts, in data and in the output of programs. `SECURITY.md` has the rules.
 //!
-//! Output that arrives in pieces first goes through `sys::redact`, because one secret may span several pieces.
+//! | to mask | change |
+//! |---|---|
+//! | the value of another variable, flag or field | `secret_names` |
+//! | a secret that is recognised by its format | `secret_formats` |
+//! | a value in another syntax after its name | `name_value_pairs` |
+//! | a value that joinder has made or read | nothing: call [`remember`] of `known_values` |
+//! | less | `ordinary_values` |
+//!
+//! `mask_text`, `mask_data` and `mask_output` apply these rules. Output needs its own, because one secret may span several lines.
 
-mod data;
-mod known;
-mod rules;
-mod shape;
-mod text;
+mod known_values;
+mod mask_data;
+mod mask_output;
+mod mask_text;
+mod name_value_pairs;
+mod ordinary_values;
+mod replacement;
+mod secret_formats;
+mod secret_names;
 
-pub use data::{mask_data, mask_json, remember_from};
-pub(super) use known::replace_known;
-pub use known::{remember, remember_variable};
-pub use rules::MASK;
-pub(super) use shape::{
-    PEM_BEGIN, PEM_DASHES, PEM_END, is_base64_char, mask_keys_in_line, mask_words,
-};
-pub use text::mask;
+pub use known_values::{remember, remember_variable};
+pub use mask_data::{mask_data, mask_json, remember_from};
+pub use mask_output::{LineRedactor, Redactor};
+pub use mask_text::mask;
+pub use replacement::MASK;

@@ -1,0 +1,134 @@
+//! A client of one member; it never asks the others.
+
+use std::time::Duration;
+
+use etcd_client::{Certificate, ConnectOptions, GetOptions, Identity, ResponseHeader, TlsOptions};
+
+use super::call_error::EtcdError;
+use super::credentials::Credentials;
+use crate::event::upstream::etcd::CallFailure;
+use crate::event::{MemberId, MemberStatus, Notice};
+use crate::sys::wait::timeout;
+
+/// A linearizable read of it costs only a round trip to the leader.
+const NONEXISTENT_KEY: &str = "joinder/no-such-key";
+
+/// A connection to one member. Reconnects by itself.
+#[derive(Clone)]
+pub(in crate::agent) struct EtcdClient {
+    endpoint: String,
+    grpc: etcd_client::Client,
+    call_timeout: Duration,
+}
+
+impl EtcdClient {
+    /// Prepares a connection to `IP:PORT`; nothing is sent yet.
+    ///
+    /// # Errors
+    /// [`CallFailure::NotSent`] when the credentials are unusable.
+    pub(in crate::agent) async fn new(
+        address: &str,
+        credentials: &Credentials,
+        call_timeout: Duration,
+    ) -> Result<Self, EtcdError> {
+        let endpoint = format!("https://{address}");
+        let tls = TlsOptions::new()
+            .ca_certificate(Certificate::from_pem(&credentials.ca))
+            .identity(Identity::from_pem(&credentials.cert, &credentials.key));
+        let options = ConnectOptions::new()
+            .with_tls(tls)
+            .with_connect_timeout(call_timeout);
+
+        let connection = etcd_client::Client::connect([&endpoint], Some(options)).await;
+        match connection {
+            Ok(grpc) => Ok(Self {
+                endpoint,
+                grpc,
+                call_timeout,
+            }),
+            Err(error) => Err(EtcdError {
+                operation: "prepare a connection",
+                endpoint,
+                message: error.to_string(),
+                failure: CallFailure::NotSent,
+            }),
+        }
+    }
+
+    /// Asks the member for its status. Unlike most other calls, a learner answers this one too.
+    pub(in crate::agent) async fn status(&self) -> Result<MemberStatus, EtcdError> {
+        let status = self.call("read the status", self.grpc().status()).await?;
+        let header = status.header();
+
+        Ok(MemberStatus {
+            id: MemberId(header.map_or(0, ResponseHeader::member_id)),
+            cluster_id: header
+                .map(ResponseHeader::cluster_id)
+                .and_then(MemberId::from_raw),
+            leader: MemberId::from_raw(status.leader()),
+            term: status.raft_term(),
+            raft_index: status.raft_index(),
+            db_size: u64::try_from(status.db_size()).unwrap_or(0),
+            is_learner: status.is_learner(),
+            version: status.version().to_owned(),
+            errors: status.errors().to_vec(),
+        })
+    }
+
+    /// Asks the member for the hash of all its keys up to `revision`, or to the newest revision (etcd's `HashKV`). The member first
+    /// applies everything that was written before this call.
+    ///
+    /// # Errors
+    /// [`CallFailure::Refused`] from a learner, and for a revision that has been compacted.
+    pub(in crate::agent) async fn data_hash(
+        &self,
+        revision: Option<u64>,
+    ) -> Result<Notice, EtcdError> {
+        let newest_revision = self.catch_up().await?;
+        let requested_revision = revision.and_then(|number| i64::try_from(number).ok());
+        let hashed_revision = requested_revision.unwrap_or(newest_revision);
+
+        let response = self
+            .call(
+                "read the hash of the data",
+                self.grpc().hash_kv(hashed_revision),
+            )
+            .await?;
+        Ok(Notice::DataHash {
+            member: MemberId(response.header().map_or(0, ResponseHeader::member_id)),
+            revision: u64::try_from(hashed_revision).unwrap_or(0),
+            compact_revision: u64::try_from(response.compact_version()).unwrap_or(0),
+            hash: response.hash(),
+        })
+    }
+
+    /// Waits until the member has applied all earlier changes, by making a linearizable read. Returns the store's newest revision.
+    pub(super) async fn catch_up(&self) -> Result<i64, EtcdError> {
+        let options = GetOptions::new().with_count_only();
+        let response = self
+            .call(
+                "read linearizably",
+                self.grpc().get(NONEXISTENT_KEY, Some(options)),
+            )
+            .await?;
+        Ok(response.header().map_or(0, ResponseHeader::revision))
+    }
+
+    /// A handle of the shared connection, for one call.
+    pub(super) fn grpc(&self) -> etcd_client::Client {
+        self.grpc.clone()
+    }
+
+    /// Awaits etcd's response for at most the client's timeout. `operation`, such as "put a key", is named in the error.
+    pub(super) async fn call<T>(
+        &self,
+        operation: &'static str,
+        response: impl Future<Output = Result<T, etcd_client::Error>>,
+    ) -> Result<T, EtcdError> {
+        match timeout(self.call_timeout, response).await {
+            Ok(Ok(response)) => Ok(response),
+            Ok(Err(error)) => Err(EtcdError::new(operation, &self.endpoint, &error)),
+            Err(_elapsed) => Err(EtcdError::timed_out(operation, &self.endpoint)),
+        }
+    }
+}

@@ -1,0 +1,98 @@
+//! The static pod manifest of etcd, as kubeadm writes it: with which members does a joining node start?
+
+use std::path::PathBuf;
+
+use crate::event::Notice;
+
+const ETCD_MANIFEST: &str = "/etc/kubernetes/manifests/etcd.yaml";
+
+/// Reports the member list in the manifest each time that it changes.
+pub(super) struct ManifestWatcher {
+    path: PathBuf,
+    previous: Option<Notice>,
+}
+
+impl ManifestWatcher {
+    pub(super) fn of_node() -> Self {
+        Self::new(ETCD_MANIFEST)
+    }
+
+    fn new(path: impl Into<PathBuf>) -> Self {
+        Self {
+            path: path.into(),
+            previous: None,
+        }
+    }
+
+    /// Reads `--initial-cluster` from etcd's manifest, and returns it if it has changed since the last call; otherwise `None`. A
+    /// manifest that was deleted and written again counts as changed.
+    pub(super) fn detect_change(&mut self) -> Option<Notice> {
+        let manifest = std::fs::read_to_string(&self.path).ok();
+        let current = manifest.as_deref().and_then(parse_initial_cluster);
+        if current == self.previous {
+            return None;
+        }
+
+        self.previous.clone_from(&current);
+        current
+    }
+}
+
+/// The member's name and the members that it starts with; `None` if the manifest is incomplete.
+fn parse_initial_cluster(manifest: &str) -> Option<Notice> {
+    let members = find_flag(manifest, "--initial-cluster=")?;
+    let name = find_flag(manifest, "--name=")?;
+    Some(Notice::InitialCluster {
+        entries: members.split(',').map(str::to_owned).collect(),
+        name: Some(name.to_owned()),
+    })
+}
+
+/// The value of a flag, such as `--name=`, in a manifest. A last line without a newline is ignored, because kubeadm may still be
+/// writing it.
+fn find_flag<'a>(manifest: &'a str, prefix: &str) -> Option<&'a str> {
+    let mut complete_lines = manifest
+        .split_inclusive('\n')
+        .filter(|line| line.ends_with('\n'));
+    complete_lines.find_map(|line| line.trim().trim_start_matches("- ").strip_prefix(prefix))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    const PARTIAL: &str = "  - command:\n    - --initial-cluster=b=https://10.0.0.2:2380,a=htt";
+    const COMPLETE: &str = "  - command:\n    - --initial-cluster-state=existing\n    - --initial-cluster=b=https://10.0.0.2:2380,a=https://10.0.0.1:2380\n    - --name=b\n";
+
+    #[test]
+    fn the_members_are_reported_once_they_are_complete_and_after_each_change() {
+        let dir = tempfile::tempdir().expect("a folder");
+        let path = dir.path().join("etcd.yaml");
+        let mut watcher = ManifestWatcher::new(&path);
+        assert_eq!(watcher.detect_change(), None);
+
+        fs::write(&path, PARTIAL).expect("written");
+        assert_eq!(watcher.detect_change(), None, "half of it");
+
+        fs::write(&path, COMPLETE).expect("written");
+        let expected = Notice::InitialCluster {
+            entries: vec![
+                "b=https://10.0.0.2:2380".into(),
+                "a=https://10.0.0.1:2380".into(),
+            ],
+            name: Some("b".into()),
+        };
+        assert_eq!(watcher.detect_change(), Some(expected));
+        assert_eq!(watcher.detect_change(), None);
+
+        fs::remove_file(&path).expect("removed");
+        assert_eq!(watcher.detect_change(), None);
+        fs::write(&path, COMPLETE).expect("written");
+        assert!(
+            watcher.detect_change().is_some(),
+            "after a reset it is a new one"
+        );
+    }
+}

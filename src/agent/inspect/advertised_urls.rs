@@ -1,0 +1,169 @@
+//! The URLs that a control plane advertises, and whether another one reaches them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use std::time::Duration;
+use std::{fs, io};
+
+use futures_util::future::join_all;
+use http::Uri;
+use jiff::Timestamp;
+use rustls::ClientConfig;
+use rustls::pki_types::ServerName;
+use serde_json::Value;
+use tokio::io::AsyncWriteExt;
+use tokio_rustls::TlsConnector;
+
+use super::probe_connection::{connect_directly, with_probe_timeout};
+use super::{InspectError, kubeadm_files, retry};
+use crate::agent::api_credentials::{ADMIN_CONF, ApiAccess};
+use crate::agent::etcd::EtcdAccess;
+use crate::agent::tls;
+use crate::event::inspection::{AdvertisedUrl, InspectedFile, NeighbourView, SHARED_KEYS, Service};
+use crate::sys::resolve::resolve;
+
+/// kubeadm finds etcd and the API servers by these annotations of their pods, in later joins, upgrades and resets.
+const ETCD_ANNOTATION: &str = "kubeadm.kubernetes.io/etcd.advertise-client-urls";
+const API_SERVER_ANNOTATION: &str =
+    "kubeadm.kubernetes.io/kube-apiserver.advertise-address.endpoint";
+
+/// Collects the URLs under which this node offers etcd and the API server: `member_urls` from etcd's member list, and those in the
+/// static pod manifests among `files`.
+pub(super) fn collect_urls(
+    member_urls: Vec<String>,
+    files: &BTreeMap<String, InspectedFile>,
+) -> BTreeSet<AdvertisedUrl> {
+    let mut urls: BTreeSet<_> = member_urls.into_iter().map(etcd_url).collect();
+
+    if let Some(pod) = kubeadm_files::manifest(files, "etcd")
+        && let Some(annotated) = annotation(pod, ETCD_ANNOTATION)
+    {
+        urls.extend(annotated.split(',').map(str::to_owned).map(etcd_url));
+    }
+
+    if let Some(pod) = kubeadm_files::manifest(files, "kube-apiserver") {
+        if let Some(endpoint) = annotation(pod, API_SERVER_ANNOTATION) {
+            urls.insert(api_server_url(endpoint));
+        }
+        if let Some(endpoint) = service_endpoint(pod) {
+            urls.insert(api_server_url(&endpoint.to_string()));
+        }
+    }
+    urls
+}
+
+fn etcd_url(url: String) -> AdvertisedUrl {
+    AdvertisedUrl {
+        service: Service::Etcd,
+        url,
+    }
+}
+
+fn api_server_url(endpoint: &str) -> AdvertisedUrl {
+    AdvertisedUrl {
+        service: Service::ApiServer,
+        url: format!("https://{endpoint}"),
+    }
+}
+
+fn annotation<'a>(pod: &'a Value, key: &str) -> Option<&'a str> {
+    pod["metadata"]["annotations"][key].as_str()
+}
+
+/// The address that the API server with this manifest puts into the endpoints of the Service `kubernetes`; `None` if its flags do
+/// not name one.
+fn service_endpoint(pod: &Value) -> Option<SocketAddr> {
+    let command = pod["spec"]["containers"][0]["command"].as_array()?;
+    let address = last_flag_value(command, "--advertise-address=")?;
+    let port = last_flag_value(command, "--secure-port=")?;
+    Some(SocketAddr::new(address.parse().ok()?, port.parse().ok()?))
+}
+
+fn last_flag_value<'a>(command: &'a [Value], prefix: &str) -> Option<&'a str> {
+    command
+        .iter()
+        .rev()
+        .find_map(|argument| argument.as_str()?.strip_prefix(prefix))
+}
+
+/// Tries to connect from this node to each of the `urls` of another control plane, with this node's client certificates, and
+/// repeats failed attempts for `retry_for`. Also reads the public keys of this node's CAs and service account, which all control
+/// planes must share.
+pub(in crate::agent) async fn reach_neighbour(
+    urls: &BTreeSet<AdvertisedUrl>,
+    etcd: &EtcdAccess,
+    retry_for: Duration,
+) -> Result<NeighbourView, InspectError> {
+    let mut probes = Vec::new();
+    for AdvertisedUrl { service, url } in urls {
+        let tls = client_config(*service, etcd)?;
+        probes.push(async move {
+            let attempt = || with_probe_timeout(url, handshake(url, tls.clone()));
+            let address_or_error = retry(retry_for, attempt).await;
+            (url.clone(), address_or_error)
+        });
+    }
+    let reached = join_all(probes).await.into_iter().collect();
+
+    // It does not matter here whether kubeadm has just written a file, so none counts as new.
+    let new_since = Timestamp::MAX;
+    let mut shared_keys = BTreeMap::new();
+    for path in SHARED_KEYS {
+        if let Some(file) = kubeadm_files::read_entry(path, new_since)? {
+            shared_keys.insert(path.to_owned(), file.content.public_keys());
+        }
+    }
+    Ok(NeighbourView {
+        reached,
+        shared_keys,
+    })
+}
+
+/// The TLS settings with which this node calls a service: those of `admin.conf` for an API server, and the client certificate in
+/// `etcd` for etcd.
+fn client_config(service: Service, etcd: &EtcdAccess) -> Result<Arc<ClientConfig>, InspectError> {
+    match service {
+        Service::ApiServer => {
+            let access = ApiAccess::load(ADMIN_CONF).map_err(InspectError::invalid_pem)?;
+            Ok(access.tls)
+        }
+        Service::Etcd => etcd_tls_config(etcd).map(Arc::new),
+    }
+}
+
+fn etcd_tls_config(etcd: &EtcdAccess) -> Result<ClientConfig, InspectError> {
+    let Some(cert_path) = &etcd.cert else {
+        return Err(InspectError::missing("a client certificate for etcd"));
+    };
+
+    let ca = fs::read(&etcd.ca).map_err(InspectError::reading(&etcd.ca))?;
+    let cert = fs::read(cert_path).map_err(InspectError::reading(cert_path))?;
+    let key = fs::read(&etcd.key).map_err(InspectError::reading(&etcd.key))?;
+    tls::authenticated_client(&ca, &cert, &key).map_err(InspectError::invalid_pem)
+}
+
+/// Connects to a URL, and for `https` checks that the server's certificate is valid for it. Returns the address that answered.
+async fn handshake(url: &str, tls: Arc<ClientConfig>) -> Result<IpAddr, InspectError> {
+    let uri: Uri = url.parse().map_err(io::Error::other)?;
+    let (Some(host_in_url), Some(port)) = (uri.host(), uri.port_u16()) else {
+        return Err(InspectError::missing("its host or port"));
+    };
+    // An IPv6 address stands in brackets.
+    let host = host_in_url.trim_matches(['[', ']']);
+
+    let addresses = resolve(host).await.map_err(io::Error::other)?;
+    let Some(&address) = addresses.first() else {
+        return Err(InspectError::missing(format!("an address of {host}")));
+    };
+    let any_source_address = None;
+    let tcp_stream = connect_directly(SocketAddr::new(address, port), any_source_address).await?;
+
+    if uri.scheme_str() == Some("https") {
+        let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
+        let mut tls_stream = TlsConnector::from(tls).connect(name, tcp_stream).await?;
+        // Only the handshake is tested, so it is no error if the server has closed the connection already.
+        let _ = tls_stream.shutdown().await;
+    }
+    Ok(address)
+}

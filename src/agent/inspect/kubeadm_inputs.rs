@@ -1,0 +1,242 @@
+//! What kubeadm was asked to do on this node: its configuration file, its patches, and its version.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+use std::process::Stdio;
+use std::time::Duration;
+
+use serde_json::Value;
+use tokio::process::Command;
+
+use super::InspectError;
+use super::api_objects::describe_taints;
+use crate::event::inspection::{NodeSettings, Patch, PatchKind};
+use crate::sys::wait::timeout;
+
+const VERSION_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The documents of kubeadm's configuration file.
+pub(super) struct NodeConfig {
+    /// The `InitConfiguration` or the `JoinConfiguration`.
+    node: Value,
+    /// The `ClusterConfiguration`; null for a join.
+    cluster: Value,
+}
+
+impl NodeConfig {
+    pub(super) fn read(path: &str) -> Result<Self, InspectError> {
+        let text = fs::read_to_string(path).map_err(InspectError::reading(path))?;
+        Self::parse(&text)
+    }
+
+    fn parse(text: &str) -> Result<Self, InspectError> {
+        let documents: Vec<Value> = serde_saphyr::from_multiple(text)?;
+        let node = find_document(&documents, "JoinConfiguration")
+            .or_else(|| find_document(&documents, "InitConfiguration"))
+            .ok_or_else(|| InspectError::missing("the node's part of kubeadm's configuration"))?;
+        let cluster = find_document(&documents, "ClusterConfiguration").unwrap_or_default();
+        Ok(Self { node, cluster })
+    }
+
+    /// The name of the Node object, chosen as kubeadm does: the kubelet's `hostname-override`, or else `nodeRegistration.name`, in
+    /// lower case. `None` if the configuration leaves it to the host name.
+    pub(super) fn name(&self) -> Option<String> {
+        let name = self
+            .kubelet_args()
+            .remove("hostname-override")
+            .or_else(|| as_string(&self.node["nodeRegistration"]["name"]))?;
+        if name.is_empty() {
+            return None;
+        }
+        Some(name.to_lowercase())
+    }
+
+    /// The settings of this node in its `InitConfiguration` or `JoinConfiguration` that the invariants compare with the result.
+    pub(super) fn settings(&self) -> NodeSettings {
+        let registration = &self.node["nodeRegistration"];
+        // A `JoinConfiguration` has the endpoint below `controlPlane`, an `InitConfiguration` at the top.
+        let endpoint_parent = self.node.get("controlPlane").unwrap_or(&self.node);
+        let endpoint = &endpoint_parent["localAPIEndpoint"];
+        // An empty list means no taints, but without a list, kubeadm sets its default taint.
+        let taints = registration
+            .get("taints")
+            .filter(|taints| taints.is_array());
+        let skipped_phases = self.node["skipPhases"].as_array().into_iter().flatten();
+
+        NodeSettings {
+            advertise_address: as_string(&endpoint["advertiseAddress"]),
+            cri_socket: as_string(&registration["criSocket"]),
+            taints: taints.map(describe_taints),
+            kubelet_args: self.kubelet_args(),
+            skipped_phases: skipped_phases.filter_map(as_string).collect(),
+            health_check_timeout: self.health_check_timeout(),
+        }
+    }
+
+    /// How long kubeadm waits for the control plane's components, if that is configured. It is a setting of the node in v1beta4,
+    /// and of the cluster in v1beta3.
+    fn health_check_timeout(&self) -> Option<String> {
+        as_string(&self.node["timeouts"]["controlPlaneComponentHealthCheck"])
+            .or_else(|| as_string(&self.cluster["apiServer"]["timeoutForControlPlane"]))
+    }
+
+    /// The `kubeletExtraArgs` by name. They are a map in v1beta3, and a list of names and values in v1beta4.
+    fn kubelet_args(&self) -> BTreeMap<String, String> {
+        match &self.node["nodeRegistration"]["kubeletExtraArgs"] {
+            Value::Object(args) => args
+                .iter()
+                .filter_map(|(name, value)| Some((name.clone(), as_string(value)?)))
+                .collect(),
+            Value::Array(args) => args
+                .iter()
+                .filter_map(|arg| Some((as_string(&arg["name"])?, as_string(&arg["value"])?)))
+                .collect(),
+            _ => BTreeMap::new(),
+        }
+    }
+
+    /// The patches in the folder that the configuration names, in the order in which kubeadm applies them.
+    pub(super) fn patches(&self) -> Result<Vec<Patch>, InspectError> {
+        let Some(folder) = self.node["patches"]["directory"].as_str() else {
+            return Ok(Vec::new());
+        };
+
+        let mut patches = Vec::new();
+        for entry in fs::read_dir(folder).map_err(InspectError::reading(folder))? {
+            patches.extend(read_patches(&entry?.path())?);
+        }
+        patches.sort_by(|left, right| left.file.cmp(&right.file));
+        Ok(patches)
+    }
+}
+
+fn find_document(documents: &[Value], kind: &str) -> Option<Value> {
+    documents
+        .iter()
+        .find(|document| document["kind"] == kind)
+        .cloned()
+}
+
+/// Reads the patches in one file of kubeadm's patch folder, one for each YAML document. Returns none for a file that kubeadm skips.
+fn read_patches(path: &Path) -> Result<Vec<Patch>, InspectError> {
+    let file_name = path.file_name().unwrap_or_default().to_string_lossy();
+    let Some(kind) = patch_kind(&file_name) else {
+        return Ok(Vec::new());
+    };
+    if !path.is_file() {
+        return Ok(Vec::new());
+    }
+
+    let text = fs::read_to_string(path).map_err(InspectError::reading(path))?;
+    let bodies: Vec<Value> = serde_saphyr::from_multiple(&text)?;
+    let patches = bodies.into_iter().map(|body| Patch {
+        file: file_name.to_string(),
+        kind,
+        body,
+    });
+    Ok(patches.collect())
+}
+
+/// The kind of patch that a file holds, by kubeadm's convention `TARGET[SUFFIX][+KIND].json` or `.yaml`. `None` for other
+/// extensions.
+fn patch_kind(file_name: &str) -> Option<PatchKind> {
+    let stem = file_name
+        .strip_suffix(".yaml")
+        .or_else(|| file_name.strip_suffix(".json"))?;
+    Some(match stem.rsplit_once('+') {
+        Some((_, "json")) => PatchKind::Json,
+        Some((_, "merge")) => PatchKind::Merge,
+        _ => PatchKind::Strategic,
+    })
+}
+
+/// Asks the kubeadm that is on the node now for its version, since an upgrade or the workflow may have replaced it. `None` if it
+/// does not answer.
+pub(super) async fn kubeadm_version() -> Option<String> {
+    let mut command = Command::new("kubeadm");
+    // The child must not inherit the agent's standard input, which carries the host's requests.
+    command
+        .args(["version", "--output", "short"])
+        .stdin(Stdio::null())
+        .kill_on_drop(true);
+    let Ok(Ok(output)) = timeout(VERSION_TIMEOUT, command.output()).await else {
+        return None;
+    };
+
+    String::from_utf8_lossy(&output.stdout)
+        .lines()
+        .find(|line| line.starts_with('v'))
+        .map(str::to_owned)
+}
+
+fn as_string(value: &Value) -> Option<String> {
+    value.as_str().map(str::to_owned)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn settings_are_read_from_both_versions_of_the_configuration() {
+        let init = "kind: InitConfiguration
+localAPIEndpoint: {advertiseAddress: 10.0.0.1}
+nodeRegistration: {name: First, taints: [], kubeletExtraArgs: {node-labels: a=b}}
+---
+kind: ClusterConfiguration
+apiServer: {timeoutForControlPlane: 9m}";
+        let join = "kind: JoinConfiguration
+controlPlane: {localAPIEndpoint: {advertiseAddress: 10.0.0.2}}
+nodeRegistration: {name: second, kubeletExtraArgs: [{name: hostname-override, value: other}]}
+skipPhases: [control-plane-join/mark-control-plane]";
+        let init = NodeConfig::parse(init).expect("a configuration");
+        let join = NodeConfig::parse(join).expect("a configuration");
+
+        assert_eq!(init.name().as_deref(), Some("first"));
+        let expected = NodeSettings {
+            advertise_address: Some("10.0.0.1".into()),
+            taints: Some([].into()),
+            kubelet_args: [("node-labels".into(), "a=b".into())].into(),
+            health_check_timeout: Some("9m".into()),
+            ..NodeSettings::default()
+        };
+        assert_eq!(init.settings(), expected);
+
+        assert_eq!(join.name().as_deref(), Some("other"));
+        let settings = join.settings();
+        assert_eq!(settings.advertise_address.as_deref(), Some("10.0.0.2"));
+        assert_eq!(settings.taints, None);
+        assert_eq!(settings.skipped_phases.len(), 1);
+    }
+
+    #[test]
+    fn the_kind_of_a_patch_is_in_its_name() {
+        let dir = tempfile::tempdir().expect("a folder");
+        for (file, text) in [
+            ("etcd+json.json", "[]"),
+            ("etcd1.yaml", "a: 1\n---\nb: 2"),
+            ("etcd2+merge.yaml", "a: 1"),
+            ("README", "["),
+        ] {
+            fs::write(dir.path().join(file), text).expect("written");
+        }
+        let config = format!(
+            "{{kind: JoinConfiguration, patches: {{directory: {}}}}}",
+            dir.path().display()
+        );
+        let patches = NodeConfig::parse(&config)
+            .and_then(|config| config.patches())
+            .expect("patches");
+        let kinds: Vec<PatchKind> = patches.iter().map(|patch| patch.kind).collect();
+        assert_eq!(
+            kinds,
+            [
+                PatchKind::Json,
+                PatchKind::Strategic,
+                PatchKind::Strategic,
+                PatchKind::Merge
+            ]
+        );
+    }
+}

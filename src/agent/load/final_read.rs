@@ -1,0 +1,113 @@
+//! Reads what the store holds at the end of a run.
+
+use std::collections::BTreeMap;
+
+use super::member_connection::{MemberConnection, MemberError};
+use crate::agent::etcd::EtcdAccess;
+use crate::event::write_ids::{REGISTER_COUNT, register_key};
+use crate::event::{CallKind, ClientCall, FinalRead};
+use crate::sys::clock::Stamp;
+
+/// Reads what joinder's writers have left in etcd below `prefix`, so that lost writes can be found. The writers use two kinds of
+/// keys: unique ones below `own/`, which are written once, and a few shared "registers", which are overwritten.
+pub(in crate::agent) async fn read_final_state(
+    access: &EtcdAccess,
+    prefix: &str,
+    node: &str,
+) -> Result<FinalRead, MemberError> {
+    let member = MemberConnection::new(access, prefix);
+    let began = Stamp::now();
+
+    let client = member.client().await?;
+    let keys = client.list_keys(&format!("{prefix}own/")).await?;
+    let unique_keys = group_into_ranges(keys.iter().filter_map(|key| key.strip_prefix(prefix)));
+
+    let mut registers = Vec::new();
+    for index in 0..REGISTER_COUNT {
+        registers.push(read_register(&member, register_key(index), node).await);
+    }
+    Ok(FinalRead {
+        began,
+        unique_keys,
+        registers,
+    })
+}
+
+/// Reads one of the shared keys that all writers overwrite, and records the read as a call of the client `judge`.
+async fn read_register(member: &MemberConnection, key: String, node: &str) -> ClientCall {
+    let began = Stamp::now();
+    let finished = member.get(&key).await;
+
+    ClientCall {
+        client: "judge".to_owned(),
+        node: node.to_owned(),
+        kind: CallKind::Read,
+        key,
+        value: finished.value_read,
+        began,
+        ended: Stamp::now(),
+        outcome: finished.outcome,
+        revision: finished.revision,
+    }
+}
+
+/// Summarises keys of the form `FOLDER/NUMBER`: for each `FOLDER/`, the first and last number of each range of consecutive numbers.
+/// Other keys are ignored.
+fn group_into_ranges<'a>(keys: impl Iterator<Item = &'a str>) -> BTreeMap<String, Vec<(u64, u64)>> {
+    let mut numbers_by_prefix: BTreeMap<String, Vec<u64>> = BTreeMap::new();
+    for key in keys {
+        if let Some((folder, name)) = key.rsplit_once('/')
+            && let Ok(number) = name.parse()
+        {
+            numbers_by_prefix
+                .entry(format!("{folder}/"))
+                .or_default()
+                .push(number);
+        }
+    }
+
+    numbers_by_prefix
+        .into_iter()
+        .map(|(prefix, numbers)| (prefix, consecutive_ranges(numbers)))
+        .collect()
+}
+
+/// Sorts numbers, and returns the first and last of each range without gaps: `1, 2, 3, 7` gives `(1, 3), (7, 7)`.
+fn consecutive_ranges(mut numbers: Vec<u64>) -> Vec<(u64, u64)> {
+    numbers.sort_unstable();
+
+    let mut ranges: Vec<(u64, u64)> = Vec::new();
+    for number in numbers {
+        match ranges.last_mut() {
+            Some((_, last)) if *last + 1 == number => *last = number,
+            _ => ranges.push((number, number)),
+        }
+    }
+    ranges
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn numbers_that_follow_each_other_are_one_range() {
+        let keys = [
+            "own/cp-1/1",
+            "own/cp-1/10",
+            "own/cp-1/2",
+            "own/cp-1/x",
+            "own/cp-2/7",
+            "own/cp-1/9",
+            "odd",
+        ];
+        let expected = [
+            ("own/cp-1/".to_owned(), vec![(1, 2), (9, 10)]),
+            ("own/cp-2/".to_owned(), vec![(7, 7)]),
+        ];
+        assert_eq!(
+            group_into_ranges(keys.into_iter()),
+            BTreeMap::from(expected)
+        );
+    }
+}

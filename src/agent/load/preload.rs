@@ -1,0 +1,52 @@
+//! Fills the store before a run.
+
+use std::time::Duration;
+
+use futures_util::stream::{self, StreamExt, TryStreamExt};
+
+use super::member_connection::{MemberConnection, MemberError};
+use crate::agent::etcd::{EtcdAccess, EtcdClient, EtcdError};
+
+/// etcd takes requests of up to 1.5 MiB.
+const MAX_VALUE_BYTES: u64 = 1 << 20;
+const PARALLEL_WRITES: usize = 4;
+/// A member under load may pause.
+const PUT_ATTEMPTS: u32 = 5;
+const RETRY_DELAY: Duration = Duration::from_millis(500);
+
+/// Fills etcd with `total_bytes` of data before a run, in numbered keys below `prefix` whose values have at most 1 MiB.
+pub(in crate::agent) async fn preload(
+    access: &EtcdAccess,
+    prefix: &str,
+    total_bytes: u64,
+) -> Result<(), MemberError> {
+    let client = MemberConnection::new(access, prefix).client().await?;
+
+    let key_count = total_bytes.div_ceil(MAX_VALUE_BYTES);
+    let writes = stream::iter(0..key_count).map(|index| {
+        let remaining_bytes = total_bytes - index * MAX_VALUE_BYTES;
+        let value_size = remaining_bytes.min(MAX_VALUE_BYTES);
+        put_with_retries(&client, format!("{prefix}{index}"), value_size)
+    });
+
+    writes
+        .buffer_unordered(PARALLEL_WRITES)
+        .try_collect::<()>()
+        .await?;
+    Ok(())
+}
+
+/// Writes a filler value of `size` bytes, with up to [`PUT_ATTEMPTS`] attempts. Repeating is safe even if an attempt has taken
+/// effect, because key and value are the same.
+async fn put_with_retries(client: &EtcdClient, key: String, size: u64) -> Result<(), EtcdError> {
+    let value = vec![b'.'; usize::try_from(size).unwrap_or(0)];
+    let mut attempt = 1;
+    loop {
+        match client.put(&key, value.clone()).await {
+            Ok(_revision) => return Ok(()),
+            Err(error) if attempt == PUT_ATTEMPTS => return Err(error),
+            Err(_) => attempt += 1,
+        }
+        tokio::time::sleep(RETRY_DELAY).await;
+    }
+}

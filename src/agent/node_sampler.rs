@@ -1,0 +1,210 @@
+//! One call that reports everything in a node except its member's answers: usage once a second, and events as they happen.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep, sleep_until};
+
+use super::cgroup::CgroupFs;
+use super::etcd::parse_metrics;
+use super::etcd_log::EtcdLog;
+use super::etcd_manifest::ManifestWatcher;
+use super::http_client::{self, HttpError, HttpResponse};
+use super::kubelet_log::follow_journal;
+use super::node_registration::follow_registration;
+use super::procfs_reader::{Component, ProcFs};
+use super::protocol::{CallResult, Responder};
+use crate::event::{EtcdMetrics, Notice, ResourceUsage};
+use crate::sys::clock::Stamp;
+
+/// Where etcd serves its metrics in kubeadm's configuration. It answers even if the member serves no clients.
+const METRICS_ADDRESS: &str = "127.0.0.1:2381";
+/// The components that are measured separately.
+const COMPONENTS: [&str; 3] = ["etcd", "kube-apiserver", "kubelet"];
+const FILE_POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Reports to the host, forever, what happens in this node: its resource usage at each `interval`, events in etcd's manifest and
+/// log, and the kubelet's registration. Without `etcd_log_file`, the log of etcd's pod is followed.
+pub(super) async fn sample_node(
+    node_name: &str,
+    etcd_log_file: Option<String>,
+    interval: Duration,
+    responder: &Responder,
+) {
+    tokio::join!(
+        sample_usage(interval, responder),
+        follow_etcd_files(etcd_log_file, responder),
+        follow_registration(node_name, responder),
+        follow_journal(responder)
+    );
+}
+
+pub(super) async fn fetch_etcd_metrics() -> Result<HttpResponse, HttpError> {
+    http_client::get_without_tls(METRICS_ADDRESS, "/metrics").await
+}
+
+/// Reports at each `interval`, forever, the resource usage of the node and of its components (etcd, API server, kubelet), etcd's
+/// metrics if they have changed, and each start of a component.
+async fn sample_usage(interval: Duration, responder: &Responder) {
+    let cgroups = CgroupFs::of_node();
+    let proc = ProcFs::of_node();
+    let mut components = ComponentTracker::default();
+    let mut reported_metrics = None;
+
+    loop {
+        let start = Instant::now();
+        for ComponentStart { component, count } in components.detect_starts(&proc) {
+            let start_time = component.start_time();
+            let notice = Notice::ProcessStarted {
+                component: component.name,
+                start_count: count,
+            };
+            responder.send_notice(start_time, notice);
+        }
+
+        let usage = read_usage(&cgroups, &proc, &components.running);
+        let time = Stamp::now();
+        let metrics = fetch_changed_metrics(&mut reported_metrics).await;
+        responder.send(CallResult::NodeSample {
+            time,
+            usage,
+            metrics,
+        });
+
+        sleep_until(start + interval).await;
+    }
+}
+
+/// The resource usage of each running component by its name, and that of the whole node under the key `node`.
+fn read_usage(
+    cgroups: &CgroupFs,
+    proc: &ProcFs,
+    components: &[Component],
+) -> BTreeMap<String, ResourceUsage> {
+    let mut usage = BTreeMap::new();
+    if let Ok(total) = cgroups.node_usage(proc) {
+        usage.insert("node".to_owned(), total);
+    }
+    for component in components {
+        usage.insert(
+            component.name.clone(),
+            cgroups.component_usage(proc, component),
+        );
+    }
+    usage
+}
+
+/// Fetches etcd's metrics. If they differ from `previous`, stores them there and returns them. `None` if they are unchanged, or
+/// cannot be read.
+async fn fetch_changed_metrics(previous: &mut Option<EtcdMetrics>) -> Option<EtcdMetrics> {
+    let Ok(HttpResponse { status: 200, body }) = fetch_etcd_metrics().await else {
+        return None;
+    };
+
+    let metrics = parse_metrics(&body);
+    if previous.as_ref() == Some(&metrics) {
+        return None;
+    }
+    *previous = Some(metrics.clone());
+    Some(metrics)
+}
+
+/// Which components run, and how often each has started.
+#[derive(Default)]
+struct ComponentTracker {
+    running: Vec<Component>,
+    start_counts: BTreeMap<String, u32>,
+}
+
+struct ComponentStart {
+    component: Component,
+    /// Including this start.
+    count: u32,
+}
+
+impl ComponentTracker {
+    /// Updates which components are running, and returns those that have started since the last call. `/proc` is only searched
+    /// while a component is missing.
+    fn detect_starts(&mut self, proc: &ProcFs) -> Vec<ComponentStart> {
+        self.running.retain(|component| proc.is_running(component));
+        let missing: Vec<&str> = COMPONENTS
+            .into_iter()
+            .filter(|name| !self.is_running(name))
+            .collect();
+        if missing.is_empty() {
+            return Vec::new();
+        }
+
+        let mut starts = Vec::new();
+        for component in proc.find_oldest(&missing) {
+            let count = self.start_counts.entry(component.name.clone()).or_default();
+            *count += 1;
+            self.running.push(component.clone());
+            starts.push(ComponentStart {
+                component,
+                count: *count,
+            });
+        }
+        starts
+    }
+
+    fn is_running(&self, name: &str) -> bool {
+        self.running.iter().any(|component| component.name == name)
+    }
+}
+
+/// Reports, forever, each new `--initial-cluster` in etcd's manifest, and the events in etcd's log. Without `log_file`, the log of
+/// etcd's pod is followed.
+async fn follow_etcd_files(log_file: Option<String>, responder: &Responder) {
+    let mut manifest = ManifestWatcher::of_node();
+    let mut log = match log_file {
+        Some(path) => EtcdLog::in_file(path),
+        None => EtcdLog::of_node(),
+    };
+
+    loop {
+        if let Some(notice) = manifest.detect_change() {
+            responder.send_notice(Stamp::now(), notice);
+        }
+        for entry in log.read_new_entries() {
+            responder.send_notice(entry.time, entry.notice);
+        }
+        sleep(FILE_POLL_INTERVAL).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+    use crate::agent::procfs_reader::tests::{folder_with, stat_started_at};
+
+    fn detect_starts(tracker: &mut ComponentTracker, proc: &ProcFs) -> Vec<(String, u32)> {
+        let starts = tracker.detect_starts(proc).into_iter();
+        starts
+            .map(|start| (start.component.name, start.count))
+            .collect()
+    }
+
+    #[test]
+    fn each_start_of_a_component_is_reported_once() {
+        let dir = folder_with(&[("10/comm", "kubelet\n"), ("10/stat", &stat_started_at(700))]);
+        let proc = ProcFs::new(dir.path());
+        let mut tracker = ComponentTracker::default();
+        assert_eq!(
+            detect_starts(&mut tracker, &proc),
+            [("kubelet".to_owned(), 1)]
+        );
+        assert_eq!(detect_starts(&mut tracker, &proc), []);
+
+        fs::write(dir.path().join("10/stat"), stat_started_at(900)).expect("written");
+        assert_eq!(
+            detect_starts(&mut tracker, &proc),
+            [("kubelet".to_owned(), 2)]
+        );
+
+        fs::remove_dir_all(dir.path().join("10")).expect("removed");
+        assert_eq!(detect_starts(&mut tracker, &proc), []);
+    }
+}

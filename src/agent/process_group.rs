@@ -1,0 +1,171 @@
+//! Runs one process in its own group: forwards its lines, and ends everything that it has started.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::os::unix::process::ExitStatusExt;
+use std::process::{ExitStatus, Stdio};
+use std::time::Duration;
+
+use nix::errno::Errno;
+use nix::sys::signal::{Signal, killpg};
+use nix::unistd::Pid;
+use thiserror::Error;
+use tokio::io::{AsyncRead, AsyncReadExt};
+use tokio::process::{Child, Command};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, timeout_at};
+use tokio_util::sync::CancellationToken;
+
+use super::protocol::{CallResult, Responder};
+use crate::sys::clock::Stamp;
+use crate::sys::process::{LineSplitter, Pipe};
+use crate::sys::wait::{Attempt, WaitOptions, timeout, wait};
+
+/// How long to read output after the process has exited: a child that it left behind may keep the pipe open forever.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
+const GROUP_POLL_INTERVAL: Duration = Duration::from_millis(20);
+const CHUNK_BYTES: usize = 16 * 1024;
+
+#[derive(Debug, Error)]
+pub(super) enum ProcessError {
+    #[error("no program named")]
+    NoProgram,
+    #[error("cannot start {program}: {source}")]
+    Start { program: String, source: io::Error },
+    #[error("lost sight of {program}: {source}")]
+    Wait { program: String, source: io::Error },
+}
+
+/// A command that runs in a new process group, without standard input.
+pub(super) struct GroupCommand<'a> {
+    pub(super) program: &'a str,
+    command: Command,
+}
+
+impl<'a> GroupCommand<'a> {
+    pub(super) fn new(
+        argv: &'a [String],
+        env: &BTreeMap<String, String>,
+    ) -> Result<Self, ProcessError> {
+        let (program, arguments) = argv.split_first().ok_or(ProcessError::NoProgram)?;
+
+        let mut command = Command::new(program);
+        command
+            .args(arguments)
+            .envs(env)
+            .process_group(0)
+            .stdin(Stdio::null());
+        Ok(Self { program, command })
+    }
+
+    /// Starts the command with these output streams. Dropping the returned child does not end the process.
+    pub(super) fn spawn(&mut self, stdout: Stdio, stderr: Stdio) -> Result<Child, ProcessError> {
+        self.command.stdout(stdout).stderr(stderr);
+        self.command.spawn().map_err(|source| ProcessError::Start {
+            program: self.program.to_owned(),
+            source,
+        })
+    }
+}
+
+/// Runs a command, and sends the host its PID and each line of its output. Returns the reply that says how it has exited. If `stop`
+/// is cancelled, its process group gets SIGTERM, and SIGKILL after `grace`.
+pub(super) async fn run_process(
+    argv: &[String],
+    env: &BTreeMap<String, String>,
+    responder: &Responder,
+    stop: &CancellationToken,
+    grace: Duration,
+) -> Result<CallResult, ProcessError> {
+    let mut command = GroupCommand::new(argv, env)?;
+    let mut child = command.spawn(Stdio::piped(), Stdio::piped())?;
+    responder.send(CallResult::Started {
+        pid: child.id().unwrap_or(0),
+    });
+
+    let mut readers = JoinSet::new();
+    if let Some(stdout) = child.stdout.take() {
+        readers.spawn(forward_lines(stdout, Pipe::Out, responder.clone()));
+    }
+    if let Some(stderr) = child.stderr.take() {
+        readers.spawn(forward_lines(stderr, Pipe::Err, responder.clone()));
+    }
+
+    let wait_result = tokio::select! {
+        exited = child.wait() => exited,
+        () = stop.cancelled() => end_group(&mut child, grace).await,
+    };
+
+    // The last lines must be sent before the exit. The wait is limited, because a leftover child may keep the pipes open.
+    let remaining_output = async { while readers.join_next().await.is_some() {} };
+    let _ = timeout(DRAIN_TIMEOUT, remaining_output).await;
+
+    let status = wait_result.map_err(|source| ProcessError::Wait {
+        program: command.program.to_owned(),
+        source,
+    })?;
+    Ok(CallResult::Exited {
+        code: status.code(),
+        signal: status.signal(),
+    })
+}
+
+/// Ends the process group of `leader`: with SIGTERM, and with SIGKILL if the leader or any other process is left after `grace`.
+/// Returns the leader's exit status.
+async fn end_group(leader: &mut Child, grace: Duration) -> io::Result<ExitStatus> {
+    let Some(pid) = leader.id().and_then(|pid| i32::try_from(pid).ok()) else {
+        // The leader has exited already.
+        return leader.wait().await;
+    };
+    let group = Pid::from_raw(pid);
+
+    let deadline = Instant::now() + grace;
+    let _ = killpg(group, Signal::SIGTERM);
+    let exit_within_grace = timeout_at(deadline, leader.wait()).await;
+    if !becomes_empty(group, deadline - Instant::now()).await {
+        let _ = killpg(group, Signal::SIGKILL);
+    }
+
+    match exit_within_grace {
+        Ok(status) => status,
+        Err(_elapsed) => leader.wait().await,
+    }
+}
+
+/// Waits until a process group has no process left. Returns `false` if `limit` passes first.
+async fn becomes_empty(group: Pid, limit: Duration) -> bool {
+    let options = WaitOptions::without_stop(limit, GROUP_POLL_INTERVAL);
+    let waiting = wait("end of the process group", &options, || async {
+        // Without a signal, `killpg` only tests whether the group exists.
+        match killpg(group, None) {
+            Err(Errno::ESRCH) => Attempt::Done(()),
+            _ => Attempt::NotYet(String::new()),
+        }
+    });
+    waiting.await.is_ok()
+}
+
+/// Reads one output stream of a process to its end, and sends each line to the host.
+async fn forward_lines(mut stream: impl AsyncRead + Unpin, pipe: Pipe, responder: Responder) {
+    let mut lines = LineSplitter::default();
+    let mut chunk = vec![0; CHUNK_BYTES];
+
+    while let Ok(length) = stream.read(&mut chunk).await {
+        if length == 0 {
+            break;
+        }
+        lines.feed(&chunk[..length], |text, continues| {
+            send_line(&responder, pipe, text, continues);
+        });
+    }
+    lines.flush(|text, continues| send_line(&responder, pipe, text, continues));
+}
+
+fn send_line(responder: &Responder, pipe: Pipe, text: String, continues: bool) {
+    responder.send(CallResult::Line {
+        pipe,
+        time: Stamp::now(),
+        text,
+        continues,
+    });
+}

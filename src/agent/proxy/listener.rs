@@ -1,0 +1,201 @@
+//! Runs the proxy as a call of the agent: from adding its rule to the end of the last connection.
+
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use rustls::pki_types::ServerName;
+use socket2::SockRef;
+use thiserror::Error;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
+use tokio::task::JoinSet;
+use tokio_rustls::{TlsAcceptor, TlsConnector};
+use tokio_util::sync::CancellationToken;
+
+use super::certificates::{CertificateError, ProxyTls};
+use super::connection::forward_calls;
+use super::fault_rules::FaultRules;
+use super::proxied_call::Publisher;
+use super::redirect::{self, BYPASS_MARK, NftError};
+use crate::agent::protocol::CallResult;
+use crate::sys::wait::timeout;
+
+/// Where kubeadm keeps etcd's CA.
+const ETCD_CA_DIR: &str = "/etc/kubernetes/pki/etcd";
+/// Timeout for connecting to etcd and for the TLS handshakes. kubeadm gives up earlier.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Why the proxy cannot run.
+#[derive(Debug, Error)]
+pub(in crate::agent) enum ProxyError {
+    #[error("cannot listen: {0}")]
+    Listen(#[source] io::Error),
+    #[error("cannot accept: {0}")]
+    Accept(#[source] io::Error),
+    #[error(transparent)]
+    Redirect(#[from] NftError),
+}
+
+/// Why one connection from kubeadm failed.
+#[derive(Debug, Error)]
+pub(super) enum ConnectionError {
+    #[error(transparent)]
+    Connect(io::Error),
+    #[error("no connection in time")]
+    ConnectTimeout,
+    #[error(transparent)]
+    Certificate(#[from] CertificateError),
+    #[error("etcd: {0}")]
+    EtcdHandshake(#[source] io::Error),
+    #[error("kubeadm: {0}")]
+    KubeadmHandshake(#[source] io::Error),
+    #[error("no handshake in time")]
+    HandshakeTimeout,
+    #[error(transparent)]
+    Http2(#[from] h2::Error),
+}
+
+/// Runs the proxy between this node's kubeadm and etcd until `stop` is cancelled: listens on a free port, and redirects connections
+/// to etcd there. At the end it removes the redirection and all faults.
+pub(in crate::agent) async fn serve(
+    faults: FaultRules,
+    publish: Publisher,
+    stop: &CancellationToken,
+) -> Result<(), ProxyError> {
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))
+        .await
+        .map_err(ProxyError::Listen)?;
+    let port = listener.local_addr().map_err(ProxyError::Listen)?.port();
+    redirect::install(port).await?;
+    publish(CallResult::ProxyStarted { port });
+
+    let proxy = Proxy {
+        ca_dir: ETCD_CA_DIR.into(),
+        faults,
+        publish,
+    };
+    let serving_result = tokio::select! {
+        () = stop.cancelled() => Ok(()),
+        Err(error) = proxy.accept_connections(&listener) => Err(ProxyError::Accept(error)),
+    };
+
+    // The clean-up also runs after an error. The rule is removed first, so that new connections go to etcd itself.
+    let removal_result = redirect::remove().await;
+    proxy.faults.clear();
+
+    serving_result?;
+    Ok(removal_result?)
+}
+
+/// What all connections share.
+#[derive(Clone)]
+pub(super) struct Proxy {
+    pub(super) ca_dir: PathBuf,
+    pub(super) faults: FaultRules,
+    pub(super) publish: Publisher,
+}
+
+impl Proxy {
+    /// Accepts kubeadm's connections, and handles each in its own task. Only returns if accepting fails.
+    async fn accept_connections(&self, listener: &TcpListener) -> io::Result<()> {
+        let mut connections = JoinSet::new();
+        loop {
+            tokio::select! {
+                accepted = listener.accept() => {
+                    let (kubeadm, _) = accepted?;
+                    connections.spawn(self.clone().handle_connection(kubeadm));
+                }
+                // Free the task of a connection that has ended.
+                Some(_) = connections.join_next() => {}
+            }
+        }
+    }
+
+    /// Forwards a redirected connection to the member that kubeadm meant to reach, and reports to the host if that fails.
+    async fn handle_connection(self, kubeadm: TcpStream) {
+        let Some(member) = original_destination(&kubeadm) else {
+            return;
+        };
+
+        if let Err(error) = self.forward_to_member(kubeadm, member).await {
+            (self.publish)(CallResult::ProxyConnectionFailed {
+                endpoint: member.to_string(),
+                reason: error.to_string(),
+            });
+        }
+    }
+
+    /// Connects to the member, and forwards kubeadm's calls to it. If the member cannot be reached, kubeadm's connection is closed.
+    async fn forward_to_member(
+        &self,
+        kubeadm: TcpStream,
+        member: SocketAddrV4,
+    ) -> Result<(), ConnectionError> {
+        let _ = kubeadm.set_nodelay(true);
+        let etcd = timeout(CONNECT_TIMEOUT, connect_without_redirect(member))
+            .await
+            .map_err(|_| ConnectionError::ConnectTimeout)?
+            .map_err(ConnectionError::Connect)?;
+
+        self.forward_over_tls(kubeadm, etcd, member).await
+    }
+
+    /// Makes the TLS handshakes, first with etcd as a client and then with kubeadm in the member's place, and forwards calls until
+    /// a connection ends.
+    pub(super) async fn forward_over_tls<K, E>(
+        &self,
+        kubeadm: K,
+        etcd: E,
+        member: SocketAddrV4,
+    ) -> Result<(), ConnectionError>
+    where
+        K: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+        E: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    {
+        let tls = ProxyTls::issue(&self.ca_dir, *member.ip())?;
+        let name = ServerName::IpAddress(IpAddr::V4(*member.ip()).into());
+
+        let handshakes = async {
+            let etcd_tls = TlsConnector::from(tls.as_client)
+                .connect(name, etcd)
+                .await
+                .map_err(ConnectionError::EtcdHandshake)?;
+            let kubeadm_tls = TlsAcceptor::from(tls.as_member)
+                .accept(kubeadm)
+                .await
+                .map_err(ConnectionError::KubeadmHandshake)?;
+            Ok::<_, ConnectionError>((kubeadm_tls, etcd_tls))
+        };
+        let (kubeadm_tls, etcd_tls) = timeout(CONNECT_TIMEOUT, handshakes)
+            .await
+            .map_err(|_| ConnectionError::HandshakeTimeout)??;
+
+        let endpoint = member.to_string();
+        Ok(forward_calls(
+            kubeadm_tls,
+            etcd_tls,
+            &endpoint,
+            &self.faults,
+            &self.publish,
+        )
+        .await?)
+    }
+}
+
+/// The address that kubeadm tried to connect to.
+fn original_destination(stream: &TcpStream) -> Option<SocketAddrV4> {
+    let address = SockRef::from(stream).original_dst_v4().ok()?;
+    address.as_socket_ipv4()
+}
+
+/// Connects to a member with the mark that exempts the socket from the redirection to the proxy.
+async fn connect_without_redirect(address: SocketAddrV4) -> io::Result<TcpStream> {
+    let socket = TcpSocket::new_v4()?;
+    SockRef::from(&socket).set_mark(BYPASS_MARK)?;
+
+    let stream = socket.connect(address.into()).await?;
+    stream.set_nodelay(true)?;
+    Ok(stream)
+}

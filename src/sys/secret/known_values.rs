@@ -1,0 +1,106 @@
+//! The secret values that this process knows. One list serves all writers, so that none can lack a value.
+
+use std::borrow::Cow;
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::sync::{LazyLock, Mutex};
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+
+use super::ordinary_values::is_ordinary;
+use super::replacement::MASK;
+use super::secret_formats::PEM_DASHES;
+use super::secret_names::is_secret_variable;
+use crate::sys::{env, lock};
+
+/// Shorter lines of a secret, such as the brackets of a JSON file, are not masked alone.
+const MIN_LINE_LENGTH: usize = 12;
+
+/// The longest first, because one secret may contain another.
+type Spellings = BTreeSet<(Reverse<usize>, String)>;
+
+static KNOWN_SECRETS: LazyLock<Mutex<Spellings>> = LazyLock::new(|| {
+    let secrets = env::all_vars()
+        .into_iter()
+        .filter(|(name, _)| is_secret_variable(name));
+    Mutex::new(secrets.flat_map(|(_, value)| spellings(&value)).collect())
+});
+
+/// Masks the value of a variable from now on, if its name says that it is secret.
+pub fn remember_variable(name: &str, value: &str) {
+    if is_secret_variable(name) {
+        remember(value);
+    }
+}
+
+/// Masks a value everywhere from now on, unless it is too short or too common to be a secret.
+pub fn remember(value: &str) {
+    let spellings = spellings(value);
+    lock(&KNOWN_SECRETS).extend(spellings);
+}
+
+/// The forms in which a secret can appear in a text: as it is, in base64, escaped for a shell's single quotes or for double quotes,
+/// and line by line. Empty if the value is too short or too common to be masked.
+fn spellings(untrimmed: &str) -> Spellings {
+    let value = untrimmed.trim();
+    if is_ordinary(value) {
+        return Spellings::new();
+    }
+
+    let escaped_for_shell = value.replace('\'', r"'\''");
+    let double_quoted = format!("{value:?}");
+    let escaped_for_double_quotes = double_quoted[1..double_quoted.len() - 1].to_owned();
+    let mut forms = vec![
+        value.to_owned(),
+        STANDARD.encode(value),
+        escaped_for_shell,
+        escaped_for_double_quotes,
+    ];
+    for line in value.lines().map(str::trim) {
+        if is_secret_line(line) {
+            forms.push(line.to_owned());
+        }
+    }
+
+    // The set is ordered with the longest form first.
+    forms
+        .into_iter()
+        .map(|form| (Reverse(form.len()), form))
+        .collect()
+}
+
+/// Whether one line of a secret is masked when it appears alone.
+fn is_secret_line(line: &str) -> bool {
+    // The first and last line of a PEM block must stay, so that other keys are still recognised.
+    line.len() >= MIN_LINE_LENGTH && !line.starts_with(PEM_DASHES) && !is_ordinary(line)
+}
+
+/// Masks each secret value that this process knows, the longest first. The result is borrowed if the text has none.
+pub(super) fn replace_known(text: &str) -> Cow<'_, str> {
+    let mut masked = Cow::Borrowed(text);
+    for (_, secret) in lock(&KNOWN_SECRETS).iter() {
+        if masked.contains(secret.as_str()) {
+            masked = Cow::Owned(masked.replace(secret, MASK));
+        }
+    }
+    masked
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_value_is_masked_in_each_spelling() {
+        let value = "it's \"known\" 4711\nand its second line 4712";
+        remember_variable("MY_PASSWORD", value);
+        remember_variable("GREETING", "no secret 4713");
+
+        assert_eq!(replace_known(&format!("a {value} b")), "a [redacted] b");
+        assert_eq!(replace_known(&format!("{value:?}")), "\"[redacted]\"");
+        assert_eq!(replace_known(&STANDARD.encode(value)), MASK);
+        assert_eq!(replace_known("| and its second line 4712"), "| [redacted]");
+        assert_eq!(replace_known("no secret 4713"), "no secret 4713");
+    }
+}

@@ -1,0 +1,539 @@
+//! Removes secrets from the output of programs, which arrives line by line or in pieces.
+//!
+//! When in doubt, a text is removed: the mask shows that something was there.
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+
+use super::known_values::replace_known;
+use super::mask_text::mask;
+use super::replacement::MASK;
+use super::secret_formats::{
+    PEM_BEGIN, PEM_DASHES, PEM_END, is_base64_char, mask_keys_in_line, mask_words,
+};
+use super::secret_names::SECRET_FIELDS;
+
+/// Shorter values are ordinary words or numbers.
+const MIN_VALUE_LENGTH: usize = 16;
+/// How much of the end of an unfinished long line is held back: more than a key in base64.
+const HELD_BACK_BYTES: usize = 6 * 1024;
+/// Number of places tried for cutting a long line, spread over another [`HELD_BACK_BYTES`].
+const CUT_ATTEMPTS: usize = 24;
+/// The width of a PEM line (RFC 7468).
+const PEM_WIDTH: usize = 64;
+
+/// Replaces known secrets and texts that look like secrets.
+#[derive(Clone, Default)]
+pub struct Redactor {
+    secrets: Vec<String>,
+}
+
+impl Redactor {
+    /// A redactor that replaces these secrets, and also their base64 forms, which Kubernetes' Secret objects contain. Empty secrets
+    /// are ignored.
+    pub fn new(secrets: impl IntoIterator<Item = String>) -> Self {
+        let secrets = secrets
+            .into_iter()
+            .filter(|secret| !secret.is_empty())
+            .flat_map(|secret| [STANDARD.encode(&secret), secret])
+            .collect();
+        Self { secrets }
+    }
+
+    /// Returns a complete text, of one line or many, with its secrets masked.
+    pub fn apply(&self, text: &str) -> String {
+        let mut line_redactor = self.lines();
+        let mut redacted_lines: Vec<String> = Vec::new();
+
+        for line in text.split_inclusive('\n') {
+            // If the text begins in the middle of a private key, only its `-----END` line reveals that the lines above are secret.
+            let ends_key_without_beginning = line_redactor.block == PemBlock::Outside
+                && ends_private_key(line)
+                && !begins_private_key(line);
+            if ends_key_without_beginning {
+                mask_trailing_base64_lines(&mut redacted_lines);
+            }
+
+            // `mask` adds the rules for complete texts, such as that for passwords in URLs.
+            let redacted = line_redactor.apply(line);
+            redacted_lines.push(mask(&redacted).into_owned());
+        }
+        redacted_lines.concat()
+    }
+
+    /// Returns a redactor for text that arrives line by line.
+    pub fn lines(&self) -> LineRedactor<'_> {
+        LineRedactor {
+            secrets: &self.secrets,
+            block: PemBlock::Outside,
+            held_back: String::new(),
+            is_inside_secret: false,
+            masks_variables: true,
+        }
+    }
+
+    /// Like [`Self::lines`], for output that a workflow's expectations search. The values of secret variables stay in it, and are
+    /// masked later, when the output is published.
+    pub fn lines_to_judge(&self) -> LineRedactor<'_> {
+        LineRedactor {
+            masks_variables: false,
+            ..self.lines()
+        }
+    }
+}
+
+/// Redacts the lines of one stream. Needs state, since a key spans several lines.
+#[derive(Clone)]
+pub struct LineRedactor<'a> {
+    secrets: &'a [String],
+    /// Where the last line ended.
+    block: PemBlock,
+    /// The end of a long line, which may turn out to be part of a secret.
+    held_back: String,
+    /// Whether the next piece continues a secret that was replaced.
+    is_inside_secret: bool,
+    /// Whether the values of secret variables are replaced too.
+    masks_variables: bool,
+}
+
+impl LineRedactor<'_> {
+    /// Redacts the next piece of a line that arrives in several pieces; `continues` says that another one follows.
+    ///
+    /// A secret may span two pieces, so the end of an unfinished line is held back, and returned with the next piece.
+    pub fn apply_to_piece(&mut self, piece: &str, continues: bool) -> String {
+        let mut text = std::mem::take(&mut self.held_back) + piece;
+
+        // The previous piece ended within a secret, for which a mask was returned. Skip the rest of that secret.
+        if self.is_inside_secret {
+            let secret_end = match text.find(ends_value) {
+                Some(position) => position,
+                None if continues => return String::new(),
+                None => text.len(),
+            };
+            text.drain(..secret_end);
+            self.is_inside_secret = false;
+        }
+
+        if continues {
+            self.apply_to_unfinished_line(&text)
+        } else {
+            self.apply(&text)
+        }
+    }
+
+    /// Masks the secrets in the next line of the stream, and keeps its line ending. A line of a private key in PEM is masked
+    /// entirely.
+    pub fn apply(&mut self, line: &str) -> String {
+        let is_key_material = self.block.is_key_material(line);
+        self.block = self.block.after(line);
+        if is_key_material {
+            return mask_line(line);
+        }
+
+        // First the secrets whose values are known.
+        let mut masked = if self.masks_variables {
+            replace_known(line).into_owned()
+        } else {
+            line.to_owned()
+        };
+        for secret in self.secrets {
+            masked = masked.replace(secret, MASK);
+        }
+
+        // Then those that are recognised by their format, or by the name before them.
+        masked = mask_keys_in_line(&masked);
+        masked = mask_words(&masked);
+        for name in SECRET_FIELDS {
+            mask_values_of_field(&mut masked, name);
+        }
+        masked
+    }
+
+    /// Redacts and returns the front part of a line that will continue. The back part is held back for the next piece.
+    fn apply_to_unfinished_line(&mut self, text: &str) -> String {
+        let Some(cut) = self.find_safe_cut(text) else {
+            // Each cut would split a very long secret. Mask the whole text, and have the next piece skip the rest of the secret.
+            self.block = self.block.after(text);
+            self.is_inside_secret = !text.ends_with(ends_value);
+            return MASK.to_owned();
+        };
+
+        let (front, back) = text.split_at(cut);
+        back.clone_into(&mut self.held_back);
+        self.apply(front)
+    }
+
+    /// Finds a position, at least [`HELD_BACK_BYTES`] before the end of `text` or else at its start, that does not split a secret:
+    /// both sides, redacted separately, give the same result as the whole text. `None` if none of the tried positions does.
+    fn find_safe_cut(&self, text: &str) -> Option<usize> {
+        // Redacting changes the state, so all trials use clones.
+        let redacted_whole = self.clone().apply(text);
+
+        for attempt in 0..CUT_ATTEMPTS {
+            let back_length = HELD_BACK_BYTES + attempt * HELD_BACK_BYTES / CUT_ATTEMPTS;
+            let cut = text.floor_char_boundary(text.len().saturating_sub(back_length));
+            let (front, back) = text.split_at(cut);
+
+            let mut trial = self.clone();
+            let redacted_parts = trial.apply(front) + &trial.apply(back);
+            if redacted_parts == redacted_whole {
+                return Some(cut);
+            }
+        }
+        None
+    }
+}
+
+/// The kind of PEM block that a position in a text is in.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum PemBlock {
+    Outside,
+    PrivateKey,
+    Other,
+}
+
+impl PemBlock {
+    /// The kind of PEM block that the text is in after `line`, given that it was in `self` before that line.
+    fn after(self, line: &str) -> Self {
+        let last_end_marker = line.rfind(PEM_END);
+        if let Some(last_begin_marker) = line.rfind(PEM_BEGIN)
+            && last_end_marker.is_none_or(|end_marker| end_marker < last_begin_marker)
+        {
+            // The line opens a block and does not close it.
+            return if begins_private_key(&line[last_begin_marker..]) {
+                Self::PrivateKey
+            } else {
+                Self::Other
+            };
+        }
+        if last_end_marker.is_some() {
+            return Self::Outside;
+        }
+
+        // A key also ends at the first line that is not of full width, so that a missing `-----END` does not hide all later output.
+        let may_key_continue = is_pem_header(line.trim()) || is_full_pem_line(last_word(line));
+        if self == Self::PrivateKey && !may_key_continue {
+            return Self::Outside;
+        }
+        self
+    }
+
+    /// Whether a line that begins in this kind of PEM block is part of a private key, and so has to be masked entirely.
+    fn is_key_material(self, line: &str) -> bool {
+        let trimmed = line.trim();
+        match self {
+            // A log puts a prefix before each line, so only the last word is checked.
+            Self::PrivateKey => {
+                ends_private_key(line) || is_base64(last_word(trimmed)) || is_pem_header(trimmed)
+            }
+            // This may be from a key whose `-----BEGIN` is missing, or be kubeadm's certificate key, which has 64 digits too.
+            Self::Outside => trimmed.len() == PEM_WIDTH && is_base64(trimmed),
+            Self::Other => false,
+        }
+    }
+}
+
+/// All lines of a PEM block but the last are full.
+fn is_full_pem_line(text: &str) -> bool {
+    text.len() >= PEM_WIDTH && is_base64(text)
+}
+
+fn begins_private_key(text: &str) -> bool {
+    has_private_key_boundary(text, PEM_BEGIN)
+}
+
+fn ends_private_key(text: &str) -> bool {
+    has_private_key_boundary(text, PEM_END)
+}
+
+/// Whether the first `boundary` in the text, `-----BEGIN` or `-----END`, is that of a private key.
+fn has_private_key_boundary(text: &str, boundary: &str) -> bool {
+    let Some(start) = text.find(boundary) else {
+        return false;
+    };
+    // The text between the first two groups of dashes, such as `BEGIN RSA PRIVATE KEY`.
+    let label = text[start..].split(PEM_DASHES).nth(1);
+    label.is_some_and(|label| label.ends_with("PRIVATE KEY"))
+}
+
+/// A header line of an old encrypted key, or the empty line after it.
+fn is_pem_header(line: &str) -> bool {
+    line.is_empty() || line.starts_with("Proc-Type:") || line.starts_with("DEK-Info:")
+}
+
+fn last_word(line: &str) -> &str {
+    line.split_whitespace().next_back().unwrap_or_default()
+}
+
+fn is_base64(text: &str) -> bool {
+    !text.is_empty() && text.chars().all(is_base64_char)
+}
+
+/// The mask, with the line ending of `line`.
+fn mask_line(line: &str) -> String {
+    let content_length = line.trim_end_matches(['\n', '\r']).len();
+    format!("{MASK}{}", &line[content_length..])
+}
+
+/// Masks the lines at the end of `lines` that are base64, back to the first line that is neither that nor masked already.
+fn mask_trailing_base64_lines(lines: &mut [String]) {
+    for line in lines.iter_mut().rev() {
+        if !is_base64(line.trim()) && line.trim() != MASK {
+            break;
+        }
+        *line = mask_line(line);
+    }
+}
+
+/// Masks each value that follows the field name `name` in a line, as in `name: VALUE`, `--name=VALUE` or `"name":"VALUE"`. Short
+/// values are ordinary words, and stay.
+fn mask_values_of_field(line: &mut String, name: &str) {
+    let mut search_start = 0;
+    while let Some(offset) = line[search_start..].find(name) {
+        let name_start = search_start + offset;
+        let name_end = name_start + name.len();
+        search_start = name_end;
+
+        let is_end_of_longer_word = line[..name_start].ends_with(char::is_alphanumeric);
+        let separator_length = line[name_end..]
+            .find(|c| !separates_name_and_value(c))
+            .unwrap_or(0);
+        if is_end_of_longer_word || separator_length == 0 {
+            continue;
+        }
+
+        let value_start = name_end + separator_length;
+        let value_length = line[value_start..]
+            .find(ends_value)
+            .unwrap_or(line.len() - value_start);
+        if value_length >= MIN_VALUE_LENGTH {
+            line.replace_range(value_start..value_start + value_length, MASK);
+        }
+    }
+}
+
+fn separates_name_and_value(c: char) -> bool {
+    matches!(c, ' ' | '\t' | '"' | '\'' | ':' | '=' | '\\' | '[')
+}
+
+fn ends_value(c: char) -> bool {
+    c.is_whitespace() || matches!(c, '"' | '\'' | ',' | '\\' | '}' | ']' | ')')
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const TOKEN: &str = "abcdef.0123456789abcdef";
+
+    /// As long as a real key, with all lines different.
+    fn pem(name: &str) -> String {
+        let body: Vec<String> = (0..24).map(|n| STANDARD.encode([n; 48])).collect();
+        format!(
+            "-----BEGIN {name}-----\n{}\nAbC0+/==\n-----END {name}-----\n",
+            body.join("\n")
+        )
+    }
+
+    fn redact_by_format(text: &str) -> String {
+        Redactor::default().apply(text)
+    }
+
+    #[test]
+    fn replaces_every_occurrence() {
+        let redactor = Redactor::new(["short one".into(), String::new()]);
+        assert_eq!(
+            redactor.apply("--token short one again short one"),
+            "--token [redacted] again [redacted]"
+        );
+        assert_eq!(
+            redactor.apply(&format!("data: {}", STANDARD.encode("short one"))),
+            "data: [redacted]"
+        );
+    }
+
+    #[test]
+    fn secrets_are_recognised_by_shape_and_key() {
+        let hex = "0123456789abcdef".repeat(4);
+        let key = STANDARD.encode(pem("EC PRIVATE KEY"));
+        let jwt = format!(
+            "eyJ{}.eyJ{}.{}",
+            "a".repeat(20),
+            "b".repeat(20),
+            "c".repeat(20)
+        );
+        for (text, expected) in [
+            (
+                format!("kubeadm join --token {TOKEN} 10.0.0.1:6443"),
+                "kubeadm join --token [redacted] 10.0.0.1:6443",
+            ),
+            (format!("token={TOKEN}, x"), "token=[redacted], x"),
+            (
+                format!("\"token\":\"{TOKEN}\"}}"),
+                "\"token\":\"[redacted]\"}",
+            ),
+            (format!("found {TOKEN}."), "found [redacted]."),
+            (
+                format!("--certificate-key {hex}"),
+                "--certificate-key [redacted]",
+            ),
+            (
+                format!("certificateKey: {hex}\nx"),
+                "certificateKey: [redacted]\nx",
+            ),
+            (
+                format!("\t--control-plane --certificate-key {hex}\r\n"),
+                "\t--control-plane --certificate-key [redacted]\r\n",
+            ),
+            (format!("{hex}\n"), "[redacted]\n"),
+            (
+                format!("    client-key-data: {key}\n"),
+                "    client-key-data: [redacted]\n",
+            ),
+            (
+                format!("{{\"client-key-data\":\"{key}\"}}"),
+                "{\"client-key-data\":\"[redacted]\"}",
+            ),
+            (format!("  ca.key: {key}"), "  ca.key: [redacted]"),
+            (
+                format!("Authorization: Bearer {jwt}"),
+                "Authorization: Bearer [redacted]",
+            ),
+            (format!("data {jwt} end"), "data [redacted] end"),
+            (
+                format!("a {} b", pem("PRIVATE KEY").replace('\n', "\\n")),
+                "a -----BEGIN PRIVATE KEY-----[redacted]-----END PRIVATE KEY-----\\n b",
+            ),
+        ] {
+            assert_eq!(redact_by_format(&text), expected);
+        }
+    }
+
+    #[test]
+    fn ordinary_text_stays() {
+        let certificate = pem("CERTIFICATE");
+        let in_base64 = format!(
+            "certificate-authority-data: {}",
+            STANDARD.encode(&certificate)
+        );
+        for text in [
+            certificate.as_str(),
+            &in_base64,
+            "sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef",
+            "Created bootstrap token for a node; the token is valid",
+            "[certs] Generating \"ca\" certificate and key\n[bootstrap-token] Using token",
+            "joinder-control-plane-1.1857f0a1b2c3d4e5 at 10.213.0.11:6443, v1.36.3",
+            "ümläut \u{1b}[0m \n\n",
+        ] {
+            assert_eq!(redact_by_format(text), text);
+        }
+    }
+
+    #[test]
+    fn a_key_is_found_wherever_the_text_is_cut() {
+        let key = pem("RSA PRIVATE KEY");
+        let body: Vec<&str> = key.lines().filter(|line| !line.contains("-----")).collect();
+        let text = format!("before\n{key}after\n");
+        assert_eq!(redact_by_format(&text).lines().next(), Some("before"));
+        assert_eq!(redact_by_format(&text).lines().next_back(), Some("after"));
+
+        for cut in 0..text.len() {
+            for piece in [&text[..cut], &text[cut..]] {
+                let redacted = redact_by_format(piece);
+                assert!(
+                    !body.iter().any(|line| redacted.contains(line)),
+                    "cut at {cut}: {redacted}"
+                );
+            }
+        }
+
+        let journal: Vec<String> = text
+            .lines()
+            .map(|line| format!("Dec 01 node x[1]: {line}\n"))
+            .collect();
+        let redacted = redact_by_format(&journal.concat());
+        assert!(
+            !body.iter().any(|line| redacted.contains(line)),
+            "{redacted}"
+        );
+        assert!(redacted.ends_with("after\n"), "{redacted}");
+    }
+
+    #[test]
+    fn a_secret_across_the_cut_of_a_long_line_is_not_shown() {
+        let key = STANDARD.encode(format!(
+            "-----BEGIN RSA PRIVATE KEY-----\n{}",
+            "MIIEow".repeat(400)
+        ));
+        let redactor = Redactor::new(["a secret of words".to_owned()]);
+        for secret in [
+            "a secret of words",
+            "abcdef.0123456789abcdef",
+            "\"password\": \"hunter2hunter2hunter2\"",
+            &key,
+        ] {
+            for cut in (1..secret.len()).step_by(secret.len() / 16) {
+                let (before, after) = secret.split_at(cut);
+                let first = format!("{}ä, {before}", "x y ".repeat(4 * 1024));
+                let second = format!("{after}, ö{}", " x y".repeat(4 * 1024));
+                let mut lines = redactor.lines();
+                let pieces = [
+                    lines.apply_to_piece(&first, true),
+                    lines.apply_to_piece(&second, true),
+                    lines.apply_to_piece("end", false),
+                ];
+                assert_eq!(
+                    pieces.concat(),
+                    redactor.apply(&(first + &second + "end")),
+                    "{cut} of {secret}"
+                );
+                assert!(pieces.concat().contains(MASK));
+                assert!(pieces.concat().ends_with("x yend"));
+                assert!(pieces[0].len() > 8 * 1024);
+            }
+        }
+    }
+
+    #[test]
+    fn a_secret_longer_than_the_held_back_bytes_is_hidden() {
+        let redactor = Redactor::default();
+        let mut lines = redactor.lines();
+        let body = "Zm9v".repeat(4 * 1024);
+        let pieces = [
+            format!("token: {body}"),
+            body.clone(),
+            format!("{body} end"),
+        ]
+        .map(|text| lines.apply_to_piece(&text, true));
+        assert!(!pieces.concat().contains("Zm9v"), "{pieces:?}");
+        assert_eq!(lines.apply_to_piece("", false), " end");
+    }
+
+    #[test]
+    fn a_key_without_an_end_does_not_hide_later_output() {
+        let redactor = Redactor::default();
+        let mut lines = redactor.lines();
+        let body = STANDARD.encode([7; 48]);
+        for (line, expected) in [
+            ("-----BEGIN PRIVATE KEY-----", "-----BEGIN PRIVATE KEY-----"),
+            (body.as_str(), MASK),
+            ("all is well, still", MASK),
+            ("all is well, still", "all is well, still"),
+        ] {
+            assert_eq!(lines.apply(line), expected);
+        }
+    }
+
+    proptest::proptest! {
+        #![proptest_config(crate::sys::arbitrary::seeded())]
+
+        #[test]
+        fn a_secret_is_removed_wherever_its_line_is_cut(around in crate::sys::arbitrary::texts(), cut in 0..TOKEN.len()) {
+            let redactor = Redactor::new([TOKEN.to_owned()]);
+            let mut lines = redactor.lines();
+            let first = lines.apply_to_piece(&format!("{around}{}", &TOKEN[..cut]), true);
+            let second = lines.apply_to_piece(&format!("{}{around}", &TOKEN[cut..]), false);
+            assert!(!(first + &second).contains(TOKEN));
+        }
+    }
+}

@@ -1,0 +1,93 @@
+//! Masks the secrets in one complete text, by all rules.
+
+use std::borrow::Cow;
+
+use super::known_values::replace_known;
+use super::name_value_pairs::mask_named_values;
+use super::ordinary_values::MIN_LENGTH;
+use super::secret_formats::{mask_private_keys, mask_secret_words};
+use crate::sys::terminal::without_colours;
+
+/// The text without secrets. It is borrowed if it has none.
+pub fn mask(text: &str) -> Cow<'_, str> {
+    if text.len() < MIN_LENGTH {
+        return Cow::Borrowed(text);
+    }
+    let masked = mask_as_written(text);
+
+    // Colours can hide a secret from the search, and are removed when the text is shown.
+    if masked.contains('\x1b')
+        && let Cow::Owned(uncoloured) = mask_as_written(&without_colours(&masked))
+    {
+        return Cow::Owned(uncoloured);
+    }
+    masked
+}
+
+/// Applies all rules to a text, without removing its colours first. The result is borrowed if the text has no secret.
+fn mask_as_written(text: &str) -> Cow<'_, str> {
+    let mut masked = replace_known(text);
+    for rule in [mask_private_keys, mask_secret_words, mask_named_values] {
+        if let Some(changed) = rule(&masked) {
+            masked = Cow::Owned(changed);
+        }
+    }
+    masked
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sys::arbitrary::check_texts;
+    use crate::sys::secret::MASK;
+
+    const HEX: &str = "fedcba9876543210fedcba9876543210fedcba9876543210fedcba9876543210";
+
+    #[test]
+    fn secrets_are_masked_by_shape_and_by_name() {
+        for (template, secret) in [
+            ("--var v=§ --seed 1", "shaped.0123456789abcdef"),
+            (r"$'x\n§'", "shaped.0123456789abcdef"),
+            ("kubeadm join --certificate-key § --v=1", HEX),
+            ("certificateKey: \"§\"\nx: y", HEX),
+            ("API_TOKEN=§; x", "by-name-1"),
+            ("export MY_PASSWORD='§' x", "by name 2"),
+            (r#"{\"password\":\"§\"}"#, "by-name-3"),
+            ("login --password § x", "by-name-4"),
+            ("Authorization: Bearer §", "byname5byname5byname5"),
+            ("https://user:§@proxy.example:3128/", "by-name-6"),
+            (
+                "a: |\n  -----BEGIN PRIVATE KEY-----§-----END PRIVATE KEY-----\nb: c",
+                "\n  AAAA\n  BBBB\n  ",
+            ),
+        ] {
+            let masked = template.replace('§', MASK);
+            assert_eq!(mask(&template.replace('§', secret)), masked);
+            assert_eq!(mask(&masked), masked, "a second pass changes nothing");
+        }
+        assert_eq!(mask("\x1b[31mshaped.0123456789abcdef\x1b[0m"), MASK);
+    }
+
+    #[test]
+    fn ordinary_text_stays() {
+        for text in [
+            HEX,
+            &format!("--discovery-token-ca-cert-hash sha256:{HEX} container {HEX}"),
+            "first discovery=token kubernetes=v1.36.3-beta20260101 --token-ttl 24h0m0s",
+            "failed to get token: connection refused; secret \"bootstrap-token-abcdef\" not found",
+            "--token requires a value, as in --token=$TOKEN or --token <value>",
+            "ETCDCTL_KEY=/etc/kubernetes/pki/etcd/server.key USE_TOKEN=true --var 'API_TOKEN=' --case 'a=b c'",
+            "topologyKey=kubernetes.io/hostname https://10.213.0.11:2380 ssh://git@example.org",
+        ] {
+            assert!(matches!(mask(text), Cow::Borrowed(_)), "{}", mask(text));
+        }
+    }
+
+    #[test]
+    fn a_token_is_masked_whatever_surrounds_it() {
+        check_texts(1_000, |text| {
+            let surrounded = format!("password{text} shaped.0123456789abcdef {text}TOKEN={text}");
+            assert!(!mask(&surrounded).contains("0123456789abcdef"));
+        });
+    }
+}

@@ -1,0 +1,214 @@
+//! Finds the value after the name of a secret in a text: `NAME=value`, `name: value`, `--name value`, a password in a URL. Add a new
+//! syntax here.
+
+use std::ops::Range;
+
+use super::ordinary_values::is_ordinary;
+use super::replacement::MASK;
+use super::secret_names::{NAME_HINTS, is_in_capitals, is_secret_name};
+
+const QUOTES: [char; 2] = ['"', '\''];
+/// So many letters and digits in a row are no word, if both occur.
+const MIN_MIXED_RANDOM_LENGTH: usize = 8;
+/// So many are no word in any case.
+const MIN_RANDOM_LENGTH: usize = 16;
+
+/// Masks the values that follow the name of a secret, and passwords in URLs. `None` if the text has none.
+pub(super) fn mask_named_values(text: &str) -> Option<String> {
+    let secret_ranges = find_named_values(text);
+    if secret_ranges.is_empty() {
+        return None;
+    }
+
+    let mut masked = String::new();
+    let mut copied_up_to = 0;
+    for secret in secret_ranges {
+        masked.push_str(&text[copied_up_to..secret.start]);
+        masked.push_str(MASK);
+        copied_up_to = secret.end;
+    }
+    masked.push_str(&text[copied_up_to..]);
+    Some(masked)
+}
+
+/// The positions of the values that follow the name of a secret, as in `TOKEN=x`, and of passwords in URLs. They are in order, and
+/// do not overlap.
+pub(super) fn find_named_values(text: &str) -> Vec<Range<usize>> {
+    let mut secret_ranges = Vec::new();
+    if !may_have_named_value(text) {
+        return secret_ranges;
+    }
+
+    // Each word is tried as a name, and as the scheme of a URL.
+    let mut search_start = 0;
+    while let Some(offset) = text[search_start..].find(is_name_char) {
+        let name_start = search_start + offset;
+        let after_name = text[name_start..].trim_start_matches(is_name_char);
+        let name_end = text.len() - after_name.len();
+        let name = &text[name_start..name_end];
+        search_start = name_end;
+
+        // The range is relative to `after_name`.
+        if let Some(range) =
+            find_url_password(after_name).or_else(|| find_secret_value(name, after_name))
+        {
+            secret_ranges.push(name_end + range.start..name_end + range.end);
+            search_start = name_end + range.end;
+        }
+    }
+    secret_ranges
+}
+
+fn is_name_char(c: char) -> bool {
+    c.is_ascii_alphanumeric() || c == '_' || c == '-'
+}
+
+/// Rules most texts out quickly. Returns `false` if the text can contain neither a secret's name with a value, nor a URL with a
+/// password.
+fn may_have_named_value(text: &str) -> bool {
+    let has_separator = text
+        .bytes()
+        .any(|byte| matches!(byte, b'=' | b':' | b' ' | b'\t'));
+    if !has_separator {
+        return false;
+    }
+
+    let lower_case = text.to_ascii_lowercase();
+    text.contains('@') || NAME_HINTS.iter().any(|hint| lower_case.contains(hint))
+}
+
+/// The position of the password in a text that begins with `://user:password@host`. `None` for any other text, and if the password
+/// is only a placeholder such as `$PASSWORD`.
+fn find_url_password(after_scheme: &str) -> Option<Range<usize>> {
+    let authority = after_scheme
+        .strip_prefix("://")?
+        .split(|c: char| c == '/' || c.is_whitespace() || QUOTES.contains(&c))
+        .next()?;
+    let (user_info, _host) = authority.rsplit_once('@')?;
+    let (user, password) = user_info.split_once(':')?;
+    if password.is_empty() || is_placeholder(password) {
+        return None;
+    }
+
+    let start = "://".len() + user.len() + ":".len();
+    Some(start..start + password.len())
+}
+
+/// If `name` is the name of a secret, returns the position of its value in `after_name`, the text that follows the name. `None` if
+/// there is no value, or if it is a placeholder or too ordinary to be a secret.
+fn find_secret_value(name: &str, after_name: &str) -> Option<Range<usize>> {
+    if !is_secret_name(name) && !name.eq_ignore_ascii_case("bearer") {
+        return None;
+    }
+
+    let after_quote = after_name.trim_start_matches(['"', '\'', '\\']);
+    let is_name_quoted = after_quote.len() < after_name.len();
+    let (separator, after_separator) = split_separator(after_quote)?;
+    let value_range = delimit_value(after_separator)?;
+    let value = &after_separator[value_range.clone()];
+
+    // A colon or a blank also occurs in ordinary sentences, so these need more evidence than `=`.
+    let is_secret = match separator {
+        Separator::Equals => true,
+        Separator::Colon => is_in_capitals(name) || is_name_quoted || looks_random(value),
+        Separator::Blank if name.starts_with('-') => is_secret_after_flag(value),
+        Separator::Blank => is_secret_in_sentence(value),
+    };
+    if !is_secret || is_placeholder(value) || is_ordinary(value) {
+        return None;
+    }
+
+    let offset = after_name.len() - after_separator.len();
+    Some(offset + value_range.start..offset + value_range.end)
+}
+
+/// Whether the word after a flag such as `--token` is its value, and not another flag or the next word of a sentence.
+fn is_secret_after_flag(word: &str) -> bool {
+    let is_flag_or_prose = word.starts_with('-') || is_lower_case_word(word);
+    looks_random(word) || !is_flag_or_prose
+}
+
+/// Whether the word after a plain name such as `token` or `Bearer` is a secret. It must be long and look random.
+fn is_secret_in_sentence(word: &str) -> bool {
+    // Names of cases consist of such assignments. In base64, `=` only stands at the end.
+    let is_assignment = word.trim_end_matches('=').contains('=');
+    word.len() >= MIN_RANDOM_LENGTH && looks_random(word) && !is_assignment
+}
+
+/// What stands between a name and its value.
+enum Separator {
+    Equals,
+    Colon,
+    Blank,
+}
+
+/// Splits off the `=`, `:` or blanks at the beginning of a text, and returns their kind and the text after them. `None` if the text
+/// begins with anything else.
+fn split_separator(text: &str) -> Option<(Separator, &str)> {
+    const BLANKS: [char; 2] = [' ', '\t'];
+
+    if let Some(rest) = text.strip_prefix('=') {
+        Some((Separator::Equals, rest))
+    } else if let Some(rest) = text.strip_prefix(':') {
+        Some((Separator::Colon, rest.trim_start_matches(BLANKS)))
+    } else if text.starts_with(BLANKS) {
+        Some((Separator::Blank, text.trim_start_matches(BLANKS)))
+    } else {
+        None
+    }
+}
+
+/// The position of the value at the beginning of a text, without its quotes, which may be escaped with backslashes. `None` if the
+/// text begins with a closing quote.
+fn delimit_value(text: &str) -> Option<Range<usize>> {
+    let after_backslashes = text.trim_start_matches('\\');
+    if !after_backslashes.starts_with(QUOTES) {
+        let end = text.find(ends_unquoted_value).unwrap_or(text.len());
+        return Some(0..end);
+    }
+
+    let quote = after_backslashes.chars().next()?;
+    let start = text.len() - after_backslashes.len() + quote.len_utf8();
+    let up_to_closing_quote = text[start..].split([quote, '\n']).next()?;
+    let value = up_to_closing_quote.trim_end_matches('\\');
+
+    // In `'TOKEN=' x`, the quote after the name closes a word, and opens no value.
+    if value.starts_with(char::is_whitespace) {
+        return None;
+    }
+    Some(start..start + value.len())
+}
+
+fn ends_unquoted_value(c: char) -> bool {
+    c.is_whitespace() || "\"'`,;&|\\})]".contains(c)
+}
+
+/// A placeholder for a secret: `$TOKEN`, `{{ .env.TOKEN }}`, `<token>`, a mask.
+fn is_placeholder(value: &str) -> bool {
+    value.starts_with(['$', '{', '<', '[', '*'])
+}
+
+fn is_lower_case_word(value: &str) -> bool {
+    value
+        .trim_end_matches(['.', ':'])
+        .bytes()
+        .all(|byte| byte.is_ascii_lowercase())
+}
+
+fn looks_random(value: &str) -> bool {
+    value
+        .split(|c: char| !c.is_ascii_alphanumeric())
+        .any(is_random_run)
+}
+
+/// Whether a run of letters and digits is too long to be a word. If it has both, a shorter run is enough.
+fn is_random_run(run: &str) -> bool {
+    let has_digit = run.contains(|c: char| c.is_ascii_digit());
+    let has_letter = run.contains(|c: char| c.is_ascii_alphabetic());
+    let min_length = if has_digit && has_letter {
+        MIN_MIXED_RANDOM_LENGTH
+    } else {
+        MIN_RANDOM_LENGTH
+    };
+    run.len() >= min_length
+}

@@ -1,0 +1,88 @@
+//! The values that are not masked although they have the name of a secret: short ones, common words and paths. Add an exception here.
+
+use std::path::Path;
+
+use super::replacement::MASK;
+
+/// No shorter value is masked.
+pub(super) const MIN_LENGTH: usize = 6;
+/// The same for a value with only letters, or only digits.
+const MIN_WORD_LENGTH: usize = 8;
+
+/// Masking these, alone or joined with `-`, would hide ordinary text.
+const COMMON_WORDS: &str = "true false none default enabled disabled required optional automatic token password secret file with without \
+                            bootstrap discovery embedded external client certificate certificates serial parallel staged kubernetes \
+                            kubeadm kubelet kubeconfig etcd joinder cluster control plane worker workers learner followers localhost \
+                            postgres redacted";
+const FILE_EXTENSIONS: [&str; 7] = [".key", ".pem", ".crt", ".conf", ".json", ".yaml", ".txt"];
+
+/// Whether a value is not masked although it follows the name of a secret: it is short, consists of common words, is a path or a
+/// digest, or is masked already.
+pub(super) fn is_ordinary(value: &str) -> bool {
+    let is_word = value.bytes().all(|byte| byte.is_ascii_alphabetic())
+        || value.bytes().all(|byte| byte.is_ascii_digit());
+    let min_length = if is_word { MIN_WORD_LENGTH } else { MIN_LENGTH };
+
+    value.len() < min_length
+        || value.split('-').all(is_common_word)
+        || is_path(value)
+        || value.starts_with("sha256:")
+        || value.contains(MASK)
+}
+
+/// Whether this is a small number, or one of [`COMMON_WORDS`].
+fn is_common_word(word: &str) -> bool {
+    word.parse::<u8>().is_ok()
+        || COMMON_WORDS
+            .split(' ')
+            .any(|common| common.eq_ignore_ascii_case(word))
+}
+
+/// Whether a value looks like the path of a file.
+fn is_path(value: &str) -> bool {
+    // A secret in base64 may begin with a slash too. It has capitals, so a value with capitals must exist as a file.
+    let is_absolute = value.starts_with('/')
+        && (!value.contains(char::is_uppercase) || Path::new(value).exists());
+    let is_relative = ["./", "../", "~/"]
+        .iter()
+        .any(|start| value.starts_with(start));
+
+    is_absolute
+        || is_relative
+        || FILE_EXTENSIONS
+            .iter()
+            .any(|extension| value.ends_with(extension))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn short_and_common_values_and_paths_are_ordinary() {
+        for value in [
+            "",
+            "1",
+            "true",
+            "token",
+            "file-with-token",
+            "control-plane-2",
+            "Password",
+            "/run/token",
+            "ca.key",
+            "sha256:0123abcd",
+        ] {
+            assert!(is_ordinary(value), "{value}");
+        }
+        for value in [
+            "hunter2",
+            "supersecret",
+            "madeup-0123456789abcdef",
+            "/wJalrXUtnFEMI/K7MDENG",
+            "two words",
+            "12345678",
+        ] {
+            assert!(!is_ordinary(value), "{value}");
+        }
+    }
+}

@@ -1,0 +1,192 @@
+//! Secrets that are recognised by their format alone: private keys, bootstrap tokens, JSON web tokens. Add a new format to
+//! `find_secret_in_word`, and let the quick test in `mask_secret_words` pass it.
+
+use std::ops::Range;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD_NO_PAD;
+
+use super::replacement::MASK;
+
+pub(super) const PEM_DASHES: &str = "-----";
+pub(super) const PEM_BEGIN: &str = "-----BEGIN ";
+pub(super) const PEM_END: &str = "-----END ";
+const PEM_BEGIN_IN_BASE64: &str = "LS0tLS1CRUdJTi";
+/// How the first and the last line of a private key end.
+const PRIVATE_KEY_LABEL_END: &str = "PRIVATE KEY-----";
+/// Enough base64 for the label in the first line of a PEM block.
+const PEM_LABEL_BASE64_LENGTH: usize = 48;
+
+/// A bootstrap token is `[a-z0-9]{6}\.[a-z0-9]{16}`.
+const BOOTSTRAP_TOKEN_LENGTH: usize = TOKEN_ID_LENGTH + 1 + TOKEN_SECRET_LENGTH;
+const TOKEN_ID_LENGTH: usize = 6;
+const TOKEN_SECRET_LENGTH: usize = 16;
+
+/// `{"` in base64.
+const WEB_TOKEN_PREFIX: &str = "eyJ";
+const MIN_WEB_TOKEN_LENGTH: usize = 40;
+
+/// Masks the bodies of the private keys in PEM that a text of one line or many contains. `None` if there is nothing to mask.
+pub(super) fn mask_private_keys(text: &str) -> Option<String> {
+    if !text.contains(PRIVATE_KEY_LABEL_END) {
+        return None;
+    }
+
+    let masked = if text.contains(PEM_END) {
+        // Everything between `-----BEGIN` and `-----END` is masked, also across lines.
+        mask_keys_in_line(text)
+    } else {
+        // The text probably only mentions the first line of a key, so later lines are kept unless they are base64.
+        text.split_inclusive('\n')
+            .map(mask_line_of_unfinished_key)
+            .collect()
+    };
+    if masked == text { None } else { Some(masked) }
+}
+
+/// Masks one line of a text in which a private key begins but does not end: all of it if it is a long word of base64, and otherwise
+/// only what follows a key's `-----BEGIN` marker.
+fn mask_line_of_unfinished_key(line: &str) -> String {
+    let body = line.trim();
+    let is_body = body.len() > BOOTSTRAP_TOKEN_LENGTH && body.chars().all(is_base64_char);
+    if is_body {
+        line.replace(body, MASK)
+    } else {
+        mask_keys_in_line(line)
+    }
+}
+
+/// Masks the words that have the format of a secret, such as bootstrap tokens. `None` if there is nothing to mask.
+pub(super) fn mask_secret_words(text: &str) -> Option<String> {
+    // Most texts are ruled out quickly: each such word has a dot, or is a PEM block in base64.
+    let may_have_secret = text.len() >= BOOTSTRAP_TOKEN_LENGTH
+        && (text.contains('.') || text.contains(PEM_BEGIN_IN_BASE64));
+    if !may_have_secret {
+        return None;
+    }
+
+    let masked = mask_words(text);
+    if masked == text { None } else { Some(masked) }
+}
+
+/// Masks what stands between the `-----BEGIN` and `-----END` markers of each private key in a line, as in JSON and quoted strings.
+/// If the end marker is missing, the rest of the line is masked. Other PEM blocks stay.
+pub(super) fn mask_keys_in_line(line: &str) -> String {
+    let mut masked = String::new();
+    let mut rest = line;
+
+    while let Some(body_start) = find_pem_body(rest) {
+        let (before_body, body) = rest.split_at(body_start);
+        masked.push_str(before_body);
+        rest = body;
+
+        if before_body.ends_with(PRIVATE_KEY_LABEL_END) {
+            let line_end = body.trim_end_matches(['\n', '\r']).len();
+            let body_end = body.find(PEM_END).unwrap_or(line_end);
+            if body_end > 0 {
+                masked.push_str(MASK);
+            }
+            rest = &body[body_end..];
+        }
+    }
+    masked + rest
+}
+
+/// The position after the first `-----BEGIN LABEL-----`.
+fn find_pem_body(text: &str) -> Option<usize> {
+    let label_start = text.find(PEM_BEGIN)? + PEM_BEGIN.len();
+    let label_length = text[label_start..].find(PEM_DASHES)?;
+    Some(label_start + label_length + PEM_DASHES.len())
+}
+
+/// Masks the words that are recognised as secrets by their format alone: bootstrap tokens, JSON web tokens, private keys in base64.
+pub(super) fn mask_words(line: &str) -> String {
+    let mut masked = String::with_capacity(line.len());
+    for word_and_separator in line.split_inclusive(ends_word) {
+        let word = word_and_separator.trim_end_matches(ends_word);
+        let follows_backslash = masked.ends_with('\\');
+
+        if let Some(secret) = find_secret_in_word(word, follows_backslash) {
+            masked.push_str(&word_and_separator[..secret.start]);
+            masked.push_str(MASK);
+            masked.push_str(&word_and_separator[secret.end..]);
+        } else {
+            masked.push_str(word_and_separator);
+        }
+    }
+    masked
+}
+
+fn ends_word(c: char) -> bool {
+    !is_base64_char(c) && !matches!(c, '.' | '_' | '-')
+}
+
+/// The position of a private key in base64, a JSON web token or a bootstrap token within a word; `None` if it has none of them.
+/// `follows_backslash` says that a backslash stands before the word.
+fn find_secret_in_word(word: &str, follows_backslash: bool) -> Option<Range<usize>> {
+    if let Some(start) = word.find(PEM_BEGIN_IN_BASE64)
+        && is_encoded_private_key(&word[start..])
+    {
+        return Some(start..word.len());
+    }
+    if let Some(start) = word.find(WEB_TOKEN_PREFIX)
+        && is_web_token(&word[start..])
+    {
+        return Some(start..word.len());
+    }
+
+    if let Some(start) = find_bootstrap_token(word) {
+        return Some(start..start + BOOTSTRAP_TOKEN_LENGTH);
+    }
+
+    // In `\nabcdef.0123456789abcdef`, the `n` belongs to the escape sequence, and would make the token's id seem too long.
+    if follows_backslash && let Some(after_escape) = word.strip_prefix(['n', 'r', 't']) {
+        let start = 1 + find_bootstrap_token(after_escape)?;
+        return Some(start..start + BOOTSTRAP_TOKEN_LENGTH);
+    }
+    None
+}
+
+fn is_web_token(text: &str) -> bool {
+    text.len() >= MIN_WEB_TOKEN_LENGTH && text.matches('.').count() >= 2
+}
+
+/// The position at which a bootstrap token, `ID.SECRET`, starts in a word. Both of its parts must have exactly the right length.
+fn find_bootstrap_token(word: &str) -> Option<usize> {
+    for (dot, _) in word.match_indices('.') {
+        let id_length = count_token_chars(word[..dot].chars().rev());
+        let secret_length = count_token_chars(word[dot + 1..].chars());
+        if id_length == TOKEN_ID_LENGTH && secret_length == TOKEN_SECRET_LENGTH {
+            return Some(dot - TOKEN_ID_LENGTH);
+        }
+    }
+    None
+}
+
+/// The number of lower-case letters and digits at the beginning.
+fn count_token_chars(chars: impl Iterator<Item = char>) -> usize {
+    chars
+        .take_while(|c| c.is_ascii_lowercase() || c.is_ascii_digit())
+        .count()
+}
+
+/// Whether a PEM block that was encoded in base64 again, as in a kubeconfig, holds a private key. Only its first line is decoded.
+fn is_encoded_private_key(base64: &str) -> bool {
+    let length = base64
+        .chars()
+        .take_while(|c| is_base64_char(*c))
+        .take(PEM_LABEL_BASE64_LENGTH)
+        .count();
+    // base64 is decoded in groups of four characters
+    let decoded = STANDARD_NO_PAD
+        .decode(&base64[..length / 4 * 4])
+        .unwrap_or_default();
+    let first_line = String::from_utf8_lossy(&decoded);
+
+    // Certificates are harmless. If the first line is cut off too early to tell, it counts as a key.
+    !first_line.contains("CERTIFICATE") && !first_line.contains("PUBLIC")
+}
+
+pub(super) fn is_base64_char(c: char) -> bool {
+    c.is_ascii_alphanumeric() || matches!(c, '+' | '/' | '=')
+}

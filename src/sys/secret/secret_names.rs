@@ -1,0 +1,161 @@
+//! The names of variables, flags and fields whose values are secret. Add a new name here.
+
+/// A word with one of these endings names a secret: `API_TOKEN`, `PGPASSWORD`.
+const SECRET_ENDINGS: [&str; 8] = [
+    "token",
+    "password",
+    "passwd",
+    "passphrase",
+    "secret",
+    "apikey",
+    "credential",
+    "credentials",
+];
+/// These do so only at the end of a longer name of a variable: `MYSQL_PWD`, but not `PWD`.
+const SECRET_SUFFIXES: [&str; 5] = ["key", "pass", "pwd", "pat", "auth"];
+/// Keys that are secret wherever they are named: `certificateKey`, but not `topologyKey`.
+const SECRET_KEY_KINDS: [&str; 9] = [
+    "api",
+    "access",
+    "secret",
+    "private",
+    "certificate",
+    "client",
+    "signing",
+    "encryption",
+    "ssh",
+];
+/// A name that ends with one of these only describes a secret: `TOKEN_FILE`.
+const DESCRIPTIONS: [&str; 12] = [
+    "file", "path", "dir", "url", "name", "id", "ttl", "type", "mode", "hash", "digest", "sha256",
+];
+/// A quick test skips texts that contain none of these in lower case. A new name in the lists above must contain one too.
+pub(super) const NAME_HINTS: [&str; 9] = [
+    "token",
+    "pass",
+    "secret",
+    "key",
+    "credential",
+    "pwd",
+    "_pat",
+    "auth",
+    "bearer",
+];
+/// In the output of programs, the values of these fields are secret.
+/// They are spelled as in kubeconfigs, kubeadm's configuration, command lines and Secret objects.
+pub(super) const SECRET_FIELDS: &[&str] = &[
+    "client-key-data",
+    "certificate-key",
+    "certificateKey",
+    "tlsBootstrapToken",
+    "tls-bootstrap-token",
+    "discovery-token",
+    "token-secret",
+    "refresh-token",
+    "access-token",
+    "id-token",
+    "token",
+    "password",
+    "Bearer",
+    "bearer",
+];
+
+/// Whether the name of an environment variable says that its value is secret: `API_TOKEN` and `DB_PASS` do; `TOKEN_FILE`,
+/// `PUBLIC_KEY` and `PWD` do not.
+pub(super) fn is_secret_variable(name: &str) -> bool {
+    let words = split_name(name);
+    let Some((last_word, earlier_words)) = words.split_last() else {
+        return false;
+    };
+    let previous_word = earlier_words.last().map(String::as_str);
+
+    let only_describes_secret = DESCRIPTIONS.contains(&last_word.as_str());
+    let is_harmless_key =
+        last_word == "key" && matches!(previous_word, Some("public" | "pub" | "cache"));
+    if only_describes_secret || is_harmless_key {
+        return false;
+    }
+
+    let has_secret_suffix =
+        previous_word.is_some() && SECRET_SUFFIXES.contains(&last_word.as_str());
+    has_secret_suffix
+        || words.iter().any(|word| has_secret_ending(word))
+        || ends_with_secret(&words)
+}
+
+/// Whether a flag, a key or a word in a text is the name of a secret. In capitals, it is taken for a variable.
+pub(super) fn is_secret_name(name: &str) -> bool {
+    if is_in_capitals(name) {
+        is_secret_variable(name)
+    } else {
+        ends_with_secret(&split_name(name))
+    }
+}
+
+pub(super) fn is_in_capitals(name: &str) -> bool {
+    !name.contains(char::is_lowercase)
+}
+
+/// Whether the last words of a name denote a secret, as in `api token`, `certificate key` or `client key data`.
+fn ends_with_secret(words: &[String]) -> bool {
+    let Some((last_word, earlier_words)) = words.split_last() else {
+        return false;
+    };
+
+    match last_word.as_str() {
+        // These say nothing themselves, so the words before them decide.
+        "data" | "value" => ends_with_secret(earlier_words),
+        "key" => earlier_words
+            .last()
+            .is_some_and(|kind| SECRET_KEY_KINDS.contains(&kind.as_str())),
+        word => has_secret_ending(word),
+    }
+}
+
+fn has_secret_ending(word: &str) -> bool {
+    let word = word.trim_end_matches(|c: char| c.is_ascii_digit());
+    SECRET_ENDINGS.iter().any(|ending| word.ends_with(ending))
+}
+
+/// Splits a name such as `API_TOKEN`, `--api-token` or `apiToken` into its words, in lower case. Of a very long name, only the last
+/// words are returned.
+fn split_name(name: &str) -> Vec<String> {
+    const MAX_WORDS: usize = 16;
+
+    let mut spaced = String::new();
+    let mut follows_lower_case = false;
+    for c in name.chars() {
+        if c.is_ascii_uppercase() && follows_lower_case {
+            spaced.push(' ');
+        }
+        follows_lower_case = c.is_ascii_lowercase();
+        spaced.push(if c.is_ascii_alphanumeric() {
+            c.to_ascii_lowercase()
+        } else {
+            ' '
+        });
+    }
+
+    let excess_words = spaced.split_whitespace().count().saturating_sub(MAX_WORDS);
+    spaced
+        .split_whitespace()
+        .skip(excess_words)
+        .map(str::to_owned)
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_variable_is_secret_by_its_name() {
+        let secret = "API_TOKEN GITHUB_TOKEN MY_PASSWORD PGPASSWORD AWS_SECRET_ACCESS_KEY SECRET_KEY_BASE DB_PASS token certificateKey token2";
+        for name in secret.split(' ') {
+            assert!(is_secret_variable(name), "{name}");
+        }
+        for name in "PWD PATH SSH_AUTH_SOCK TOKEN_FILE tokenTTL MAX_TOKENS PUBLIC_KEY CACHE_KEY key discovery monkey".split(' ') {
+            assert!(!is_secret_variable(name), "{name}");
+        }
+    }
+}
