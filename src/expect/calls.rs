@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::{CheckContext, Conclusion, Expectation, JudgeContext, StepKind};
-use crate::event::{EtcdCall, Judgement};
+use crate::event::{CheckId, EtcdCall, ExpectationKey, Judgement};
 use crate::fault::TriggerCause;
 use crate::workflow::Bounds;
 
@@ -24,6 +24,8 @@ const METHODS: [&str; 7] = [
 const MAX_EVIDENCE: usize = 20;
 /// How a workflow writes the answer to a call that has succeeded.
 const OK_ANSWER: &str = "ok";
+/// The gRPC status code of a call that has succeeded.
+const GRPC_OK: u32 = 0;
 
 /// How often kubeadm calls etcd.
 ///
@@ -55,6 +57,8 @@ pub(super) struct CallCount {
 }
 
 impl Expectation for CallCounts {
+    /// Reports mistakes in a workflow's `calls` before the run: the task must record kubeadm's
+    /// calls to etcd, and the list must have valid entries.
     fn check(&self, context: &mut CheckContext<'_, '_>) {
         if !are_calls_recorded(context) {
             context.report_with_help(
@@ -79,10 +83,11 @@ impl Expectation for CallCounts {
         descriptions.join(", ")
     }
 
+    /// Returns one verdict for each expected count of calls from kubeadm to etcd.
     fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {
         let mut judgements = Vec::new();
         for expected in &self.0 {
-            let name = format!("calls {}", expected.method);
+            let name = CheckId::expectation_of(ExpectationKey::Calls, &expected.method);
             judgements.push(
                 expected
                     .conclude(context)
@@ -93,7 +98,8 @@ impl Expectation for CallCounts {
     }
 }
 
-/// Whether there is a proxy between kubeadm and etcd in this task.
+/// Whether a proxy between kubeadm and etcd records the calls in this task. There is one if the
+/// join has `watchCalls`, or if a call triggers one of the task's faults.
 fn are_calls_recorded(context: &CheckContext<'_, '_>) -> bool {
     let has_call_trigger = context
         .faults
@@ -104,6 +110,7 @@ fn are_calls_recorded(context: &CheckContext<'_, '_>) -> bool {
 }
 
 impl CallCount {
+    /// Reports impossible bounds and an unknown method in this entry of a workflow's `calls`.
     fn check(&self, context: &mut CheckContext<'_, '_>) {
         context.check_bounds("count", Some(self.count));
 
@@ -115,6 +122,7 @@ impl CallCount {
         }
     }
 
+    /// Describes the expected calls: `1 MemberAdd answered with "ok"`.
     fn describe(&self) -> String {
         let Self {
             method,
@@ -127,9 +135,12 @@ impl CallCount {
         }
     }
 
+    /// Counts kubeadm's calls to etcd during the task that have this method and the expected
+    /// answer, and compares their number with the bounds. Inconclusive if the proxy has recorded no
+    /// calls at all, or could not keep all of them.
     fn conclude(&self, context: &JudgeContext<'_>) -> Conclusion {
-        let proxy = &context.state.faults;
-        let calls_in_task: Vec<_> = proxy
+        let proxy_log = &context.state.faults;
+        let calls_in_task: Vec<_> = proxy_log
             .recent_calls
             .iter()
             .filter(|(_, call)| context.window.contains(call.ended))
@@ -140,21 +151,21 @@ impl CallCount {
 
         let mut count_by_answer: BTreeMap<&str, usize> = BTreeMap::new();
         let mut matching_events = Vec::new();
-        for (seq, call) in calls_in_task {
+        for (event_number, call) in calls_in_task {
             if call.method != self.method {
                 continue;
             }
             let answer = answer_of(call);
             *count_by_answer.entry(answer).or_default() += 1;
             if self.matches_answer(answer) {
-                matching_events.push(*seq);
+                matching_events.push(*event_number);
             }
         }
 
-        let has_forgotten_calls = proxy
+        let has_dropped_calls = proxy_log
             .calls_dropped_until
-            .is_some_and(|last| last >= context.window.start);
-        let conclusion = if has_forgotten_calls {
+            .is_some_and(|last_dropped| last_dropped >= context.window.start);
+        let conclusion = if has_dropped_calls {
             Conclusion::inconclusive("there were too many calls to record")
         } else {
             let count = matching_events.len();
@@ -169,6 +180,8 @@ impl CallCount {
         conclusion.with_evidence(matching_events)
     }
 
+    /// Whether a call with this answer counts. The workflow can ask for `ok`, for a part of etcd's
+    /// error, or for nothing, which matches any answer.
     fn matches_answer(&self, answer: &str) -> bool {
         match self.answer.as_deref() {
             None => true,
@@ -178,15 +191,16 @@ impl CallCount {
     }
 }
 
-/// `ok`, or etcd's error.
+/// Returns `ok` if the call has succeeded, and otherwise etcd's error message.
 fn answer_of(call: &EtcdCall) -> &str {
-    if call.status_code == Some(0) {
+    if call.status_code == Some(GRPC_OK) {
         OK_ANSWER
     } else {
         &call.message
     }
 }
 
+/// Describes how etcd has answered the calls of one method: `answered 2 with "ok", 1 with "…"`.
 fn describe_answers(count_by_answer: &BTreeMap<&str, usize>) -> String {
     if count_by_answer.is_empty() {
         return "never called".to_owned();

@@ -1,6 +1,6 @@
 //! A verdict with its reason, from which expectations build their judgements.
 
-use crate::event::{Judgement, Verdict};
+use crate::event::{CheckId, Judgement, Verdict};
 use crate::state::Noise;
 
 /// What the events show about an expectation, or about a part of one.
@@ -43,7 +43,8 @@ impl Conclusion {
         }
     }
 
-    /// The worst verdict of the parts, with the texts and the evidence of all. Inconclusive if there are no parts.
+    /// Merges several conclusions into one that has the worst of their verdicts, all their texts
+    /// joined by `separator`, and all their evidence. Without any, the result is inconclusive.
     pub(super) fn combine(parts: Vec<Self>, separator: &str) -> Self {
         let worst_verdict = parts.iter().map(|part| part.verdict).max();
         let texts: Vec<&str> = parts.iter().map(|part| part.actual.as_str()).collect();
@@ -59,7 +60,7 @@ impl Conclusion {
         Self { evidence, ..self }
     }
 
-    /// Says what the text is about: `cp-2: joined`.
+    /// Puts what the text is about in front of it: `joined` becomes `cp-2: joined`.
     pub(super) fn with_subject(self, subject: &str) -> Self {
         Self {
             actual: format!("{subject}: {}", self.actual),
@@ -67,8 +68,9 @@ impl Conclusion {
         }
     }
 
-    /// Mentions that the machine was busy, if it was.
-    pub(super) fn with_noise(self, noise: Option<&Noise>) -> Self {
+    /// If the machine was busy during the measurement, appends to the text how that showed
+    /// (`noise`), such as a slow disk. The verdict stays the same.
+    pub(super) fn mention_busy_machine(self, noise: Option<&Noise>) -> Self {
         let Some(noise) = noise else {
             return self;
         };
@@ -83,7 +85,9 @@ impl Conclusion {
         Self { actual, ..self }
     }
 
-    pub(super) fn into_judgement(self, name: impl Into<String>, expected: String) -> Judgement {
+    /// Completes the conclusion to the verdict that is published, with the name of the check and
+    /// the text of what was expected.
+    pub(super) fn into_judgement(self, name: impl Into<CheckId>, expected: String) -> Judgement {
         Judgement {
             name: name.into(),
             verdict: self.verdict,

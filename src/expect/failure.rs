@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 
 use super::Residues;
-use crate::event::{Judgement, StepFailure, Verdict};
+use crate::event::{ExpectationKey, Judgement, StepFailure, Verdict};
 
 /// The part of a task that has failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FailedPart {
     Step,
     /// The expectation with this key.
-    Expectation(&'static str),
+    Expectation(ExpectationKey),
     /// A fault, which was not triggered, injected or healed.
     Fault,
 }
@@ -34,7 +34,8 @@ impl Failure {
         }
     }
 
-    /// One failure for each of these verdicts that has failed.
+    /// Returns one failure for each of these verdicts that has failed. `part` is the part of the
+    /// task that the verdicts are about.
     pub fn from_judgements(part: FailedPart, judgements: &[Judgement]) -> Vec<Self> {
         judgements
             .iter()

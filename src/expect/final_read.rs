@@ -8,7 +8,7 @@ use super::{GatherContext, JudgeContext};
 use crate::agent::{AgentError, Call, CallResult};
 use crate::cluster::node::Node;
 use crate::cluster::observe::LoadSettings;
-use crate::event::{Event, Evidence, FinalRead};
+use crate::event::{Collected, Event, Evidence, FinalRead, NotCollected};
 
 /// Enough to read everything that was written in an hour.
 const READ_TIMEOUT: Duration = Duration::from_secs(20);
@@ -24,7 +24,9 @@ enum ReadError {
     },
 }
 
-/// Reads from etcd and publishes the result, unless another expectation of the task has done so.
+/// Reads back all keys that joinder's test clients have written, from the first etcd member that
+/// answers, and publishes the result as evidence. Does nothing if another expectation of the task
+/// has already done so.
 pub(super) async fn gather(context: &GatherContext<'_>) {
     if context.read_current(|current| find_result(current).is_some()) {
         return;
@@ -34,29 +36,31 @@ pub(super) async fn gather(context: &GatherContext<'_>) {
         .query_any_member(async |node| read_through(node, context).await)
         .await;
 
-    // These reads are part of the clients' history.
+    // The reads of the overwritten keys are checked for stale values, like any client's read.
     if let Ok(final_read) = &result {
         for call in &final_read.registers {
             context
-                .world
+                .case
                 .events
                 .publish(Event::ClientCallFinished { call: call.clone() });
         }
     }
     context.publish(Evidence::FinalRead {
-        read: result.map_err(|error| error.to_string()),
+        read: result.map_err(NotCollected::from_error),
     });
 }
 
+/// Asks the agent in this node to read all keys of joinder's test clients from the node's etcd
+/// member.
 async fn read_through(node: &Node, context: &GatherContext<'_>) -> Result<FinalRead, ReadError> {
     let call = Call::FinalRead {
         etcd: LoadSettings::etcd_access(node),
-        prefix: LoadSettings::key_prefix(&context.world.run_id),
+        prefix: LoadSettings::key_prefix(&context.case.run_id),
         node: node.name.clone(),
     };
 
     match node.agent().request(call, READ_TIMEOUT).await? {
-        CallResult::FinalRead { final_read: kept } => Ok(kept),
+        CallResult::FinalRead { final_read } => Ok(final_read),
         reply => Err(ReadError::UnexpectedReply {
             node: node.name.clone(),
             reply: Box::new(reply),
@@ -64,10 +68,11 @@ async fn read_through(node: &Node, context: &GatherContext<'_>) -> Result<FinalR
     }
 }
 
-/// What [`gather`] has published; `None` if it did not run.
-pub(super) fn find_result<'a>(context: &JudgeContext<'a>) -> Option<&'a Result<FinalRead, String>> {
+/// Returns the keys that were read back from etcd after the step, or why that failed. `None` if no
+/// read was attempted.
+pub(super) fn find_result<'a>(context: &JudgeContext<'a>) -> Option<&'a Collected<FinalRead>> {
     context.last_evidence(|evidence| match evidence {
-        Evidence::FinalRead { read: kept } => Some(kept),
+        Evidence::FinalRead { read } => Some(read),
         _ => None,
     })
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Expectation, JudgeContext, TaskWindow};
+use super::{Expectation, JudgeContext, RunningVersions};
 use crate::cluster::Topology;
 use crate::event::{
     EtcdMetrics, EtcdSample, Event, EventRecord, Evidence, Judgement, Member, MemberId, Verdict,
@@ -101,11 +101,8 @@ pub(super) fn with_context<T>(
     read(&JudgeContext {
         state,
         topology: &topology,
-        versions: (None, None),
-        window: TaskWindow {
-            start: task.start,
-            end: task.end,
-        },
+        versions: RunningVersions::default(),
+        window: task,
         step_ended: task.end,
         evidence,
     })
@@ -119,6 +116,7 @@ pub(super) fn judge_all(
     with_context(state, task, &[], |context| expectation.judge(context))
 }
 
+/// Judges the expectation for a task that took this time, and returns its first verdict.
 pub(super) fn judge_first(
     expectation: &dyn Expectation,
     state: &ClusterState,

@@ -6,15 +6,16 @@ use std::time::Duration;
 
 use thiserror::Error;
 
-use super::join_results::{are_all_spans_known, has_failed_join};
-use super::{JudgeContext, TaskWindow};
-use crate::cluster::member_list;
+use super::join_results::{are_all_join_spans_known, has_failed_join};
+use super::{JudgeContext, RunningVersions};
 use crate::cluster::node::Node;
-use crate::event::{Event, Evidence, Member, NodeReadiness, Operation};
+use crate::cluster::{ApiError, EtcdQueryError, member_list};
+use crate::event::{Event, Evidence, Member, NodeReadiness, NotCollected, Operation};
 use crate::state::ClusterState;
 use crate::step::{CaseContext, StepError};
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
+use crate::sys::time_range::TimeRange;
 use crate::sys::wait::{WaitOptions, sample_until};
 
 /// How long etcd may need to settle after a step.
@@ -37,6 +38,15 @@ pub(super) enum QueryError<E: Display> {
     NoMemberAnswered(Vec<E>),
 }
 
+/// Why it is unknown which Node objects are Ready.
+#[derive(Debug, Error)]
+pub(super) enum ReadinessError {
+    #[error(transparent)]
+    NoCluster(#[from] StepError),
+    #[error(transparent)]
+    Api(#[from] ApiError),
+}
+
 fn join_errors(errors: &[impl Display]) -> String {
     let texts: Vec<String> = errors.iter().map(ToString::to_string).collect();
     texts.join("; ")
@@ -44,7 +54,7 @@ fn join_errors(errors: &[impl Display]) -> String {
 
 /// Gathers the evidence for a task's expectations, after its step has ended.
 pub(crate) struct GatherContext<'a> {
-    pub(super) world: &'a CaseContext,
+    pub(super) case: &'a CaseContext,
     pub(super) task_index: usize,
     pub(super) step_began: Stamp,
     step_ended: Stamp,
@@ -57,60 +67,64 @@ pub(crate) struct GatherContext<'a> {
 }
 
 impl<'a> GatherContext<'a> {
+    /// Starts to gather evidence for the task with this index, whose step has just ended.
     pub(crate) fn new(
-        world: &'a CaseContext,
+        case: &'a CaseContext,
         task_index: usize,
-        (step_began, step_ended): (Stamp, Stamp),
+        step_time: TimeRange,
         step_failed: bool,
         stop: &'a Stop,
         evidence_before_step: Vec<Evidence>,
     ) -> Self {
         Self {
-            world,
+            case,
             task_index,
-            step_began,
-            step_ended,
+            step_began: step_time.start,
+            step_ended: step_time.end,
             step_failed,
             stop,
             was_interrupted: Cell::new(false),
-            last_wait_ended: Cell::new(step_ended),
+            last_wait_ended: Cell::new(step_time.end),
             evidence: RefCell::new(evidence_before_step),
         }
     }
 
-    /// Publishes evidence, which the verdicts are based on.
+    /// Publishes evidence as an event, so that it is recorded, and keeps it for the verdicts of
+    /// this task.
     pub(super) fn publish(&self, evidence: Evidence) {
-        self.world.events.publish(Event::Evidence {
+        self.case.events.publish(Event::Evidence {
             task_index: self.task_index,
             evidence: evidence.clone(),
         });
         self.evidence.borrow_mut().push(evidence);
     }
 
-    /// Publishes that this work has lasted from the end of the step until now.
-    pub(super) fn publish_work(&self, work: Operation) {
-        self.world
+    /// Publishes that this operation, such as the wait for Ready nodes, has lasted from the end of
+    /// the step until now.
+    pub(super) fn publish_operation(&self, operation: Operation) {
+        self.case
             .events
-            .publish_operation(work, &self.world.topology.name, self.step_ended);
+            .publish_operation(operation, &self.case.topology.name, self.step_ended);
     }
 
     /// Queries the member list, and publishes it as evidence.
     pub(super) async fn publish_members(&self) {
         let members = self.query_members().await;
         self.publish(Evidence::Members {
-            members: members.map_err(|error| error.to_string()),
+            members: members.map_err(NotCollected::from_error),
         });
     }
 
-    /// Samples until `is_done` accepts a sample or the time is up, and returns the last sample. Everything until then counts as part of
-    /// the task.
+    /// Calls `sample` repeatedly until `is_done` accepts its result, the time is up or the run is
+    /// being stopped. Returns the last sample. The time that the task's expectations cover is
+    /// extended to the end of this wait.
     pub(super) async fn sample_until<T>(
         &self,
         timeout: Duration,
         sample: impl AsyncFnMut() -> T,
         is_done: impl Fn(&T) -> bool,
     ) -> T {
-        // After a failed step, nothing new will appear.
+        // After a failed step, the cluster will not reach the expected state, so do not wait long.
         let limit = if self.step_failed {
             timeout.min(ANSWER_TIMEOUT)
         } else {
@@ -131,7 +145,7 @@ impl<'a> GatherContext<'a> {
         last_sample
     }
 
-    /// Waits until the events meet the condition, or the time is up.
+    /// Waits until the state that the events have built meets the condition, or the time is up.
     pub(super) async fn wait_until(
         &self,
         timeout: Duration,
@@ -145,44 +159,53 @@ impl<'a> GatherContext<'a> {
         .await;
     }
 
-    /// Reads what the events have shown so far. `read` must be fast, because it blocks all events.
+    /// Calls `read` with the state that the events have built so far. `read` must be fast, because
+    /// no event can be published meanwhile.
     pub(crate) fn read_current<T>(&self, read: impl FnOnce(&JudgeContext<'_>) -> T) -> T {
-        self.world
+        self.case
             .events
-            .read_state(|state| self.read_until(&state.cluster, Stamp::now(), read))
+            .read_state(|state| self.read_with_window_end(&state.cluster, Stamp::now(), read))
     }
 
-    /// Ends the task's window, and calls `judge` with what the events have shown until then.
+    /// Ends the gathering of evidence, and calls `judge` with the state that the events have built
+    /// until then.
     ///
-    /// `None` if the stop ended a wait early: the cluster might still have reached the expected state.
+    /// Returns `None` if a wait was cut short because the run is being stopped. The cluster might
+    /// still have reached the expected state, so there is no verdict.
     pub(crate) async fn finish<T>(self, judge: impl FnOnce(&JudgeContext<'_>) -> T) -> Option<T> {
-        self.wait_until(SPANS_TIMEOUT, are_all_spans_known).await;
+        // The durations of a join's phases are published slightly after its node is Ready.
+        self.wait_until(SPANS_TIMEOUT, are_all_join_spans_known)
+            .await;
         if self.was_interrupted.get() {
             return None;
         }
 
+        // The member list shows what a failed join has left in etcd.
         if self.read_current(has_failed_join) {
             self.publish_members().await;
         }
 
+        // Record where the task's time ends, so that a replay judges the same events.
         let window_end = self.last_wait_ended.get();
-        let event = Event::Evidence {
+        let end_of_window = Event::Evidence {
             task_index: self.task_index,
             evidence: Evidence::Window {
                 only_for: None,
                 end: window_end,
             },
         };
-        // A copy, because some verdicts take seconds.
+        // Judge a copy of the state: some verdicts take seconds, and would block all events.
         let state = self
-            .world
+            .case
             .events
-            .publish_and_read(event, |state| state.cluster.clone());
+            .publish_and_read(end_of_window, |state| state.cluster.clone());
 
-        Some(self.read_until(&state, window_end, judge))
+        Some(self.read_with_window_end(&state, window_end, judge))
     }
 
-    fn read_until<T>(
+    /// Calls `read` with a context for judging this state, in which the task lasts from the start
+    /// of its step until `window_end`.
+    fn read_with_window_end<T>(
         &self,
         state: &ClusterState,
         window_end: Stamp,
@@ -190,42 +213,41 @@ impl<'a> GatherContext<'a> {
     ) -> T {
         read(&JudgeContext {
             state,
-            topology: &self.world.topology,
-            versions: (
-                self.world.kubernetes_version(),
-                self.world.images.etcd.as_deref(),
-            ),
-            window: TaskWindow {
-                start: self.step_began,
-                end: window_end,
+            topology: &self.case.topology,
+            versions: RunningVersions {
+                kubernetes: self.case.kubernetes_version(),
+                etcd: self.case.images.etcd.as_deref(),
             },
+            window: TimeRange::new(self.step_began, window_end),
             step_ended: self.step_ended,
             evidence: &self.evidence.borrow(),
         })
     }
 
-    /// The Node objects from an API server, in the form of [`Evidence::Nodes`].
-    pub(super) async fn query_readiness(&self) -> Result<NodeReadiness, String> {
-        let cluster = self.world.cluster().map_err(|error| error.to_string())?;
-        let (ready, waiting) = cluster.node_readiness().await?;
+    /// Asks an API server which Node objects are Ready, and which are not.
+    pub(super) async fn query_readiness(&self) -> Result<NodeReadiness, ReadinessError> {
+        let cluster = self.case.cluster()?;
+        let nodes = cluster.node_readiness().await?;
         Ok(NodeReadiness {
-            ready,
-            not_ready: waiting,
+            ready: nodes.ready,
+            not_ready: nodes.not_ready,
         })
     }
 
-    /// The list of the first voter that answers; learners and stopped members do not.
-    pub(super) async fn query_members(&self) -> Result<Vec<Member>, QueryError<String>> {
+    /// Returns etcd's member list from the first voter that answers. Learners and stopped members
+    /// return none.
+    pub(super) async fn query_members(&self) -> Result<Vec<Member>, QueryError<EtcdQueryError>> {
         self.query_any_member(async |node| member_list(node, ANSWER_TIMEOUT).await)
             .await
     }
 
-    /// Tries the nodes with an etcd member one after the other, and returns the first answer.
+    /// Runs the query on the nodes with an etcd member, one after the other, and returns the first
+    /// successful answer. If there is none, the error has the failure of each node.
     pub(super) async fn query_any_member<T, E: Display>(
         &self,
         query: impl AsyncFn(&Node) -> Result<T, E>,
     ) -> Result<T, QueryError<E>> {
-        let cluster = self.world.cluster().map_err(QueryError::NoCluster)?;
+        let cluster = self.case.cluster().map_err(QueryError::NoCluster)?;
 
         let mut errors = Vec::new();
         for node in cluster.member_nodes() {

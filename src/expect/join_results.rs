@@ -3,24 +3,34 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use thiserror::Error;
+
 use super::{Conclusion, JudgeContext};
-use crate::event::{Evidence, Member, SpanKind};
-use crate::state::{ClusterState, KubeadmRun};
+use crate::event::{Evidence, Member, NotCollected, SpanKind};
+use crate::state::{ClusterState, KubeadmRun, RecordedSpan};
 use crate::step::find_join_residue;
 use crate::workflow::Residue;
 
-/// Why a residue is unknown if the member list was not queried.
-const NOT_QUERIED: &str = "nobody looked";
 /// Why nothing can be said about a join.
 pub(super) const NO_JOIN_ENDED: &str = "no end of a kubeadm join was recorded";
 
 /// Runs of `kubeadm join` by node. A node has several if its join was repeated.
 pub(super) type JoinsByNode<'a> = BTreeMap<&'a str, Vec<&'a KubeadmRun>>;
 
-/// What each failed join left, by node, or why that is unknown.
-pub type Residues = BTreeMap<String, Result<Residue, String>>;
+/// What each failed join has left in etcd's member list, by node, or why that is unknown.
+pub type Residues = BTreeMap<String, Result<Residue, UnknownResidue>>;
 
-/// The joins that ended during the task.
+/// Why it is unknown what a failed join has left in etcd's member list.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+pub enum UnknownResidue {
+    /// The member list was not queried after the join.
+    #[error("nobody looked")]
+    NotQueried,
+    #[error(transparent)]
+    QueryFailed(NotCollected),
+}
+
+/// Returns the `kubeadm join` commands that ended during the task, by node.
 pub(super) fn ended_joins<'a>(context: &JudgeContext<'a>) -> JoinsByNode<'a> {
     let mut joins = JoinsByNode::new();
     for (name, node) in &context.state.nodes {
@@ -36,8 +46,8 @@ pub(super) fn ended_joins<'a>(context: &JudgeContext<'a>) -> JoinsByNode<'a> {
     joins
 }
 
-/// The events that show the ends of these joins.
-pub(super) fn end_events(joins: &JoinsByNode<'_>) -> Vec<u64> {
+/// Returns the numbers of the events in which these joins ended, as evidence for a verdict.
+pub(super) fn end_event_numbers(joins: &JoinsByNode<'_>) -> Vec<u64> {
     joins.values().flatten().map(|run| run.end_seq).collect()
 }
 
@@ -46,12 +56,13 @@ pub(super) fn first_failed<'a>(runs: &[&'a KubeadmRun]) -> Option<&'a KubeadmRun
 }
 
 /// Whether neither the exit code nor an error was recorded, as when the node's agent was lost.
-pub(super) fn lacks_result(run: &KubeadmRun) -> bool {
+pub(super) fn is_result_unrecorded(run: &KubeadmRun) -> bool {
     run.exit_code.is_none() && run.error.is_none()
 }
 
-/// Whether the parts are known of all joins that ended during the task.
-pub(super) fn are_all_spans_known(context: &JudgeContext<'_>) -> bool {
+/// Whether the durations of all spans (timed sections) are known for each join that ended during
+/// the task.
+pub(super) fn are_all_join_spans_known(context: &JudgeContext<'_>) -> bool {
     ended_joins(context)
         .into_keys()
         .all(|node| sum_spans(context, node, SpanKind::Join).is_some())
@@ -64,13 +75,17 @@ pub(super) struct SpanSum {
     pub(super) evidence: Vec<u64>,
 }
 
-/// `None` while not all parts are known, which is until the span of the join itself is published.
+/// Adds up the time that a node's join has spent in spans (timed sections) of one kind during the
+/// task.
+///
+/// Returns `None` while spans may still be missing. The span of the whole join is published last,
+/// so its presence shows that the others are complete.
 pub(super) fn sum_spans(context: &JudgeContext<'_>, node: &str, kind: SpanKind) -> Option<SpanSum> {
     let spans = &context.state.nodes.get(node)?.spans;
 
     let mut sum = SpanSum::default();
     let mut is_complete = false;
-    for (span, seq) in spans {
+    for RecordedSpan { span, seq } in spans {
         if !context.window.contains(span.began) {
             continue;
         }
@@ -82,7 +97,8 @@ pub(super) fn sum_spans(context: &JudgeContext<'_>, node: &str, kind: SpanKind) 
             sum.evidence.push(*seq);
         }
     }
-    is_complete.then_some(sum)
+
+    if is_complete { Some(sum) } else { None }
 }
 
 /// The nodes whose join has failed since the start of the task.
@@ -106,7 +122,9 @@ pub(super) fn has_failed_join(context: &JudgeContext<'_>) -> bool {
 }
 
 impl JudgeContext<'_> {
-    /// What the task's failed joins left in etcd.
+    /// Returns, for each node whose join has failed in the task, what it has left in etcd: nothing,
+    /// a learner or a voter. That is read from the last member list in the task's evidence, and is
+    /// unknown without one.
     pub fn residues(&self) -> Residues {
         let member_list = self.last_evidence(|evidence| match evidence {
             Evidence::Members { members } => Some(members),
@@ -117,8 +135,8 @@ impl JudgeContext<'_> {
         for node in nodes_with_failed_join(self) {
             let residue = match member_list {
                 Some(Ok(members)) => Ok(find_residue(self.state, members, &node)),
-                Some(Err(error)) => Err(error.clone()),
-                None => Err(NOT_QUERIED.to_owned()),
+                Some(Err(error)) => Err(UnknownResidue::QueryFailed(error.clone())),
+                None => Err(UnknownResidue::NotQueried),
             };
             residues.insert(node, residue);
         }
@@ -126,6 +144,8 @@ impl JudgeContext<'_> {
     }
 }
 
+/// Looks up in the member list what the failed join of this node has left: nothing, a learner or a
+/// voter. A member that has not started has no name, so the node's address is needed too.
 fn find_residue(state: &ClusterState, members: &[Member], node: &str) -> Residue {
     let address = state.nodes.get(node).and_then(|node| node.address);
     let address = address
@@ -134,16 +154,17 @@ fn find_residue(state: &ClusterState, members: &[Member], node: &str) -> Residue
     find_join_residue(members, node, &address)
 }
 
-/// Whether a node's failed join has left what is expected.
+/// Compares what a node's failed join has left in etcd's member list with what is expected.
+/// Inconclusive if the list could not be read.
 pub(super) fn judge_residue(residues: &Residues, node: &str, expected: Residue) -> Conclusion {
     match residues.get(node) {
         Some(Ok(actual)) => Conclusion::pass_if(*actual == expected, actual.as_str()),
         Some(Err(error)) => Conclusion::inconclusive(format!("unknown: {error}")),
-        None => Conclusion::inconclusive(NOT_QUERIED),
+        None => Conclusion::inconclusive(UnknownResidue::NotQueried.to_string()),
     }
 }
 
-/// Describes each residue, and how to repair it.
+/// Returns one sentence for each failed join: what it has left in etcd, and how to repair that.
 pub fn describe_residues(residues: &Residues) -> impl Iterator<Item = String> {
     residues.iter().map(|(node, residue)| match residue {
         Ok(residue) => format!(
@@ -156,15 +177,18 @@ pub fn describe_residues(residues: &Residues) -> impl Iterator<Item = String> {
     })
 }
 
+/// Names what a failed join has left in etcd, and tells the user how to remove it.
 fn describe_with_repair(residue: Residue) -> &'static str {
     match residue {
         Residue::None => "nothing in etcd",
-        // In 1.36.3, reset finds its configuration through the Node object, which does not exist yet, so it removes no member.
+        // `kubeadm reset` alone removes no member here (1.36.3): it finds its configuration
+        // through the Node object, which does not exist yet.
         Residue::UnnamedLearner => {
             "an unnamed learner: remove it with `etcdctl member remove`, or reset that node and \
              join it again from the same address; until then no other node can join"
         }
-        // In 1.36.3, a reset alone deletes its data, but etcd still promotes it, based on the leader's old progress information.
+        // `kubeadm reset` alone deletes the learner's data (1.36.3), but etcd would still promote
+        // the learner, because the leader remembers its old progress.
         Residue::NamedLearner => {
             "a named learner: run `etcdctl member remove`, and `kubeadm reset` there, as the step \
              `repair` does; until then no other node can join"

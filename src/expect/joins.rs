@@ -10,14 +10,14 @@ use serde::Deserialize;
 use serde::de::{self, Deserializer, MapAccess, Visitor};
 
 use super::join_results::{
-    NO_JOIN_ENDED, Residues, end_events, ended_joins, first_failed, has_failed_join, judge_residue,
-    lacks_result, nodes_with_failed_join,
+    NO_JOIN_ENDED, Residues, end_event_numbers, ended_joins, first_failed, has_failed_join,
+    is_result_unrecorded, judge_residue, nodes_with_failed_join,
 };
 use super::{
     CheckContext, Conclusion, Expectation, FailedPart, Failure, GatherContext, JudgeContext,
     SETTLE_TIMEOUT, StepKind, oracle,
 };
-use crate::event::{Evidence, Judgement, Verdict};
+use crate::event::{Evidence, ExpectationKey, Judgement, Verdict};
 use crate::state::KubeadmRun;
 use crate::step::CaseContext;
 use crate::workflow::{Residue, SelectorTerm};
@@ -81,7 +81,8 @@ struct NodeConclusion {
 }
 
 impl Joins {
-    /// Can the result be as expected if this many joins failed and nothing else did?
+    /// Whether this expectation can still be met if exactly this many joins have failed, and
+    /// nothing else has.
     pub(crate) fn allows_failed_joins(&self, failed_joins: usize) -> bool {
         match self {
             Self::Ok => false,
@@ -90,8 +91,11 @@ impl Joins {
         }
     }
 
-    /// The nodes whose joins have failed with the expected error. Those failures do not count against the step.
+    /// Returns the nodes whose joins have failed in the way that the workflow expects. Those
+    /// failures do not count against the step.
     pub(super) fn nodes_failed_as_expected(&self, context: &JudgeContext<'_>) -> BTreeSet<String> {
+        // `joins: oracle` expects what joinder has predicted. If the prediction came true, all
+        // failures were expected.
         if *self == Self::Oracle {
             return match oracle::judge(context).verdict {
                 Verdict::Pass => nodes_with_failed_join(context).into_iter().collect(),
@@ -102,8 +106,9 @@ impl Joins {
         let joins = ended_joins(context);
         let mut nodes = BTreeSet::new();
         for (node, expected) in self.expected_failures(context) {
+            let expected_error = Some(expected.fails.as_str());
             if let Some(runs) = joins.get(node.as_str())
-                && judge_error(runs, Some(&expected.fails)).verdict == Verdict::Pass
+                && judge_error(runs, expected_error).verdict == Verdict::Pass
             {
                 nodes.insert(node);
             }
@@ -111,17 +116,19 @@ impl Joins {
         nodes
     }
 
-    /// How joins are to fail, by the name of the node.
+    /// Returns the failures that the workflow lists, by the full name of the node. Empty for
+    /// `joins: ok` and `joins: oracle`.
     fn expected_failures(&self, context: &JudgeContext<'_>) -> BTreeMap<String, &ExpectedFailure> {
         let Self::Failing(failures) = self else {
             return BTreeMap::new();
         };
         failures
             .iter()
-            .map(|(pick, failure)| (context.node_name(pick), failure))
+            .map(|(node_term, failure)| (context.node_name(node_term), failure))
             .collect()
     }
 
+    /// Whether the verdict may depend on what a failed join has left in etcd's member list.
     fn expects_residue(&self) -> bool {
         match self {
             Self::Ok => false,
@@ -132,7 +139,8 @@ impl Joins {
         }
     }
 
-    /// Judges each node that was to fail, or whose join has ended.
+    /// Returns one conclusion for each node whose join has ended in the task. A node that was
+    /// expected to fail, but whose join was not seen to end, gets an inconclusive one.
     fn judge_nodes(&self, context: &JudgeContext<'_>) -> Vec<NodeConclusion> {
         let expected_failures = self.expected_failures(context);
         let joins = ended_joins(context);
@@ -160,7 +168,9 @@ impl Joins {
         nodes
     }
 
-    fn judgement(&self, context: &JudgeContext<'_>) -> Judgement {
+    /// Returns the one verdict on all joins of the task, which is the worst of those on the single
+    /// nodes. With `joins: oracle`, the joins are compared with joinder's prediction instead.
+    fn judge_all_joins(&self, context: &JudgeContext<'_>) -> Judgement {
         if *self == Self::Oracle {
             return oracle::judge(context);
         }
@@ -177,12 +187,14 @@ impl Joins {
         };
 
         conclusion
-            .with_evidence(end_events(&ended_joins(context)))
-            .into_judgement("joins", self.describe())
+            .with_evidence(end_event_numbers(&ended_joins(context)))
+            .into_judgement(ExpectationKey::Joins, self.describe())
     }
 }
 
-/// Judges the error of a node's join and what it left in etcd. Without an expected failure, it has to succeed.
+/// Judges one node's join commands (`runs`). Without an `expected` failure, they must have
+/// succeeded. Otherwise one must have failed with the expected error, and have left the expected
+/// member in etcd, if the workflow names one (`residue`).
 fn judge_node(
     node: &str,
     runs: &[&KubeadmRun],
@@ -190,28 +202,33 @@ fn judge_node(
     residues: &Residues,
 ) -> Conclusion {
     let expected_error = expected.map(|failure| failure.fails.as_str());
-    let of_error = judge_error(runs, expected_error).with_subject(node);
+    let error_conclusion = judge_error(runs, expected_error).with_subject(node);
 
     let Some(expected_residue) = expected.and_then(|failure| failure.residue) else {
-        return of_error;
+        return error_conclusion;
     };
-    let of_residue = match first_failed(runs) {
-        Some(_) => judge_residue(residues, node, expected_residue),
-        None => Conclusion::fail("none, because it joined"),
+    let residue_conclusion = if first_failed(runs).is_some() {
+        judge_residue(residues, node, expected_residue)
+    } else {
+        Conclusion::fail("none, because it joined")
     };
-    let of_residue = of_residue.with_subject(&format!("residue of {node}"));
 
-    Conclusion::combine(vec![of_error, of_residue], "; ")
+    let both = vec![
+        error_conclusion,
+        residue_conclusion.with_subject(&format!("residue of {node}")),
+    ];
+    Conclusion::combine(both, "; ")
 }
 
-/// Whether a join has failed with an error that contains the expected text, or has succeeded if no text is expected.
+/// Judges how one node's join commands (`runs`) have ended. With an `expected_error`, the first
+/// failed command's error must contain that text. Without one, none may have failed.
 fn judge_error(runs: &[&KubeadmRun], expected_error: Option<&str>) -> Conclusion {
     let Some(failed_run) = first_failed(runs) else {
         return Conclusion::pass_if(expected_error.is_none(), "joined");
     };
 
     let error = failed_run.failure().unwrap_or_default();
-    if lacks_result(failed_run) {
+    if is_result_unrecorded(failed_run) {
         return Conclusion::inconclusive(error);
     }
 
@@ -219,6 +236,8 @@ fn judge_error(runs: &[&KubeadmRun], expected_error: Option<&str>) -> Conclusion
     Conclusion::pass_if(is_expected, error)
 }
 
+/// Reports mistakes in the expected failures that a workflow lists under `joins`: each must name
+/// one node that joins, and a part of kubeadm's error.
 fn check_failures(
     failures: &[(SelectorTerm, ExpectedFailure)],
     context: &mut CheckContext<'_, '_>,
@@ -230,14 +249,19 @@ fn check_failures(
         );
     }
 
-    for (pick, failure) in failures {
-        let is_one_node = context.require_one_node(pick);
-        if is_one_node && matches!(pick, SelectorTerm::First | SelectorTerm::ControlPlane(1)) {
+    for (node_term, failure) in failures {
+        let is_one_node = context.require_one_node(node_term);
+        if is_one_node
+            && matches!(
+                node_term,
+                SelectorTerm::First | SelectorTerm::ControlPlane(1)
+            )
+        {
             context.report("the first control plane is created by `init` and does not join");
         }
         if failure.fails.is_empty() {
             context.report_with_help(
-                format!("{pick}: every error contains the empty text"),
+                format!("{node_term}: every error contains the empty text"),
                 "write a part of kubeadm's error",
             );
         }
@@ -246,6 +270,7 @@ fn check_failures(
 
 #[async_trait(?Send)]
 impl Expectation for Joins {
+    /// Reports mistakes in a workflow's `joins` before the run.
     fn check(&self, context: &mut CheckContext<'_, '_>) {
         if !matches!(context.step, StepKind::Join(_) | StepKind::Scale) {
             context.report_with_help(
@@ -261,6 +286,7 @@ impl Expectation for Joins {
         }
     }
 
+    /// Describes how the workflow expects the joins to end.
     fn describe(&self) -> String {
         match self {
             Self::Ok => "all succeed".into(),
@@ -275,13 +301,17 @@ impl Expectation for Joins {
         }
     }
 
-    async fn prepare(&self, step: StepKind<'_>, world: &CaseContext) -> Option<Evidence> {
+    /// For `joins: oracle`, predicts before the step how its joins will end, and returns the
+    /// prediction as evidence. The other forms need no preparation.
+    async fn prepare(&self, step: StepKind<'_>, case: &CaseContext) -> Option<Evidence> {
         match (self, step) {
-            (Self::Oracle, StepKind::Join(join)) => Some(oracle::prepare(join, world).await),
+            (Self::Oracle, StepKind::Join(join)) => Some(oracle::prepare(join, case).await),
             _ => None,
         }
     }
 
+    /// If the verdict depends on what a failed join has left in etcd, queries the member list
+    /// repeatedly, until the expectation is met or the time is up.
     async fn gather(&self, context: &GatherContext<'_>) {
         if !self.expects_residue() || !context.read_current(has_failed_join) {
             return;
@@ -293,7 +323,7 @@ impl Expectation for Joins {
                 SETTLE_TIMEOUT,
                 async || {
                     context.publish_members().await;
-                    context.read_current(|current| self.judgement(current).verdict)
+                    context.read_current(|current| self.judge_all_joins(current).verdict)
                 },
                 |verdict| *verdict == Verdict::Pass,
             )
@@ -301,9 +331,11 @@ impl Expectation for Joins {
     }
 
     fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {
-        vec![self.judgement(context)]
+        vec![self.judge_all_joins(context)]
     }
 
+    /// Returns one failure for each node whose join did not end as expected, so that a known bug on
+    /// one node does not excuse another. `joins: oracle` is not split by node.
     fn failures(
         &self,
         part: FailedPart,
@@ -365,6 +397,8 @@ impl JsonSchema for Joins {
         "Joins".into()
     }
 
+    /// Returns the schema of `joins` in a workflow: `ok`, `oracle`, or a map from nodes to their
+    /// failures.
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
         let failure = generator.subschema_for::<ExpectedFailure>();
         json_schema!({
@@ -380,7 +414,7 @@ impl JsonSchema for Joins {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::event::{Event, Member, MemberId};
+    use crate::event::{Event, Member, MemberId, NotCollected};
     use crate::expect::fixture::{
         apply_event, assert_judgement, at_second, between_seconds, judge_first,
     };
@@ -516,7 +550,7 @@ mod tests {
             ),
             (
                 vec![Evidence::Members {
-                    members: Err("no voter answers".to_owned()),
+                    members: Err(NotCollected::from_error("no voter answers")),
                 }],
                 Verdict::Inconclusive,
             ),

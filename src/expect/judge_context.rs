@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use crate::cluster::Topology;
-use crate::event::Evidence;
+use crate::event::{CheckId, Evidence, ExpectationKey};
 use crate::state::{ClusterState, Noise};
 use crate::sys::clock::Stamp;
 use crate::sys::time_range::TimeRange;
@@ -34,31 +34,11 @@ impl TimeScope {
     }
 }
 
-/// The time of a step, including the time that its expectations waited.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct TaskWindow {
-    /// When the step started.
-    pub start: Stamp,
-    /// When the last expectation stopped waiting.
-    pub end: Stamp,
-}
-
-impl TaskWindow {
-    pub(super) fn contains(self, time: Stamp) -> bool {
-        self.range(TimeScope::Step).contains(time)
-    }
-
-    /// The time that an expectation with this scope covers. For `run`, everything recorded counts.
-    pub(super) fn range(self, scope: TimeScope) -> TimeRange {
-        let start = match scope {
-            TimeScope::Step => self.start,
-            TimeScope::Run => Stamp {
-                mono: 0,
-                ..self.start
-            },
-        };
-        TimeRange::new(start, self.end)
-    }
+/// The versions that run in the nodes, as far as they are known.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct RunningVersions<'a> {
+    pub kubernetes: Option<&'a str>,
+    pub etcd: Option<&'a str>,
 }
 
 /// Everything that a task's expectations are based on: what events have shown, live or recorded.
@@ -67,33 +47,50 @@ pub struct JudgeContext<'a> {
     pub state: &'a ClusterState,
     /// The cluster as planned.
     pub topology: &'a Topology,
-    /// The versions of Kubernetes and etcd in the nodes, if known.
-    pub versions: (Option<&'a str>, Option<&'a str>),
-    /// The time that belongs to the task.
-    pub window: TaskWindow,
+    pub versions: RunningVersions<'a>,
+    /// The time that belongs to the task: from the start of its step until its last expectation
+    /// stopped waiting.
+    pub window: TimeRange,
     pub step_ended: Stamp,
     /// Evidence that was gathered for the task.
     pub evidence: &'a [Evidence],
 }
 
 impl<'a> JudgeContext<'a> {
-    /// Why an expectation with this condition is skipped for the running versions; `None` if it is judged.
+    /// Returns why an expectation with this `when` condition does not apply to the running
+    /// versions; `None` if it is to be judged.
     pub fn reason_to_skip(&self, condition: Option<&When>) -> Option<String> {
-        let (kubernetes, etcd) = self.versions;
-        condition.and_then(|condition| condition.describe_mismatch(kubernetes, etcd))
+        condition?.describe_mismatch(self.versions.kubernetes, self.versions.etcd)
     }
 
-    /// The context for one expectation. In records of older versions of joinder, some have a window that ends at another time.
-    pub(super) fn for_expectation(mut self, key: &str) -> Self {
-        let separate_end = self.last_evidence(|evidence| match evidence {
+    /// Returns the time that an expectation with this scope covers: the task, or everything that
+    /// was recorded until the task's end.
+    pub(super) fn covered_range(&self, scope: TimeScope) -> TimeRange {
+        match scope {
+            TimeScope::Step => self.window,
+            TimeScope::Run => {
+                let start_of_monotonic_clock = Stamp {
+                    mono: 0,
+                    ..self.window.start
+                };
+                TimeRange::new(start_of_monotonic_clock, self.window.end)
+            }
+        }
+    }
+
+    /// Returns the context in which the expectation with this key is judged. It is the same as this
+    /// one, except in records from older versions of joinder, where an expectation may have its own
+    /// end of the task's time.
+    pub(super) fn for_expectation(mut self, key: ExpectationKey) -> Self {
+        let own_end = self.last_evidence(|evidence| match evidence {
             Evidence::Window {
-                only_for: Some(only),
-                end: to,
-            } if only == key => Some(*to),
+                only_for: Some(check),
+                end,
+            } if *check == CheckId::from(key) => Some(*end),
             _ => None,
         });
 
-        if let Some(end) = separate_end {
+        if let Some(end) = own_end {
             self.window.end = end;
         }
         self
@@ -114,14 +111,14 @@ impl<'a> JudgeContext<'a> {
         nodes
     }
 
-    /// Why times that were measured during the task are unreliable, if they are.
+    /// Returns how the machine was busy during the task, such as a slow disk or missed samples,
+    /// which makes measured times unreliable. `None` if it was not.
     pub(super) fn noise(&self) -> Option<Noise> {
-        self.state
-            .measurements
-            .noise(self.window.start, self.window.end)
+        self.state.measurements.noise(self.window)
     }
 
-    /// What `extract` takes from the last evidence that it accepts.
+    /// Searches the task's evidence from newest to oldest, and returns the first value that
+    /// `extract` finds.
     pub(super) fn last_evidence<T>(
         &self,
         extract: impl Fn(&'a Evidence) -> Option<T>,
@@ -129,9 +126,11 @@ impl<'a> JudgeContext<'a> {
         self.evidence.iter().rev().find_map(extract)
     }
 
-    pub(super) fn node_name(&self, pick: &SelectorTerm) -> String {
+    /// Returns the full name of the node that a workflow's term stands for: `cp2` is
+    /// `CLUSTER-control-plane-2`.
+    pub(super) fn node_name(&self, node_term: &SelectorTerm) -> String {
         let cluster = &self.topology.name;
-        match pick {
+        match node_term {
             SelectorTerm::ControlPlane(number) => format!("{cluster}-control-plane-{number}"),
             SelectorTerm::Worker(number) => format!("{cluster}-worker-{number}"),
             SelectorTerm::Etcd(number) => format!("{cluster}-etcd-{number}"),
@@ -139,8 +138,8 @@ impl<'a> JudgeContext<'a> {
                 let first = self.topology.nodes.first();
                 first.map(|node| node.name.clone()).unwrap_or_default()
             }
-            // Apart from those above, a plan only accepts names here.
-            _ => pick.to_string(),
+            // The check of the workflow has made sure that any other term is a full name already.
+            _ => node_term.to_string(),
         }
     }
 }

@@ -6,14 +6,8 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::{Conclusion, FailedPart, Failure, Residues};
-use crate::event::{Judgement, Verdict};
+use crate::event::{CheckId, Judgement, Verdict};
 use crate::workflow::{Residue, VersionConstraint};
-
-/// Stands before the issue in the name of a verdict on `knownBad`.
-pub(crate) const KNOWN_BAD_PREFIX: &str = "known bad: ";
-
-/// The name of the verdict that a custom build has a known bug, and that something else has failed in the same task.
-pub(crate) const BESIDES_KNOWN_BUG: &str = "besides the known bug";
 
 /// A known failure. With these versions, failing in exactly this way is `known`. Any other failure counts, and so does a pass, unless
 /// `strict: false`.
@@ -108,18 +102,19 @@ pub struct Explanation {
 
 /// Whether a failure is the one that an entry describes, from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Fit {
+enum BugMatch {
     Yes,
     /// That depends on a residue that could not be read.
     Unknown,
     No,
 }
 
-impl Fit {
-    fn from_bool(fits: bool) -> Self {
-        if fits { Self::Yes } else { Self::No }
+impl BugMatch {
+    fn from_bool(is_match: bool) -> Self {
+        if is_match { Self::Yes } else { Self::No }
     }
 
+    /// Returns the verdict on a task whose failures match the known bugs this well.
     fn verdict(self) -> Verdict {
         match self {
             Self::Yes => Verdict::KnownFailure,
@@ -130,19 +125,26 @@ impl Fit {
 }
 
 impl FailurePattern {
-    fn fit(&self, failure: &Failure, task: &FailedTask<'_>) -> Fit {
-        if task.name != self.step || !self.fits_error(failure, task) {
-            return Fit::No;
+    /// Whether this failure of a task is the known bug that the pattern describes: in the same
+    /// task, with the same error, and leaving the same member (`residue`) in etcd, if the pattern
+    /// names one. The answer is `Unknown` if the member list could not be read.
+    fn match_failure(&self, failure: &Failure, task: &FailedTask<'_>) -> BugMatch {
+        if task.name != self.step || !self.matches_error(failure, task) {
+            return BugMatch::No;
         }
 
         match (self.residue, &failure.node) {
-            (None, _) => Fit::Yes,
-            (Some(expected), Some(node)) => fit_residue_of_node(task.residues, node, expected),
-            (Some(expected), None) => fit_all_residues(task.residues, expected),
+            (None, _) => BugMatch::Yes,
+            (Some(expected), Some(node)) => match_residue_of_node(task.residues, node, expected),
+            // The failure is not about one node, so all failed joins must have left the residue.
+            (Some(expected), None) => match_all_residues(task.residues, expected),
         }
     }
 
-    fn fits_error(&self, failure: &Failure, task: &FailedTask<'_>) -> bool {
+    /// Whether the failure's text contains the pattern's `error`. A pattern without an `error`
+    /// matches any failure of the task's step. If the step has passed, it matches the failure of
+    /// the task's only expectation instead.
+    fn matches_error(&self, failure: &Failure, task: &FailedTask<'_>) -> bool {
         if let Some(error) = &self.error
             && !error.trim().is_empty()
         {
@@ -160,23 +162,34 @@ impl FailurePattern {
         }
     }
 
-    /// Whether the task shows the bug: the best fit of any of its failures.
-    fn fit_task(&self, task: &FailedTask<'_>) -> Fit {
-        let fits = task.failures.iter().map(|failure| self.fit(failure, task));
-        fits.min().unwrap_or(Fit::No)
+    /// Whether the task shows this known bug: the best match of any of its failures. `Yes` sorts
+    /// first.
+    fn match_task(&self, task: &FailedTask<'_>) -> BugMatch {
+        let results = task
+            .failures
+            .iter()
+            .map(|failure| self.match_failure(failure, task));
+        results.min().unwrap_or(BugMatch::No)
     }
 
-    /// Whether the pattern names this failure, as the bug itself or as its consequence.
-    fn fit_bug_or_consequence(&self, failure: &Failure, task: &FailedTask<'_>) -> Fit {
-        match failure.part {
-            FailedPart::Expectation(key) if self.also.iter().any(|also| also == key) => {
-                self.fit_task(task)
-            }
-            _ => self.fit(failure, task),
+    /// Whether this known bug accounts for the failure: the failure is the bug itself, or it is a
+    /// failed expectation that the pattern lists as a consequence (`also`), in a task that shows
+    /// the bug.
+    fn match_bug_or_consequence(&self, failure: &Failure, task: &FailedTask<'_>) -> BugMatch {
+        let is_listed_consequence = match failure.part {
+            FailedPart::Expectation(key) => self.also.iter().any(|listed| listed == key.as_str()),
+            FailedPart::Step | FailedPart::Fault => false,
+        };
+
+        if is_listed_consequence {
+            self.match_task(task)
+        } else {
+            self.match_failure(failure, task)
         }
     }
 
-    /// What is expected. Of a custom build, that is not to have the bug.
+    /// Describes what is expected of the task. A release with the bug is expected to fail in this
+    /// way. The user's own build (`Affected::Perhaps`) is expected not to.
     fn describe(&self, affected: Affected) -> String {
         let mut text = match affected {
             Affected::Perhaps => format!("task {:?} does not fail", self.step),
@@ -193,23 +206,26 @@ impl FailurePattern {
     }
 }
 
-fn fit_residue_of_node(residues: &Residues, node: &str, expected: Residue) -> Fit {
+/// Whether this node's failed join has left the expected member in etcd. `Unknown` if the member
+/// list could not be read, and `No` if the node's join has not failed.
+fn match_residue_of_node(residues: &Residues, node: &str, expected: Residue) -> BugMatch {
     match residues.get(node) {
-        Some(Ok(residue)) => Fit::from_bool(*residue == expected),
-        Some(Err(_)) => Fit::Unknown,
-        None => Fit::No,
+        Some(Ok(residue)) => BugMatch::from_bool(*residue == expected),
+        Some(Err(_)) => BugMatch::Unknown,
+        None => BugMatch::No,
     }
 }
 
-/// Whether a join has failed, and all that have failed have left this residue.
-fn fit_all_residues(residues: &Residues, expected: Residue) -> Fit {
+/// Whether at least one join has failed, and each failed join has left the expected member in etcd.
+/// `Unknown` if the member list could not be read.
+fn match_all_residues(residues: &Residues, expected: Residue) -> BugMatch {
     if residues.is_empty() {
-        return Fit::No;
+        return BugMatch::No;
     }
     if residues.values().any(Result::is_err) {
-        return Fit::Unknown;
+        return BugMatch::Unknown;
     }
-    Fit::from_bool(
+    BugMatch::from_bool(
         residues
             .values()
             .flatten()
@@ -218,14 +234,21 @@ fn fit_all_residues(residues: &Residues, expected: Residue) -> Fit {
 }
 
 impl KnownBad {
-    /// What the entry says about these builds. `kubeadm` and `etcd` must both match, if given.
+    /// Whether the kubeadm and the etcd that ran have this known bug. If the entry lists versions
+    /// of both programs, both must match.
     pub fn affects(&self, builds: &Builds) -> Affected {
-        let kubeadm = builds.kubeadm.is_among(&self.kubeadm);
-        let etcd = builds.etcd.is_among(&self.etcd);
+        let kubeadm = builds.kubeadm.is_affected_version(&self.kubeadm);
+        let etcd = builds.etcd.is_affected_version(&self.etcd);
+        // `No` overrules `Perhaps`, which overrules `Yes`.
         kubeadm.max(etcd)
     }
 
-    /// The verdict on an entry whose task has passed, in a case without failures; `None` if the entry is about other versions.
+    /// Returns the verdict on this known bug if the task in which it should show has not failed;
+    /// `None` if the bug is about other versions.
+    ///
+    /// For a release that should have the bug (`Affected::Yes`), a pass is a failure, unless the
+    /// entry has `strict: false`. For the user's own build (`Affected::Perhaps`), it is the desired
+    /// result. `is_conclusive` is false if the task itself was inconclusive.
     pub fn judge_pass(&self, builds: &Builds, is_conclusive: bool) -> Option<Judgement> {
         let affected = self.affects(builds);
         let conclusion = match affected {
@@ -248,14 +271,21 @@ impl KnownBad {
     }
 
     fn judgement(&self, affected: Affected, conclusion: Conclusion) -> Judgement {
-        let name = format!("{KNOWN_BAD_PREFIX}{}", self.issue);
+        let name = CheckId::KnownBad {
+            issue: self.issue.clone(),
+        };
         conclusion.into_judgement(name, self.fails.describe(affected))
     }
 }
 
 impl Build {
-    /// Whether it is one of the affected versions, which are given by minor version. Without any, all builds are affected.
-    fn is_among(&self, affected_versions: &BTreeMap<String, VersionConstraint>) -> Affected {
+    /// Whether this build is one of the versions that have a known bug. `affected_versions` has one
+    /// constraint for each minor version, such as `1.34`. If it is empty, all builds have the bug.
+    /// The version of the user's own build says nothing, so the answer for it is `Perhaps`.
+    fn is_affected_version(
+        &self,
+        affected_versions: &BTreeMap<String, VersionConstraint>,
+    ) -> Affected {
         if affected_versions.is_empty() {
             return Affected::Yes;
         }
@@ -278,23 +308,28 @@ fn minor_version(version: &str) -> String {
 }
 
 impl FailedTask<'_> {
-    /// Compares each failure with the entries. An entry excuses nothing in a custom build: it only says that the bug is there.
+    /// Decides whether the workflow's known bugs (`entries`) excuse this failed task, and gives a
+    /// verdict on each entry that is relevant.
+    ///
+    /// The task is a known failure only if each of its failures matches a bug that the running
+    /// releases are known to have. Nothing is excused in the user's own build.
     pub fn explain(&self, entries: &[KnownBad], builds: &Builds) -> Explanation {
         let certain_bugs: Vec<&KnownBad> = entries
             .iter()
             .filter(|entry| entry.affects(builds) == Affected::Yes)
             .collect();
 
-        let worst_fit = self
+        // The failure that matches worst decides about the task.
+        let worst_match = self
             .failures
             .iter()
-            .map(|failure| self.best_fit(&certain_bugs, failure))
+            .map(|failure| self.best_match(&certain_bugs, failure))
             .max();
-        let verdict = worst_fit.unwrap_or(Fit::No).verdict();
+        let verdict = worst_match.unwrap_or(BugMatch::No).verdict();
         let unexcused: Vec<&Failure> = self
             .failures
             .iter()
-            .filter(|failure| self.best_fit(&certain_bugs, failure) == Fit::No)
+            .filter(|failure| self.best_match(&certain_bugs, failure) == BugMatch::No)
             .collect();
 
         let mut judgements = Vec::new();
@@ -304,7 +339,7 @@ impl FailedTask<'_> {
                 judgements.push(entry.judgement(affected, conclusion));
             }
         }
-        if let Some(judgement) = self.judge_rest_of_custom_build(entries, builds) {
+        if let Some(judgement) = self.judge_other_failures_of_custom_build(entries, builds) {
             judgements.push(judgement);
         }
 
@@ -314,15 +349,20 @@ impl FailedTask<'_> {
         }
     }
 
-    /// Whether any of these bugs explains the failure.
-    fn best_fit(&self, bugs: &[&KnownBad], failure: &Failure) -> Fit {
-        let fits = bugs
+    /// Whether any of these known bugs accounts for the failure: the best of their matches. `Yes`
+    /// sorts first.
+    fn best_match(&self, bugs: &[&KnownBad], failure: &Failure) -> BugMatch {
+        let results = bugs
             .iter()
-            .map(|bug| bug.fails.fit_bug_or_consequence(failure, self));
-        fits.min().unwrap_or(Fit::No)
+            .map(|bug| bug.fails.match_bug_or_consequence(failure, self));
+        results.min().unwrap_or(BugMatch::No)
     }
 
-    /// `None` if there is nothing to say about the entry: it is about other builds, or other entries explain the task.
+    /// Judges one known bug against this failed task. Returns `None` if there is nothing to say:
+    /// the bug is about other builds, or it did not show and other bugs explain the task.
+    ///
+    /// `affected` says whether the running builds have the bug, `task_verdict` is the result of all
+    /// known bugs together, and `unexcused` has the failures that none of them explains.
     fn judge_entry(
         &self,
         entry: &KnownBad,
@@ -331,27 +371,32 @@ impl FailedTask<'_> {
         unexcused: &[&Failure],
     ) -> Option<Conclusion> {
         let failures = self.describe_failures(entry);
+        let shows_bug = entry.fails.match_task(self);
 
-        let conclusion = match (affected, entry.fails.fit_task(self)) {
-            (Affected::Perhaps, Fit::Yes) => {
+        let conclusion = match (affected, shows_bug) {
+            // The user's own build is tested for not having the bug.
+            (Affected::Perhaps, BugMatch::Yes) => {
                 Conclusion::fail(format!("this build has the bug: {failures}"))
             }
-            (Affected::Yes, Fit::Yes) if unexcused.is_empty() => Conclusion::new(
+            (Affected::Yes, BugMatch::Yes) if unexcused.is_empty() => Conclusion::new(
                 Verdict::KnownFailure,
                 format!("this version has the bug: {failures}"),
             ),
-            (Affected::Yes, Fit::Yes) => Conclusion::fail(describe_unexcused(unexcused)),
-            (Affected::Yes, Fit::Unknown) => Conclusion::inconclusive(failures),
-            (Affected::Yes, Fit::No) if task_verdict == Verdict::Fail => {
-                Conclusion::fail(failures + self.help_for(entry))
+            (Affected::Yes, BugMatch::Yes) => Conclusion::fail(describe_unexcused(unexcused)),
+            (Affected::Yes, BugMatch::Unknown) => Conclusion::inconclusive(failures),
+            // The task has failed, but in another way than the bug predicts.
+            (Affected::Yes, BugMatch::No) if task_verdict == Verdict::Fail => {
+                Conclusion::fail(failures + self.hint_for_unspecific_entry(entry))
             }
             _ => return None,
         };
         Some(conclusion)
     }
 
-    /// The verdict on failures that the bugs of a custom build do not explain; `None` if it shows no bug, or has no other failure.
-    fn judge_rest_of_custom_build(
+    /// If the user's own build (`Affected::Perhaps`) shows known bugs in this task, returns a
+    /// failed verdict that lists the failures that those bugs do not explain. Returns `None` if it
+    /// shows no known bug, or if nothing else has failed.
+    fn judge_other_failures_of_custom_build(
         &self,
         entries: &[KnownBad],
         builds: &Builds,
@@ -359,25 +404,26 @@ impl FailedTask<'_> {
         let shown_bugs: Vec<&KnownBad> = entries
             .iter()
             .filter(|entry| entry.affects(builds) == Affected::Perhaps)
-            .filter(|entry| entry.fails.fit_task(self) == Fit::Yes)
+            .filter(|entry| entry.fails.match_task(self) == BugMatch::Yes)
             .collect();
         let unexplained: Vec<&Failure> = self
             .failures
             .iter()
-            .filter(|failure| self.best_fit(&shown_bugs, failure) != Fit::Yes)
+            .filter(|failure| self.best_match(&shown_bugs, failure) != BugMatch::Yes)
             .collect();
         if shown_bugs.is_empty() || unexplained.is_empty() {
             return None;
         }
 
         let conclusion = Conclusion::fail(join_texts(unexplained));
-        Some(conclusion.into_judgement(BESIDES_KNOWN_BUG, "nothing else fails".to_owned()))
+        Some(conclusion.into_judgement(CheckId::BesidesKnownBug, "nothing else fails".to_owned()))
     }
 
-    /// What to add to an entry that is about this task, but does not say which of its expectations the bug breaks.
-    fn help_for(&self, entry: &KnownBad) -> &'static str {
+    /// Returns a hint to append to the verdict if the known bug is about this task, but does not
+    /// say which of the task's several expectations it breaks. Otherwise returns the empty text.
+    fn hint_for_unspecific_entry(&self, entry: &KnownBad) -> &'static str {
         let lacks_error = entry.fails.step == self.name && entry.fails.error.is_none();
-        let only_expectations_failed = self.failures.iter().all(is_of_expectation);
+        let only_expectations_failed = self.failures.iter().all(is_failed_expectation);
 
         if lacks_error && only_expectations_failed && self.expectation_count > 1 {
             "; the task has several expectations: put the verdict on the bug into `fails.error`, and name its consequences in `fails.also`"
@@ -386,7 +432,8 @@ impl FailedTask<'_> {
         }
     }
 
-    /// What went wrong, with the residues if the entry names one.
+    /// Describes all failures of the task. If the known bug names what a failed join leaves in etcd
+    /// (`residue`), adds what the joins really left.
     fn describe_failures(&self, entry: &KnownBad) -> String {
         let failures = format!("task {:?} failed: {}", self.name, join_texts(self.failures));
         match entry.fails.residue {
@@ -396,6 +443,7 @@ impl FailedTask<'_> {
     }
 }
 
+/// Lists what each failed join has left in etcd's member list: `cp-2 voter, cp-3 none`.
 fn list_residues(residues: &Residues) -> String {
     if residues.is_empty() {
         return "no join failed".to_owned();
@@ -411,13 +459,15 @@ fn list_residues(residues: &Residues) -> String {
     texts.join(", ")
 }
 
-fn is_of_expectation(failure: &Failure) -> bool {
+fn is_failed_expectation(failure: &Failure) -> bool {
     matches!(failure.part, FailedPart::Expectation(_))
 }
 
+/// Describes the failures that remain although a known bug has shown. If all are failed
+/// expectations, adds how to declare them as consequences of the bug.
 fn describe_unexcused(unexcused: &[&Failure]) -> String {
     let failures = join_texts(unexcused.iter().copied());
-    let help = if unexcused.iter().copied().all(is_of_expectation) {
+    let help = if unexcused.iter().copied().all(is_failed_expectation) {
         "; if that follows from the bug, name the expectation in `fails.also`"
     } else {
         ""
@@ -436,9 +486,12 @@ fn join_texts<'a>(failures: impl IntoIterator<Item = &'a Failure>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::event::{ExpectationKey, NotCollected};
+    use crate::expect::UnknownResidue;
 
     const BUG: &str = "etcd: can only promote a learner";
 
+    /// Parses a known bug of kubeadm in the task `join`, with these further keys in its `fails`.
     fn entry(fails: &str) -> KnownBad {
         let text = format!(
             "{{kubeadm: {{'1.34': '>=1.34.4', '1.35': '<=1.35.4'}}, issue: 'x/y#1', fails: {{step: join, {fails}}}}}"
@@ -468,14 +521,15 @@ mod tests {
         }
     }
 
-    fn failed_expectation(key: &'static str, text: &str) -> Failure {
+    fn failed_expectation(key: &str, text: &str) -> Failure {
         Failure {
-            part: FailedPart::Expectation(key),
+            part: FailedPart::Expectation(ExpectationKey::from_name(key).expect("a key")),
             node: None,
             text: format!("{key}: {text}"),
         }
     }
 
+    /// Explains a failed task `join` that has two expectations, and ran with an affected release.
     fn explain(entries: &[KnownBad], failures: &[Failure], residues: &Residues) -> Explanation {
         FailedTask {
             name: "join",
@@ -508,6 +562,7 @@ mod tests {
             node: None,
             text: "fault x: it could not be healed".into(),
         };
+        // Each row has the `fails` of a known bug, what has failed in the task, and the verdict.
         for (fails, failures, verdict) in [
             (
                 "error: can only promote",
@@ -664,7 +719,9 @@ mod tests {
             (Some(Ok(Residue::Voter)), Verdict::KnownFailure),
             (Some(Ok(Residue::UnnamedLearner)), Verdict::Fail),
             (
-                Some(Err("nobody answers".to_owned())),
+                Some(Err(UnknownResidue::QueryFailed(NotCollected::from_error(
+                    "nobody answers",
+                )))),
                 Verdict::Inconclusive,
             ),
             (None, Verdict::Fail),
@@ -752,8 +809,8 @@ mod tests {
         .judgements
         .remove(1);
         assert_eq!(
-            (rest.name.as_str(), rest.actual.as_str()),
-            (BESIDES_KNOWN_BUG, "timed out")
+            (rest.name, rest.actual.as_str()),
+            (CheckId::BesidesKnownBug, "timed out")
         );
     }
 }

@@ -9,7 +9,7 @@ use serde::Deserialize;
 use super::{
     CheckContext, Conclusion, Expectation, GatherContext, JudgeContext, SETTLE_TIMEOUT, TimeScope,
 };
-use crate::event::{Judgement, MemberId, Verdict};
+use crate::event::{ExpectationKey, Judgement, MemberId, Verdict};
 use crate::state::{ClusterState, MemberHistory};
 use crate::sys::clock::Stamp;
 use crate::workflow::{Bounds, When};
@@ -67,13 +67,15 @@ impl Expectation for Leader {
     fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {
         vec![
             self.conclude(context)
-                .into_judgement("leader", self.describe()),
+                .into_judgement(ExpectationKey::Leader, self.describe()),
         ]
     }
 }
 
 impl Leader {
-    /// Counts what voters have reported. etcd's counter of leader changes is not used, because a restart resets it.
+    /// Counts the changes of leader in the covered time, and compares their number with the bounds.
+    /// Each new pair of leader and term that voters report is a change. etcd's own counter is not
+    /// used, because a restart resets it.
     fn conclude(&self, context: &JudgeContext<'_>) -> Conclusion {
         let leaderships = self.reported_leaderships(context);
         if leaderships.is_empty() {
@@ -81,9 +83,15 @@ impl Leader {
         }
 
         let changes = leaderships.len() - 1;
-        // After a restart, a new term may begin before the member answers.
+        // If no member knows a leader at the end, a further change may be under way.
         let is_leader_known = context.state.has_leader_report_at(context.window.end);
-        let verdict = Verdict::from_certainty(!self.changes.contains(changes), is_leader_known);
+        let verdict = if !self.changes.contains(changes) {
+            Verdict::Fail
+        } else if is_leader_known {
+            Verdict::Pass
+        } else {
+            Verdict::Inconclusive
+        };
 
         let descriptions: Vec<String> = leaderships
             .keys()
@@ -97,40 +105,44 @@ impl Leader {
         Conclusion::new(verdict, actual).with_evidence(leaderships.into_values().collect())
     }
 
-    /// The leaderships in the covered time, each with an event that shows it. With `over: step`, only members count that were voters
-    /// before the step.
+    /// Returns each pair of leader and term that voters have reported in the covered time, with the
+    /// number of an event that shows it.
+    ///
+    /// With `over: step`, only the reports of members count that were voters before the step,
+    /// because a new member may report old terms.
     fn reported_leaderships(&self, context: &JudgeContext<'_>) -> BTreeMap<Leadership, u64> {
-        let range = context.window.range(self.over);
+        let range = context.covered_range(self.over);
         let step_start = observed_start_of_step(context);
 
         let mut leaderships = BTreeMap::new();
-        let mut last_report_before = BTreeMap::new();
+        let mut last_report_before_range = BTreeMap::new();
         for report in &context.state.leader_reports {
-            let must_vote_by = match self.over {
+            let Some(leader) = report.leader else {
+                continue;
+            };
+            let must_be_voter_by = match self.over {
                 TimeScope::Step => step_start,
                 TimeScope::Run => report.time,
             };
-            let names_leader = report.leader != MemberId(0);
-            if !names_leader
-                || report.time > range.end
-                || !became_voter_by(context.state, report.reporter, must_vote_by)
-            {
+            let is_from_voter = became_voter_by(context.state, report.reporter, must_be_voter_by);
+            if !is_from_voter || report.time > range.end {
                 continue;
             }
 
             let leadership = Leadership {
                 term: report.term,
-                leader: report.leader,
+                leader,
             };
             if report.time < range.start {
-                last_report_before.insert(report.reporter, (leadership, report.seq));
+                last_report_before_range.insert(report.reporter, (leadership, report.seq));
             } else {
                 leaderships.entry(leadership).or_insert(report.seq);
             }
         }
 
-        // A voter's last report before the step is still valid at its start.
-        for (leadership, seq) in last_report_before.into_values() {
+        // Only changes are recorded, so a voter's last report before the range is still valid at
+        // its start.
+        for (leadership, seq) in last_report_before_range.into_values() {
             leaderships.entry(leadership).or_insert(seq);
         }
         leaderships
@@ -147,25 +159,28 @@ impl Leadership {
     }
 }
 
-/// The start of the step, or the first sample with a voter: right after `init`, that may come when the step has begun.
+/// Returns the start of the task's step, or the time at which the first voter was observed if that
+/// is later. Right after `init`, etcd's first sample may only come once the step has begun.
 fn observed_start_of_step(context: &JudgeContext<'_>) -> Stamp {
-    let votes = context
-        .state
-        .members
-        .values()
-        .filter_map(MemberHistory::voter_since);
-    match votes.map(|vote| vote.time).min() {
-        Some(first_vote) => first_vote.max(context.window.start),
+    let members = context.state.members.values();
+    let first_voter_observed = members
+        .filter_map(MemberHistory::voter_since)
+        .map(|observation| observation.time)
+        .min();
+
+    match first_voter_observed {
+        Some(time) => time.max(context.window.start),
         None => context.window.start,
     }
 }
 
+/// Whether the member was first observed as a voter at this time or earlier.
 fn became_voter_by(state: &ClusterState, member: MemberId, time: Stamp) -> bool {
-    let vote = state
+    let promotion = state
         .members
         .get(&member)
         .and_then(MemberHistory::voter_since);
-    vote.is_some_and(|vote| vote.time <= time)
+    promotion.is_some_and(|promotion| promotion.time <= time)
 }
 
 #[cfg(test)]
@@ -186,7 +201,7 @@ mod tests {
             };
             let status = MemberStatus {
                 id: MemberId(id),
-                leader: MemberId(leader),
+                leader: MemberId::from_raw(leader),
                 term,
                 ..MemberStatus::default()
             };

@@ -13,7 +13,7 @@ const MAX_VISITED_STATES: usize = 100_000;
 /// A call; its times can have any unit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Call {
-    pub(super) op: CallKind,
+    pub(super) kind: CallKind,
     /// The value written or read; `None` if a read found none.
     pub(super) value: Option<u64>,
     pub(super) began: u64,
@@ -22,7 +22,9 @@ pub(super) struct Call {
 }
 
 impl Call {
-    fn latest_effect(self) -> u64 {
+    /// Returns the latest time at which the call can have taken effect. A call without an end has
+    /// no such limit.
+    fn latest_effect_time(self) -> u64 {
         self.ended.unwrap_or(u64::MAX)
     }
 }
@@ -36,9 +38,10 @@ pub(super) enum RegisterState {
 }
 
 impl RegisterState {
-    /// The state after this call; `None` if it is a read that cannot return its value now.
+    /// Returns what the register holds after this call. Returns `None` if the call is impossible
+    /// now, because it is a read that has returned another value than the register holds.
     fn after(self, call: Call) -> Option<Self> {
-        match (call.op, self) {
+        match (call.kind, self) {
             (CallKind::Read, Self::Holds(value)) if value != call.value => None,
             _ => Some(Self::Holds(call.value)),
         }
@@ -55,15 +58,17 @@ pub(super) enum OrderSearch {
     TooLarge,
 }
 
-/// Whether this order of the calls' indexes is valid. If one is, no search is needed.
+/// Whether the calls to one key are linearizable in this particular order, which is given as
+/// indexes into `calls`. They are if each read returns the last written value, and no call comes
+/// after one that only began when it had already ended.
 pub(super) fn is_valid_order(calls: &[Call], order: &[usize], initial: RegisterState) -> bool {
     let mut state = initial;
     let mut latest_start = 0;
 
     for &index in order {
         let call = calls[index];
-        let ended_before_an_earlier_call = call.latest_effect() < latest_start;
-        if ended_before_an_earlier_call {
+        let contradicts_real_time = call.latest_effect_time() < latest_start;
+        if contradicts_real_time {
             return false;
         }
         latest_start = latest_start.max(call.began);
@@ -76,6 +81,7 @@ pub(super) fn is_valid_order(calls: &[Call], order: &[usize], initial: RegisterS
     true
 }
 
+/// Searches for an order in which the calls to one key are linearizable.
 pub(super) fn search_order(calls: &[Call], initial: RegisterState) -> OrderSearch {
     Searcher::new(calls, initial).run()
 }
@@ -92,7 +98,7 @@ enum EdgeKind {
 struct Edge {
     time: u64,
     kind: EdgeKind,
-    call: usize,
+    call_index: usize,
 }
 
 /// Where the two edges of a call are in an [`EdgeList`].
@@ -113,18 +119,21 @@ struct EdgeList {
 }
 
 impl EdgeList {
+    /// Builds the doubly linked list of the starts and ends (edges) of all calls, sorted by time.
+    /// The links are positions: 0 is the head, 1 to `edges.len()` are the edges, and the tail
+    /// follows.
     fn new(calls: &[Call]) -> Self {
         let mut edges = Vec::new();
         for (index, call) in calls.iter().enumerate() {
             edges.push(Edge {
                 time: call.began,
                 kind: EdgeKind::Start,
-                call: index,
+                call_index: index,
             });
             edges.push(Edge {
-                time: call.latest_effect(),
+                time: call.latest_effect_time(),
                 kind: EdgeKind::End,
-                call: index,
+                call_index: index,
             });
         }
         edges.sort_unstable();
@@ -132,8 +141,8 @@ impl EdgeList {
         let mut positions_by_call = vec![EdgePositions::default(); calls.len()];
         for (position, edge) in (1..).zip(&edges) {
             match edge.kind {
-                EdgeKind::Start => positions_by_call[edge.call].start = position,
-                EdgeKind::End => positions_by_call[edge.call].end = position,
+                EdgeKind::Start => positions_by_call[edge.call_index].start = position,
+                EdgeKind::End => positions_by_call[edge.call_index].end = position,
             }
         }
 
@@ -148,7 +157,7 @@ impl EdgeList {
         }
     }
 
-    /// `None` at the tail.
+    /// Returns the edge at this position of the list; `None` at the tail. Positions count from 1.
     fn get(&self, position: usize) -> Option<Edge> {
         self.edges.get(position - 1).copied()
     }
@@ -157,13 +166,14 @@ impl EdgeList {
         self.next[0]
     }
 
-    fn position_after_start_of(&self, call: usize) -> usize {
-        self.next[self.positions_by_call[call].start]
+    fn position_after_start_of(&self, call_index: usize) -> usize {
+        self.next[self.positions_by_call[call_index].start]
     }
 
-    /// Unlinks the edges of a call. They keep their links, so that they can be restored.
-    fn remove(&mut self, call: usize) {
-        let EdgePositions { start, end } = self.positions_by_call[call];
+    /// Unlinks the start and the end of a call from the list. The two keep their own links, so that
+    /// [`Self::restore`] can put them back.
+    fn remove(&mut self, call_index: usize) {
+        let EdgePositions { start, end } = self.positions_by_call[call_index];
         for position in [start, end] {
             let previous = self.previous[position];
             let next = self.next[position];
@@ -172,9 +182,10 @@ impl EdgeList {
         }
     }
 
-    /// Undoes the last [`Self::remove`].
-    fn restore(&mut self, call: usize) {
-        let EdgePositions { start, end } = self.positions_by_call[call];
+    /// Links the start and the end of a call into the list again. Calls must be restored in the
+    /// reverse order of their removal, because their own links are used.
+    fn restore(&mut self, call_index: usize) {
+        let EdgePositions { start, end } = self.positions_by_call[call_index];
         for position in [end, start] {
             let previous = self.previous[position];
             let next = self.next[position];
@@ -193,27 +204,27 @@ impl CallSet {
         Self(vec![0; calls.div_ceil(64)])
     }
 
-    fn insert(&mut self, call: usize) {
-        self.0[call / 64] |= 1 << (call % 64);
+    fn insert(&mut self, call_index: usize) {
+        self.0[call_index / 64] |= 1 << (call_index % 64);
     }
 
-    fn remove(&mut self, call: usize) {
-        self.0[call / 64] &= !(1 << (call % 64));
+    fn remove(&mut self, call_index: usize) {
+        self.0[call_index / 64] &= !(1 << (call_index % 64));
     }
 }
 
-struct OrderedCall {
-    call: usize,
+struct PlacedCall {
+    call_index: usize,
     state_before: RegisterState,
 }
 
 /// Builds an order call by call, and backtracks when it reaches the end of a call that is not in it.
 struct Searcher<'a> {
     calls: &'a [Call],
-    unordered: EdgeList,
-    order: Vec<OrderedCall>,
+    remaining_edges: EdgeList,
+    order: Vec<PlacedCall>,
     /// The calls in `order`.
-    ordered: CallSet,
+    placed_calls: CallSet,
     /// The register after the calls in `order`.
     state: RegisterState,
     /// Two orders of the same calls that lead to the same state have the same continuations.
@@ -221,87 +232,104 @@ struct Searcher<'a> {
 }
 
 impl<'a> Searcher<'a> {
+    /// Prepares the search for a linearizable order of these calls, with none of them placed yet.
+    /// `initial` is what the key holds before them.
     fn new(calls: &'a [Call], initial: RegisterState) -> Self {
         Self {
             calls,
-            unordered: EdgeList::new(calls),
+            remaining_edges: EdgeList::new(calls),
             order: Vec::new(),
-            ordered: CallSet::with_capacity(calls.len()),
+            placed_calls: CallSet::with_capacity(calls.len()),
             state: initial,
             visited: HashSet::new(),
         }
     }
 
+    /// Searches for an order in which the calls to one key are linearizable, by backtracking.
+    ///
+    /// It walks through the starts and ends (edges) of the calls that are not placed yet, by time.
+    /// A call that has started is a candidate for the next place in the order. Reaching the end of
+    /// an unplaced call means that no candidate has worked, so the last choice is undone.
     fn run(mut self) -> OrderSearch {
-        let mut longest_order = 0;
-        let mut stuck_at = 0;
-        let mut position = self.unordered.first_position();
+        // For the report: the call at which the longest attempt has failed.
+        let mut longest_attempt = 0;
+        let mut blocking_call_index = 0;
+        let mut position = self.remaining_edges.first_position();
 
         for _ in 0..MAX_SEARCH_STEPS {
-            let Some(edge) = self.unordered.get(position) else {
+            let Some(edge) = self.remaining_edges.get(position) else {
                 return OrderSearch::Found;
             };
 
             match edge.kind {
                 EdgeKind::Start => {
-                    position = if self.try_append(edge.call) {
-                        self.unordered.first_position()
+                    position = if self.try_place(edge.call_index) {
+                        self.remaining_edges.first_position()
                     } else {
-                        self.unordered.position_after_start_of(edge.call)
+                        self.remaining_edges
+                            .position_after_start_of(edge.call_index)
                     };
                     if self.visited.len() > MAX_VISITED_STATES {
                         return OrderSearch::TooLarge;
                     }
                 }
-                // Calls without an end sort last, so all that certainly took effect are in the order.
-                EdgeKind::End if self.calls[edge.call].ended.is_none() => {
+                // Calls that never ended sort last and need not take effect. All others are placed.
+                EdgeKind::End if self.calls[edge.call_index].ended.is_none() => {
                     return OrderSearch::Found;
                 }
                 EdgeKind::End => {
-                    if self.order.len() >= longest_order {
-                        longest_order = self.order.len();
-                        stuck_at = edge.call;
+                    if self.order.len() >= longest_attempt {
+                        longest_attempt = self.order.len();
+                        blocking_call_index = edge.call_index;
                     }
 
-                    let Some(undone_call) = self.undo_last() else {
-                        return OrderSearch::Stuck(stuck_at);
+                    let Some(undone_call_index) = self.undo_last() else {
+                        return OrderSearch::Stuck(blocking_call_index);
                     };
-                    position = self.unordered.position_after_start_of(undone_call);
+                    position = self
+                        .remaining_edges
+                        .position_after_start_of(undone_call_index);
                 }
             }
         }
         OrderSearch::TooLarge
     }
 
-    /// Appends a call to the order, unless it is impossible now or leads to a state that was visited. Returns whether it did.
-    fn try_append(&mut self, call: usize) -> bool {
-        let Some(next_state) = self.state.after(self.calls[call]) else {
+    /// Tries to make the call with this index the next one in the order that is being built, and
+    /// returns whether it did. It does not if the call is a read of another value than the register
+    /// holds, or if the search has already tried the same set of calls with the same result.
+    fn try_place(&mut self, call_index: usize) -> bool {
+        let Some(next_state) = self.state.after(self.calls[call_index]) else {
             return false;
         };
 
-        self.ordered.insert(call);
-        let is_new = self.visited.insert((self.ordered.clone(), next_state));
-        if !is_new {
-            self.ordered.remove(call);
+        self.placed_calls.insert(call_index);
+        let is_untried = self.visited.insert((self.placed_calls.clone(), next_state));
+        if !is_untried {
+            self.placed_calls.remove(call_index);
             return false;
         }
 
-        self.order.push(OrderedCall {
-            call,
+        self.order.push(PlacedCall {
+            call_index,
             state_before: self.state,
         });
         self.state = next_state;
-        self.unordered.remove(call);
+        self.remaining_edges.remove(call_index);
         true
     }
 
-    /// Takes the last call out of the order, and returns it.
+    /// Takes the last call out of the order that is being built, and returns its index. Returns
+    /// `None` if the order is empty.
     fn undo_last(&mut self) -> Option<usize> {
-        let OrderedCall { call, state_before } = self.order.pop()?;
+        let PlacedCall {
+            call_index,
+            state_before,
+        } = self.order.pop()?;
         self.state = state_before;
-        self.ordered.remove(call);
-        self.unordered.restore(call);
-        Some(call)
+        self.placed_calls.remove(call_index);
+        self.remaining_edges.restore(call_index);
+        Some(call_index)
     }
 }
 
@@ -311,7 +339,7 @@ mod tests {
 
     fn write(value: u64, began: u64, ended: u64) -> Call {
         Call {
-            op: CallKind::Write,
+            kind: CallKind::Write,
             value: Some(value),
             began,
             ended: Some(ended),
@@ -320,7 +348,7 @@ mod tests {
 
     fn read(value: u64, began: u64, ended: u64) -> Call {
         Call {
-            op: CallKind::Read,
+            kind: CallKind::Read,
             value: (value > 0).then_some(value),
             began,
             ended: Some(ended),
@@ -426,7 +454,7 @@ mod tests {
 
         if random.bool() {
             Call {
-                op: CallKind::Write,
+                kind: CallKind::Write,
                 value: Some(value_to_write),
                 began,
                 ended,

@@ -14,7 +14,7 @@ use super::{
     CheckContext, Component, Conclusion, Expectation, FailedPart, Failure, GatherContext,
     JudgeContext,
 };
-use crate::event::{Evidence, Judgement, Verdict};
+use crate::event::{CheckId, Evidence, ExpectationKey, Judgement, Verdict};
 use crate::state::NodeState;
 use crate::sys::clock::Stamp;
 use crate::workflow::When;
@@ -52,6 +52,7 @@ pub struct Logs {
 }
 
 impl Logs {
+    /// Returns the components for which the workflow gives texts, each with its texts.
     fn patterns_by_component(&self) -> impl Iterator<Item = (Component, &LogPatterns)> {
         let components = [
             (Component::Etcd, &self.etcd),
@@ -84,6 +85,7 @@ impl Expectation for Logs {
         self.when.as_ref()
     }
 
+    /// Reports mistakes in a workflow's `logs` before the run.
     fn check(&self, context: &mut CheckContext<'_, '_>) {
         if self.patterns_by_component().next().is_none() {
             context.report_with_help(
@@ -106,6 +108,8 @@ impl Expectation for Logs {
         descriptions.join("; ")
     }
 
+    /// Searches each component's logs for each of its texts, and publishes the results as evidence.
+    /// kubeadm's output is already in the events; the other logs are searched in the nodes.
     async fn gather(&self, context: &GatherContext<'_>) {
         for (component, patterns) in self.patterns_by_component() {
             for text in patterns.texts() {
@@ -126,6 +130,8 @@ impl Expectation for Logs {
             .collect()
     }
 
+    /// Returns one failure for each text that was wrongly present or absent, so that a known bug
+    /// about one text does not excuse another.
     fn failures(
         &self,
         part: FailedPart,
@@ -154,6 +160,7 @@ impl LogPatterns {
         self.some.iter().chain(&self.none)
     }
 
+    /// Reports a mistake if a component of `logs` has no texts, or an empty one.
     fn check(&self, context: &mut CheckContext<'_, '_>) {
         if self.some.is_empty() && self.none.is_empty() {
             context.report_with_help("no text given", "add `some: [TEXT]` or `none: [TEXT]`");
@@ -176,19 +183,26 @@ impl LogPatterns {
 
     fn judge(&self, component: Component, evidence: &[Evidence]) -> Judgement {
         let conclusion = Conclusion::combine(self.judge_each_text(component, evidence), ", ");
-        conclusion.into_judgement(format!("logs {component}"), self.describe())
+        conclusion.into_judgement(
+            CheckId::expectation_of(ExpectationKey::Logs, component),
+            self.describe(),
+        )
     }
 
+    /// Returns one conclusion for each required text (`some`) and then for each forbidden one
+    /// (`none`), from the recorded searches in this component's logs.
     fn judge_each_text(&self, component: Component, evidence: &[Evidence]) -> Vec<Conclusion> {
         let mut conclusions = Vec::new();
         for (index, text) in self.texts().enumerate() {
-            // In a record, different secrets are the same mask. Their searches are in the order of the texts.
+            // A text can occur twice, because a record replaces different secrets with the same
+            // mask. The searches were made in the order of the texts, so skip those of later
+            // copies.
             let later_duplicates = self
                 .texts()
                 .skip(index + 1)
                 .filter(|later| *later == text)
                 .count();
-            let matches = Matches::from_evidence(evidence, component, text, later_duplicates);
+            let matches = LogMatches::from_evidence(evidence, component, text, later_duplicates);
 
             let is_required = index < self.some.len();
             let verdict = if is_required {
@@ -203,108 +217,123 @@ impl LogPatterns {
 }
 
 /// Where a text is in the logs of one component.
-#[derive(Debug, Default)]
-struct Matches {
+#[derive(Clone, Debug, Default)]
+struct LogMatches {
     /// The nodes whose log contains it.
     nodes: Vec<String>,
     /// The logs that could not be read, each with the reason.
-    unread: Vec<String>,
+    unreadable: Vec<String>,
     /// There was no log to search.
     never_ran: bool,
 }
 
-impl Matches {
+impl LogMatches {
     fn not_searched(reason: &str) -> Self {
         Self {
-            unread: vec![reason.to_owned()],
+            unreadable: vec![reason.to_owned()],
             ..Self::default()
         }
     }
 
+    /// Converts the result of searching for `text` in a component's logs to the evidence that is
+    /// recorded.
     fn into_evidence(self, component: Component, text: &str) -> Evidence {
         Evidence::Log {
             component: component.to_string(),
             text: text.to_owned(),
             nodes: self.nodes,
-            unreadable: self.unread,
+            unreadable: self.unreadable,
             never_ran: self.never_ran,
         }
     }
 
-    /// The last search for a text, after skipping this many later ones. The very last one if there are too few.
+    /// Finds the result of a search for this text in this component's logs among a task's evidence.
+    ///
+    /// If the text was searched for several times, the newest `searches_to_skip` results are passed
+    /// over. If there are not that many, the newest is used.
     fn from_evidence(
         evidence: &[Evidence],
         searched_component: Component,
         searched_text: &str,
-        later_searches: usize,
+        searches_to_skip: usize,
     ) -> Self {
-        let mut newest_first = evidence.iter().rev().filter_map(|evidence| match evidence {
-            Evidence::Log {
+        let mut newest_first = Vec::new();
+        for item in evidence.iter().rev() {
+            if let Evidence::Log {
                 component,
                 text,
                 nodes,
-                unreadable: unread,
+                unreadable,
                 never_ran,
-            } if component == searched_component.as_str() && text == searched_text => Some(Self {
-                nodes: nodes.clone(),
-                unread: unread.clone(),
-                never_ran: *never_ran,
-            }),
-            _ => None,
-        });
+            } = item
+                && component == searched_component.as_str()
+                && text == searched_text
+            {
+                newest_first.push(Self {
+                    nodes: nodes.clone(),
+                    unreadable: unreadable.clone(),
+                    never_ran: *never_ran,
+                });
+            }
+        }
 
-        let search = newest_first
-            .clone()
-            .nth(later_searches)
-            .or_else(|| newest_first.next());
-        search.unwrap_or_else(|| Self::not_searched("nobody searched"))
+        match newest_first.get(searches_to_skip).or(newest_first.first()) {
+            Some(search) => search.clone(),
+            None => Self::not_searched("nobody searched"),
+        }
     }
 
-    /// The verdict on a text in `some`.
+    /// The verdict on a text that must be in some log. Its absence is only a failure if all logs
+    /// could be read.
     fn judge_required(&self) -> Verdict {
         if !self.nodes.is_empty() {
             Verdict::Pass
-        } else if self.unread.is_empty() {
+        } else if self.unreadable.is_empty() {
             Verdict::Fail
         } else {
             Verdict::Inconclusive
         }
     }
 
-    /// The verdict on a text in `none`.
+    /// The verdict on a text that must be in no log. Its absence is only a pass if all logs could
+    /// be read.
     fn judge_forbidden(&self) -> Verdict {
         if self.never_ran {
             Verdict::NotApplicable
         } else if !self.nodes.is_empty() {
             Verdict::Fail
-        } else if self.unread.is_empty() {
+        } else if self.unreadable.is_empty() {
             Verdict::Pass
         } else {
             Verdict::Inconclusive
         }
     }
 
+    /// Says on which nodes the text was found, and which logs could not be read.
     fn describe(&self, component: Component, text: &str) -> String {
         let place = if self.nodes.is_empty() {
             "no node".to_owned()
         } else {
             self.nodes.join(" ")
         };
-        let remark = match &self.unread[..] {
-            [] if self.never_ran => format!(", because no {component} has run"),
-            [] => String::new(),
-            unread => format!(", not read: {}", unread.join("; ")),
+        let remark = if !self.unreadable.is_empty() {
+            format!(", not read: {}", self.unreadable.join("; "))
+        } else if self.never_ran {
+            format!(", because no {component} has run")
+        } else {
+            String::new()
         };
         format!("{text:?} on {place}{remark}")
     }
 }
 
-/// Searches the output of the kubeadm commands that joinder ran.
-fn search_kubeadm(context: &JudgeContext<'_>, text: &str) -> Matches {
+/// Searches what kubeadm has printed on each node since the start of the task. A node without a
+/// match counts as unreadable if some of its lines were dropped, or if it has none.
+fn search_kubeadm(context: &JudgeContext<'_>, text: &str) -> LogMatches {
     let task_start = context.window.start;
-    let mut matches = Matches {
+    let mut matches = LogMatches {
         never_ran: true,
-        ..Matches::default()
+        ..LogMatches::default()
     };
 
     for (name, node) in &context.state.nodes {
@@ -325,13 +354,13 @@ fn search_kubeadm(context: &JudgeContext<'_>, text: &str) -> Matches {
             .lines_dropped_until
             .is_some_and(|dropped| dropped >= task_start)
         {
-            matches.unread.push(format!(
+            matches.unreadable.push(format!(
                 "{name}: only its last {} lines were kept",
                 lines.len()
             ));
         } else if lines.is_empty() {
             matches
-                .unread
+                .unreadable
                 .push(format!("{name}: no output was recorded"));
         }
     }
@@ -344,12 +373,14 @@ fn has_run_kubeadm_since(node: &NodeState, since: Stamp) -> bool {
         .any(|run| run.ended.is_none_or(|ended| ended >= since))
 }
 
-/// Searches a component's logs in all nodes that have it.
-async fn search_nodes(context: &GatherContext<'_>, component: Component, text: &str) -> Matches {
-    let Some(cluster) = &context.world.cluster else {
-        return Matches::not_searched("there is no cluster");
+/// Searches a component's logs since the start of the step, in all nodes that have the component,
+/// concurrently.
+async fn search_nodes(context: &GatherContext<'_>, component: Component, text: &str) -> LogMatches {
+    let Some(cluster) = &context.case.cluster else {
+        return LogMatches::not_searched("there is no cluster");
     };
 
+    // If the component was running at the start, a log that begins later has lost lines.
     let running_at_start = context.read_current(|current| {
         let measures = &current.state.measurements;
         measures.nodes_running_before(component.as_str(), context.step_began, MEASURED_WITHIN)
@@ -368,16 +399,18 @@ async fn search_nodes(context: &GatherContext<'_>, component: Component, text: &
         (node.name.clone(), search.run_in(node).await)
     });
 
-    let mut matches = Matches {
+    let mut matches = LogMatches {
         never_ran: true,
-        ..Matches::default()
+        ..LogMatches::default()
     };
     for (node, result) in join_all(searches).await {
-        matches.never_ran &= matches!(result, Ok(SearchResult::NeverRan));
+        if !matches!(result, Ok(SearchResult::NeverRan)) {
+            matches.never_ran = false;
+        }
         match result {
             Ok(SearchResult::Found) => matches.nodes.push(node),
             Ok(SearchResult::NotFound | SearchResult::NeverRan) => {}
-            Err(error) => matches.unread.push(format!("{node}: {error}")),
+            Err(error) => matches.unreadable.push(format!("{node}: {error}")),
         }
     }
     matches
@@ -391,10 +424,10 @@ mod tests {
     use crate::state::ClusterState;
     use crate::sys::time_range::TimeRange;
 
-    fn search_of_etcd(text: &str, nodes: &[&str], unread: &[&str]) -> Evidence {
-        let matches = Matches {
+    fn search_of_etcd(text: &str, nodes: &[&str], unreadable: &[&str]) -> Evidence {
+        let matches = LogMatches {
             nodes: strings(nodes),
-            unread: strings(unread),
+            unreadable: strings(unreadable),
             never_ran: false,
         };
         matches.into_evidence(Component::Etcd, text)
@@ -409,7 +442,7 @@ mod tests {
 
     #[test]
     fn some_and_none_are_opposites_and_an_unread_log_decides_neither() {
-        for (found_on, unread, of_some, of_none) in [
+        for (found_on, unreadable, verdict_if_required, verdict_if_forbidden) in [
             (&["cp-2"][..], &[][..], Verdict::Pass, Verdict::Fail),
             (&[], &[], Verdict::Fail, Verdict::Pass),
             (
@@ -420,13 +453,13 @@ mod tests {
             ),
             (&["cp-2"], &["cp-1: gone"], Verdict::Pass, Verdict::Fail),
         ] {
-            let evidence = [search_of_etcd("panic", found_on, unread)];
+            let evidence = [search_of_etcd("panic", found_on, unreadable)];
 
             let required = patterns(&["panic"], &[]).judge(Component::Etcd, &evidence);
             let forbidden = patterns(&[], &["panic"]).judge(Component::Etcd, &evidence);
 
-            assert_eq!(required.verdict, of_some, "{evidence:?}");
-            assert_eq!(forbidden.verdict, of_none, "{evidence:?}");
+            assert_eq!(required.verdict, verdict_if_required, "{evidence:?}");
+            assert_eq!(forbidden.verdict, verdict_if_forbidden, "{evidence:?}");
         }
     }
 

@@ -4,9 +4,9 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::register::{ReadAnomaly, RegisterWrites};
+use super::register_writes::{ReadAnomaly, RegisterWrites};
 use super::{CheckContext, Conclusion, Expectation, GatherContext, JudgeContext, final_read};
-use crate::event::{CallOutcome, FinalRead, Judgement, Verdict, write_ids};
+use crate::event::{CallOutcome, ExpectationKey, FinalRead, Judgement, Verdict, write_ids};
 use crate::state::ClientHistory;
 use crate::workflow::When;
 
@@ -53,6 +53,8 @@ impl Expectation for LostWrites {
         final_read::gather(context).await;
     }
 
+    /// Compares the keys that were read back from etcd after the step with the writes that etcd had
+    /// acknowledged. Inconclusive if they could not be read.
     fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {
         let conclusion = match final_read::find_result(context) {
             Some(Ok(final_read)) => self.conclude(&context.state.client_history, final_read),
@@ -61,20 +63,22 @@ impl Expectation for LostWrites {
             }
             None => Conclusion::inconclusive("could not read from etcd: nothing was read"),
         };
-        vec![conclusion.into_judgement("lostWrites", self.describe())]
+        vec![conclusion.into_judgement(ExpectationKey::LostWrites, self.describe())]
     }
 }
 
 impl LostWrites {
-    /// Compares what was read with everything that was written in the run.
+    /// Counts the writes that etcd acknowledged during the run (`history`), and that are missing in
+    /// the keys read back after the step (`final_read`). Too many fail the expectation. Otherwise
+    /// it passes, unless some writes could not be checked.
     fn conclude(&self, history: &ClientHistory, final_read: &FinalRead) -> Conclusion {
         let mut tally = WriteTally::default();
         tally.count_numbered_keys(history, final_read);
         tally.count_registers(history, final_read);
 
         let missing_evidence = tally.describe_missing_evidence(history);
-        let verdict =
-            Verdict::from_certainty(tally.lost.len() > self.max, missing_evidence.is_empty());
+        let certainly_fails = tally.lost.len() > self.max;
+        let verdict = Verdict::from_certainty(certainly_fails, missing_evidence.is_empty());
 
         let mut actual = tally.describe();
         if !missing_evidence.is_empty() {
@@ -108,10 +112,12 @@ struct WriteTally {
 }
 
 impl WriteTally {
-    /// Counts the keys that are written once: a client's prefix, and a number.
+    /// Checks the keys that joinder's test clients write only once, each made of a client's prefix
+    /// and a number. Every write that was acknowledged before the final read began must be in that
+    /// read, unless a restore from a backup has undone it.
     fn count_numbered_keys(&mut self, history: &ClientHistory, final_read: &FinalRead) {
         for (prefix, writes) in &history.unique_writes {
-            let stored_numbers = final_read
+            let stored_number_ranges = final_read
                 .unique_keys
                 .get(prefix)
                 .map(Vec::as_slice)
@@ -119,7 +125,7 @@ impl WriteTally {
 
             for write in writes.iter().filter(|write| write.ended < final_read.began) {
                 self.acknowledged += 1;
-                if ranges_contain(stored_numbers, write.number) {
+                if ranges_contain(stored_number_ranges, write.number) {
                     continue;
                 }
 
@@ -135,11 +141,13 @@ impl WriteTally {
         }
     }
 
-    /// Counts the keys that are overwritten again and again.
+    /// Checks the keys that joinder's test clients overwrite again and again (registers). The final
+    /// read of each must not return a value that an acknowledged write had already replaced. A
+    /// register counts as one write.
     fn count_registers(&mut self, history: &ClientHistory, final_read: &FinalRead) {
         for (key, register) in &history.registers {
             let Some(read) = final_read.registers.iter().find(|read| read.key == *key) else {
-                // The keys that are written through the API server are not read from etcd.
+                // Keys written through the API server are not read back. Any other should be.
                 if write_ids::is_register(key) {
                     self.unread_registers.push(key.clone());
                 }
@@ -163,6 +171,7 @@ impl WriteTally {
         }
     }
 
+    /// Says how many acknowledged writes are lost, and names the first few.
     fn describe(&self) -> String {
         let mut text = format!(
             "{} of {} acknowledged writes are gone",
@@ -213,7 +222,8 @@ impl WriteTally {
     }
 }
 
-/// Whether a number is in one of these sorted, inclusive ranges.
+/// Whether the number is in one of these sorted ranges, each of which is given by its first and its
+/// last number.
 fn ranges_contain(ranges: &[(u64, u64)], number: u64) -> bool {
     let index = ranges.partition_point(|(_, last)| *last < number);
     ranges.get(index).is_some_and(|(first, _)| number >= *first)
@@ -224,17 +234,17 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::event::{CallKind, ClientCall, Event, Evidence, Operation};
+    use crate::event::{CallKind, ClientCall, Collected, Event, Evidence, NotCollected, Operation};
     use crate::expect::fixture::{apply_event, assert_judgement, at_ms, between_ms, judge_first};
     use crate::state::ClusterState;
 
     const LAST_VALUE: Option<u64> = Some(10_001);
 
-    fn call(op: CallKind, key: &str, value: Option<u64>, ms: u64) -> ClientCall {
+    fn call(kind: CallKind, key: &str, value: Option<u64>, ms: u64) -> ClientCall {
         ClientCall {
             client: "writer cp-1".into(),
             node: "cp-1".into(),
-            kind: op,
+            kind,
             key: key.to_owned(),
             value,
             began: at_ms(ms),
@@ -279,7 +289,7 @@ mod tests {
         }
     }
 
-    fn judge_result(state: &ClusterState, result: Result<FinalRead, String>) -> Judgement {
+    fn judge_result(state: &ClusterState, result: Collected<FinalRead>) -> Judgement {
         let expected = LostWrites { max: 0, when: None };
         judge_first(
             &expected,
@@ -383,7 +393,7 @@ mod tests {
     fn is_inconclusive_without_writes_or_if_reading_fails() {
         let state = state_with_writes();
         assert_eq!(
-            judge_result(&state, Err("no voter".to_owned())).verdict,
+            judge_result(&state, Err(NotCollected::from_error("no voter"))).verdict,
             Verdict::Inconclusive
         );
         assert_eq!(

@@ -7,7 +7,9 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::{CheckContext, Conclusion, Expectation, GatherContext, JudgeContext, SETTLE_TIMEOUT};
-use crate::event::{Evidence, Judgement, Member, Verdict, describe_members};
+use crate::event::{
+    Evidence, ExpectationKey, Judgement, Member, NotCollected, Verdict, describe_members,
+};
 use crate::workflow::{Bounds, DurationSpec, When};
 
 /// What etcd's member list contains.
@@ -40,6 +42,7 @@ pub struct Members {
 }
 
 impl Members {
+    /// Returns the bounds for each count of members, with its key in workflows.
     fn counts_by_key(&self) -> [(&'static str, Option<Bounds<usize>>); 3] {
         [
             ("voters", self.voters),
@@ -48,6 +51,8 @@ impl Members {
         ]
     }
 
+    /// Compares a member list with the expected numbers of voters, learners and started members,
+    /// and with the expected names.
     fn judge_list(&self, members: &[Member]) -> Conclusion {
         if members.is_empty() {
             return Conclusion::inconclusive("the list lacks even the member that answered");
@@ -73,6 +78,8 @@ impl Members {
         self.judge_list(members).verdict == Verdict::Pass
     }
 
+    /// Whether the members have exactly the expected names, in any order. True if the workflow
+    /// lists no names.
     fn matches_names(&self, members: &[Member]) -> bool {
         let Some(names) = &self.names else {
             return true;
@@ -83,7 +90,8 @@ impl Members {
         expected == actual
     }
 
-    /// Judges the first member list. Later ones are about the residues of failed joins.
+    /// Judges the first member list in the task's evidence, which is the one that this expectation
+    /// has waited for. Later lists were queried to see what failed joins have left.
     fn conclude(&self, evidence: &[Evidence]) -> Conclusion {
         let first_list = evidence.iter().find_map(|evidence| match evidence {
             Evidence::Members { members } => Some(members),
@@ -104,6 +112,8 @@ impl Expectation for Members {
         self.when.as_ref()
     }
 
+    /// Reports a mistake before the run if a workflow's `members` expects nothing, or has
+    /// impossible bounds.
     fn check(&self, context: &mut CheckContext<'_, '_>) {
         let has_count = self
             .counts_by_key()
@@ -121,6 +131,7 @@ impl Expectation for Members {
         }
     }
 
+    /// Describes the expected member list: `voters 3, learners 0`.
     fn describe(&self) -> String {
         let mut parts = Vec::new();
         for (key, count) in self.counts_by_key() {
@@ -134,6 +145,8 @@ impl Expectation for Members {
         parts.join(", ")
     }
 
+    /// Queries etcd's member list until it is as expected or the time is up, and publishes the last
+    /// answer as evidence.
     async fn gather(&self, context: &GatherContext<'_>) {
         let timeout = self.within.map_or(SETTLE_TIMEOUT, |within| within.0);
 
@@ -146,14 +159,14 @@ impl Expectation for Members {
             .await;
 
         context.publish(Evidence::Members {
-            members: last_answer.map_err(|error| error.to_string()),
+            members: last_answer.map_err(NotCollected::from_error),
         });
     }
 
     fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {
         vec![
             self.conclude(context.evidence)
-                .into_judgement("members", self.describe()),
+                .into_judgement(ExpectationKey::Members, self.describe()),
         ]
     }
 }
@@ -219,7 +232,7 @@ mod tests {
         );
 
         let no_answer = Evidence::Members {
-            members: Err("down".to_owned()),
+            members: Err(NotCollected::from_error("down")),
         };
         assert_eq!(
             Members::default().conclude(&[no_answer]).verdict,

@@ -3,15 +3,16 @@
 //! What must always hold is in [`crate::invariant`].
 
 mod calls;
-mod check;
+mod check_context;
 mod component;
 mod conclusion;
+mod duration_verdict;
+mod expectation;
 mod failure;
 mod final_read;
 #[cfg(test)]
 mod fixture;
 mod gather_context;
-mod join_output;
 mod join_results;
 mod joins;
 mod judge_context;
@@ -21,49 +22,47 @@ mod linearizability;
 mod logs;
 mod lost_writes;
 mod members;
+mod missing_join_lines;
 mod nodes;
-mod noise;
 mod oracle;
 mod order;
 mod progress;
 mod promotion;
-mod register;
-mod registry;
+mod register_writes;
 mod resources;
 mod stale_reads;
 mod time;
 mod write_gap;
 
-pub(crate) use check::{CheckContext, StepKind};
+pub(crate) use check_context::{CheckContext, StepKind};
 pub use failure::{Assessment, FailedPart, Failure};
 pub(crate) use gather_context::GatherContext;
-pub use join_results::{Residues, describe_residues};
+pub use join_results::{Residues, UnknownResidue, describe_residues};
 pub use joins::Joins;
-pub use judge_context::{JudgeContext, TaskWindow};
+pub use judge_context::{JudgeContext, RunningVersions};
 pub use known_bad::{Affected, Build, Builds, FailedTask, KnownBad};
-pub(crate) use known_bad::{BESIDES_KNOWN_BUG, KNOWN_BAD_PREFIX};
 pub use members::Members;
 pub use nodes::NodesReady;
 
 use component::Component;
 use conclusion::Conclusion;
+use expectation::Expectation;
 use gather_context::{READY_TIMEOUT, SETTLE_TIMEOUT};
 use judge_context::TimeScope;
-use registry::Expectation;
 
-registry::expectations! {
-    "members" members::Members,
-    "promotion" promotion::Promotion,
-    "nodes" nodes::NodesReady,
-    "joins" joins::Joins,
-    "leader" leader::Leader,
-    "order" order::ExpectedOrder,
-    "resources" resources::Resources,
-    "time" time::Time,
-    "logs" logs::Logs,
-    "writeGap" write_gap::WriteGap,
-    "lostWrites" lost_writes::LostWrites,
-    "staleReads" stale_reads::StaleReads,
-    "calls" calls::CallCounts,
-    "progress" progress::Progress,
+expectation::expectations! {
+    "members" Members => members::Members,
+    "promotion" Promotion => promotion::Promotion,
+    "nodes" Nodes => nodes::NodesReady,
+    "joins" Joins => joins::Joins,
+    "leader" Leader => leader::Leader,
+    "order" Order => order::ExpectedOrder,
+    "resources" Resources => resources::Resources,
+    "time" Time => time::Time,
+    "logs" Logs => logs::Logs,
+    "writeGap" WriteGap => write_gap::WriteGap,
+    "lostWrites" LostWrites => lost_writes::LostWrites,
+    "staleReads" StaleReads => stale_reads::StaleReads,
+    "calls" Calls => calls::CallCounts,
+    "progress" Progress => progress::Progress,
 }

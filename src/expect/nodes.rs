@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::{CheckContext, Conclusion, Expectation, GatherContext, JudgeContext, READY_TIMEOUT};
-use crate::event::{Evidence, Judgement, NodeReadiness, Operation};
+use crate::event::{Evidence, ExpectationKey, Judgement, NodeReadiness, NotCollected, Operation};
 use crate::sys::clock::{Stamp, human_duration};
 use crate::workflow::{Bounds, DurationSpec, When};
 
@@ -41,6 +41,8 @@ impl NodesReady {
         self.ready.contains(nodes.ready.len())
     }
 
+    /// Compares the number of Ready nodes with the bounds. `waited` is how long joinder had waited
+    /// for this answer.
     fn judge_readiness(&self, nodes: &NodeReadiness, waited: Duration) -> Conclusion {
         let count = nodes.ready.len();
         if self.is_met_by(nodes) {
@@ -77,6 +79,8 @@ impl Expectation for NodesReady {
         )
     }
 
+    /// Asks the API servers until the expected number of nodes is Ready or the time is up.
+    /// Publishes the last answer as evidence and, on success, how long the wait took.
     async fn gather(&self, context: &GatherContext<'_>) {
         let began = Stamp::now();
         let (answer, waited) = context
@@ -91,20 +95,19 @@ impl Expectation for NodesReady {
             .await;
 
         if answer.as_ref().is_ok_and(|nodes| self.is_met_by(nodes)) {
-            context.publish_work(Operation::Ready);
+            context.publish_operation(Operation::WaitForReady);
         }
         context.publish(Evidence::Nodes {
-            nodes: answer,
+            nodes: answer.map_err(NotCollected::from_error),
             elapsed: waited,
         });
     }
 
+    /// Judges the last answer about Ready nodes in the task's evidence. Inconclusive if no API
+    /// server answered.
     fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {
         let last_answer = context.last_evidence(|evidence| match evidence {
-            Evidence::Nodes {
-                nodes,
-                elapsed: after,
-            } => Some((nodes, *after)),
+            Evidence::Nodes { nodes, elapsed } => Some((nodes, *elapsed)),
             _ => None,
         });
 
@@ -113,20 +116,20 @@ impl Expectation for NodesReady {
             Some((Err(error), _)) => Conclusion::inconclusive(format!("no list of nodes: {error}")),
             None => Conclusion::inconclusive("no list of nodes: nobody asked"),
         };
-        vec![conclusion.into_judgement("nodes", self.describe())]
+        vec![conclusion.into_judgement(ExpectationKey::Nodes, self.describe())]
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::event::Verdict;
+    use crate::event::{Collected, Verdict};
     use crate::expect::fixture::{assert_judgement, judge_first, strings};
     use crate::state::ClusterState;
     use crate::sys::time_range::TimeRange;
 
     /// Judges `ready: 1`.
-    fn judge_answer(nodes: Result<NodeReadiness, String>) -> Judgement {
+    fn judge_answer(nodes: Collected<NodeReadiness>) -> Judgement {
         let expected = NodesReady {
             ready: Bounds::exactly(1),
             within: None,
@@ -165,7 +168,7 @@ mod tests {
             "0 Ready, and no other node is registered"
         );
         assert_eq!(
-            judge_answer(Err("connection refused".to_owned())).verdict,
+            judge_answer(Err(NotCollected::from_error("connection refused"))).verdict,
             Verdict::Inconclusive
         );
     }

@@ -1,18 +1,20 @@
 //! `joins: oracle`: compares how joins end with a prediction from before they ran.
 
+use std::fmt::Display;
 use std::time::Duration;
 
 use thiserror::Error;
 
 use super::join_results::{
-    JoinsByNode, NO_JOIN_ENDED, end_events, ended_joins, first_failed, judge_residue, lacks_result,
+    JoinsByNode, NO_JOIN_ENDED, end_event_numbers, ended_joins, first_failed, is_result_unrecorded,
+    judge_residue,
 };
 use super::{CheckContext, Conclusion, JudgeContext, StepKind};
 use crate::cluster::node::NodeError;
 use crate::cluster::{Cluster, SelectError, select_nodes};
-use crate::event::{Evidence, JoinTimeouts, Judgement, Verdict};
+use crate::event::{Evidence, ExpectationKey, JoinTimeouts, Judgement, NotCollected, Verdict};
 use crate::fault::{Fault, TriggerCause};
-use crate::kubeadm::predict::{Prediction, predict};
+use crate::kubeadm::predict::{Prediction, Unpredictable, predict};
 use crate::kubeadm::probe;
 use crate::state::KubeadmRun;
 use crate::step::{CaseContext, Join, Order, StepError};
@@ -51,11 +53,12 @@ enum PredictionError {
     )]
     NotReset { node: String },
     /// The rules do not cover the state of the cluster.
-    #[error("{reason}")]
-    NotCovered { reason: String },
+    #[error(transparent)]
+    NotCovered(#[from] Unpredictable),
 }
 
-/// Reports situations that the oracle's rules do not cover.
+/// Reports before the run what keeps `joins: oracle` from predicting how the task's joins end:
+/// settings of the join that its rules do not cover, faults, or only workers joining.
 pub(super) fn check(context: &mut CheckContext<'_, '_>) {
     let StepKind::Join(join) = context.step else {
         context.report_with_help(
@@ -106,15 +109,19 @@ pub(super) fn check(context: &mut CheckContext<'_, '_>) {
     }
 }
 
+/// Whether the fault is started by something that happens, such as a line of kubeadm's output, and
+/// not at once or after a fixed time.
 fn waits_for_trigger(fault: &Fault) -> bool {
     !matches!(fault.on.cause, None | Some(TriggerCause::After(_)))
 }
 
-/// Predicts how the step's joins will end, and notes that for the user. The evidence is the state that the prediction follows from.
-pub(super) async fn prepare(join: &Join, world: &CaseContext) -> Evidence {
-    match predict_joins(join, world).await {
+/// Predicts how the step's joins will end, and tells the user. Returns as evidence the state of the
+/// cluster that the prediction follows from, so that it can be repeated from a record, or why there
+/// is no prediction.
+pub(super) async fn prepare(join: &Join, case: &CaseContext) -> Evidence {
+    match predict_joins(join, case).await {
         Ok(prediction) => {
-            world.events.note(describe_prediction(&prediction));
+            case.events.note(describe_prediction(&prediction));
             Evidence::Prediction {
                 nodes: prediction.nodes,
                 preconditions: Ok(prediction.before),
@@ -122,11 +129,13 @@ pub(super) async fn prepare(join: &Join, world: &CaseContext) -> Evidence {
         }
         Err(error) => Evidence::Prediction {
             nodes: Vec::new(),
-            preconditions: Err(error.to_string()),
+            preconditions: Err(NotCollected::from_error(error)),
         },
     }
 }
 
+/// Describes a prediction for the user: the state before the joins, their predicted result, and the
+/// IDs of the rules that lead to it.
 fn describe_prediction(prediction: &Prediction) -> String {
     let text = format!(
         "the oracle predicts for {}: {prediction}",
@@ -140,39 +149,39 @@ fn describe_prediction(prediction: &Prediction) -> String {
     format!("{text} ({})", rules.join(", "))
 }
 
-async fn predict_joins(join: &Join, world: &CaseContext) -> Result<Prediction, PredictionError> {
-    let cluster = world.cluster()?;
-    let observer = world
+/// Examines the running cluster, and predicts how the joins of this step will end. Fails if the
+/// rules of prediction do not cover the situation.
+async fn predict_joins(join: &Join, case: &CaseContext) -> Result<Prediction, PredictionError> {
+    let cluster = case.cluster()?;
+    let etcd_observer = case
         .observer
         .as_ref()
         .ok_or(PredictionError::NotMonitored)?;
-    require_released_programs(world, &cluster)?;
+    require_released_programs(case, &cluster)?;
 
     let joining = joining_control_planes(join, &cluster).await?;
-    let (running, absent) = cluster.running_and_absent_nodes().await;
+    let nodes = cluster.running_and_absent_nodes().await;
     let is_parallel = join.order == Order::Parallel;
 
-    probe::predict_now(
-        &running,
-        &absent,
-        observer,
+    let prediction = probe::predict_now(
+        &nodes.running,
+        &nodes.absent,
+        etcd_observer,
         joining,
         is_parallel,
         kubeadm_timeouts(&cluster),
     )
-    .await
-    .map_err(|reason| PredictionError::NotCovered { reason })
+    .await?;
+    Ok(prediction)
 }
 
-/// The rules describe releases of kubeadm and etcd, with the same kubeadm on all nodes.
-fn require_released_programs(
-    world: &CaseContext,
-    cluster: &Cluster,
-) -> Result<(), PredictionError> {
-    if world.overrides.kubeadm.is_some() {
+/// Fails if kubeadm or etcd is the user's own build, or if a node has another version of kubeadm
+/// than the cluster. The rules of prediction only describe releases without such skew.
+fn require_released_programs(case: &CaseContext, cluster: &Cluster) -> Result<(), PredictionError> {
+    if case.overrides.kubeadm.is_some() {
         return Err(PredictionError::CustomKubeadm);
     }
-    if world.overrides.etcd.is_some() {
+    if case.overrides.etcd.is_some() {
         return Err(PredictionError::CustomEtcd);
     }
     if let Some((node, version)) = cluster.skew.iter().next() {
@@ -184,14 +193,16 @@ fn require_released_programs(
     Ok(())
 }
 
-/// The names of the nodes that are to add a member to etcd.
+/// Returns the names of the nodes that will add a member to etcd in this step. Fails if one of them
+/// has joined before and was not reset, which its `kubelet.conf` shows.
 async fn joining_control_planes(
     join: &Join,
     cluster: &Cluster,
 ) -> Result<Vec<String>, PredictionError> {
     let first_index = cluster.first_node().index;
     let selector = join.nodes.clone().unwrap_or_else(Selector::all);
-    let selected = select_nodes(cluster, &selector, true).await?;
+    let allow_empty = true;
+    let selected = select_nodes(cluster, &selector, allow_empty).await?;
 
     let mut names = Vec::new();
     for node in selected {
@@ -208,6 +219,8 @@ async fn joining_control_planes(
     Ok(names)
 }
 
+/// Returns the timeouts that kubeadm will use in a join: the configured ones or its defaults, each
+/// multiplied by `--patience`, the factor for slow machines.
 fn kubeadm_timeouts(cluster: &Cluster) -> JoinTimeouts {
     let settings = &cluster.kubeadm_settings;
     let defaults = JoinTimeouts::default();
@@ -218,55 +231,66 @@ fn kubeadm_timeouts(cluster: &Cluster) -> JoinTimeouts {
     }
 }
 
-/// Repeats the prediction from the evidence, and compares the ended joins with it.
+/// Judges `joins: oracle`: compares how the task's joins have ended with the prediction. The
+/// prediction is computed again from the state that was recorded before the step. Inconclusive if
+/// there is none.
 pub(super) fn judge(context: &JudgeContext<'_>) -> Judgement {
-    let state_before = context.last_evidence(|evidence| match evidence {
+    let recorded_state = context.last_evidence(|evidence| match evidence {
         Evidence::Prediction {
             nodes,
-            preconditions: before,
-        } => Some((nodes, before)),
+            preconditions,
+        } => Some((nodes, preconditions)),
         _ => None,
     });
-    let prediction = match state_before {
-        Some((nodes, Ok(before))) => predict(nodes.clone(), before.clone()),
-        Some((_, Err(reason))) => Err(reason.clone()),
-        None => Err("it was not asked".to_owned()),
+    let (nodes, preconditions) = match recorded_state {
+        Some((nodes, Ok(preconditions))) => (nodes, preconditions),
+        Some((_, Err(reason))) => return judgement_without_prediction(reason),
+        None => return judgement_without_prediction("it was not asked"),
     };
 
-    match prediction {
+    match predict(nodes.clone(), preconditions.clone()) {
         Ok(prediction) => {
             let expected = format!("{DESCRIPTION} of {}: {prediction}", prediction.before);
-            compare_with_prediction(&prediction, context).into_judgement("joins", expected)
+            compare_with_prediction(&prediction, context)
+                .into_judgement(ExpectationKey::Joins, expected)
         }
-        Err(reason) => Conclusion::inconclusive(format!("no prediction: {reason}"))
-            .into_judgement("joins", DESCRIPTION.into()),
+        Err(reason) => judgement_without_prediction(reason),
     }
 }
 
+fn judgement_without_prediction(reason: impl Display) -> Judgement {
+    Conclusion::inconclusive(format!("no prediction: {reason}"))
+        .into_judgement(ExpectationKey::Joins, DESCRIPTION.into())
+}
+
+/// Compares the task's joins with the prediction: how each node's join has ended, and how many have
+/// succeeded.
 fn compare_with_prediction(prediction: &Prediction, context: &JudgeContext<'_>) -> Conclusion {
     let joins = ended_joins(context);
 
-    let mut parts = judge_predicted_nodes(prediction, &joins, context);
-    let has_inconclusive_node = parts
+    let mut node_conclusions = judge_predicted_nodes(prediction, &joins, context);
+    let has_inconclusive_node = node_conclusions
         .iter()
-        .any(|part| part.verdict == Verdict::Inconclusive);
-    parts.extend(judge_other_nodes(prediction, &joins));
-    let mut conclusion = Conclusion::combine(parts, "; ");
+        .any(|node| node.verdict == Verdict::Inconclusive);
+    node_conclusions.extend(judge_other_nodes(prediction, &joins));
+    let mut conclusion = Conclusion::combine(node_conclusions, "; ");
 
-    let (min_successes, max_successes) = prediction.successes;
-    if !(min_successes..=max_successes).contains(&count_successes(prediction, &joins)) {
-        // The missing result may be in a join that was not observed.
-        let of_count = if has_inconclusive_node {
+    let success_count = count_successes(prediction, &joins);
+    if !prediction.successes.contains(&success_count) {
+        // A join whose end was not observed may account for the difference.
+        let count_verdict = if has_inconclusive_node {
             Verdict::Inconclusive
         } else {
             Verdict::Fail
         };
-        conclusion.verdict = conclusion.verdict.max(of_count);
+        // The greater verdict is the worse one.
+        conclusion.verdict = conclusion.verdict.max(count_verdict);
     }
 
-    conclusion.with_evidence(end_events(&joins))
+    conclusion.with_evidence(end_event_numbers(&joins))
 }
 
+/// Counts the nodes in the prediction whose joins have ended without a failure.
 fn count_successes(prediction: &Prediction, joins: &JoinsByNode<'_>) -> usize {
     prediction
         .nodes
@@ -276,7 +300,8 @@ fn count_successes(prediction: &Prediction, joins: &JoinsByNode<'_>) -> usize {
         .count()
 }
 
-/// Judges the join of each node that the prediction is about, and what it has left if it failed.
+/// Returns a conclusion on the join of each node that the prediction is about. A failed join gets a
+/// second one, on what it has left in etcd's member list (its residue), if that was predicted.
 fn judge_predicted_nodes(
     prediction: &Prediction,
     joins: &JoinsByNode<'_>,
@@ -300,16 +325,17 @@ fn judge_predicted_nodes(
         if let Some(expected) = predicted_residue
             && first_failed(runs).is_some()
         {
-            let of_residue = judge_residue(&residues, node, expected);
-            conclusions.push(of_residue.with_subject(&format!("residue of {node}")));
+            let residue_conclusion = judge_residue(&residues, node, expected);
+            conclusions.push(residue_conclusion.with_subject(&format!("residue of {node}")));
         }
     }
     conclusions
 }
 
-/// Judges the failed joins of nodes that the prediction is not about. They may only fail if there is no quorum.
+/// Judges the failed joins of nodes that the prediction is not about, such as workers. Their
+/// failure is only acceptable if etcd has no quorum.
 fn judge_other_nodes(prediction: &Prediction, joins: &JoinsByNode<'_>) -> Vec<Conclusion> {
-    // Only without a quorum is no residue predicted.
+    // A predicted failure always says what it leaves in the member list, unless there is no quorum.
     let lacks_quorum = prediction
         .failure
         .as_ref()
@@ -326,7 +352,9 @@ fn judge_other_nodes(prediction: &Prediction, joins: &JoinsByNode<'_>) -> Vec<Co
     conclusions
 }
 
-/// Whether one node's join has ended in a predicted way, and in the time that is predicted for that.
+/// Judges whether one node's join commands (`runs`) have ended as predicted: with success or with
+/// one of the predicted errors, and after the time that is predicted for that. `was_busy` says
+/// whether the machine was overloaded meanwhile.
 fn judge_join(prediction: &Prediction, runs: &[&KubeadmRun], was_busy: bool) -> Conclusion {
     let took: Duration = runs.iter().map(|run| run.duration).sum();
 
@@ -334,7 +362,7 @@ fn judge_join(prediction: &Prediction, runs: &[&KubeadmRun], was_busy: bool) -> 
         let expected_time = DurationRange::new(prediction.took.min, prediction.took.max);
         return judge_time("joined", took, expected_time, was_busy);
     };
-    if lacks_result(failed_run) {
+    if is_result_unrecorded(failed_run) {
         return Conclusion::inconclusive("its result was not recorded");
     }
 
@@ -348,6 +376,8 @@ fn judge_join(prediction: &Prediction, runs: &[&KubeadmRun], was_busy: bool) -> 
     }
 }
 
+/// Compares how long a join took with the predicted range. `result` is the text of how it ended. A
+/// join that was too slow is only inconclusive if the machine was busy.
 fn judge_time(
     result: &str,
     took: Duration,
@@ -581,7 +611,9 @@ mod tests {
     fn is_inconclusive_without_a_prediction() {
         let evidence = [Evidence::Prediction {
             nodes: Vec::new(),
-            preconditions: Err("nobody has looked into kubeadm v1.35.6".to_owned()),
+            preconditions: Err(NotCollected::from_error(
+                "nobody has looked into kubeadm v1.35.6",
+            )),
         }];
         let judgement = judge_first(
             &Joins::Oracle,

@@ -10,10 +10,10 @@ use serde::Deserialize;
 use thiserror::Error;
 
 use super::{CheckContext, Conclusion, Expectation, GatherContext, JudgeContext, SETTLE_TIMEOUT};
-use crate::event::{Judgement, MemberMilestone, Verdict};
+use crate::event::{ExpectationKey, Judgement, MemberMilestone, Verdict};
 use crate::state::{NodeMilestone, Observation};
 use crate::sys::clock::{Stamp, human_duration};
-use crate::workflow::{SelectorTerm, as_text};
+use crate::workflow::{SelectorError, SelectorTerm, as_text};
 
 /// Something that happens to a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,19 +57,19 @@ const MILESTONES: [(&str, Milestone); 12] = [
 
 /// `cp2 promoted`: a milestone of one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Point {
+pub(super) struct Moment {
     node: SelectorTerm,
     milestone: Milestone,
 }
 
 #[derive(Debug, Error)]
-pub(super) enum ParsePointError {
+pub(super) enum ParseMomentError {
     #[error("{0:?} is not a moment: write it as in `cp2 promoted`")]
     NotTwoWords(String),
     #[error("{0:?} is not a moment of a node; these are: {names}", names = milestone_names())]
     UnknownMilestone(String),
     #[error("{0}")]
-    Node(<SelectorTerm as FromStr>::Err),
+    Node(SelectorError),
 }
 
 fn milestone_names() -> String {
@@ -90,32 +90,33 @@ impl Milestone {
     }
 }
 
-impl fmt::Display for Point {
+impl fmt::Display for Moment {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} {}", self.node, self.milestone.name())
     }
 }
 
-impl FromStr for Point {
-    type Err = ParsePointError;
+impl FromStr for Moment {
+    type Err = ParseMomentError;
 
+    /// Parses a node and a milestone, separated by a space: `cp2 promoted`.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let Some((node, name)) = text.trim().split_once(' ') else {
-            return Err(ParsePointError::NotTwoWords(text.to_owned()));
+            return Err(ParseMomentError::NotTwoWords(text.to_owned()));
         };
         let Some(milestone) = Milestone::from_name(name.trim()) else {
-            return Err(ParsePointError::UnknownMilestone(name.to_owned()));
+            return Err(ParseMomentError::UnknownMilestone(name.to_owned()));
         };
 
         let node = node
             .parse::<SelectorTerm>()
-            .map_err(ParsePointError::Node)?;
+            .map_err(ParseMomentError::Node)?;
         Ok(Self { node, milestone })
     }
 }
 
 as_text!(
-    Point,
+    Moment as "Point",
     r"^\S+ (kubeadm-started|announced|started|peer-active|caught-up|promoted|gate-passed|removed|kubelet-certificate|registered|kubeadm-finished|ready)$",
     "A moment of one node: `cp2 promoted`"
 );
@@ -144,10 +145,12 @@ as_text!(
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(transparent)]
 #[schemars(rename = "Moments")]
-pub struct ExpectedOrder(Vec<Point>);
+pub struct ExpectedOrder(Vec<Moment>);
 
 #[async_trait(?Send)]
 impl Expectation for ExpectedOrder {
+    /// Reports a mistake before the run unless a workflow's `order` has at least two moments, each
+    /// about exactly one node.
     fn check(&self, context: &mut CheckContext<'_, '_>) {
         if self.0.len() < 2 {
             context.report_with_help(
@@ -156,61 +159,66 @@ impl Expectation for ExpectedOrder {
             );
         }
 
-        for (index, point) in self.0.iter().enumerate() {
-            context.at_index(index).require_one_node(&point.node);
+        for (index, moment) in self.0.iter().enumerate() {
+            context.at_index(index).require_one_node(&moment.node);
         }
     }
 
     fn describe(&self) -> String {
-        let points: Vec<String> = self.0.iter().map(ToString::to_string).collect();
-        points.join(", then ")
+        let moments: Vec<String> = self.0.iter().map(ToString::to_string).collect();
+        moments.join(", then ")
     }
 
+    /// Waits until each of the moments has been observed, or the time is up.
     async fn gather(&self, context: &GatherContext<'_>) {
-        // A node's state is only read from the API server a few times per second.
+        // A Node object is only read a few times per second, so its moments may come late.
         context
             .wait_until(SETTLE_TIMEOUT, |current| {
                 self.0
                     .iter()
-                    .all(|point| point.first_observation(current).is_some())
+                    .all(|moment| moment.first_observation(current).is_some())
             })
             .await;
     }
 
+    /// Checks that the moments were observed in the listed order, by comparing each with the next.
+    /// The verdict is the worst of those pairs; a pair with an unobserved moment is inconclusive.
     fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {
         let mut observations = Vec::new();
         let mut descriptions = Vec::new();
-        for point in &self.0 {
-            let observation = point.first_observation(context);
+        for moment in &self.0 {
+            let observation = moment.first_observation(context);
             observations.push(observation);
-            descriptions.push(point.describe_observation(observation, context.window.start));
+            descriptions.push(moment.describe_observation(observation, context.window.start));
         }
 
-        let verdicts = observations
+        let pair_verdicts = observations
             .windows(2)
             .map(|pair| match (pair[0], pair[1]) {
                 (Some(first), Some(second)) => judge_order(first, second),
                 _ => Verdict::Inconclusive,
             });
-        let verdict = verdicts.max().unwrap_or(Verdict::Inconclusive);
+        let worst_verdict = pair_verdicts.max().unwrap_or(Verdict::Inconclusive);
         let evidence = observations
             .iter()
             .flatten()
             .map(|observation| observation.seq)
             .collect();
 
-        let conclusion = Conclusion::new(verdict, descriptions.join(", ")).with_evidence(evidence);
-        vec![conclusion.into_judgement("order", self.describe())]
+        let conclusion =
+            Conclusion::new(worst_verdict, descriptions.join(", ")).with_evidence(evidence);
+        vec![conclusion.into_judgement(ExpectationKey::Order, self.describe())]
     }
 }
 
-impl Point {
-    /// When it was first observed during the task.
+impl Moment {
+    /// Returns when this node, or its etcd member, was first observed to reach the milestone during
+    /// the task; `None` if it was not.
     fn first_observation(&self, context: &JudgeContext<'_>) -> Option<Observation> {
         let node = context.node_name(&self.node);
         let observations = match self.milestone {
-            Milestone::Member(moment) => observations_of_members(context, &node, moment),
-            Milestone::Node(step) => observations_of_node(context, &node, step),
+            Milestone::Member(milestone) => observations_of_members(context, &node, milestone),
+            Milestone::Node(milestone) => observations_of_node(context, &node, milestone),
         };
 
         observations
@@ -219,6 +227,7 @@ impl Point {
             .min_by_key(|observation| observation.time)
     }
 
+    /// Says how long after the start of the task this moment was observed, or that it was not.
     fn describe_observation(&self, observation: Option<Observation>, task_start: Stamp) -> String {
         match observation {
             Some(observation) => format!(
@@ -230,43 +239,49 @@ impl Point {
     }
 }
 
+/// Returns when each etcd member of this node reached the milestone. A node has had several members
+/// if it has joined more than once.
 fn observations_of_members(
     context: &JudgeContext<'_>,
     node: &str,
-    moment: MemberMilestone,
+    milestone: MemberMilestone,
 ) -> Vec<Observation> {
     context
         .state
         .members
         .values()
         .filter(|member| member.is_on_node(node))
-        .filter_map(|member| member.observation_of(moment))
+        .filter_map(|member| member.observation_of(milestone))
         .collect()
 }
 
+/// Returns each time at which this node reached the milestone, with how much earlier that may
+/// really have happened.
 fn observations_of_node(
     context: &JudgeContext<'_>,
     node: &str,
-    step: NodeMilestone,
+    milestone: NodeMilestone,
 ) -> Vec<Observation> {
-    let Some(node) = context.state.nodes.get(node) else {
+    let Some(node_state) = context.state.nodes.get(node) else {
         return Vec::new();
     };
 
-    node.milestones
+    node_state
+        .milestones
         .iter()
-        .filter(|(reached, ..)| *reached == step)
-        .map(|&(_, time, seq)| Observation {
-            time,
-            uncertainty: observation_delay(step),
-            seq,
+        .filter(|reached| reached.milestone == milestone)
+        .map(|reached| Observation {
+            time: reached.time,
+            uncertainty: observation_delay(milestone),
+            seq: reached.seq,
         })
         .collect()
 }
 
-/// How much earlier a step may be than its event: the API server is asked every 250 ms; the other steps have exact timestamps.
-fn observation_delay(step: NodeMilestone) -> Duration {
-    match step {
+/// Returns how much earlier than its event a node may have reached this milestone. Those of the
+/// Node object are found by polling the API server; the others have exact timestamps.
+fn observation_delay(milestone: NodeMilestone) -> Duration {
+    match milestone {
         NodeMilestone::Registered | NodeMilestone::Ready => Duration::from_millis(500),
         NodeMilestone::KubeadmStarted
         | NodeMilestone::KubeadmFinished
@@ -274,14 +289,17 @@ fn observation_delay(step: NodeMilestone) -> Duration {
     }
 }
 
-/// Whether `first` happened before `second`. Each may be earlier than its observation, so the order of close ones is unknown.
+/// Passes if `first` certainly happened before `second`, and fails if it certainly happened after
+/// it. Each may have happened somewhat before it was observed, so the order of two close
+/// observations is inconclusive.
 fn judge_order(first: Observation, second: Observation) -> Verdict {
     let is_certainly_later = earliest_mono(first) > second.time.mono;
     let is_certainly_earlier = first.time.mono <= earliest_mono(second);
     Verdict::from_certainty(is_certainly_later, is_certainly_earlier)
 }
 
-/// The earliest time at which it may have happened, on the monotonic clock.
+/// Returns the earliest time at which the observed thing may have happened, in nanoseconds of the
+/// monotonic clock.
 fn earliest_mono(observation: Observation) -> u64 {
     let delay = u64::try_from(observation.uncertainty.as_nanos()).unwrap_or(u64::MAX);
     observation.time.mono.saturating_sub(delay)
@@ -292,7 +310,15 @@ mod tests {
     use super::*;
     use crate::event::MemberId;
     use crate::expect::fixture::{assert_judgement, at_ms, between_ms, judge_first};
-    use crate::state::{ClusterState, MemberHistory};
+    use crate::state::{ClusterState, MemberHistory, ReachedMilestone};
+
+    fn ready_at(ms: u64, seq: u64) -> ReachedMilestone {
+        ReachedMilestone {
+            milestone: NodeMilestone::Ready,
+            time: at_ms(ms),
+            seq,
+        }
+    }
 
     /// An observation of something that may have happened up to 100 ms earlier.
     fn observed_at(ms: u64) -> Observation {
@@ -326,15 +352,12 @@ mod tests {
             .nodes
             .entry("joinder-control-plane-3".into())
             .or_default();
-        node.milestones = vec![
-            (NodeMilestone::Ready, at_ms(1), 1),
-            (NodeMilestone::Ready, at_ms(19_000), 9),
-        ];
+        node.milestones = vec![ready_at(1, 1), ready_at(19_000, 9)];
 
-        let points = ["cp2 promoted", "cp3 announced", "cp3 ready"]
+        let moments = ["cp2 promoted", "cp3 announced", "cp3 ready"]
             .map(|text| text.parse().expect("a moment"));
         judge_first(
-            &ExpectedOrder(points.into()),
+            &ExpectedOrder(moments.into()),
             &state,
             between_ms(1_000, 20_000),
             &[],
@@ -378,21 +401,21 @@ mod tests {
 
     #[test]
     fn a_moment_is_a_node_and_a_word() {
-        let point: Point = "cp2 promoted".parse().expect("a moment");
+        let moment: Moment = "cp2 promoted".parse().expect("a moment");
         assert_eq!(
-            point,
-            Point {
+            moment,
+            Moment {
                 node: SelectorTerm::ControlPlane(2),
                 milestone: Milestone::Member(MemberMilestone::Promoted)
             }
         );
-        assert_eq!(point.to_string(), "cp2 promoted");
+        assert_eq!(moment.to_string(), "cp2 promoted");
         for (text, expected) in [
             ("cp2", "as in `cp2 promoted`"),
             ("cp2 elected", "these are: kubeadm-started"),
             ("x promoted", "is not a selector"),
         ] {
-            let error = text.parse::<Point>().expect_err(text).to_string();
+            let error = text.parse::<Moment>().expect_err(text).to_string();
             assert!(error.contains(expected), "{error}");
         }
     }

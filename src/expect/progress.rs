@@ -7,11 +7,13 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use thiserror::Error;
 
-use super::{CheckContext, Conclusion, Expectation, GatherContext, JudgeContext, noise};
+use super::duration_verdict::{Machine, judge_duration};
+use super::{CheckContext, Conclusion, Expectation, GatherContext, JudgeContext};
 use crate::agent::AgentError;
+use crate::cluster::ApiError;
 use crate::cluster::deployment::{APPLY_SCRIPT, REMOVE_SCRIPT};
 use crate::cluster::node::path;
-use crate::event::{Evidence, Judgement};
+use crate::event::{Evidence, ExpectationKey, Judgement, NotCollected};
 use crate::step::StepError;
 use crate::sys::clock::{Stamp, human_duration};
 use crate::sys::time_range::DurationRange;
@@ -48,8 +50,8 @@ pub struct Progress {
 enum ScriptError {
     #[error(transparent)]
     NoCluster(#[from] StepError),
-    #[error("{answers}")]
-    NoApiServer { answers: String },
+    #[error(transparent)]
+    NoApiServer(#[from] ApiError),
     #[error(transparent)]
     Failed(#[from] AgentError),
 }
@@ -59,32 +61,35 @@ impl Progress {
         self.within.map_or(DEFAULT_TIMEOUT, |within| within.0)
     }
 
+    /// Judges whether the test Deployment became available in time, by the last attempt in the
+    /// task's evidence.
     fn conclude(&self, context: &JudgeContext<'_>) -> Conclusion {
         let last_attempt = context.last_evidence(|evidence| match evidence {
-            Evidence::Deployment {
-                available,
-                elapsed: after,
-            } => Some((available, *after)),
+            Evidence::Deployment { available, elapsed } => Some((available, *elapsed)),
             _ => None,
         });
+        let Some((available, waited)) = last_attempt else {
+            return Conclusion::inconclusive("nobody tried");
+        };
 
-        match last_attempt {
-            None => Conclusion::inconclusive("nobody tried"),
-            Some((Ok(()), waited)) => self.judge_time(
-                context,
-                waited,
-                format!("available after {}", human_duration(waited)),
-            ),
-            Some((Err(error), waited)) => {
-                // It would have taken longer than the timeout.
-                let beyond_timeout =
-                    context.state.with_patience(self.timeout()) + Duration::from_millis(1);
+        match available {
+            Ok(()) => {
+                let actual = format!("available after {}", human_duration(waited));
+                self.judge_time(context, waited, actual)
+            }
+            Err(error) => {
+                // Judge it as having taken longer than the timeout, which `--patience` extends.
+                // That is a failure, or inconclusive on a busy machine.
+                let timeout = context.state.scale_timeout(self.timeout());
+                let just_too_long = timeout + Duration::from_millis(1);
                 let actual = format!("not available after {}: {error}", human_duration(waited));
-                self.judge_time(context, waited.max(beyond_timeout), actual)
+                self.judge_time(context, waited.max(just_too_long), actual)
             }
         }
     }
 
+    /// Compares the time that the Deployment took with the timeout. Too long a time is only
+    /// inconclusive if the machine was busy (`noise`). `actual` is the text of the verdict.
     fn judge_time(&self, context: &JudgeContext<'_>, took: Duration, actual: String) -> Conclusion {
         let bounds = Bounds {
             equals: None,
@@ -93,13 +98,13 @@ impl Progress {
         };
         let noise = context.noise();
 
-        let verdict = noise::judge_duration(
+        let verdict = judge_duration(
             context.state,
             &bounds,
             DurationRange::exactly(took),
-            noise.is_some(),
+            Machine::from_noise(noise.as_ref()),
         );
-        Conclusion::new(verdict, actual).with_noise(noise.as_ref())
+        Conclusion::new(verdict, actual).mention_busy_machine(noise.as_ref())
     }
 }
 
@@ -109,6 +114,8 @@ impl Expectation for Progress {
         self.when.as_ref()
     }
 
+    /// Reports a mistake before the run if the cluster has no Kubernetes, or if the timeout is
+    /// zero.
     fn check(&self, context: &mut CheckContext<'_, '_>) {
         if context.topology.is_etcd_only() {
             context.report("there are no Deployments, because this cluster has only etcd");
@@ -127,6 +134,8 @@ impl Expectation for Progress {
         )
     }
 
+    /// Creates a Deployment and waits until it is available, retrying until the time is up. Then
+    /// deletes it, and publishes the result as evidence.
     async fn gather(&self, context: &GatherContext<'_>) {
         // A new name for each task, because an existing Deployment would be available immediately.
         let deployment = format!("progress-{}", context.task_index);
@@ -145,11 +154,11 @@ impl Expectation for Progress {
             )
             .await;
 
-        // Without an API server it cannot be deleted; `delete` removes the whole cluster anyway.
+        // A failure is ignored: the Deployment goes away with the cluster in any case.
         let _ = run_scripts(context, &[REMOVE_SCRIPT], &deployment).await;
 
         context.publish(Evidence::Deployment {
-            available: result.map_err(|error| error.to_string()),
+            available: result.map_err(NotCollected::from_error),
             elapsed: waited,
         });
     }
@@ -157,22 +166,20 @@ impl Expectation for Progress {
     fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {
         vec![
             self.conclude(context)
-                .into_judgement("progress", self.describe()),
+                .into_judgement(ExpectationKey::Progress, self.describe()),
         ]
     }
 }
 
-/// Runs scripts in a control plane whose API server is ready, until the first failure.
+/// Runs the `kubectl` scripts one after the other, in a control plane whose API server is ready,
+/// and stops at the first failure. Each gets the kubeconfig and the Deployment's name as arguments.
 async fn run_scripts(
     context: &GatherContext<'_>,
     scripts: &[&str],
     deployment: &str,
 ) -> Result<(), ScriptError> {
-    let cluster = context.world.cluster()?;
-    let node = cluster
-        .first_ready_control_plane()
-        .await
-        .map_err(|answers| ScriptError::NoApiServer { answers })?;
+    let cluster = context.case.cluster()?;
+    let node = cluster.first_ready_control_plane().await?;
 
     for script in scripts {
         node.run_script(script, &[path::ADMIN_CONF, deployment], SCRIPT_TIMEOUT)
@@ -184,7 +191,7 @@ async fn run_scripts(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::event::Verdict;
+    use crate::event::{Collected, Verdict};
     use crate::expect::fixture::{
         assert_judgement, at_second, between_seconds, judge_first, record_fsync_time, seconds,
     };
@@ -197,7 +204,7 @@ mod tests {
         }
     }
 
-    fn judge(state: &ClusterState, available: Result<(), String>, after_seconds: u64) -> Judgement {
+    fn judge(state: &ClusterState, available: Collected<()>, after_seconds: u64) -> Judgement {
         let evidence = [Evidence::Deployment {
             available,
             elapsed: Duration::from_secs(after_seconds),
@@ -216,7 +223,7 @@ mod tests {
         assert_eq!(judge(&state, Ok(()), 10).verdict, Verdict::Pass);
         assert_eq!(judge(&state, Ok(()), 11).verdict, Verdict::Fail);
         assert_judgement(
-            &judge(&state, Err("timed out".into()), 10),
+            &judge(&state, Err(NotCollected::from_error("timed out")), 10),
             Verdict::Fail,
             "not available after 10.0s: timed out",
         );

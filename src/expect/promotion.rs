@@ -3,9 +3,10 @@
 use schemars::JsonSchema;
 use serde::Deserialize;
 
+use super::duration_verdict::{Machine, judge_duration};
 use super::join_results::ended_joins;
-use super::{CheckContext, Conclusion, Expectation, JudgeContext, StepKind, noise};
-use crate::event::{Judgement, MemberMilestone};
+use super::{CheckContext, Conclusion, Expectation, JudgeContext, StepKind};
+use crate::event::{CheckId, ExpectationKey, Judgement, MemberMilestone};
 use crate::state::{MemberHistory, Noise, Observation};
 use crate::sys::clock::human_duration;
 use crate::sys::time_range::DurationRange;
@@ -57,18 +58,21 @@ impl Promotion {
         }
     }
 
+    /// Measures how long one learner took to become a voter, and compares that with the bounds.
+    /// Fails if it never started or was not promoted. `noise` says how the machine was busy during
+    /// the task, if it was.
     fn judge_learner(
         &self,
         learner: &MemberHistory,
         context: &JudgeContext<'_>,
         noise: Option<&Noise>,
     ) -> Conclusion {
-        let (start_moment, start_verb) = match self.from {
+        let (start_milestone, start_verb) = match self.from {
             PromotionStart::Announced => (MemberMilestone::Announced, "was added"),
             PromotionStart::Started => (MemberMilestone::Started, "started"),
         };
 
-        let Some(start) = learner.observation_of(start_moment) else {
+        let Some(start) = learner.observation_of(start_milestone) else {
             return Conclusion::fail("it never started");
         };
         let Some(promoted) = learner.observation_of(MemberMilestone::Promoted) else {
@@ -77,19 +81,25 @@ impl Promotion {
                 .with_evidence(vec![start.seq]);
         };
 
-        // Missed samples already widen the range, so only a slow disk counts as busy.
-        let possible = possible_duration(start, promoted);
+        // The member list is sampled, so the duration is only known as a range. Missed samples
+        // already widen that range, so only a slow disk counts as a busy machine here.
+        let possible_range = possible_duration(start, promoted);
         let had_slow_disk = noise.is_some_and(|noise| noise.slow_disk);
-        let verdict = noise::judge_duration(context.state, &self.bounds(), possible, had_slow_disk);
+        let machine = if had_slow_disk {
+            Machine::Busy
+        } else {
+            Machine::Quiet
+        };
+        let verdict = judge_duration(context.state, &self.bounds(), possible_range, machine);
 
         let actual = format!(
             "{} ({} to {})",
             human_duration(promoted.time.since(start.time)),
-            human_duration(possible.min),
-            human_duration(possible.max)
+            human_duration(possible_range.min),
+            human_duration(possible_range.max)
         );
         Conclusion::new(verdict, actual)
-            .with_noise(noise)
+            .mention_busy_machine(noise)
             .with_evidence(vec![start.seq, promoted.seq])
     }
 }
@@ -99,6 +109,8 @@ impl Expectation for Promotion {
         self.when.as_ref()
     }
 
+    /// Reports a mistake before the run if the task cannot add learners, or if `promotion` has no
+    /// bounds or impossible ones.
     fn check(&self, context: &mut CheckContext<'_, '_>) {
         let may_add_learners = matches!(
             context.step,
@@ -118,6 +130,7 @@ impl Expectation for Promotion {
         }
     }
 
+    /// Describes the expected time: `from started to voter, at most 10s`.
     fn describe(&self) -> String {
         let start = match self.from {
             PromotionStart::Announced => "announced",
@@ -134,6 +147,8 @@ impl Expectation for Promotion {
         parts.join(", ")
     }
 
+    /// Returns one verdict for each learner that was added or promoted during the task. A control
+    /// plane that joined without its learner being sampled gets an inconclusive one.
     fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {
         let learners: Vec<&MemberHistory> = context
             .state
@@ -143,26 +158,27 @@ impl Expectation for Promotion {
             .collect();
         if learners.is_empty() {
             let conclusion = Conclusion::inconclusive("no learner was seen in this step");
-            return vec![conclusion.into_judgement("promotion", self.describe())];
+            return vec![conclusion.into_judgement(ExpectationKey::Promotion, self.describe())];
         }
 
         let noise = context.noise();
         let mut judgements = Vec::new();
         for learner in learners {
-            let name = match learner.name.as_str() {
-                "" => "a member without a name",
-                name => name,
+            let name = if learner.name.is_empty() {
+                "a member without a name"
+            } else {
+                &learner.name
             };
+            let check_id = CheckId::expectation_of(ExpectationKey::Promotion, name);
             let conclusion = self.judge_learner(learner, context, noise.as_ref());
-            judgements
-                .push(conclusion.into_judgement(format!("promotion {name}"), self.describe()));
+            judgements.push(conclusion.into_judgement(check_id, self.describe()));
         }
 
         for node in nodes_with_unobserved_learner(context) {
+            let check_id = CheckId::expectation_of(ExpectationKey::Promotion, node);
             let conclusion =
                 Conclusion::inconclusive("it joined, but its member was never seen as a learner");
-            judgements
-                .push(conclusion.into_judgement(format!("promotion {node}"), self.describe()));
+            judgements.push(conclusion.into_judgement(check_id, self.describe()));
         }
         judgements
     }
@@ -171,11 +187,13 @@ impl Expectation for Promotion {
 fn was_added_or_promoted_in_task(member: &MemberHistory, context: &JudgeContext<'_>) -> bool {
     [MemberMilestone::Announced, MemberMilestone::Promoted]
         .into_iter()
-        .filter_map(|moment| member.observation_of(moment))
+        .filter_map(|milestone| member.observation_of(milestone))
         .any(|observation| context.window.contains(observation.time))
 }
 
-/// Each moment may be earlier than its sample. An earlier start makes the time longer, an earlier end makes it shorter.
+/// Returns the shortest and the longest time that can lie between two sampled moments. Each may
+/// have happened up to its `uncertainty` before its sample: an earlier end shortens the time, and
+/// an earlier start lengthens it.
 fn possible_duration(start: Observation, end: Observation) -> DurationRange {
     let between_samples = end.time.since(start.time);
     DurationRange::new(
@@ -184,7 +202,8 @@ fn possible_duration(start: Observation, end: Observation) -> DurationRange {
     )
 }
 
-/// The control planes that joined in the step, although no sample has shown a learner of theirs.
+/// Returns the control planes that have joined during the task, although no sample of the member
+/// list has shown their member as a learner.
 fn nodes_with_unobserved_learner<'a>(context: &JudgeContext<'a>) -> Vec<&'a str> {
     let mut nodes = Vec::new();
     for (node, runs) in ended_joins(context) {
@@ -197,7 +216,7 @@ fn nodes_with_unobserved_learner<'a>(context: &JudgeContext<'a>) -> Vec<&'a str>
         let was_learner = context
             .state
             .milestones_on_node(node)
-            .is_some_and(|moments| moments.contains_key(&MemberMilestone::Announced));
+            .is_some_and(|milestones| milestones.contains_key(&MemberMilestone::Announced));
 
         if has_joined && is_control_plane && !was_learner {
             nodes.push(node);

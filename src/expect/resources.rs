@@ -11,7 +11,7 @@ use serde::Deserialize;
 
 use self::amount::{Amount, AnyAmount, Unit};
 use super::{CheckContext, Component, Expectation, GatherContext, JudgeContext};
-use crate::event::Judgement;
+use crate::event::{CheckId, ExpectationKey, Judgement};
 use crate::state::Measure;
 use crate::workflow::{DurationSpec, Size, When};
 
@@ -54,6 +54,7 @@ pub struct Resources {
 }
 
 impl Resources {
+    /// Returns the components for which the workflow gives bounds, each with its bounds.
     fn amounts_by_component(&self) -> impl Iterator<Item = (Component, &Amounts)> {
         let components = [
             (Component::Node, &self.node),
@@ -94,6 +95,7 @@ impl Expectation for Resources {
         self.when.as_ref()
     }
 
+    /// Reports mistakes in a workflow's `resources` before the run.
     fn check(&self, context: &mut CheckContext<'_, '_>) {
         if self.amounts_by_component().next().is_none() {
             context.report_with_help(
@@ -116,17 +118,21 @@ impl Expectation for Resources {
         descriptions.join("; ")
     }
 
+    /// Waits briefly until each node has been measured, because a task can be shorter than the
+    /// interval between two measurements.
     async fn gather(&self, context: &GatherContext<'_>) {
         context
             .wait_until(MEASUREMENT_TIMEOUT, |current| self.is_conclusive(current))
             .await;
     }
 
+    /// Returns one verdict for each measure of each component that has bounds.
     fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {
         let mut judgements = Vec::new();
         for (component, amounts) in self.amounts_by_component() {
             for (measure, amount) in amounts.by_measure() {
-                let name = format!("resources {component} {}", key_of(measure));
+                let subject = format!("{component} {}", key_of(measure));
+                let name = CheckId::expectation_of(ExpectationKey::Resources, subject);
                 let conclusion = amount.judge(component, measure, context);
                 judgements.push(conclusion.into_judgement(name, amount.describe()));
             }
@@ -136,24 +142,34 @@ impl Expectation for Resources {
 }
 
 impl Amounts {
+    /// Returns the measures for which the workflow gives bounds, each with its bounds. Some are
+    /// sizes and some are durations, so they are returned as trait objects.
     fn by_measure(&self) -> impl Iterator<Item = (Measure, &dyn AnyAmount)> {
         let measures = [
-            (Measure::Rss, self.rss.as_ref().map(erase_unit)),
+            (Measure::Rss, self.rss.as_ref().map(as_any_amount)),
             (
                 Measure::WorkingSet,
-                self.working_set.as_ref().map(erase_unit),
+                self.working_set.as_ref().map(as_any_amount),
             ),
-            (Measure::PeakMemory, self.peak.as_ref().map(erase_unit)),
-            (Measure::Cpu, self.cpu_seconds.as_ref().map(erase_unit)),
-            (Measure::PeerBytes, self.peer_bytes.as_ref().map(erase_unit)),
-            (Measure::DbSize, self.db_size.as_ref().map(erase_unit)),
-            (Measure::FsyncP99, self.fsync_p99.as_ref().map(erase_unit)),
+            (Measure::PeakMemory, self.peak.as_ref().map(as_any_amount)),
+            (Measure::Cpu, self.cpu_seconds.as_ref().map(as_any_amount)),
+            (
+                Measure::PeerBytes,
+                self.peer_bytes.as_ref().map(as_any_amount),
+            ),
+            (Measure::DbSize, self.db_size.as_ref().map(as_any_amount)),
+            (
+                Measure::FsyncP99,
+                self.fsync_p99.as_ref().map(as_any_amount),
+            ),
         ];
         measures
             .into_iter()
             .filter_map(|(measure, amount)| Some((measure, amount?)))
     }
 
+    /// Reports mistakes in the bounds for one component: none at all, invalid ones, a ratio for a
+    /// measure that has no earlier value, or a metric of etcd for another component.
     fn check(&self, component: Component, context: &mut CheckContext<'_, '_>) {
         if self.by_measure().next().is_none() {
             context.report_with_help(
@@ -165,11 +181,11 @@ impl Amounts {
 
         for (measure, amount) in self.by_measure() {
             let key = key_of(measure);
-            let mut context = context.at_key(key);
-            amount.check(&mut context);
+            let mut at_measure = context.at_key(key);
+            amount.check(&mut at_measure);
 
             if amount.is_relative() && measure.is_counter() {
-                context.at_key("ratioTo").report(format!(
+                at_measure.at_key("ratioTo").report(format!(
                     "`{key}` is counted during the task, so there is no earlier value"
                 ));
             }
@@ -179,7 +195,7 @@ impl Amounts {
                 Measure::PeerBytes | Measure::DbSize | Measure::FsyncP99
             );
             if is_etcd_metric && component != Component::Etcd {
-                context.report(format!("only etcd has `{key}`"));
+                at_measure.report(format!("only etcd has `{key}`"));
             }
         }
     }
@@ -193,7 +209,7 @@ impl Amounts {
     }
 }
 
-fn erase_unit<T: Unit>(amount: &Amount<T>) -> &dyn AnyAmount {
+fn as_any_amount<T: Unit>(amount: &Amount<T>) -> &dyn AnyAmount {
     amount
 }
 
@@ -246,7 +262,7 @@ mod tests {
 
         let status = MemberStatus {
             id: MemberId(1),
-            leader: MemberId(2),
+            leader: Some(MemberId(2)),
             term: 2,
             ..MemberStatus::default()
         };

@@ -7,11 +7,11 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::linearizability::{Call, OrderSearch, RegisterState, is_valid_order, search_order};
-use super::register::{ReadAnomaly, RegisterWrites};
+use super::register_writes::{ReadAnomaly, RegisterWrites};
 use super::{
     CheckContext, Conclusion, Expectation, GatherContext, JudgeContext, TimeScope, final_read,
 };
-use crate::event::{CallKind, Judgement, Verdict, write_ids};
+use crate::event::{CallKind, ExpectationKey, Judgement, Verdict, write_ids};
 use crate::state::{ClientHistory, RegisterCall, RegisterHistory};
 use crate::sys::clock::Stamp;
 use crate::sys::time_range::TimeRange;
@@ -64,11 +64,14 @@ impl Expectation for StaleReads {
         final_read::gather(context).await;
     }
 
+    /// Checks the reads of joinder's test clients in three ways: for outdated values, for revisions
+    /// that go backwards, and for linearizability. Inconclusive if nothing was read, or if the
+    /// final read after the step failed.
     fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {
         let mut audit = ReadAudit::new(&context.state.client_history, self.covered_range(context));
         audit.check_values();
         audit.check_revisions();
-        audit.check_orders();
+        audit.check_linearizability();
 
         if audit.read_count == 0 {
             audit
@@ -84,15 +87,16 @@ impl Expectation for StaleReads {
         vec![
             audit
                 .conclude(self.max)
-                .into_judgement("staleReads", self.describe()),
+                .into_judgement(ExpectationKey::StaleReads, self.describe()),
         ]
     }
 }
 
 impl StaleReads {
-    /// The covered time, extended so that the final read of each register counts too.
+    /// Returns the time whose reads are checked. It is extended to include the final read of each
+    /// key, which is made after the step.
     fn covered_range(&self, context: &JudgeContext<'_>) -> TimeRange {
-        let mut range = context.window.range(self.over);
+        let mut range = context.covered_range(self.over);
         if let Some(Ok(final_read)) = final_read::find_result(context) {
             for read in &final_read.registers {
                 range.end = range.end.max(read.ended);
@@ -120,6 +124,7 @@ struct ReadAudit<'a> {
 }
 
 impl<'a> ReadAudit<'a> {
+    /// Starts a check of the test clients' reads that ended in this time range.
     fn new(history: &'a ClientHistory, range: TimeRange) -> Self {
         Self {
             history,
@@ -130,17 +135,18 @@ impl<'a> ReadAudit<'a> {
         }
     }
 
-    fn is_covered_read(&self, call: &RegisterCall) -> bool {
+    fn is_read_in_range(&self, call: &RegisterCall) -> bool {
         call.kind == CallKind::Read && call.ended.is_some_and(|ended| self.range.contains(ended))
     }
 
-    /// Finds reads of a value that was already overwritten, or never written.
+    /// Finds the reads in the time range that returned a value that was already overwritten, or was
+    /// never written. Also counts all reads in the range.
     fn check_values(&mut self) {
         for (key, register) in &self.history.registers {
             let writes = RegisterWrites::new(self.history, key, register);
 
             for call in &register.calls {
-                if !self.is_covered_read(call) {
+                if !self.is_read_in_range(call) {
                     continue;
                 }
                 self.read_count += 1;
@@ -152,9 +158,11 @@ impl<'a> ReadAudit<'a> {
         }
     }
 
-    /// Finds reads that returned an older revision than an answer from before they started.
+    /// Finds the reads that returned an older revision than a call that had ended before they
+    /// began.
     fn check_revisions(&mut self) {
-        // The revisions of keys in etcd and those of a `ConfigMap` cannot be compared.
+        // Calls that go directly to etcd and calls through the API server are checked separately,
+        // because their revisions cannot be compared.
         let (direct, through_api): (Vec<_>, Vec<_>) = answers_with_revision(self.history)
             .into_iter()
             .partition(|answer| write_ids::is_register(answer.key));
@@ -163,83 +171,100 @@ impl<'a> ReadAudit<'a> {
         self.check_revisions_among(&through_api);
     }
 
-    /// `answers` must be in the order of their ends.
-    fn check_revisions_among(&mut self, answers: &[Answer<'_>]) {
-        let newest_so_far = running_newest(answers);
+    /// Records an anomaly for each read whose revision is lower than that of a call that had ended
+    /// before the read began. `answers` must be sorted by their end times.
+    fn check_revisions_among(&mut self, answers: &[RevisionAnswer<'_>]) {
+        // Item `i` is the call with the highest revision among the answers up to `i`.
+        let highest_so_far = highest_revision_so_far(answers);
 
-        for &Answer { key, call, .. } in answers {
-            let earlier_answers = answers.partition_point(|answer| answer.ended < call.began);
+        for &RevisionAnswer { key, call, .. } in answers {
+            if !self.is_read_in_range(call) {
+                continue;
+            }
 
-            if self.is_covered_read(call)
-                && let Some(newest) = newest_so_far[..earlier_answers].last()
-                && newest.revision > call.revision
+            let ended_before_count = answers.partition_point(|answer| answer.ended < call.began);
+            if let Some(highest_before) = highest_so_far[..ended_before_count].last()
+                && highest_before.revision > call.revision
             {
                 self.anomalies
                     .entry(call.seq)
-                    .or_insert_with(|| Anomaly::older_revision(key, call, newest));
+                    .or_insert_with(|| Anomaly::older_revision(key, call, highest_before));
             }
         }
     }
 
-    /// Finds registers whose calls are not linearizable.
-    fn check_orders(&mut self) {
+    /// Checks for each test key (register) that its calls in the time range are linearizable. A key
+    /// of which some of those calls were dropped cannot be checked, which is noted.
+    fn check_linearizability(&mut self) {
         for (key, register) in &self.history.registers {
             if register
                 .dropped_until
-                .is_some_and(|forgotten| forgotten > self.range.start)
+                .is_some_and(|last_dropped| last_dropped > self.range.start)
             {
                 self.missing_evidence
                     .push(format!("{key}: not all of its calls were recorded"));
             } else {
-                self.check_order(key, register);
+                self.check_linearizability_of(key, register);
             }
         }
     }
 
-    fn check_order(&mut self, key: &str, register: &RegisterHistory) {
-        let recorded = self.calls_to_order(register);
-        let unreported = self.unreported_writes(key, register, &recorded);
-        let has_unreported_writes = !unreported.is_empty();
-        let calls: Vec<Call> = recorded
+    /// Checks that the calls to one test key (register) are linearizable: there must be an order of
+    /// them in which each read returns the last written value. Records an anomaly if there is none,
+    /// and missing evidence if the search is too large.
+    fn check_linearizability_of(&mut self, key: &str, register: &RegisterHistory) {
+        let recorded_calls = self.calls_for_order_check(register);
+        let unreported_writes = self.unreported_writes(key, register, &recorded_calls);
+        let has_unreported_writes = !unreported_writes.is_empty();
+        let all_calls: Vec<Call> = recorded_calls
             .iter()
             .copied()
-            .map(to_model_call)
-            .chain(unreported)
+            .map(to_linearizability_call)
+            .chain(unreported_writes)
             .collect();
 
+        // The key is only known to be absent at first if no earlier call is left out.
         let covers_entire_run = register.dropped_until.is_none() && self.range.start.mono == 0;
-        let initial = if covers_entire_run {
+        let initial_state = if covers_entire_run {
             RegisterState::Holds(None)
         } else {
             RegisterState::Unknown
         };
 
-        if !has_unreported_writes && is_valid_order(&calls, &order_by_revision(&recorded), initial)
+        // Usually the order of etcd's revisions is a valid one, which saves the search.
+        if !has_unreported_writes
+            && is_valid_order(
+                &all_calls,
+                &order_by_revision(&recorded_calls),
+                initial_state,
+            )
         {
             return;
         }
 
-        match search_order(&calls, initial) {
+        match search_order(&all_calls, initial_state) {
             OrderSearch::Found => {}
             OrderSearch::TooLarge => self.missing_evidence.push(format!(
                 "{key}: too many possible orders of its {} calls to check",
-                calls.len()
+                all_calls.len()
             )),
-            OrderSearch::Stuck(index) => {
-                let is_already_explained = register
+            OrderSearch::Stuck(call_index) => {
+                // A stale read that another check has found must not count twice.
+                let key_has_anomaly = register
                     .calls
                     .iter()
                     .any(|call| self.anomalies.contains_key(&call.seq));
-                if !is_already_explained && let Some(call) = recorded.get(index) {
+                if !key_has_anomaly && let Some(call) = recorded_calls.get(call_index) {
                     self.anomalies
-                        .insert(call.seq, Anomaly::no_order(key, call, calls.len()));
+                        .insert(call.seq, Anomaly::no_order(key, call, all_calls.len()));
                 }
             }
         }
     }
 
-    /// The calls that overlap with the range. A write with an unknown result only matters if its value was read.
-    fn calls_to_order<'r>(&self, register: &'r RegisterHistory) -> Vec<&'r RegisterCall> {
+    /// Returns the calls to one key that overlap with the time range. A write without an end, whose
+    /// result is unknown, is only included if one of the reads returned its value.
+    fn calls_for_order_check<'r>(&self, register: &'r RegisterHistory) -> Vec<&'r RegisterCall> {
         let mut calls: Vec<&RegisterCall> = register
             .calls
             .iter()
@@ -254,7 +279,9 @@ impl<'a> ReadAudit<'a> {
         calls
     }
 
-    /// The writes that their clients have not reported, but whose values were read.
+    /// Reconstructs the writes to a key that are missing in its history because their client was
+    /// lost, but whose values one of `calls` has read. Each begins at the earliest possible time,
+    /// and has no end.
     fn unreported_writes(
         &self,
         key: &str,
@@ -271,7 +298,7 @@ impl<'a> ReadAudit<'a> {
             if !is_reported && let Some(began) = self.history.earliest_unreported_write(key, value)
             {
                 writes.push(Call {
-                    op: CallKind::Write,
+                    kind: CallKind::Write,
                     value: Some(value),
                     began: began.mono,
                     ended: None,
@@ -281,6 +308,8 @@ impl<'a> ReadAudit<'a> {
         writes
     }
 
+    /// Fails if more than `max_anomalies` calls cannot be explained. Otherwise passes, unless
+    /// evidence is missing. The text describes the first few anomalies.
     fn conclude(self, max_anomalies: usize) -> Conclusion {
         let verdict = Verdict::from_certainty(
             self.anomalies.len() > max_anomalies,
@@ -309,6 +338,7 @@ impl<'a> ReadAudit<'a> {
 }
 
 impl Anomaly {
+    /// Describes a read that has returned an overwritten value, or one that was never written.
     fn wrong_value(key: &str, read: &RegisterCall, kind: &ReadAnomaly) -> Self {
         match *kind {
             ReadAnomaly::MissedWrite { value, seq } => Self {
@@ -330,6 +360,7 @@ impl Anomaly {
         }
     }
 
+    /// Describes a read that has returned a lower revision than a call that had ended before it.
     fn older_revision(key: &str, read: &RegisterCall, earlier: &RegisterCall) -> Self {
         Self {
             description: format!(
@@ -340,6 +371,8 @@ impl Anomaly {
         }
     }
 
+    /// Describes a key whose calls are not linearizable. `call` is the one at which the search for
+    /// a valid order failed.
     fn no_order(key: &str, call: &RegisterCall, call_count: usize) -> Self {
         Self {
             description: format!(
@@ -361,21 +394,22 @@ fn describe_call(call: &RegisterCall) -> String {
 }
 
 /// A call that has ended with a revision.
-struct Answer<'a> {
+struct RevisionAnswer<'a> {
     key: &'a str,
     call: &'a RegisterCall,
     ended: Stamp,
 }
 
-/// The answers for all registers, in the order of their ends.
-fn answers_with_revision(history: &ClientHistory) -> Vec<Answer<'_>> {
+/// Returns the calls to all test keys that have ended and reported a revision, sorted by their end
+/// times. Revision 0 means that there is none.
+fn answers_with_revision(history: &ClientHistory) -> Vec<RevisionAnswer<'_>> {
     let mut answers = Vec::new();
     for (key, register) in &history.registers {
         for call in &register.calls {
             if let Some(ended) = call.ended
                 && call.revision > 0
             {
-                answers.push(Answer { key, call, ended });
+                answers.push(RevisionAnswer { key, call, ended });
             }
         }
     }
@@ -383,10 +417,11 @@ fn answers_with_revision(history: &ClientHistory) -> Vec<Answer<'_>> {
     answers
 }
 
-/// For each answer, the call with the highest revision up to and including it.
-fn running_newest<'a>(answers: &[Answer<'a>]) -> Vec<&'a RegisterCall> {
+/// Returns a running maximum: item `i` is the call with the highest revision among the answers up
+/// to and including `i`. Of calls with the same revision, the one with the later event wins.
+fn highest_revision_so_far<'a>(answers: &[RevisionAnswer<'a>]) -> Vec<&'a RegisterCall> {
     let mut newest_so_far: Vec<&RegisterCall> = Vec::new();
-    for &Answer { call, .. } in answers {
+    for &RevisionAnswer { call, .. } in answers {
         let newest = match newest_so_far.last() {
             Some(&earlier) if (earlier.revision, earlier.seq) > (call.revision, call.seq) => {
                 earlier
@@ -406,16 +441,17 @@ fn values_read_by(calls: &[&RegisterCall]) -> BTreeSet<u64> {
         .collect()
 }
 
-fn to_model_call(call: &RegisterCall) -> Call {
+fn to_linearizability_call(call: &RegisterCall) -> Call {
     Call {
-        op: call.kind,
+        kind: call.kind,
         value: call.value,
         began: call.began.mono,
         ended: call.ended.map(|ended| ended.mono),
     }
 }
 
-/// The indexes of the calls in the order that their revisions suggest: each write before the reads of its revision.
+/// Returns the indexes of the calls, sorted by their revisions. Within a revision, the write comes
+/// before the reads, which are sorted by their start times.
 fn order_by_revision(calls: &[&RegisterCall]) -> Vec<usize> {
     let mut order: Vec<usize> = (0..calls.len()).collect();
     order.sort_by_key(|&index| {

@@ -7,13 +7,13 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::join_output::find_missing_line;
-use super::join_results::{are_all_spans_known, ended_joins, sum_spans};
+use super::duration_verdict::{Machine, judge_duration};
+use super::join_results::{are_all_join_spans_known, ended_joins, sum_spans};
+use super::missing_join_lines::find_missing_line;
 use super::{
     CheckContext, Conclusion, Expectation, GatherContext, JudgeContext, READY_TIMEOUT, StepKind,
-    noise,
 };
-use crate::event::{Judgement, SpanKind};
+use crate::event::{CheckId, ExpectationKey, Judgement, SpanKind};
 use crate::state::{KubeadmRun, Noise};
 use crate::sys::time_range::DurationRange;
 use crate::workflow::{Bounds, DurationSpec, When};
@@ -68,6 +68,8 @@ impl Expectation for Time {
         self.when.as_ref()
     }
 
+    /// Reports mistakes in a workflow's `time` before the run: no bounds, impossible ones, or
+    /// bounds for a step or for joins that the task does not have.
     fn check(&self, context: &mut CheckContext<'_, '_>) {
         if self.step.is_none() && !self.is_about_joins() {
             context.report_with_help("`time` expects nothing", "add step, node or span");
@@ -91,6 +93,8 @@ impl Expectation for Time {
         }
     }
 
+    /// Lists the bounds on the step, on each node's join, and on the spans (timed sections) of a
+    /// join.
     fn describe(&self) -> String {
         let mut parts = Vec::new();
         if let Some(bounds) = self.step {
@@ -108,10 +112,14 @@ impl Expectation for Time {
     async fn gather(&self, context: &GatherContext<'_>) {
         // The parts of a join are known once the Node object is Ready.
         if self.is_about_joins() {
-            context.wait_until(READY_TIMEOUT, are_all_spans_known).await;
+            context
+                .wait_until(READY_TIMEOUT, are_all_join_spans_known)
+                .await;
         }
     }
 
+    /// Returns one verdict for each bound: on the duration of the step, on that of each node's
+    /// join, and on each kind of span (timed section) within the joins.
     fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {
         let time_judge = TimeJudge {
             context: *context,
@@ -121,14 +129,14 @@ impl Expectation for Time {
 
         if let Some(bounds) = self.step {
             let conclusion = time_judge.judge_step(bounds);
-            judgements.push(conclusion.into_judgement("time step", bounds.to_string()));
+            judgements.push(conclusion.into_judgement(check_id("step"), bounds.to_string()));
         }
         if let Some(bounds) = self.node {
             let conclusion = time_judge.judge_joins(SpanKind::Join, bounds);
-            judgements.push(conclusion.into_judgement("time node", bounds.to_string()));
+            judgements.push(conclusion.into_judgement(check_id("node"), bounds.to_string()));
         }
         for (&kind, &bounds) in &self.span {
-            let name = format!("time span {}", kind.as_str());
+            let name = check_id(&format!("span {}", kind.as_str()));
             let conclusion = time_judge.judge_joins(kind, bounds);
             judgements.push(conclusion.into_judgement(name, bounds.to_string()));
         }
@@ -140,6 +148,11 @@ impl Time {
     fn is_about_joins(&self) -> bool {
         self.node.is_some() || !self.span.is_empty()
     }
+}
+
+/// Returns the name of the verdict on one of the bounds in `time`.
+fn check_id(subject: &str) -> CheckId {
+    CheckId::expectation_of(ExpectationKey::Time, subject)
 }
 
 /// Reports a mistake at `key` if no node joins in the task.
@@ -166,10 +179,11 @@ impl TimeJudge<'_> {
     fn judge_step(&self, bounds: Bounds<DurationSpec>) -> Conclusion {
         let took = self.context.step_ended.since(self.context.window.start);
         self.judge_duration("it", took, bounds)
-            .with_noise(self.noise.as_ref())
+            .mention_busy_machine(self.noise.as_ref())
     }
 
-    /// Judges the time that each join has spent on one kind of part.
+    /// Judges the time that each join of the task has spent in spans (timed sections) of one kind.
+    /// `SpanKind::Join` stands for the whole join.
     fn judge_joins(&self, kind: SpanKind, bounds: Bounds<DurationSpec>) -> Conclusion {
         let mut parts = Vec::new();
         for (node, runs) in ended_joins(&self.context) {
@@ -179,9 +193,12 @@ impl TimeJudge<'_> {
             parts.push(Conclusion::inconclusive("no node joined in this step"));
         }
 
-        Conclusion::combine(parts, ", ").with_noise(self.noise.as_ref())
+        Conclusion::combine(parts, ", ").mention_busy_machine(self.noise.as_ref())
     }
 
+    /// Judges the time that one node's join commands (`runs`) have spent in spans (timed sections)
+    /// of one kind. The spans are found by lines of kubeadm's output, so the result is inconclusive
+    /// if such a line is missing.
     fn judge_join(
         &self,
         node: &str,
@@ -204,18 +221,20 @@ impl TimeJudge<'_> {
             .with_evidence(sum.evidence)
     }
 
+    /// Compares a duration with its bounds, and says that `subject` took that long. On a busy
+    /// machine, a long duration is inconclusive.
     fn judge_duration(
         &self,
         subject: &str,
         took: Duration,
         bounds: Bounds<DurationSpec>,
     ) -> Conclusion {
-        let was_busy = self.noise.is_some();
-        let verdict = noise::judge_duration(
+        let machine = Machine::from_noise(self.noise.as_ref());
+        let verdict = judge_duration(
             self.context.state,
             &bounds,
             DurationRange::exactly(took),
-            was_busy,
+            machine,
         );
         Conclusion::new(verdict, format!("{subject} took {}", DurationSpec(took)))
     }
@@ -229,7 +248,7 @@ mod tests {
         apply_event, assert_judgement, assert_mentions, at_most, at_second, between_seconds,
         judge_all, record_fsync_time, seconds, strings, verdicts_of, with_context,
     };
-    use crate::state::{ClusterState, JoinSpan};
+    use crate::state::{ClusterState, JoinSpan, RecordedSpan};
 
     fn add_span(state: &mut ClusterState, kind: SpanKind, began_second: u64, took_seconds: u64) {
         let span = JoinSpan {
@@ -238,7 +257,10 @@ mod tests {
             duration: Duration::from_secs(took_seconds),
         };
         let node = state.nodes.entry("cp-2".into()).or_default();
-        node.spans.push((span, began_second));
+        node.spans.push(RecordedSpan {
+            span,
+            seq: began_second,
+        });
     }
 
     /// kubeadm has ended, with two preflight checks of 3 s in total, but its node is not Ready.
@@ -347,13 +369,13 @@ mod tests {
             &unfinished_join(),
             task,
             &[],
-            are_all_spans_known
+            are_all_join_spans_known
         ));
         assert!(with_context(
             &finished_join(),
             task,
             &[],
-            are_all_spans_known
+            are_all_join_spans_known
         ));
     }
 

@@ -1,16 +1,16 @@
 //! `writeGap`: the longest time without an acknowledged write on any voter, while there should be a quorum.
 
-mod clients;
+mod client_failures;
+mod gap_judge;
 mod gaps;
-mod judge;
 mod quorum;
 
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use self::judge::{GapJudge, GapKind};
+use self::gap_judge::{GapJudge, GapKind};
 use super::{CheckContext, Expectation, JudgeContext, TimeScope};
-use crate::event::Judgement;
+use crate::event::{CheckId, ExpectationKey, Judgement};
 use crate::workflow::{Bounds, DurationSpec, When};
 
 /// The longest time in which no write to etcd is acknowledged, while there should be a quorum.
@@ -51,7 +51,7 @@ pub struct WriteGap {
 }
 
 impl WriteGap {
-    /// The bounds for the kinds of gaps that have any.
+    /// Returns the kinds of write gaps for which the workflow gives bounds, each with its bounds.
     fn bounds_by_kind(&self) -> Vec<(GapKind, Bounds<DurationSpec>)> {
         let kinds = [
             (GapKind::Ordinary, self.ordinary_bounds()),
@@ -65,6 +65,8 @@ impl WriteGap {
             .collect()
     }
 
+    /// Returns `min` and `max` as the bounds for gaps that have no special cause; `None` if neither
+    /// is given.
     fn ordinary_bounds(&self) -> Option<Bounds<DurationSpec>> {
         if self.min.is_none() && self.max.is_none() {
             return None;
@@ -82,6 +84,8 @@ impl Expectation for WriteGap {
         self.when.as_ref()
     }
 
+    /// Reports mistakes in a workflow's `writeGap` before the run: test clients that are turned
+    /// off, no bounds, impossible ones, or bounds for an API server that does not exist.
     fn check(&self, context: &mut CheckContext<'_, '_>) {
         context.require_load();
         if self.bounds_by_kind().is_empty() {
@@ -100,6 +104,8 @@ impl Expectation for WriteGap {
         context.check_bounds("throughApi", self.through_api);
     }
 
+    /// Lists the bounds on gaps between acknowledged writes, each with the situation that it
+    /// applies to.
     fn describe(&self) -> String {
         let mut parts = Vec::new();
         for (kind, bounds) in self.bounds_by_kind() {
@@ -113,17 +119,20 @@ impl Expectation for WriteGap {
         format!("{}{}", parts.join(", "), self.over.description_suffix())
     }
 
+    /// Returns one verdict for each kind of gap between acknowledged writes that has bounds.
     fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {
-        let range = context.window.range(self.over);
-        let gap_judge = GapJudge::new(context.state, range, self.one_to_two.is_some());
+        let range = context.covered_range(self.over);
+        let has_one_to_two_bounds = self.one_to_two.is_some();
+        let gap_judge = GapJudge::new(context.state, range, has_one_to_two_bounds);
 
+        let key = ExpectationKey::WriteGap;
         let mut judgements = Vec::new();
         for (kind, bounds) in self.bounds_by_kind() {
             let name = match kind {
-                GapKind::Ordinary => "writeGap",
-                GapKind::OneToTwo => "writeGap oneToTwo",
-                GapKind::WhileDown => "writeGap whileDown",
-                GapKind::ThroughApi => "writeGap throughApi",
+                GapKind::Ordinary => CheckId::from(key),
+                GapKind::OneToTwo => CheckId::expectation_of(key, "oneToTwo"),
+                GapKind::WhileDown => CheckId::expectation_of(key, "whileDown"),
+                GapKind::ThroughApi => CheckId::expectation_of(key, "throughApi"),
             };
             let conclusion = gap_judge.judge(kind, bounds);
             judgements.push(conclusion.into_judgement(name, bounds.to_string()));
@@ -246,13 +255,13 @@ mod tests {
         }
     }
 
-    fn apply_fault(state: &mut ClusterState, ms: u64, moment: FaultStatus) {
+    fn apply_fault(state: &mut ClusterState, ms: u64, status: FaultStatus) {
         let event = Event::FaultChanged {
             task_index: 3,
             id: "cut".into(),
             node: String::new(),
             description: "cut".into(),
-            status: moment,
+            status,
         };
         apply_event(state, ms, at_ms(ms), event);
     }
@@ -604,16 +613,16 @@ mod tests {
     fn no_outage_meets_any_maximum_and_no_minimum() {
         let state = state_with(&writes_with_outage(0));
 
-        let of_maximum = judgements(&max_gap_while_down(1), &state);
-        assert_judgement(&of_maximum[1], Verdict::Pass, "there always was a quorum");
+        let with_maximum = judgements(&max_gap_while_down(1), &state);
+        assert_judgement(&with_maximum[1], Verdict::Pass, "there always was a quorum");
 
         let minimum = WriteGap {
             while_down: Some(at_least(millis(5_000))),
             ..WriteGap::default()
         };
-        let of_minimum = judgements(&minimum, &state);
-        assert_eq!(of_minimum.len(), 1);
-        assert_judgement(&of_minimum[0], Verdict::Fail, "there always was a quorum");
+        let with_minimum = judgements(&minimum, &state);
+        assert_eq!(with_minimum.len(), 1);
+        assert_judgement(&with_minimum[0], Verdict::Fail, "there always was a quorum");
     }
 
     #[test]

@@ -3,12 +3,13 @@
 use std::marker::PhantomData;
 use std::time::Duration;
 
-use super::comparison::Comparison;
-use super::{EXTERNAL_ETCD, Examples, Rule, RuleContext, RuleResult, Violation};
+use super::comparison::ControlPlanePair;
+use super::{EXTERNAL_ETCD, PassedChecks, Rule, RuleContext, RuleResult, Violation};
 use crate::event::inspection::ProbeResults;
 use crate::event::{Event, EventRecord, Inspection, NotCollected, Operation};
 use crate::state::ClusterState;
 use crate::sys::clock::Stamp;
+use crate::sys::time_range::TimeRange;
 
 /// A verdict names at most this many flaws.
 const MAX_FLAWS: usize = 6;
@@ -17,13 +18,14 @@ const RECOVERY_TIME: Duration = Duration::from_secs(30);
 
 /// One thing that is checked on each control plane that has joined.
 pub(super) trait JoinCheck: Send {
-    /// What is wrong with the node; nothing if all is well.
-    fn find_flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, Unjudged>;
+    /// Returns one sentence for each thing that is wrong with the joined node. An empty list means
+    /// that the check has passed.
+    fn find_flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, NoVerdict>;
 }
 
 /// Why a check has found neither flaws nor their absence.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Unjudged {
+pub(super) enum NoVerdict {
     /// Something could not be read.
     NotCollected(NotCollected),
     /// The node did not answer. That is its flaw, unless a fault or a busy machine explains it.
@@ -32,13 +34,13 @@ pub(super) enum Unjudged {
     NotApplicable(&'static str),
 }
 
-impl From<NotCollected> for Unjudged {
+impl From<NotCollected> for NoVerdict {
     fn from(reason: NotCollected) -> Self {
         Self::NotCollected(reason)
     }
 }
 
-impl From<&NotCollected> for Unjudged {
+impl From<&NotCollected> for NoVerdict {
     fn from(reason: &NotCollected) -> Self {
         Self::NotCollected(reason.clone())
     }
@@ -54,33 +56,37 @@ pub(super) struct InspectedJoin<'a> {
 }
 
 impl InspectedJoin<'_> {
-    /// The node next to the first control plane, as that was when `init` ended.
-    pub(super) fn comparison(&self) -> Result<Comparison<'_>, Unjudged> {
+    /// Pairs the inspection of this node with the inspection that the first control plane got at
+    /// the end of `kubeadm init`, so that the two can be compared. Fails if that one is missing.
+    pub(super) fn pair_with_first_control_plane(&self) -> Result<ControlPlanePair<'_>, NoVerdict> {
         match self.context.state.first_control_plane.as_deref() {
-            Some(Ok(first)) => Ok(Comparison {
+            Some(Ok(first)) => Ok(ControlPlanePair {
                 first,
                 joined: self.inspection,
             }),
             Some(Err(reason)) => {
                 Err(NotCollected(format!("the first control plane: {reason}")).into())
             }
-            None => Err(Unjudged::NotApplicable(
+            None => Err(NoVerdict::NotApplicable(
                 "the first control plane was not inspected",
             )),
         }
     }
 
-    pub(super) fn probes(&self) -> Result<&ProbeResults, Unjudged> {
+    /// Returns the results of the test requests that were sent to the node after its join. Fails if
+    /// none were sent.
+    pub(super) fn probes(&self) -> Result<&ProbeResults, NoVerdict> {
         match &self.inspection.probes {
             Some(probes) => Ok(probes),
             None => Err(NotCollected::from_error("nothing was tried on it").into()),
         }
     }
 
-    /// Ends a check that is about the node's etcd, if it has none.
-    pub(super) fn require_member(&self) -> Result<(), Unjudged> {
+    /// Fails with "not applicable" if etcd is external, so that a check of the node's own etcd ends
+    /// early.
+    pub(super) fn require_stacked_etcd(&self) -> Result<(), NoVerdict> {
         if self.context.setup.has_external_etcd {
-            Err(Unjudged::NotApplicable(EXTERNAL_ETCD))
+            Err(NoVerdict::NotApplicable(EXTERNAL_ETCD))
         } else {
             Ok(())
         }
@@ -89,7 +95,7 @@ impl InspectedJoin<'_> {
 
 /// The invariant that a check finds no flaw on any control plane that joins.
 pub(super) struct AfterJoin<Check> {
-    flawless_nodes: Examples,
+    flawless_nodes: PassedChecks,
     inconclusive_reason: Option<String>,
     not_applicable_reason: Option<String>,
     check: PhantomData<Check>,
@@ -98,7 +104,7 @@ pub(super) struct AfterJoin<Check> {
 impl<Check> Default for AfterJoin<Check> {
     fn default() -> Self {
         Self {
-            flawless_nodes: Examples::default(),
+            flawless_nodes: PassedChecks::default(),
             inconclusive_reason: None,
             not_applicable_reason: None,
             check: PhantomData,
@@ -106,65 +112,97 @@ impl<Check> Default for AfterJoin<Check> {
     }
 }
 
-impl<Check: JoinCheck> Rule for AfterJoin<Check> {
-    fn apply(&mut self, entry: &EventRecord, context: &RuleContext) -> Result<(), Violation> {
-        let Event::Inspected {
-            node,
-            after: Operation::Join,
-            began,
-            inspection,
-        } = &entry.event
-        else {
-            return Ok(());
-        };
-
-        let result = match inspection {
-            Ok(inspection) => Check::find_flaws(&InspectedJoin {
-                node,
-                inspection,
-                inspected_at: entry.time,
-                context,
-            }),
-            Err(reason) => Err(reason.into()),
-        };
-
-        match result {
-            Ok(flaws) if flaws.is_empty() => self.flawless_nodes.push(node.clone(), [entry.seq]),
-            Ok(flaws) => return Err(flawed_node(node, &flaws, entry.seq)),
-            Err(Unjudged::NotApplicable(reason)) => {
+impl<Check> AfterJoin<Check> {
+    /// Remembers why the check of a joined node has come to no verdict, for the final result.
+    ///
+    /// A node that did not answer is a violation, unless the workflow had just disturbed the
+    /// cluster or the machine was busy. `inspection_seq` is the number of the event that shows the
+    /// inspection.
+    fn handle_no_verdict(
+        &mut self,
+        no_verdict: NoVerdict,
+        node: &str,
+        inspection_began: Stamp,
+        inspection_seq: u64,
+        state: &ClusterState,
+    ) -> Result<(), Violation> {
+        match no_verdict {
+            NoVerdict::NotApplicable(reason) => {
                 self.not_applicable_reason = Some(reason.to_owned());
             }
-            Err(_) if was_recently_interrupted(context.state, *began) => {
+            _ if was_recently_interrupted(state, inspection_began) => {
                 self.not_applicable_reason = Some(format!(
                     "{node} joined while the workflow disturbed the cluster"
                 ));
             }
-            Err(Unjudged::NotCollected(reason)) => {
+            NoVerdict::NotCollected(reason) => {
                 self.inconclusive_reason = Some(format!("{node}: {reason}"));
             }
-            Err(Unjudged::NoAnswer(flaws)) => {
-                let Some(noise) = context
-                    .state
+            NoVerdict::NoAnswer(flaws) => {
+                let busy_machine = state
                     .measurements
-                    .missed_samples_noise(*began, context.state.now)
-                else {
-                    return Err(flawed_node(node, &flaws, entry.seq));
+                    .missed_samples_noise(TimeRange::new(inspection_began, state.now));
+                let Some(busy_machine) = busy_machine else {
+                    return Err(violation_for_flaws(node, &flaws, inspection_seq));
                 };
                 self.inconclusive_reason = Some(format!(
                     "{node}: {}; but {}",
                     list_flaws(&flaws),
-                    noise.description
+                    busy_machine.description
                 ));
             }
         }
         Ok(())
     }
+}
 
-    fn finish(&self, context: &RuleContext) -> RuleResult {
+impl<Check: JoinCheck> Rule for AfterJoin<Check> {
+    /// Runs the check when a control plane has been inspected after its join. A flaw that the check
+    /// finds is a violation. Other events are ignored.
+    fn check_event(
+        &mut self,
+        record: &EventRecord,
+        context: &RuleContext,
+    ) -> Result<(), Violation> {
+        let Event::Inspected {
+            node,
+            after: Operation::Join,
+            began,
+            inspection,
+        } = &record.event
+        else {
+            return Ok(());
+        };
+
+        let check_result = match inspection {
+            Ok(inspection) => Check::find_flaws(&InspectedJoin {
+                node,
+                inspection,
+                inspected_at: record.time,
+                context,
+            }),
+            Err(reason) => Err(NoVerdict::from(reason)),
+        };
+
+        match check_result {
+            Ok(flaws) if flaws.is_empty() => {
+                self.flawless_nodes.push(node.clone(), [record.seq]);
+                Ok(())
+            }
+            Ok(flaws) => Err(violation_for_flaws(node, &flaws, record.seq)),
+            Err(no_verdict) => {
+                self.handle_no_verdict(no_verdict, node, *began, record.seq, context.state)
+            }
+        }
+    }
+
+    /// The invariant is inconclusive if any joined node could not be checked, and has held if at
+    /// least one was checked without a flaw. Otherwise it is not applicable.
+    fn final_result(&self, context: &RuleContext) -> RuleResult {
         if let Some(reason) = &self.inconclusive_reason {
             RuleResult::Inconclusive(reason.clone())
         } else if !self.flawless_nodes.is_empty() {
-            self.flawless_nodes.to_result("true of ", ", ")
+            self.flawless_nodes.to_held_result("true of ", ", ")
         } else if let Some(reason) = &self.not_applicable_reason {
             RuleResult::NotApplicable(reason.clone())
         } else if context.state.join_count > 0 && context.state.has_kubeadm {
@@ -175,21 +213,26 @@ impl<Check: JoinCheck> Rule for AfterJoin<Check> {
     }
 }
 
-/// Whether the cluster may still have been recovering from a fault or an outage when an inspection began.
+/// Whether the workflow stopped a process or disturbed the network during an inspection, or so
+/// shortly before it that the cluster may still have been recovering.
 fn was_recently_interrupted(state: &ClusterState, inspection_began: Stamp) -> bool {
-    let recovery_ns =
-        u64::try_from(state.with_patience(RECOVERY_TIME).as_nanos()).unwrap_or(u64::MAX);
-    let recovery_began = Stamp {
-        mono: inspection_began.mono.saturating_sub(recovery_ns),
+    // `--patience` multiplies all time limits, for slow machines.
+    let recovery_time = state.scale_timeout(RECOVERY_TIME);
+    let recovery_nanos = u64::try_from(recovery_time.as_nanos()).unwrap_or(u64::MAX);
+
+    // `mono` is the monotonic clock in nanoseconds.
+    let earliest_relevant_time = Stamp {
+        mono: inspection_began.mono.saturating_sub(recovery_nanos),
         ..inspection_began
     };
-    state.was_interrupted_since(recovery_began)
+    state.was_interrupted_since(earliest_relevant_time)
 }
 
-fn flawed_node(node: &str, flaws: &[String], seq: u64) -> Violation {
+fn violation_for_flaws(node: &str, flaws: &[String], seq: u64) -> Violation {
     Violation::new(format!("{node}: {}", list_flaws(flaws)), [seq]).on_node(node)
 }
 
+/// Joins the first few flaws into one text, and says how many more there are.
 fn list_flaws(flaws: &[String]) -> String {
     let (listed, omitted) = flaws.split_at(flaws.len().min(MAX_FLAWS));
     match omitted.len() {

@@ -33,26 +33,28 @@ impl InvariantChecker {
         Self { rules, setup }
     }
 
-    /// Applies an event that the state already includes; returns the invariants that it violates.
-    pub fn apply(&mut self, entry: &EventRecord, state: &ClusterState) -> Vec<InvariantVerdict> {
+    /// Checks the next event against all invariants that still hold, and returns the verdicts on
+    /// those that it violates. A violated invariant is not checked again. `state` must already
+    /// include the event.
+    pub fn apply(&mut self, record: &EventRecord, state: &ClusterState) -> Vec<InvariantVerdict> {
         let context = RuleContext {
             state,
             setup: self.setup,
         };
 
         let mut violated = Vec::new();
-        self.rules
-            .retain_mut(|(invariant, rule)| match rule.apply(entry, &context) {
-                Ok(()) => true,
-                Err(violation) => {
-                    violated.push(InvariantVerdict::from_violation(*invariant, violation));
-                    false
-                }
-            });
+        self.rules.retain_mut(|(invariant, rule)| {
+            let result = rule.check_event(record, &context);
+            let still_holds = result.is_ok();
+            if let Err(violation) = result {
+                violated.push(InvariantVerdict::from_violation(*invariant, violation));
+            }
+            still_holds
+        });
         violated
     }
 
-    /// The results of all invariants that no event violated.
+    /// Ends the case, and returns the verdicts on all invariants that no event has violated.
     pub fn finish(self, state: &ClusterState) -> Vec<InvariantVerdict> {
         let context = RuleContext {
             state,
@@ -61,7 +63,7 @@ impl InvariantChecker {
 
         let mut verdicts = Vec::new();
         for (invariant, rule) in self.rules {
-            let mut result = rule.finish(&context);
+            let mut result = rule.final_result(&context);
             if invariant.info().needs_all_samples {
                 result = require_all_samples(result, &context);
             }
@@ -71,7 +73,9 @@ impl InvariantChecker {
     }
 }
 
-/// Makes a result that held inconclusive if a member was not sampled until the end.
+/// Turns the result "held" into "inconclusive" if joinder stopped getting samples of some etcd
+/// member before the end, because a violation could then have gone unseen. Other results are
+/// returned unchanged.
 fn require_all_samples(result: RuleResult, context: &RuleContext) -> RuleResult {
     if matches!(result, RuleResult::Held { .. })
         && !context.setup.has_external_etcd
@@ -83,14 +87,18 @@ fn require_all_samples(result: RuleResult, context: &RuleContext) -> RuleResult 
 }
 
 impl InvariantVerdict {
+    /// Builds a verdict that is about no particular node. `actual` says what was observed, and
+    /// `evidence` has the numbers of the events that show it.
     fn new(invariant: Invariant, verdict: Verdict, actual: String, mut evidence: Vec<u64>) -> Self {
+        // Of a long list, keep the first events and the last one.
         if evidence.len() > MAX_EVIDENCE {
+            let kept_at_start = MAX_EVIDENCE - 1;
             let last_index = evidence.len() - 1;
-            evidence.drain(MAX_EVIDENCE - 1..last_index);
+            evidence.drain(kept_at_start..last_index);
         }
 
         let judgement = Judgement {
-            name: invariant.title().into(),
+            name: invariant.check_id(),
             verdict,
             expected: invariant.info().requirement.into(),
             actual,
@@ -103,6 +111,8 @@ impl InvariantVerdict {
         }
     }
 
+    /// The verdict that the invariant has failed, with the text, the events and the node of the
+    /// violation.
     fn from_violation(invariant: Invariant, violation: Violation) -> Self {
         Self {
             node: violation.node,
@@ -115,6 +125,7 @@ impl InvariantVerdict {
         }
     }
 
+    /// Converts the result that an invariant has at the end of a case into its verdict.
     fn from_result(invariant: Invariant, result: RuleResult) -> Self {
         match result {
             RuleResult::Held { actual, evidence } => {

@@ -7,7 +7,7 @@ use super::{InvariantInfo, ONE_VOTER, Rule, RuleContext, RuleResult, Violation};
 use crate::event::{Event, EventRecord, Notice};
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
-    title: "I10 data-equal",
+    number: Some(10),
     requirement: "at the same revision, all voters have the same data",
     evidence: "each voter's `HashKV` at the end of each task, and every 10 s while there is no learner; compared where revision and compacted revision are equal",
     tolerance: "it differs twice in a row: a running compaction shows in one round only",
@@ -25,7 +25,7 @@ const SETTLE_TIME: Duration = Duration::from_secs(10);
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct DataVersion {
     revision: u64,
-    compacted: u64,
+    compact_revision: u64,
 }
 
 struct HashReport {
@@ -47,43 +47,50 @@ pub(super) struct DataEqual {
 }
 
 impl Rule for DataEqual {
-    fn apply(&mut self, entry: &EventRecord, context: &RuleContext) -> Result<(), Violation> {
-        if entry.event.begins_cluster() {
+    /// Compares each hash of its data that a voter reports (etcd's `HashKV`) with the hashes of the
+    /// other voters. If a voter gives no hash without a good reason, remembers its error.
+    fn check_event(
+        &mut self,
+        record: &EventRecord,
+        context: &RuleContext,
+    ) -> Result<(), Violation> {
+        // A new cluster counts its revisions from the start.
+        if record.event.begins_cluster() {
             self.reports.clear();
         }
-        let Event::Noticed { node, notice, .. } = &entry.event else {
+        let Event::Noticed { node, notice, .. } = &record.event else {
             return Ok(());
         };
 
         match notice {
             &Notice::DataHash {
                 revision,
-                compact_revision: compacted,
+                compact_revision,
                 hash,
                 ..
             } => {
+                let version = DataVersion {
+                    revision,
+                    compact_revision,
+                };
                 let report = HashReport {
                     node: node.clone(),
                     hash,
-                    seq: entry.seq,
+                    seq: record.seq,
                 };
-                self.compare_hash(
-                    DataVersion {
-                        revision,
-                        compacted,
-                    },
-                    report,
-                )?;
+                self.compare_hash(version, report)?;
             }
-            Notice::NoDataHash { reason: error } if should_answer(node, context) => {
-                self.unexplained_error.get_or_insert_with(|| error.clone());
+            Notice::NoDataHash { reason } if is_expected_to_answer(node, context) => {
+                self.unexplained_error.get_or_insert_with(|| reason.clone());
             }
             _ => {}
         }
         Ok(())
     }
 
-    fn finish(&self, context: &RuleContext) -> RuleResult {
+    /// The invariant has held if voters reported equal hashes at least once, and no difference is
+    /// left that was not checked a second time.
+    fn final_result(&self, context: &RuleContext) -> RuleResult {
         if let Some([first, second]) = self.differing_pairs.first() {
             return RuleResult::Inconclusive(format!(
                 "{first} and {second} differed in the last round and were not checked again"
@@ -108,31 +115,40 @@ impl Rule for DataEqual {
 }
 
 impl DataEqual {
-    /// Compares a hash with those that other nodes have reported in the same round, and remembers it.
+    /// Compares one voter's hash with those that the other voters have reported for the same
+    /// revision, and remembers it.
+    ///
+    /// All voters are asked for their hashes in rounds. A running compaction can make two hashes
+    /// differ in one round, so it is only a violation if the same two nodes differ twice in a row.
     fn compare_hash(&mut self, version: DataVersion, report: HashReport) -> Result<(), Violation> {
-        let round = self.reports.entry(version).or_default();
-        // Without writes, the next round is for the same revision.
-        if round.iter().any(|other| other.node == report.node) {
-            round.clear();
+        let reports_of_round = self.reports.entry(version).or_default();
+        // Without writes the revision stays the same. A node's second report then begins a new
+        // round.
+        if reports_of_round
+            .iter()
+            .any(|other| other.node == report.node)
+        {
+            reports_of_round.clear();
         }
 
-        for other in round.iter() {
-            let mut pair = [other.node.clone(), report.node.clone()];
-            pair.sort();
+        for other in reports_of_round.iter() {
+            let mut node_pair = [other.node.clone(), report.node.clone()];
+            node_pair.sort();
 
             if other.hash == report.hash {
-                self.differing_pairs.remove(&pair);
+                self.differing_pairs.remove(&node_pair);
                 self.equal_count += 1;
                 self.last_equal_revision = version.revision;
                 self.last_equal_evidence = vec![other.seq, report.seq];
-            } else if self.differing_pairs.contains(&pair) {
+            } else if self.differing_pairs.contains(&node_pair) {
                 return Err(repeated_difference(version.revision, other, &report));
             } else {
-                self.differing_pairs.insert(pair);
+                self.differing_pairs.insert(node_pair);
             }
         }
+        reports_of_round.push(report);
 
-        round.push(report);
+        // Forget the oldest revisions.
         while self.reports.len() > MAX_REVISIONS {
             self.reports.pop_first();
         }
@@ -140,11 +156,15 @@ impl DataEqual {
     }
 }
 
-fn should_answer(node: &str, context: &RuleContext) -> bool {
+/// Whether the node's member has no reason to be silent: nothing has disturbed etcd for a while,
+/// and the node's join has not failed.
+fn is_expected_to_answer(node: &str, context: &RuleContext) -> bool {
     let state = context.state;
-    state.is_undisturbed_for(state.with_patience(SETTLE_TIME)) && !state.join_failed(node)
+    state.is_undisturbed_for(state.scale_timeout(SETTLE_TIME)) && !state.join_failed(node)
 }
 
+/// The violation that two voters have reported different hashes of their data for the second time
+/// in a row.
 fn repeated_difference(revision: u64, first: &HashReport, second: &HashReport) -> Violation {
     let actual = format!(
         "at revision {revision}, for the second time, {} has hash {:08x} and {} {:08x}",
@@ -157,7 +177,7 @@ fn repeated_difference(revision: u64, first: &HashReport, second: &HashReport) -
 mod tests {
     use crate::event::Verdict;
     use crate::invariant::Invariant;
-    use crate::invariant::fixture::EventFixture;
+    use crate::invariant::event_fixture::EventFixture;
 
     const INVARIANT: Invariant = Invariant::DataEqual;
 

@@ -10,7 +10,7 @@ use crate::state::ClusterState;
 use crate::sys::clock::Stamp;
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
-    title: "I9 endpoints",
+    number: Some(9),
     requirement: "kubeadm calls started voters only; it may ask a learner for its `Status`",
     evidence: "kubeadm's calls as the fault proxy saw them, and each voter's list",
     tolerance: "2 s around a promotion or a removal",
@@ -50,19 +50,28 @@ struct VoterHistory {
 }
 
 impl Rule for Endpoints {
-    fn apply(&mut self, entry: &EventRecord, context: &RuleContext) -> Result<(), Violation> {
-        let tolerance = context.state.with_patience(TOLERANCE);
+    /// Checks that kubeadm only sends its etcd calls to voters that have started.
+    ///
+    /// The member list is sampled and may lag behind. So a call to any other endpoint is only a
+    /// suspect at first, and is checked again with each new sample.
+    fn check_event(
+        &mut self,
+        record: &EventRecord,
+        context: &RuleContext,
+    ) -> Result<(), Violation> {
+        // `--patience` multiplies all time limits, for slow machines.
+        let tolerance = context.state.scale_timeout(TOLERANCE);
 
-        match &entry.event {
+        match &record.event {
             Event::EtcdCallProxied { node, call } => {
                 self.count_call(&call.method);
-                self.last_call_seq = entry.seq;
+                self.last_call_seq = record.seq;
 
                 if self.is_suspect(call, tolerance) {
                     self.suspect_calls.push(SuspectCall {
                         node: node.clone(),
                         call: call.clone(),
-                        seq: entry.seq,
+                        seq: record.seq,
                     });
                 }
                 Ok(())
@@ -75,7 +84,9 @@ impl Rule for Endpoints {
         }
     }
 
-    fn finish(&self, context: &RuleContext) -> RuleResult {
+    /// The invariant that kubeadm only calls started voters has held if its calls were recorded and
+    /// none of them is still in doubt. The text counts the calls by method.
+    fn final_result(&self, context: &RuleContext) -> RuleResult {
         if self.count_by_method.is_empty() {
             let reason = if context.state.has_kubeadm {
                 "no proxy saw kubeadm's calls"
@@ -106,6 +117,7 @@ impl Rule for Endpoints {
 }
 
 impl Endpoints {
+    /// Counts a call under its method, or under "others" once there are too many different methods.
     fn count_call(&mut self, method: &str) {
         let has_room =
             self.count_by_method.len() < MAX_METHODS || self.count_by_method.contains_key(method);
@@ -113,6 +125,8 @@ impl Endpoints {
         *self.count_by_method.entry(key.to_owned()).or_default() += 1;
     }
 
+    /// Whether kubeadm's call went to an endpoint that is not known to be a started voter. `Status`
+    /// may be sent to any member, and no call is suspect before the first voter is known.
     fn is_suspect(&self, call: &EtcdCall, tolerance: Duration) -> bool {
         let are_voters_known = !self.voters.voter_since.is_empty();
         call.method != METHOD_ALLOWED_ON_LEARNERS
@@ -120,7 +134,9 @@ impl Endpoints {
             && !self.voters.went_to_voter(call, tolerance)
     }
 
-    /// Forgets the calls whose endpoints have turned out to be voters. Any other is a violation once the tolerance is over.
+    /// Forgets the suspect calls whose endpoints have turned out to be voters. A remaining one is a
+    /// violation if it ended more than `tolerance` ago, because the samples would have shown the
+    /// voter by now.
     fn recheck_suspect_calls(&mut self, now: Stamp, tolerance: Duration) -> Result<(), Violation> {
         self.suspect_calls
             .retain(|suspect| !self.voters.went_to_voter(&suspect.call, tolerance));
@@ -139,11 +155,13 @@ impl Endpoints {
 }
 
 impl VoterHistory {
+    /// Brings the history up to date with the latest member list: notes since when each new started
+    /// voter is one, and until when each voter that has left the list was one.
     fn update(&mut self, state: &ClusterState) {
         let Some(list) = state.last_changed_member_list() else {
             return;
         };
-        let current: Vec<Ipv4Addr> = list
+        let voter_addresses: Vec<Ipv4Addr> = list
             .value
             .iter()
             .filter(|member| !member.is_learner && member.has_started())
@@ -151,32 +169,36 @@ impl VoterHistory {
             .filter_map(|url| parse_address(url))
             .collect();
 
-        for address in &current {
+        for address in &voter_addresses {
             self.voter_since.entry(*address).or_insert(list.since);
         }
-        for (address, _) in self
+
+        let former_voters = self
             .voter_since
-            .extract_if(.., |address, _| !current.contains(address))
-        {
+            .extract_if(.., |address, _| !voter_addresses.contains(address));
+        for (address, _) in former_voters {
             self.former_voter_until.insert(address, state.now);
         }
     }
 
-    /// Whether the endpoint was a voter at the time of the call, give or take the tolerance.
+    /// Whether the endpoint of a call was a started voter at the time of the call. It also counts
+    /// if it became one at most `tolerance` after the call, or ceased to be one at most `tolerance`
+    /// before it.
     fn went_to_voter(&self, call: &EtcdCall, tolerance: Duration) -> bool {
         let Some(address) = parse_address(&call.endpoint) else {
             return false;
         };
 
-        let is_voter = self
+        // `a.since(b)` is zero if `a` is the earlier time.
+        let became_voter_in_time = self
             .voter_since
             .get(&address)
-            .is_some_and(|since| since.since(call.ended) <= tolerance);
-        let was_voter = self
+            .is_some_and(|became_voter| became_voter.since(call.ended) <= tolerance);
+        let was_voter_recently = self
             .former_voter_until
             .get(&address)
-            .is_some_and(|until| call.began.since(*until) <= tolerance);
-        is_voter || was_voter
+            .is_some_and(|left_list| call.began.since(*left_list) <= tolerance);
+        became_voter_in_time || was_voter_recently
     }
 }
 
@@ -184,7 +206,7 @@ impl VoterHistory {
 mod tests {
     use crate::event::Verdict;
     use crate::invariant::Invariant;
-    use crate::invariant::fixture::EventFixture;
+    use crate::invariant::event_fixture::EventFixture;
 
     const INVARIANT: Invariant = Invariant::Endpoints;
 

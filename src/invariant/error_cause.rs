@@ -8,7 +8,7 @@ use crate::event::{Event, EventRecord};
 use crate::state::ClusterState;
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
-    title: "I12 cause",
+    number: Some(12),
     requirement: "a kubeadm that fails names the cause, not the last symptom",
     evidence: "kubeadm's exit code and error line, and the member list: the error is not empty, not only the end of a wait, and does not blame the log of a member that never started",
     tolerance: "judged once a command",
@@ -25,13 +25,20 @@ pub(super) struct ErrorCause {
 }
 
 impl Rule for ErrorCause {
-    fn apply(&mut self, entry: &EventRecord, context: &RuleContext) -> Result<(), Violation> {
+    /// When a kubeadm command fails, checks its error message. A message that certainly does not
+    /// name the cause is a violation. Of the other messages, the first is remembered for the final
+    /// result.
+    fn check_event(
+        &mut self,
+        record: &EventRecord,
+        context: &RuleContext,
+    ) -> Result<(), Violation> {
         let Event::KubeadmFinished {
             node,
             exit_code: Some(code),
             error,
             ..
-        } = &entry.event
+        } = &record.event
         else {
             return Ok(());
         };
@@ -43,7 +50,7 @@ impl Rule for ErrorCause {
         if let Some(statement) = describe_misleading_reason(reason, node, context.state) {
             let actual =
                 format!("kubeadm on {node} ended with exit code {code} and says {statement}");
-            return Err(Violation::new(actual, [entry.seq]).on_node(node));
+            return Err(Violation::new(actual, [record.seq]).on_node(node));
         }
 
         self.first_plausible_error
@@ -51,7 +58,9 @@ impl Rule for ErrorCause {
         Ok(())
     }
 
-    fn finish(&self, _: &RuleContext) -> RuleResult {
+    /// Without a violation, the invariant is always "not applicable": joinder can recognize a
+    /// misleading error of kubeadm, but cannot confirm a true one.
+    fn final_result(&self, _: &RuleContext) -> RuleResult {
         let reason = match &self.first_plausible_error {
             Some(error) => format!("nobody can say whether it is the cause that {error}"),
             None => "no kubeadm failed".into(),
@@ -60,22 +69,26 @@ impl Rule for ErrorCause {
     }
 }
 
-/// What kubeadm says, if that is certainly not the cause of its failure.
+/// If kubeadm's error certainly does not name the cause of its failure, returns a description that
+/// completes the sentence "kubeadm says …". Returns `None` if the error may be the true cause.
 fn describe_misleading_reason(reason: &str, node: &str, state: &ClusterState) -> Option<String> {
     if reason.is_empty() {
-        Some("nothing".to_owned())
-    } else if kubeadm::is_only_a_timeout(reason) {
-        Some(format!("only {reason:?}"))
-    } else if Refusal::find_in(reason) == Some(Refusal::NotInSync)
-        && has_unstarted_member(node, state)
-    {
-        // kubernetes/kubeadm#3269
-        Some("that its member is not in sync with leader, which never started".to_owned())
-    } else {
-        None
+        return Some("nothing".to_owned());
     }
+    if kubeadm::is_only_a_timeout(reason) {
+        return Some(format!("only {reason:?}"));
+    }
+
+    // etcd also refuses to promote a learner as "not in sync" if it has never started
+    // (kubernetes/kubeadm#3269).
+    let blames_sync = Refusal::find_in(reason) == Some(Refusal::NotInSync);
+    if blames_sync && has_unstarted_member(node, state) {
+        return Some("that its member is not in sync with leader, which never started".to_owned());
+    }
+    None
 }
 
+/// Whether the latest member list has a member of this node that has never started.
 fn has_unstarted_member(node: &str, state: &ClusterState) -> bool {
     let Some(list) = state.last_changed_member_list() else {
         return false;
@@ -89,7 +102,7 @@ fn has_unstarted_member(node: &str, state: &ClusterState) -> bool {
 mod tests {
     use crate::event::Verdict;
     use crate::invariant::Invariant;
-    use crate::invariant::fixture::EventFixture;
+    use crate::invariant::event_fixture::EventFixture;
 
     fn judge_failed_join(error: Option<&str>, member_has_started: bool) -> (Verdict, String) {
         let events = EventFixture::new(2)

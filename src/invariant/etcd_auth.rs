@@ -1,9 +1,8 @@
 //! The etcd of a control plane that has joined refuses clients and peers without a certificate.
 
-use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, Unjudged};
+use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, NoVerdict};
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
-    title: "etcd-auth",
     requirement: "a joined control plane's etcd refuses a client and a peer without a certificate",
     evidence: "a request for `/version` without a certificate, with and without TLS, on each socket on which the process listens",
     inconclusive_if: "etcd's sockets could not be found, or did not answer",
@@ -17,8 +16,10 @@ pub(super) type EtcdAuth = AfterJoin<NeedsCertificate>;
 pub(super) struct NeedsCertificate;
 
 impl JoinCheck for NeedsCertificate {
-    fn find_flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, Unjudged> {
-        join.require_member()?;
+    /// Reports each address at which the joined node's etcd answered a test request that had no
+    /// client certificate.
+    fn find_flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, NoVerdict> {
+        join.require_stacked_etcd()?;
 
         let mut flaws = Vec::new();
         for listener in join.probes()?.listeners.as_ref()? {

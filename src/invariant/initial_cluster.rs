@@ -4,13 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
-use super::samples::describe_list;
-use super::{Examples, InvariantInfo, Rule, RuleContext, RuleResult, Violation};
+use super::member_answers::describe_member_list;
+use super::{InvariantInfo, PassedChecks, Rule, RuleContext, RuleResult, Violation};
 use crate::event::{Event, EventRecord, Member, MemberId, Notice};
 use crate::state::ClusterState;
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
-    title: "I8 initial-cluster",
+    number: Some(8),
     requirement: "a joining member's `--initial-cluster` is the member list at the time it was added, each entry with its own name",
     evidence: "`/etc/kubernetes/manifests/etcd.yaml` as written during `kubeadm join`, and the first list that holds the new member; a repeated join may have the current list",
     tolerance: "judged once a join",
@@ -27,7 +27,7 @@ pub(super) struct InitialCluster {
     first_lists: BTreeMap<MemberId, FirstList>,
     /// Manifests whose member is in no list yet.
     pending_manifests: Vec<Manifest>,
-    correct_nodes: Examples,
+    correct_nodes: PassedChecks,
     /// A node whose manifest differs from a list that may not be the one from when its member was added.
     ambiguous_node: Option<String>,
     nodes_with_manifest: BTreeSet<String>,
@@ -52,8 +52,15 @@ struct Manifest {
 }
 
 impl Rule for InitialCluster {
-    fn apply(&mut self, entry: &EventRecord, context: &RuleContext) -> Result<(), Violation> {
-        match &entry.event {
+    /// Collects the etcd manifests that joins write, the member lists, and the nodes that have
+    /// joined. Then compares the `--initial-cluster` of each waiting manifest with the member list,
+    /// as soon as a list contains the manifest's member.
+    fn check_event(
+        &mut self,
+        record: &EventRecord,
+        context: &RuleContext,
+    ) -> Result<(), Violation> {
+        match &record.event {
             Event::Noticed {
                 node,
                 notice: Notice::InitialCluster { entries, name },
@@ -64,16 +71,16 @@ impl Rule for InitialCluster {
                     node: node.clone(),
                     member_name: name.as_ref().unwrap_or(node).clone(),
                     entries: entries.clone(),
-                    seq: entry.seq,
+                    seq: record.seq,
                 });
             }
             Event::EtcdSampled { sample, .. } => {
                 if let Some(members) = &sample.members {
-                    self.record_first_lists(members, entry.seq);
+                    self.record_first_lists(members, record.seq);
                 }
             }
             event => {
-                if let Some(node) = context.node_joined_with_member(event) {
+                if let Some(node) = context.control_plane_joined_by(event) {
                     self.joined_nodes.insert(node.to_owned());
                 }
             }
@@ -85,21 +92,22 @@ impl Rule for InitialCluster {
         Ok(())
     }
 
-    fn finish(&self, context: &RuleContext) -> RuleResult {
+    /// The invariant has held if the `--initial-cluster` of each joined control plane could be
+    /// compared with the member list. It is inconclusive if that was impossible for any of them.
+    fn final_result(&self, context: &RuleContext) -> RuleResult {
         if let Some(node) = &self.ambiguous_node {
             return RuleResult::Inconclusive(format!(
                 "several members were added between two samples, one of them on {node}"
             ));
         }
-        if let Some(node) = self
-            .joined_nodes
-            .difference(&self.nodes_with_manifest)
-            .next()
-        {
+
+        let mut joined_without_manifest = self.joined_nodes.difference(&self.nodes_with_manifest);
+        if let Some(node) = joined_without_manifest.next() {
             return RuleResult::Inconclusive(format!(
                 "{node} joined, but was not seen to write etcd's manifest"
             ));
         }
+
         for Manifest { node, .. } in &self.pending_manifests {
             if self.joined_nodes.contains(node) {
                 return RuleResult::Inconclusive(format!(
@@ -111,12 +119,14 @@ impl Rule for InitialCluster {
         if self.correct_nodes.is_empty() {
             context.result_without_joins()
         } else {
-            self.correct_nodes.to_result("equal for ", ", ")
+            self.correct_nodes.to_held_result("equal for ", ", ")
         }
     }
 }
 
 impl InitialCluster {
+    /// Remembers this member list for each member that appears in it for the first time. `seq` is
+    /// the number of the event that shows the list. Beyond a limit, the oldest lists are forgotten.
     fn record_first_lists(&mut self, members: &[Member], seq: u64) {
         let new_ids: Vec<MemberId> = members
             .iter()
@@ -144,7 +154,9 @@ impl InitialCluster {
         oldest.map(|(id, _)| *id)
     }
 
-    /// Compares a manifest with the lists. It stays pending while no list contains its member.
+    /// Compares the `--initial-cluster` in a joining node's etcd manifest with the first member
+    /// list that contained the node's member. If no list contains that member yet, puts the
+    /// manifest back among the pending ones.
     fn check_or_postpone(
         &mut self,
         manifest: Manifest,
@@ -168,29 +180,31 @@ impl InitialCluster {
             return Ok(());
         };
 
-        // A repeated join finds its entry in the list, and uses the current list.
-        let matches_current_list = manifest.find_flaw(&current_list.value, address).is_none();
         let evidence = [manifest.seq, first_list.seq];
+        let Some(flaw) = manifest.find_flaw(&first_list.members, address) else {
+            self.correct_nodes.push(manifest.node, evidence);
+            return Ok(());
+        };
 
-        match manifest.find_flaw(&first_list.members, address) {
-            None => self.correct_nodes.push(manifest.node, evidence),
-            Some(_) if matches_current_list => self.correct_nodes.push(manifest.node, evidence),
-            Some(_) if first_list.has_several_new_members => {
-                self.ambiguous_node = Some(manifest.node);
-            }
-            Some(flaw) => {
-                return Err(Violation::new(
-                    format!("etcd.yaml of {}: {flaw}", manifest.node),
-                    evidence,
-                ));
-            }
+        // If a join is repeated, kubeadm finds its member already there and uses the current list.
+        let matches_current_list = manifest.find_flaw(&current_list.value, address).is_none();
+        if matches_current_list {
+            self.correct_nodes.push(manifest.node, evidence);
+        } else if first_list.has_several_new_members {
+            // The list that kubeadm saw may have existed only between two samples.
+            self.ambiguous_node = Some(manifest.node);
+        } else {
+            let actual = format!("etcd.yaml of {}: {flaw}", manifest.node);
+            return Err(Violation::new(actual, evidence));
         }
         Ok(())
     }
 }
 
 impl Manifest {
-    /// What is wrong with it, compared with a member list. `address` is that of its node.
+    /// Describes the first thing that is wrong with this manifest's `--initial-cluster`; `None` if
+    /// it is correct. Its entries must have distinct names, the entry at the node's own `address`
+    /// must have the manifest's `--name`, and the URLs must be exactly the peer URLs of `members`.
     fn find_flaw(&self, members: &[Member], address: Ipv4Addr) -> Option<String> {
         let flag_value = self.entries.join(",");
         let peers: Vec<Peer<'_>> = self
@@ -222,7 +236,7 @@ impl Manifest {
         if urls != listed_urls {
             return Some(format!(
                 "it contains {flag_value}, but the member list when it was added was {}",
-                describe_list(members)
+                describe_member_list(members)
             ));
         }
         None
@@ -250,7 +264,7 @@ impl<'a> Peer<'a> {
 mod tests {
     use crate::event::Verdict;
     use crate::invariant::Invariant;
-    use crate::invariant::fixture::EventFixture;
+    use crate::invariant::event_fixture::EventFixture;
 
     const INVARIANT: Invariant = Invariant::InitialCluster;
 

@@ -3,13 +3,13 @@
 
 use std::time::Duration;
 
-use super::{Examples, InvariantInfo, Rule, RuleContext, RuleResult, Violation};
+use super::{InvariantInfo, PassedChecks, Rule, RuleContext, RuleResult, Violation};
 use crate::event::{Event, EventRecord, Member, MemberStatus};
 use crate::state::{ClusterState, StableValue};
 use crate::sys::clock::{Stamp, human_duration};
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
-    title: "I7 truthful",
+    number: Some(7),
     requirement: "a successful join has given a started voter that serves, and a failed one leaves no voter without a name",
     evidence: "the ends of the step and of kubeadm, the member list, the member's own status",
     tolerance: "10 s; what a failed join has left is read 1 s after it",
@@ -27,15 +27,28 @@ const RESIDUE_DELAY: Duration = Duration::from_secs(1);
 #[derive(Default)]
 pub(super) struct JoinResultMatches {
     unconfirmed: Vec<JoinResult>,
-    confirmed: Examples,
+    confirmed: PassedChecks,
 }
 
 /// The end of a join, as kubeadm has reported it.
 struct JoinResult {
     node: String,
-    has_succeeded: bool,
+    outcome: JoinOutcome,
     time: Stamp,
     seq: u64,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum JoinOutcome {
+    Succeeded,
+    Failed,
+}
+
+/// What the samples say about the result of a join, if they do not contradict it.
+enum SampleComparison {
+    Confirmed(Confirmation),
+    /// Later samples have to decide.
+    TooEarly,
 }
 
 /// What the samples show that agrees with the result of a join.
@@ -45,41 +58,52 @@ struct Confirmation {
 }
 
 impl Rule for JoinResultMatches {
-    fn apply(&mut self, entry: &EventRecord, context: &RuleContext) -> Result<(), Violation> {
-        if let Some(node) = context.node_joined_with_member(&entry.event) {
-            self.unconfirmed.push(JoinResult::new(node, true, entry));
+    /// Remembers how each join of a control plane has ended according to kubeadm, and compares
+    /// these results with the samples of etcd that follow.
+    fn check_event(
+        &mut self,
+        record: &EventRecord,
+        context: &RuleContext,
+    ) -> Result<(), Violation> {
+        if let Some(node) = context.control_plane_joined_by(&record.event) {
+            self.unconfirmed
+                .push(JoinResult::new(node, JoinOutcome::Succeeded, record));
             return self.confirm_results(context.state);
         }
 
-        match &entry.event {
+        match &record.event {
             Event::EtcdSampled { .. } => self.confirm_results(context.state)?,
             Event::KubeadmFinished {
-                node,
-                exit_code: code,
-                ..
+                node, exit_code, ..
             } => {
-                // The state already includes the end of this command.
+                // The state already includes this event. So the command was a join if the node's
+                // last join has ended just now.
                 let was_join = context
                     .state
                     .nodes
                     .get(node)
-                    .is_some_and(|node| node.last_join_ended == Some(entry.time));
-                if was_join && *code != Some(0) && context.has_stacked_member(node) {
-                    self.unconfirmed.push(JoinResult::new(node, false, entry));
+                    .is_some_and(|node| node.last_join_ended == Some(record.time));
+                if was_join && *exit_code != Some(0) && context.has_stacked_member(node) {
+                    self.unconfirmed
+                        .push(JoinResult::new(node, JoinOutcome::Failed, record));
                 }
             }
-            // A node that joins again or is reset no longer shows the result of its last join.
+            // Once a node joins again or is reset, etcd no longer shows the result of its last
+            // join.
             Event::KubeadmStarted { node, .. } => {
-                self.unconfirmed.retain(|result| result.node != *node);
+                self.unconfirmed.retain(|join| join.node != *node);
             }
             _ => {}
         }
         Ok(())
     }
 
-    fn finish(&self, context: &RuleContext) -> RuleResult {
+    /// The invariant has held if the samples of etcd confirm kubeadm's result of every join.
+    ///
+    /// A failed join that is still unconfirmed is judged by the last member list, if that is from
+    /// after the join. Any other unconfirmed join leaves the invariant undecided.
+    fn final_result(&self, context: &RuleContext) -> RuleResult {
         let state = context.state;
-        // After a failed join, the last list is the best information, however soon it came.
         let last_list = state
             .nodes
             .values()
@@ -87,12 +111,13 @@ impl Rule for JoinResultMatches {
             .max_by_key(|list| list.last_reported);
 
         let mut confirmed = self.confirmed.clone();
-        for result in &self.unconfirmed {
-            let list = match last_list {
-                Some(list) if !result.has_succeeded && list.last_reported >= result.time => list,
-                _ => return result.explain_missing_confirmation(state),
+        for join in &self.unconfirmed {
+            let list_after_join = last_list.filter(|list| list.last_reported >= join.time);
+            let (JoinOutcome::Failed, Some(list)) = (join.outcome, list_after_join) else {
+                return join.explain_missing_confirmation(state);
             };
-            match result.check_residue(list, state) {
+
+            match join.check_residue(list, state) {
                 Ok(confirmation) => confirmed.push(confirmation.description, confirmation.evidence),
                 Err(violation) => return RuleResult::Violated(violation),
             }
@@ -101,25 +126,30 @@ impl Rule for JoinResultMatches {
         if confirmed.is_empty() {
             context.result_without_joins()
         } else {
-            confirmed.to_result("", "; ")
+            confirmed.to_held_result("", "; ")
         }
     }
 }
 
 impl JoinResultMatches {
+    /// Compares each unconfirmed result of a join with the current samples of etcd. A result that
+    /// they confirm moves to `confirmed`, one that they contradict is a violation, and the others
+    /// go on waiting.
     fn confirm_results(&mut self, state: &ClusterState) -> Result<(), Violation> {
-        for result in std::mem::take(&mut self.unconfirmed) {
-            let confirmation = if result.has_succeeded {
-                result.confirm_success(state)?
-            } else {
-                result.confirm_failure(state)?
+        for join in std::mem::take(&mut self.unconfirmed) {
+            let comparison = match join.outcome {
+                JoinOutcome::Succeeded => join.confirm_success(state)?,
+                JoinOutcome::Failed => join.confirm_failure(state)?,
             };
 
-            match confirmation {
-                Some(confirmation) => self
-                    .confirmed
-                    .push(confirmation.description, confirmation.evidence),
-                None => self.unconfirmed.push(result),
+            match comparison {
+                SampleComparison::Confirmed(Confirmation {
+                    description,
+                    evidence,
+                }) => {
+                    self.confirmed.push(description, evidence);
+                }
+                SampleComparison::TooEarly => self.unconfirmed.push(join),
             }
         }
         Ok(())
@@ -127,17 +157,19 @@ impl JoinResultMatches {
 }
 
 impl JoinResult {
-    fn new(node: &str, has_succeeded: bool, entry: &EventRecord) -> Self {
+    fn new(node: &str, outcome: JoinOutcome, record: &EventRecord) -> Self {
         Self {
             node: node.to_owned(),
-            has_succeeded,
-            time: entry.time,
-            seq: entry.seq,
+            outcome,
+            time: record.time,
+            seq: record.seq,
         }
     }
 
-    /// Whether the node has a voter that serves. `None` while the samples may still show one.
-    fn confirm_success(&self, state: &ClusterState) -> Result<Option<Confirmation>, Violation> {
+    /// Checks a join that kubeadm has reported as successful: the node's member must be a voter,
+    /// both in the member list and in its own status. It is a violation if the samples do not show
+    /// that in time.
+    fn confirm_success(&self, state: &ClusterState) -> Result<SampleComparison, Violation> {
         let node = &self.node;
         let voter_status = fresh_voter_status(state, node);
         let listed = find_started_member(state, node);
@@ -146,22 +178,26 @@ impl JoinResult {
             && !listed.member.is_learner
             && listed.member.id == status.value.id
         {
-            return Ok(Some(Confirmation {
+            return Ok(SampleComparison::Confirmed(Confirmation {
                 description: format!("{node} joined, and is a voter that serves"),
                 evidence: vec![self.seq, listed.list_seq, status.seq],
             }));
         }
 
-        // Without the node's agent, there are no samples of its member.
-        if state.lost_reason(node).is_some()
-            || state.now.since(self.time) < state.with_patience(CONFIRMATION_TIMEOUT)
-        {
-            return Ok(None);
+        // A node to which joinder has lost its connection gives no samples, which proves nothing.
+        let is_connection_lost = state.lost_reason(node).is_some();
+        let has_time_left = state.now.since(self.time) < state.scale_timeout(CONFIRMATION_TIMEOUT);
+        if is_connection_lost || has_time_left {
+            return Ok(SampleComparison::TooEarly);
         }
-        Err(self.false_success(listed, voter_status.is_some(), state))
+
+        let answers_as_voter = voter_status.is_some();
+        Err(self.violation_for_false_success(listed, answers_as_voter, state))
     }
 
-    fn false_success(
+    /// Builds the violation for a join that kubeadm has reported as successful, but that has given
+    /// no working voter. `listed` is the node's started member in the member list, if there is one.
+    fn violation_for_false_success(
         &self,
         listed: Option<ListedMember<'_>>,
         answers_as_voter: bool,
@@ -177,7 +213,7 @@ impl JoinResult {
         } else {
             "its member does not answer as a voter"
         };
-        let waited = human_duration(state.with_patience(CONFIRMATION_TIMEOUT));
+        let waited = human_duration(state.scale_timeout(CONFIRMATION_TIMEOUT));
         let actual = format!(
             "kubeadm join on {} succeeded, but {waited} later {in_list}, and {in_status}",
             self.node
@@ -190,18 +226,22 @@ impl JoinResult {
         Violation::new(actual, evidence).on_node(&self.node)
     }
 
-    /// What the failed join has left. `None` until there is a list from long enough after it.
-    fn confirm_failure(&self, state: &ClusterState) -> Result<Option<Confirmation>, Violation> {
-        match state.last_changed_member_list() {
-            Some(list)
-                if list.last_reported.since(self.time) >= state.with_patience(RESIDUE_DELAY) =>
-            {
-                self.check_residue(list, state).map(Some)
-            }
-            _ => Ok(None),
+    /// Checks what a failed join has left in etcd's member list, once a list has been reported long
+    /// enough after the join.
+    fn confirm_failure(&self, state: &ClusterState) -> Result<SampleComparison, Violation> {
+        let Some(list) = state.last_changed_member_list() else {
+            return Ok(SampleComparison::TooEarly);
+        };
+        if list.last_reported.since(self.time) < state.scale_timeout(RESIDUE_DELAY) {
+            return Ok(SampleComparison::TooEarly);
         }
+
+        let confirmation = self.check_residue(list, state)?;
+        Ok(SampleComparison::Confirmed(confirmation))
     }
 
+    /// Looks up what this failed join has left in the member list. Anything is acceptable except a
+    /// voter that has never started, and so has no name: it counts for the quorum without running.
     fn check_residue(
         &self,
         list: &StableValue<Vec<Member>>,
@@ -233,7 +273,9 @@ impl JoinResult {
         })
     }
 
-    /// The result of the invariant if the case ended before the samples confirmed this join's result.
+    /// Returns the result of the invariant if the case ended before the samples confirmed how this
+    /// join had ended. That is inconclusive, unless the workflow had taken members down, or the
+    /// case ended right after a failed join.
     fn explain_missing_confirmation(&self, state: &ClusterState) -> RuleResult {
         let node = &self.node;
         let reason = format!("no voter answered after the join of {node}");
@@ -251,8 +293,8 @@ impl JoinResult {
             .map(|sample| sample.observed_at)
             .max();
         let ended_right_after = last_sample
-            .is_some_and(|time| time.since(self.time) < state.with_patience(CONFIRMATION_TIMEOUT));
-        if !self.has_succeeded && ended_right_after {
+            .is_some_and(|time| time.since(self.time) < state.scale_timeout(CONFIRMATION_TIMEOUT));
+        if self.outcome == JoinOutcome::Failed && ended_right_after {
             return RuleResult::NotApplicable(format!(
                 "the case ended right after the join of {node} had failed"
             ));
@@ -283,7 +325,9 @@ fn fresh_voter_status<'a>(
         .filter(|status| !status.value.is_learner)
 }
 
-/// The node's member in the latest list. It has the name that kubeadm was given, which need not be the container's.
+/// Finds the node's member in the latest member list; `None` if it is not there or has not started.
+/// A member need not have the name of its container, so it is also recognized by the ID in the
+/// node's last status, and by its address.
 fn find_started_member<'a>(state: &'a ClusterState, node: &str) -> Option<ListedMember<'a>> {
     let list = state.last_changed_member_list()?;
     let answering_id = last_status(state, node).map(|status| status.value.id);
@@ -307,7 +351,7 @@ fn find_started_member<'a>(state: &'a ClusterState, node: &str) -> Option<Listed
 mod tests {
     use crate::event::Verdict;
     use crate::invariant::Invariant;
-    use crate::invariant::fixture::EventFixture;
+    use crate::invariant::event_fixture::EventFixture;
 
     const INVARIANT: Invariant = Invariant::Truthful;
 

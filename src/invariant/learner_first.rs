@@ -2,11 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use super::{Examples, InvariantInfo, Rule, RuleContext, RuleResult, Violation};
+use super::{InvariantInfo, PassedChecks, Rule, RuleContext, RuleResult, Violation};
 use crate::event::{Event, EventRecord, MemberId, MemberMilestone};
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
-    title: "learner-first",
     requirement: "a member that `kubeadm join` adds is a learner before it votes",
     evidence: "the first list that holds the member",
     tolerance: "the feature gate `EtcdLearnerMode: false` of kubeadm 1.30 and 1.31; a member that was there before the join",
@@ -19,7 +18,7 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
 pub(super) struct LearnerFirst {
     /// How the member was first listed that each running join has added, by node.
     added_members: BTreeMap<String, FirstListing>,
-    correct_nodes: Examples,
+    correct_nodes: PassedChecks,
     /// A node that joined, and whose member was sampled too late or never.
     unobserved_node: Option<String>,
 }
@@ -33,26 +32,29 @@ enum FirstListing {
 }
 
 impl Rule for LearnerFirst {
-    fn apply(&mut self, entry: &EventRecord, context: &RuleContext) -> Result<(), Violation> {
+    /// Notes whether the member of a joining node first appears as a learner or as a voter, and
+    /// evaluates that when the join has succeeded.
+    fn check_event(
+        &mut self,
+        record: &EventRecord,
+        context: &RuleContext,
+    ) -> Result<(), Violation> {
         if !context.setup.adds_learners {
             return Ok(());
         }
 
-        if let Some(node) = context.node_joined_with_member(&entry.event) {
+        if let Some(node) = context.control_plane_joined_by(&record.event) {
             self.conclude_join(node, context);
         }
-        if let Event::MemberMilestone {
-            id,
-            milestone: moment,
-            ..
-        } = &entry.event
-        {
-            self.record_first_listing(*id, *moment, entry.seq, context)?;
+        if let Event::MemberMilestone { id, milestone, .. } = &record.event {
+            self.record_first_listing(*id, *milestone, record.seq, context)?;
         }
         Ok(())
     }
 
-    fn finish(&self, context: &RuleContext) -> RuleResult {
+    /// The invariant has held if each member that a join added was first seen as a learner. It is
+    /// inconclusive if one was sampled too late to tell.
+    fn final_result(&self, context: &RuleContext) -> RuleResult {
         if !context.setup.adds_learners {
             RuleResult::NotApplicable("the feature gate EtcdLearnerMode is off".into())
         } else if let Some(node) = &self.unobserved_node {
@@ -62,41 +64,43 @@ impl Rule for LearnerFirst {
         } else if self.correct_nodes.is_empty() {
             context.result_without_joins()
         } else {
-            self.correct_nodes.to_result("true of ", ", ")
+            self.correct_nodes.to_held_result("true of ", ", ")
         }
     }
 }
 
 impl LearnerFirst {
+    /// If this milestone is the first appearance of a joining node's member in the member list,
+    /// notes whether the member is a learner or a voter. `seq` is the number of the milestone's
+    /// event.
+    ///
+    /// A voter that has not started is a violation: etcd only promotes a running learner, so this
+    /// member was never a learner.
     fn record_first_listing(
         &mut self,
         id: MemberId,
-        moment: MemberMilestone,
+        milestone: MemberMilestone,
         seq: u64,
         context: &RuleContext,
     ) -> Result<(), Violation> {
         let Some(member) = context.state.members.get(&id) else {
             return Ok(());
         };
-        let Some(node) = member
-            .node
-            .as_deref()
-            .filter(|node| context.is_joining(node))
-        else {
+        let Some(node) = member.node.as_deref() else {
             return Ok(());
         };
+        if !context.is_joining(node) {
+            return Ok(());
+        }
 
-        let listing = match moment {
+        // A member is `Announced` if it first appears as a learner, and `Founded` if as a voter.
+        let has_started = member.observation_of(MemberMilestone::Started).is_some();
+        let listing = match milestone {
             MemberMilestone::Announced => FirstListing::Learner { seq },
-            MemberMilestone::Founded
-                if member.observation_of(MemberMilestone::Started).is_some() =>
-            {
-                FirstListing::StartedVoter
-            }
+            MemberMilestone::Founded if has_started => FirstListing::StartedVoter,
             MemberMilestone::Founded => {
-                let list_seq = member
-                    .observation_of(MemberMilestone::Founded)
-                    .map_or(seq, |first| first.seq);
+                let first_sample = member.observation_of(MemberMilestone::Founded);
+                let list_seq = first_sample.map_or(seq, |sample| sample.seq);
                 let actual = format!("member {id} of {node} is a voter before it has started");
                 return Err(Violation::new(actual, [list_seq]).on_node(node));
             }
@@ -106,12 +110,13 @@ impl LearnerFirst {
         Ok(())
     }
 
-    /// Records that a node's join has succeeded.
+    /// Evaluates a successful join. The node is correct if its member was first seen as a learner.
+    /// It is noted as unobserved if its member was first seen as a running voter, or never.
     fn conclude_join(&mut self, node: &str, context: &RuleContext) {
         let has_member = context
             .state
             .milestones_on_node(node)
-            .is_some_and(|moments| !moments.contains_key(&MemberMilestone::Removed));
+            .is_some_and(|milestones| !milestones.contains_key(&MemberMilestone::Removed));
 
         match self.added_members.remove(node) {
             Some(FirstListing::Learner { seq }) => self.correct_nodes.push(node.to_owned(), [seq]),
@@ -126,7 +131,7 @@ impl LearnerFirst {
 mod tests {
     use crate::event::{MemberMilestone, Verdict};
     use crate::invariant::Invariant;
-    use crate::invariant::fixture::EventFixture;
+    use crate::invariant::event_fixture::EventFixture;
 
     fn joining() -> EventFixture {
         EventFixture::new(2)

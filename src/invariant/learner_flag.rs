@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::samples::mention_disagreement;
+use super::member_answers::mention_disagreement;
 use super::{InvariantInfo, Rule, RuleContext, RuleResult, Violation};
 use crate::event::{EtcdSample, Event, EventRecord};
 use crate::state::ClusterState;
 use crate::sys::clock::{Stamp, human_duration};
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
-    title: "I5 learner-flag",
+    number: Some(5),
     requirement: "the member list and the member itself agree within 5s on whether it is a learner",
     evidence: "each member's status, and the list that changed last",
     tolerance: "5 s: a new voter answers as a learner until it has applied its promotion",
@@ -34,7 +34,7 @@ pub(super) struct LearnerFlag {
 
 struct Disagreement {
     since: Stamp,
-    samples: u32,
+    sample_count: u32,
 }
 
 /// Whether a member is a learner, according to itself and to the latest list.
@@ -45,7 +45,9 @@ struct LearnerFlags {
 }
 
 impl LearnerFlags {
-    /// `None` if the member has not answered, or the list does not contain it.
+    /// Reads whether the sampled member is a learner according to its own status, and according to
+    /// the latest member list. `None` if the member has not answered, or the list does not contain
+    /// it.
     fn read(sample: &EtcdSample, state: &ClusterState) -> Option<Self> {
         let status = sample.status.as_ref()?;
         let list = state.last_changed_member_list()?;
@@ -59,8 +61,14 @@ impl LearnerFlags {
 }
 
 impl Rule for LearnerFlag {
-    fn apply(&mut self, entry: &EventRecord, context: &RuleContext) -> Result<(), Violation> {
-        let Event::EtcdSampled { node, sample } = &entry.event else {
+    /// For each sample of a member, compares whether it calls itself a learner with what the member
+    /// list says. A disagreement that lasts too long is a violation.
+    fn check_event(
+        &mut self,
+        record: &EventRecord,
+        context: &RuleContext,
+    ) -> Result<(), Violation> {
+        let Event::EtcdSampled { node, sample } = &record.event else {
             return Ok(());
         };
         let Some(flags) = LearnerFlags::read(sample, context.state) else {
@@ -70,25 +78,28 @@ impl Rule for LearnerFlag {
 
         if flags.in_status == flags.in_list {
             self.agreement_count += 1;
-            self.last_agreement_seq = entry.seq;
+            self.last_agreement_seq = record.seq;
             self.disagreements.remove(node);
             return Ok(());
         }
 
+        let new_disagreement = Disagreement {
+            since: sample.observed_at,
+            sample_count: 0,
+        };
         let disagreement = self
             .disagreements
             .entry(node.clone())
-            .or_insert(Disagreement {
-                since: sample.observed_at,
-                samples: 0,
-            });
-        disagreement.samples += 1;
+            .or_insert(new_disagreement);
+        disagreement.sample_count += 1;
         let lasted = sample.observed_at.since(disagreement.since);
         self.longest_disagreement = self.longest_disagreement.max(lasted);
 
-        let tolerance = context.state.with_patience(TOLERANCE);
+        // A new voter answers as a learner until it has applied its promotion, which takes longer
+        // after a fault. `--patience` multiplies the tolerance, for slow machines.
+        let tolerance = context.state.scale_timeout(TOLERANCE);
         if lasted >= tolerance
-            && disagreement.samples > 1
+            && disagreement.sample_count > 1
             && context.state.is_undisturbed_for(tolerance)
         {
             let actual = format!(
@@ -97,14 +108,17 @@ impl Rule for LearnerFlag {
                 describe_role(flags.in_status),
                 describe_role(flags.in_list)
             );
-            return Err(Violation::new(actual, [entry.seq, flags.list_seq]));
+            return Err(Violation::new(actual, [record.seq, flags.list_seq]));
         }
         Ok(())
     }
 
-    fn finish(&self, context: &RuleContext) -> RuleResult {
+    /// The invariant has held if a member and the member list agreed at least once on whether it is
+    /// a learner.
+    fn final_result(&self, context: &RuleContext) -> RuleResult {
         if self.agreement_count == 0 {
-            return context.result_without_answers("no member answered while a list held it");
+            return context
+                .result_if_etcd_gave_no_evidence("no member answered while a list held it");
         }
 
         let agreements = format!("agreed {} times", self.agreement_count);
@@ -121,7 +135,7 @@ fn describe_role(is_learner: bool) -> &'static str {
 mod tests {
     use crate::event::Verdict;
     use crate::invariant::Invariant;
-    use crate::invariant::fixture::EventFixture;
+    use crate::invariant::event_fixture::EventFixture;
 
     const INVARIANT: Invariant = Invariant::LearnerFlag;
 

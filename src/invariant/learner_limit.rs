@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use super::samples::describe_list;
-use super::{Examples, InvariantInfo, Rule, RuleContext, RuleResult, Violation};
-use crate::event::{EtcdSample, Event, EventRecord, MemberId, MemberMilestone};
+use super::member_answers::describe_member_list;
+use super::{InvariantInfo, PassedChecks, Rule, RuleContext, RuleResult, Violation};
+use crate::event::{Event, EventRecord, MemberId, MemberMilestone};
 use crate::sys::clock::{Stamp, human_duration};
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
-    title: "I4 learner-limit",
+    number: Some(4),
     requirement: "never more learners than etcd's `max-learners` (default: 1)",
     evidence: "each voter's list",
     inconclusive_if: "no voter returned a list",
@@ -21,43 +21,45 @@ pub(super) struct LearnerLimit {
     has_list: bool,
     learner_since: BTreeMap<MemberId, Stamp>,
     /// Who held the learner slot, and for how long.
-    slot_holders: Examples,
+    former_learners: PassedChecks,
 }
 
 impl Rule for LearnerLimit {
-    fn apply(&mut self, entry: &EventRecord, context: &RuleContext) -> Result<(), Violation> {
-        match &entry.event {
-            Event::MemberMilestone {
-                id,
-                milestone: MemberMilestone::Announced,
-                observed_at: time,
-                ..
-            } => {
-                self.learner_since.insert(*id, *time);
-            }
+    /// Checks that no member list has more learners than etcd allows. For the text of the verdict,
+    /// also measures for how long each member was a learner.
+    fn check_event(
+        &mut self,
+        record: &EventRecord,
+        context: &RuleContext,
+    ) -> Result<(), Violation> {
+        match &record.event {
             Event::MemberMilestone {
                 id,
                 name,
-                milestone: MemberMilestone::Promoted | MemberMilestone::Removed,
-                observed_at: time,
-            } => self.release_slot(*id, name, *time, entry.seq),
-            Event::EtcdSampled {
-                node,
-                sample:
-                    EtcdSample {
-                        members: Some(members),
-                        ..
-                    },
-            } => {
+                milestone,
+                observed_at,
+            } => match milestone {
+                MemberMilestone::Announced => {
+                    self.learner_since.insert(*id, *observed_at);
+                }
+                MemberMilestone::Promoted | MemberMilestone::Removed => {
+                    self.record_time_as_learner(*id, name, *observed_at, record.seq);
+                }
+                _ => {}
+            },
+            Event::EtcdSampled { node, sample } => {
+                let Some(members) = &sample.members else {
+                    return Ok(());
+                };
                 self.has_list = true;
 
                 let learners = members.iter().filter(|member| member.is_learner).count();
                 if learners > context.setup.max_learners {
                     let actual = format!(
                         "{learners} learners in the list of {node}: {}",
-                        describe_list(members)
+                        describe_member_list(members)
                     );
-                    return Err(Violation::new(actual, [entry.seq]));
+                    return Err(Violation::new(actual, [record.seq]));
                 }
             }
             _ => {}
@@ -65,19 +67,24 @@ impl Rule for LearnerLimit {
         Ok(())
     }
 
-    fn finish(&self, context: &RuleContext) -> RuleResult {
+    /// The invariant has held if any member list was seen. The text says for how long each member
+    /// was a learner, and so held the "slot" that the next one waits for.
+    fn final_result(&self, context: &RuleContext) -> RuleResult {
         if !self.has_list {
-            context.result_without_answers("no voter returned a list")
-        } else if self.slot_holders.is_empty() {
+            context.result_if_etcd_gave_no_evidence("no voter returned a list")
+        } else if self.former_learners.is_empty() {
             RuleResult::held("nobody learned", [])
         } else {
-            self.slot_holders.to_result("the slot was held by ", ", ")
+            self.former_learners
+                .to_held_result("the slot was held by ", ", ")
         }
     }
 }
 
 impl LearnerLimit {
-    fn release_slot(&mut self, id: MemberId, name: &str, time: Stamp, seq: u64) {
+    /// Notes for how long a member was a learner, now that it was promoted or removed at `time`.
+    /// `seq` is the number of that event. Does nothing if the member was not a learner.
+    fn record_time_as_learner(&mut self, id: MemberId, name: &str, time: Stamp, seq: u64) {
         let Some(since) = self.learner_since.remove(&id) else {
             return;
         };
@@ -88,7 +95,7 @@ impl LearnerLimit {
         } else {
             format!("{name} {held_for}")
         };
-        self.slot_holders.push(description, [seq]);
+        self.former_learners.push(description, [seq]);
     }
 }
 
@@ -96,7 +103,7 @@ impl LearnerLimit {
 mod tests {
     use crate::event::{MemberMilestone, Verdict};
     use crate::invariant::Invariant;
-    use crate::invariant::fixture::EventFixture;
+    use crate::invariant::event_fixture::EventFixture;
 
     const INVARIANT: Invariant = Invariant::LearnerLimit;
 

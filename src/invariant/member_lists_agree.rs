@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use super::samples::{contains_voter, describe_list, mention_disagreement};
+use super::member_answers::{contains_voter, describe_member_list, mention_disagreement};
 use super::{InvariantInfo, ONE_VOTER, Rule, RuleContext, RuleResult, Violation};
 use crate::event::{Event, EventRecord, Member, MemberId};
 use crate::state::{ClusterState, StableValue};
 use crate::sys::clock::human_duration;
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
-    title: "I2 same-list",
+    number: Some(2),
     requirement: "all voters hold the same member list within 3s of a change",
     evidence: "each voter's own list: IDs, names, peer URLs, learner flags",
     tolerance: "two lists differ for 3 s, in two samples each: a change spreads with the log, and on two busy cores that has taken more than 1 s",
@@ -43,11 +43,17 @@ struct Voter<'a> {
 }
 
 impl Rule for MemberListsAgree {
-    fn apply(&mut self, entry: &EventRecord, context: &RuleContext) -> Result<(), Violation> {
-        if context.node_joined_with_member(&entry.event).is_some() {
+    /// When a voter has been sampled, compares its member list with that of each other voter that
+    /// answers. Also notes whether a second control plane has joined.
+    fn check_event(
+        &mut self,
+        record: &EventRecord,
+        context: &RuleContext,
+    ) -> Result<(), Violation> {
+        if context.control_plane_joined_by(&record.event).is_some() {
             self.has_second_voter = true;
         }
-        let Event::EtcdSampled { node, .. } = &entry.event else {
+        let Event::EtcdSampled { node, .. } = &record.event else {
             return Ok(());
         };
 
@@ -58,14 +64,16 @@ impl Rule for MemberListsAgree {
         self.max_answering_voters = self.max_answering_voters.max(voters.len());
 
         for other in &voters {
-            if other.node != sampled.node && list_each_other(sampled, other) {
+            if other.node != sampled.node && are_voters_in_each_others_lists(sampled, other) {
                 self.compare_lists(sampled, other, context.state)?;
             }
         }
         Ok(())
     }
 
-    fn finish(&self, context: &RuleContext) -> RuleResult {
+    /// The invariant has held if two voters returned the same member list at least once. It is
+    /// inconclusive if a second control plane joined, and that never happened.
+    fn final_result(&self, context: &RuleContext) -> RuleResult {
         if self.agreement_count > 0 {
             let agreements = format!(
                 "the same list {} times, on up to {} voters",
@@ -79,7 +87,7 @@ impl Rule for MemberListsAgree {
         }
 
         match context.state.max_voters {
-            0 => context.result_without_answers("no voter returned a list"),
+            0 => context.result_if_etcd_gave_no_evidence("no voter returned a list"),
             1 => RuleResult::NotApplicable(ONE_VOTER.into()),
             _ => RuleResult::NotApplicable("there were never two working voters".into()),
         }
@@ -87,6 +95,9 @@ impl Rule for MemberListsAgree {
 }
 
 impl MemberListsAgree {
+    /// Compares the member lists of two voters, and counts an agreement. A change takes time to
+    /// reach all members, so different lists are only a violation if they have differed for a
+    /// while, in several samples each, and nothing has disturbed etcd recently.
     fn compare_lists(
         &mut self,
         first: &Voter<'_>,
@@ -107,17 +118,17 @@ impl MemberListsAgree {
         self.longest_disagreement = self.longest_disagreement.max(lasted);
 
         let is_confirmed = first.list.sample_count > 1 && second.list.sample_count > 1;
-        if lasted >= state.with_patience(TOLERANCE)
+        if lasted >= state.scale_timeout(TOLERANCE)
             && is_confirmed
-            && state.is_undisturbed_for(state.with_patience(SETTLE_TIME))
+            && state.is_undisturbed_for(state.scale_timeout(SETTLE_TIME))
         {
             let actual = format!(
                 "for {}, the list of {} was {}, and that of {} was {}",
                 human_duration(lasted),
                 first.node,
-                describe_list(&first.list.value),
+                describe_member_list(&first.list.value),
                 second.node,
-                describe_list(&second.list.value)
+                describe_member_list(&second.list.value)
             );
             return Err(Violation::new(actual, evidence));
         }
@@ -125,19 +136,21 @@ impl MemberListsAgree {
     }
 }
 
+/// Returns the voters that have answered recently, each with the member list that it reported.
 fn answering_voters(state: &ClusterState) -> Vec<Voter<'_>> {
     state
         .voter_reports()
-        .map(|(node, list, status)| Voter {
-            node,
-            id: status.value.id,
-            list,
+        .map(|report| Voter {
+            node: report.node,
+            id: report.status.value.id,
+            list: report.list,
         })
         .collect()
 }
 
-/// A removed member may not know that it was removed, and the others' lists no longer concern it.
-fn list_each_other(first: &Voter<'_>, second: &Voter<'_>) -> bool {
+/// Whether each of the two is a voter in the other's member list. Only then must their lists agree:
+/// a removed member may not know that it was removed.
+fn are_voters_in_each_others_lists(first: &Voter<'_>, second: &Voter<'_>) -> bool {
     contains_voter(&first.list.value, second.id) && contains_voter(&second.list.value, first.id)
 }
 
@@ -145,7 +158,7 @@ fn list_each_other(first: &Voter<'_>, second: &Voter<'_>) -> bool {
 mod tests {
     use crate::event::{FaultStatus, Verdict};
     use crate::invariant::Invariant;
-    use crate::invariant::fixture::EventFixture;
+    use crate::invariant::event_fixture::EventFixture;
 
     const INVARIANT: Invariant = Invariant::SameList;
 

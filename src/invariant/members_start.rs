@@ -9,7 +9,7 @@ use crate::state::ClusterState;
 use crate::sys::clock::{Stamp, human_duration};
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
-    title: "I3 started",
+    number: Some(3),
     requirement: "every member has a name 10s after its join has ended",
     evidence: "the list that changed last; a peer URL shows which node a member belongs to",
     tolerance: "10 s after the node's `kubeadm join` has ended or the member was first seen, since the kubelet may still be starting it; without Kubernetes, 10 s after its process was seen to start",
@@ -40,12 +40,15 @@ struct StartAttempt {
     /// The member's node, or its peer URLs if that is unknown.
     owner: String,
     /// Whether the member need not have started yet.
-    is_pending: bool,
+    may_still_start: bool,
     /// When its join ended. Without Kubernetes, when its process was started.
     ended: Option<Stamp>,
 }
 
 impl StartAttempt {
+    /// Finds out what is to start this member, and whether that has happened. With Kubernetes, it
+    /// is the `kubeadm join` on the member's node. Without Kubernetes, the workflow starts the etcd
+    /// process itself.
     fn of_member(member: &Member, state: &ClusterState) -> Self {
         let node = state
             .node_of(member)
@@ -54,18 +57,18 @@ impl StartAttempt {
         match node {
             Some((name, node)) if state.has_kubeadm => Self {
                 owner: name.clone(),
-                is_pending: node.is_joining,
+                may_still_start: node.is_joining,
                 ended: node.last_join_ended,
             },
             Some((name, node)) => Self {
                 owner: name.clone(),
-                is_pending: node.etcd_started.is_none(),
+                may_still_start: node.etcd_started.is_none(),
                 ended: node.etcd_started,
             },
-            // Any join may have added it.
+            // The member's node is unknown, so any join may have added the member.
             None => Self {
                 owner: member.peer_urls.join(" "),
-                is_pending: state.nodes.values().any(|node| node.is_joining),
+                may_still_start: state.nodes.values().any(|node| node.is_joining),
                 ended: state
                     .nodes
                     .values()
@@ -77,38 +80,50 @@ impl StartAttempt {
 }
 
 impl Rule for MembersStart {
-    fn apply(&mut self, entry: &EventRecord, context: &RuleContext) -> Result<(), Violation> {
-        let Event::EtcdSampled { sample, .. } = &entry.event else {
+    /// Whenever a voter returns a member list, checks each member that has no name yet. etcd only
+    /// lists a member's name once the member has started.
+    fn check_event(
+        &mut self,
+        record: &EventRecord,
+        context: &RuleContext,
+    ) -> Result<(), Violation> {
+        let Event::EtcdSampled { sample, .. } = &record.event else {
             return Ok(());
         };
-        let (Some(_), Some(list)) = (&sample.members, context.state.last_changed_member_list())
-        else {
+        if sample.members.is_none() {
+            return Ok(());
+        }
+        let Some(list) = context.state.last_changed_member_list() else {
             return Ok(());
         };
         self.max_members = self.max_members.max(list.value.len());
         self.last_list_seq = Some(list.seq);
 
-        let nameless: Vec<&Member> = list
+        let still_nameless: Vec<&Member> = list
             .value
             .iter()
             .filter(|member| !member.has_started())
             .collect();
-        self.nameless_members
-            .retain(|id, _| nameless.iter().any(|member| member.id == *id));
 
-        for member in nameless {
-            self.check_nameless_member(member, sample.observed_at, entry.seq, context.state)?;
+        // Forget the members that have started or were removed.
+        self.nameless_members
+            .retain(|id, _| still_nameless.iter().any(|member| member.id == *id));
+
+        for member in still_nameless {
+            self.check_nameless_member(member, sample.observed_at, record.seq, context.state)?;
         }
         Ok(())
     }
 
-    fn finish(&self, context: &RuleContext) -> RuleResult {
+    /// The invariant has held if all members in the last list have names, which shows that they
+    /// have started. It is not applicable if one still had time to start.
+    fn final_result(&self, context: &RuleContext) -> RuleResult {
         let Some(last_list_seq) = self.last_list_seq else {
-            return context.result_without_answers("no voter returned a list");
+            return context.result_if_etcd_gave_no_evidence("no voter returned a list");
         };
 
         if let Some(id) = self.nameless_members.keys().next() {
-            let timeout = human_duration(context.state.with_patience(START_TIMEOUT));
+            let timeout = human_duration(context.state.scale_timeout(START_TIMEOUT));
             return RuleResult::NotApplicable(format!(
                 "member {id} had no name at the end, but for less than {timeout}"
             ));
@@ -120,6 +135,9 @@ impl Rule for MembersStart {
 }
 
 impl MembersStart {
+    /// Returns a violation if a member that has not started, and so has no name, has had enough
+    /// time for that. The time counts from the end of its join or from its first appearance in the
+    /// list, whichever is later. `seq` is the number of the current sample's event.
     fn check_nameless_member(
         &mut self,
         member: &Member,
@@ -138,7 +156,7 @@ impl MembersStart {
             None => first_listed.time,
         };
         let waited = now.since(waiting_since);
-        if attempt.is_pending || waited < state.with_patience(START_TIMEOUT) {
+        if attempt.may_still_start || waited < state.scale_timeout(START_TIMEOUT) {
             return Ok(());
         }
 
@@ -156,7 +174,7 @@ impl MembersStart {
 mod tests {
     use crate::event::Verdict;
     use crate::invariant::Invariant;
-    use crate::invariant::fixture::EventFixture;
+    use crate::invariant::event_fixture::EventFixture;
 
     const INVARIANT: Invariant = Invariant::Started;
 

@@ -3,51 +3,51 @@
 mod after_join;
 mod checker;
 mod comparison;
-mod context;
 mod data_equal;
 mod endpoints;
 mod error_cause;
 mod etcd_auth;
 mod etcd_on_disk;
 #[cfg(test)]
-mod fixture;
+mod event_fixture;
 mod initial_cluster;
 mod join_result_matches;
 mod learner_first;
 mod learner_flag;
 mod learner_limit;
+mod learner_promoted;
+mod member_answers;
 mod member_lists_agree;
 mod members_start;
 mod no_alarm;
 mod nothing_left;
 mod one_cluster;
 mod one_leader;
-mod promoted;
 mod reachable;
-mod result;
 mod rule;
+mod rule_context;
+mod rule_result;
 mod same_certificates;
 mod same_files;
 mod same_kubeconfigs;
 mod same_kubelet;
 mod same_labels;
 mod same_manifests;
-mod samples;
 mod serves_writes;
 mod settings;
 mod stable_leader;
 mod task_timeouts;
-mod write_gap;
+mod writes_acknowledged;
 
 pub use checker::{InvariantChecker, InvariantVerdict};
-pub use context::CaseSetup;
 pub use rule::InvariantInfo;
+pub use rule_context::CaseSetup;
 pub use settings::Invariants;
 
-use after_join::{AfterJoin, InspectedJoin, JoinCheck, Unjudged};
-use context::{EXTERNAL_ETCD, ONE_VOTER, RuleContext};
-use result::{Examples, RuleResult, Violation};
+use after_join::{AfterJoin, InspectedJoin, JoinCheck, NoVerdict};
 use rule::Rule;
+use rule_context::{EXTERNAL_ETCD, ONE_VOTER, RuleContext};
+use rule_result::{PassedChecks, RuleResult, Violation};
 
 rule::invariants! {
     "one-cluster" OneCluster => one_cluster::OneCluster,
@@ -55,7 +55,7 @@ rule::invariants! {
     "started" Started => members_start::MembersStart,
     "learner-limit" LearnerLimit => learner_limit::LearnerLimit,
     "learner-flag" LearnerFlag => learner_flag::LearnerFlag,
-    "write-gap" WriteGap => write_gap::WriteGap,
+    "write-gap" WriteGap => writes_acknowledged::WritesAcknowledged,
     "truthful" Truthful => join_result_matches::JoinResultMatches,
     "initial-cluster" InitialCluster => initial_cluster::InitialCluster,
     "endpoints" Endpoints => endpoints::Endpoints,
@@ -67,7 +67,7 @@ rule::invariants! {
     "no-alarm" NoAlarm => no_alarm::NoAlarm,
     "stable-leader" StableLeader => stable_leader::StableLeader,
     "learner-first" LearnerFirst => learner_first::LearnerFirst,
-    "promoted" Promoted => promoted::Promoted,
+    "promoted" Promoted => learner_promoted::LearnerPromoted,
     "same-manifests" SameManifests => same_manifests::SameManifests,
     "same-kubelet" SameKubelet => same_kubelet::SameKubelet,
     "same-kubeconfigs" SameKubeconfigs => same_kubeconfigs::SameKubeconfigs,

@@ -5,7 +5,6 @@ use crate::event::upstream::etcd::Alarm;
 use crate::event::{Event, EventRecord};
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
-    title: "no-alarm",
     requirement: "no member raises an alarm",
     evidence: "the errors in each member's status: `NOSPACE`, `CORRUPT`",
     inconclusive_if: "no member reported its status",
@@ -21,29 +20,29 @@ pub(super) struct NoAlarm {
 }
 
 impl Rule for NoAlarm {
-    fn apply(&mut self, entry: &EventRecord, _: &RuleContext) -> Result<(), Violation> {
-        let Event::EtcdSampled { node, sample } = &entry.event else {
+    /// Returns a violation if the errors in a member's status contain an alarm, such as `NOSPACE`.
+    /// Also counts the statuses, for the text of the verdict.
+    fn check_event(&mut self, record: &EventRecord, _: &RuleContext) -> Result<(), Violation> {
+        let Event::EtcdSampled { node, sample } = &record.event else {
             return Ok(());
         };
         let Some(status) = &sample.status else {
             return Ok(());
         };
         self.status_count += 1;
-        self.last_status_seq = entry.seq;
+        self.last_status_seq = record.seq;
 
-        match status
-            .errors
-            .iter()
-            .find(|error| Alarm::parse(error).is_some())
-        {
-            Some(alarm) => Err(Violation::new(format!("{node}: {alarm}"), [entry.seq])),
-            None => Ok(()),
+        for error in &status.errors {
+            if Alarm::parse(error).is_some() {
+                return Err(Violation::new(format!("{node}: {error}"), [record.seq]));
+            }
         }
+        Ok(())
     }
 
-    fn finish(&self, context: &RuleContext) -> RuleResult {
+    fn final_result(&self, context: &RuleContext) -> RuleResult {
         match self.status_count {
-            0 => context.result_without_answers("no member reported its status"),
+            0 => context.result_if_etcd_gave_no_evidence("no member reported its status"),
             count => RuleResult::held(format!("none in {count} statuses"), [self.last_status_seq]),
         }
     }
@@ -53,7 +52,7 @@ impl Rule for NoAlarm {
 mod tests {
     use crate::event::Verdict;
     use crate::invariant::Invariant;
-    use crate::invariant::fixture::EventFixture;
+    use crate::invariant::event_fixture::EventFixture;
 
     fn judge_error(error: &str) -> (Verdict, String) {
         EventFixture::three_voters()

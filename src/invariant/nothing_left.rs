@@ -4,7 +4,7 @@ use super::{InvariantInfo, Rule, RuleContext, RuleResult, Violation};
 use crate::event::{Event, EventRecord};
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
-    title: "I13 nothing-left",
+    number: Some(13),
     requirement: "the clean-up leaves nothing behind",
     evidence: "the last clean-up of the case",
     origin: "its exit code is 101 if nothing else fails",
@@ -23,22 +23,22 @@ struct Cleanup {
 }
 
 impl Rule for NothingLeft {
-    fn apply(&mut self, entry: &EventRecord, _: &RuleContext) -> Result<(), Violation> {
-        if let Event::Cleaned {
-            removed,
-            leftovers: left,
-        } = &entry.event
-        {
+    /// Remembers the latest clean-up. It is judged at the end, because a later one may still remove
+    /// what this one has left.
+    fn check_event(&mut self, record: &EventRecord, _: &RuleContext) -> Result<(), Violation> {
+        if let Event::Cleaned { removed, leftovers } = &record.event {
             self.last_cleanup = Some(Cleanup {
                 removed_count: removed.len(),
-                leftovers: left.clone(),
-                seq: entry.seq,
+                leftovers: leftovers.clone(),
+                seq: record.seq,
             });
         }
         Ok(())
     }
 
-    fn finish(&self, _: &RuleContext) -> RuleResult {
+    /// The invariant has held if the last clean-up of the case left no container, network or other
+    /// object behind.
+    fn final_result(&self, _: &RuleContext) -> RuleResult {
         let Some(cleanup) = &self.last_cleanup else {
             return RuleResult::NotApplicable("nothing was cleaned up".into());
         };
@@ -58,7 +58,7 @@ impl Rule for NothingLeft {
 mod tests {
     use crate::event::Verdict;
     use crate::invariant::Invariant;
-    use crate::invariant::fixture::EventFixture;
+    use crate::invariant::event_fixture::EventFixture;
 
     const INVARIANT: Invariant = Invariant::NothingLeft;
 

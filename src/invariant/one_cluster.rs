@@ -7,7 +7,7 @@ use crate::event::{Event, EventRecord, MemberId};
 use crate::state::ClusterState;
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
-    title: "I1 one-cluster",
+    number: Some(1),
     requirement: "all running members have the same cluster ID",
     evidence: "the cluster ID in the status of each member, also of those that no list holds",
     inconclusive_if: "no member reported a cluster ID",
@@ -31,47 +31,52 @@ struct ClusterReport {
 }
 
 impl Rule for OneCluster {
-    fn apply(&mut self, entry: &EventRecord, context: &RuleContext) -> Result<(), Violation> {
+    /// Checks that each sampled member reports the same cluster ID as the first member that
+    /// reported one.
+    fn check_event(
+        &mut self,
+        record: &EventRecord,
+        context: &RuleContext,
+    ) -> Result<(), Violation> {
         // After a reset, `init` creates a cluster with a new ID.
-        if entry.event.begins_cluster() {
+        if record.event.begins_cluster() {
             *self = Self::default();
         }
 
-        let Event::EtcdSampled { node, sample } = &entry.event else {
+        let Event::EtcdSampled { node, sample } = &record.event else {
             return Ok(());
         };
-        let Some(status) = sample
-            .status
-            .as_ref()
-            .filter(|status| status.cluster_id != MemberId(0))
-        else {
+        let Some(status) = &sample.status else {
+            return Ok(());
+        };
+        let Some(cluster_id) = status.cluster_id else {
             return Ok(());
         };
 
         let first = self.first_report.get_or_insert_with(|| ClusterReport {
-            cluster: status.cluster_id,
+            cluster: cluster_id,
             node: node.clone(),
-            seq: entry.seq,
+            seq: record.seq,
         });
-        if status.cluster_id != first.cluster {
-            // The first report may have come from this very node.
+        if cluster_id != first.cluster {
+            // Name another node if possible, because the first report may be from this very node.
             let other_node =
                 find_other_node_in(first.cluster, node, context.state).unwrap_or(&first.node);
             let actual = format!(
-                "{node} is in cluster {}, but {other_node} is in {}",
-                status.cluster_id, first.cluster
+                "{node} is in cluster {cluster_id}, but {other_node} is in {}",
+                first.cluster
             );
-            return Err(Violation::new(actual, [first.seq, entry.seq]));
+            return Err(Violation::new(actual, [first.seq, record.seq]));
         }
 
         self.members.insert(status.id);
-        self.last_report_seq = entry.seq;
+        self.last_report_seq = record.seq;
         Ok(())
     }
 
-    fn finish(&self, context: &RuleContext) -> RuleResult {
+    fn final_result(&self, context: &RuleContext) -> RuleResult {
         let Some(first) = &self.first_report else {
-            return context.result_without_answers("no member reported a cluster ID");
+            return context.result_if_etcd_gave_no_evidence("no member reported a cluster ID");
         };
 
         let actual = format!("{}, of {} members", first.cluster, self.members.len());
@@ -79,6 +84,7 @@ impl Rule for OneCluster {
     }
 }
 
+/// Finds a node, other than `except`, whose member last reported this cluster ID.
 fn find_other_node_in<'a>(
     cluster: MemberId,
     except: &str,
@@ -88,7 +94,7 @@ fn find_other_node_in<'a>(
         let is_in_cluster = node
             .status
             .as_ref()
-            .is_some_and(|status| status.value.cluster_id == cluster);
+            .is_some_and(|status| status.value.cluster_id == Some(cluster));
         if is_in_cluster && name != except {
             return Some(name);
         }
@@ -100,7 +106,7 @@ fn find_other_node_in<'a>(
 mod tests {
     use crate::event::Verdict;
     use crate::invariant::Invariant;
-    use crate::invariant::fixture::EventFixture;
+    use crate::invariant::event_fixture::EventFixture;
 
     const INVARIANT: Invariant = Invariant::OneCluster;
 

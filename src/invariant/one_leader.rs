@@ -3,14 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::samples::names_leader;
 use super::{InvariantInfo, ONE_VOTER, Rule, RuleContext, RuleResult, Violation};
 use crate::event::{Event, EventRecord, MemberId};
 use crate::state::ClusterState;
 use crate::sys::clock::human_duration;
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
-    title: "one-leader",
     requirement: "no term has two leaders",
     evidence: "leader and term in each member's status, for the last 64 terms",
     tolerance: "3 s: etcd reads leader and term from two places, so a pair counts once a member has reported it for that long",
@@ -39,35 +37,44 @@ struct LeaderClaim {
 }
 
 impl Rule for OneLeader {
-    fn apply(&mut self, entry: &EventRecord, context: &RuleContext) -> Result<(), Violation> {
-        if entry.event.begins_cluster() {
+    /// Remembers the leader that is first reported for each Raft term. A member that reports
+    /// another leader for the same term is a violation.
+    fn check_event(
+        &mut self,
+        record: &EventRecord,
+        context: &RuleContext,
+    ) -> Result<(), Violation> {
+        if record.event.begins_cluster() {
             self.first_report_by_term.clear();
         }
 
-        let Event::EtcdSampled { node, sample } = &entry.event else {
+        let Event::EtcdSampled { node, sample } = &record.event else {
             return Ok(());
         };
         let Some(status) = &sample.status else {
             return Ok(());
         };
-        if !names_leader(status) || !has_stable_status(node, context.state) {
+        let Some(leader) = status.leader else {
+            return Ok(());
+        };
+        if !has_stable_status(node, context.state) {
             return Ok(());
         }
 
-        let first = self
+        let first_claim = self
             .first_report_by_term
             .entry(status.term)
             .or_insert_with(|| LeaderClaim {
-                leader: status.leader,
+                leader,
                 node: node.clone(),
-                seq: entry.seq,
+                seq: record.seq,
             });
-        if first.leader != status.leader {
+        if first_claim.leader != leader {
             let actual = format!(
-                "in term {} {} follows {}, and {node} {}",
-                status.term, first.node, first.leader, status.leader
+                "in term {} {} follows {}, and {node} {leader}",
+                status.term, first_claim.node, first_claim.leader
             );
-            return Err(Violation::new(actual, [first.seq, entry.seq]));
+            return Err(Violation::new(actual, [first_claim.seq, record.seq]));
         }
 
         while self.first_report_by_term.len() > MAX_TERMS {
@@ -76,7 +83,9 @@ impl Rule for OneLeader {
         Ok(())
     }
 
-    fn finish(&self, context: &RuleContext) -> RuleResult {
+    /// The invariant has held if a leader was recorded for at least one term. The text lists the
+    /// leader of each term.
+    fn final_result(&self, context: &RuleContext) -> RuleResult {
         if self.first_report_by_term.is_empty() {
             return result_without_terms(context);
         }
@@ -91,24 +100,28 @@ impl Rule for OneLeader {
     }
 }
 
-/// Whether the node's member has reported the same status for long enough that its leader and its term belong together.
+/// Whether the node's member has reported the same status in at least two samples, and for long
+/// enough. etcd reads its leader and its term from two places, so a single answer may pair the new
+/// leader with the old term.
 fn has_stable_status(node: &str, state: &ClusterState) -> bool {
     let Some(status) = state.nodes.get(node).and_then(|node| node.status.as_ref()) else {
         return false;
     };
     status.sample_count >= 2
-        && status.last_reported.since(status.since) >= state.with_patience(MIN_REPORT_TIME)
+        && status.last_reported.since(status.since) >= state.scale_timeout(MIN_REPORT_TIME)
 }
 
+/// Returns the result of the invariant "one leader per term" if no term was reported for long
+/// enough to be checked.
 fn result_without_terms(context: &RuleContext) -> RuleResult {
     let state = context.state;
     if state.max_voters == 1 {
         // A single voter is always the leader.
         RuleResult::NotApplicable(ONE_VOTER.into())
     } else if state.terms.is_empty() {
-        context.result_without_answers("no member named a leader")
+        context.result_if_etcd_gave_no_evidence("no member named a leader")
     } else {
-        let min_time = human_duration(state.with_patience(MIN_REPORT_TIME));
+        let min_time = human_duration(state.scale_timeout(MIN_REPORT_TIME));
         RuleResult::NotApplicable(format!("no term lasted for {min_time}"))
     }
 }
@@ -117,7 +130,7 @@ fn result_without_terms(context: &RuleContext) -> RuleResult {
 mod tests {
     use crate::event::Verdict;
     use crate::invariant::Invariant;
-    use crate::invariant::fixture::EventFixture;
+    use crate::invariant::event_fixture::EventFixture;
 
     #[test]
     fn two_leaders_of_one_term_break_it_and_a_torn_answer_does_not() {

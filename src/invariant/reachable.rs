@@ -2,11 +2,10 @@
 
 use std::net::IpAddr;
 
-use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, Unjudged};
+use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, NoVerdict};
 use crate::event::NotCollected;
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
-    title: "reachable",
     requirement: "the other control planes reach a joined one at the URLs that it advertises",
     evidence: "a TLS handshake from each working control plane with the URLs in etcd's member list, in the pods' annotations, and of the API server",
     tolerance: "10 s; no answer while a fault stops processes or disturbs the network",
@@ -21,7 +20,11 @@ pub(super) type Reachable = AfterJoin<AdvertisedUrls>;
 pub(super) struct AdvertisedUrls;
 
 impl JoinCheck for AdvertisedUrls {
-    fn find_flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, Unjudged> {
+    /// Evaluates the connections that the other control planes have tried to the URLs that the
+    /// joined node advertises. A URL that leads to another node is a flaw. If the only problem is
+    /// that some URLs got no answer, that is returned as `NoAnswer`, because a fault or a busy
+    /// machine may explain it.
+    fn find_flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, NoVerdict> {
         let probes = join.probes()?;
         if probes.advertised.as_ref()?.is_empty() || probes.neighbours.is_empty() {
             let reason = "there was no URL to try, or no other working control plane";
@@ -30,30 +33,31 @@ impl JoinCheck for AdvertisedUrls {
 
         let mut misleading = Vec::new();
         let mut unanswered = Vec::new();
-        for (other, neighbour) in &probes.neighbours {
-            for (url, result) in &neighbour.as_ref()?.reached {
+        for (caller, attempts) in &probes.neighbours {
+            for (url, result) in &attempts.as_ref()?.reached {
                 match result {
                     Ok(address) => {
-                        if let Some(node) = find_wrong_node(*address, other, join) {
+                        if let Some(node) = find_wrong_node(*address, caller, join) {
                             misleading.push(format!("its URL {url} leads to {node}"));
                         }
                     }
                     Err(error) => {
-                        unanswered.push(format!("{other} cannot reach it at {url}: {error}"));
+                        unanswered.push(format!("{caller} cannot reach it at {url}: {error}"));
                     }
                 }
             }
         }
 
         if misleading.is_empty() && !unanswered.is_empty() {
-            Err(Unjudged::NoAnswer(unanswered))
+            Err(NoVerdict::NoAnswer(unanswered))
         } else {
             Ok(misleading)
         }
     }
 }
 
-/// The control plane that answers `caller` at this address, if that is another one than the joined node.
+/// Returns the control plane that `caller` really reaches at `address`, if that is not the joined
+/// node. A loopback or unspecified address leads to the caller itself.
 fn find_wrong_node<'a>(
     address: IpAddr,
     caller: &'a str,

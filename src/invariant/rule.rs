@@ -7,8 +7,8 @@ use crate::event::EventRecord;
 #[derive(Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own")]
 pub struct InvariantInfo {
-    /// Its name in verdicts: its number, if it has one, and its name in files.
-    pub title: &'static str,
+    /// The number before its name in verdicts, as in `I2 same-list`. Not all have one.
+    pub number: Option<u8>,
     /// What must hold.
     pub requirement: &'static str,
     /// What it is judged by.
@@ -32,7 +32,7 @@ pub struct InvariantInfo {
 impl InvariantInfo {
     /// The values that most invariants use.
     pub(super) const DEFAULTS: Self = Self {
-        title: "",
+        number: None,
         requirement: "",
         evidence: "",
         tolerance: "none",
@@ -45,13 +45,15 @@ impl InvariantInfo {
     };
 }
 
-/// The state machine of one invariant. Its memory must be bounded.
+/// Checks one invariant, event by event, and remembers what it needs. Its memory must be bounded.
 pub(super) trait Rule: Send {
-    /// Applies an event that the state in `context` already includes. After a violation, it gets no more events.
-    fn apply(&mut self, entry: &EventRecord, context: &RuleContext) -> Result<(), Violation>;
+    /// Checks the next event of the case. The state in `context` already includes the event. A rule
+    /// that has returned a violation gets no more events.
+    fn check_event(&mut self, record: &EventRecord, context: &RuleContext)
+    -> Result<(), Violation>;
 
-    /// The result after all events, if none of them was a violation.
-    fn finish(&self, context: &RuleContext) -> RuleResult;
+    /// Returns the result of the invariant at the end of a case in which no event violated it.
+    fn final_result(&self, context: &RuleContext) -> RuleResult;
 }
 
 /// Creates [`Invariant`](super::Invariant) from the table of all invariants. A line has the name in workflows, the variant, and the

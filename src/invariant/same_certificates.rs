@@ -5,14 +5,15 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use super::comparison::{Comparison, describe_difference, describe_set_difference, file_name};
-use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, Unjudged};
+use super::comparison::{
+    ControlPlanePair, describe_difference, describe_set_difference, short_path,
+};
+use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, NoVerdict};
 use crate::event::inspection::{Certificate, FileContent, SHARED_KEYS};
 use crate::event::{Inspection, NotCollected};
 use crate::sys::clock::human_duration;
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
-    title: "same-certificates",
     requirement: "a joined control plane has the cluster's CAs and keys, and certificates like the first one's",
     evidence: "each certificate's subject, names, usages, issuer, key and lifetime; the fingerprints of the CAs and of the service account key",
     tolerance: "names, addresses, and what the configuration asks for; 15 min of lifetime; new CAs that another control plane has too",
@@ -30,39 +31,44 @@ pub(super) type SameCertificates = AfterJoin<Certificates>;
 pub(super) struct Certificates;
 
 impl JoinCheck for Certificates {
-    fn find_flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, Unjudged> {
-        let nodes = join.comparison()?;
+    /// Checks that the joined control plane has the cluster's CAs and shared keys, and compares
+    /// each of its other certificates with the same file on the first control plane.
+    fn find_flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, NoVerdict> {
+        let nodes = join.pair_with_first_control_plane()?;
         let mut flaws = find_foreign_keys(join, nodes)?;
 
-        for path in nodes
-            .paths_on_both()
-            .filter(|path| !SHARED_KEYS.contains(path))
-        {
-            let first = nodes.first.certificates(path).first();
-            let joined = nodes.joined.certificates(path).first();
-            let (Some(first), Some(joined)) = (first, joined) else {
+        for path in nodes.files_written_on_both() {
+            if SHARED_KEYS.contains(&path) {
+                continue;
+            }
+            // A file may hold a chain, which begins with the node's own certificate.
+            let on_first = nodes.first.certificates(path).first();
+            let on_joined = nodes.joined.certificates(path).first();
+            let (Some(on_first), Some(on_joined)) = (on_first, on_joined) else {
                 continue;
             };
 
-            let mut differences = compare_certificates(first, joined, join)?;
-            differences.extend(compare_names(path, first, joined, nodes)?);
-            if mismatches_its_key(path, joined, nodes.joined) {
+            let mut differences = compare_certificates(on_first, on_joined, join)?;
+            differences.extend(compare_alt_names(path, on_first, on_joined, nodes)?);
+            if mismatches_its_key(path, on_joined, nodes.joined) {
                 differences.push("does not belong to its key".to_owned());
             }
 
             for difference in differences {
-                flaws.push(format!("{} {difference}", file_name(path)));
+                flaws.push(format!("{} {difference}", short_path(path)));
             }
         }
         Ok(flaws)
     }
 }
 
-/// Shared keys that are neither those of `init` nor, after they were replaced, those of another control plane.
+/// Describes each CA or service account key of the joined node that is not the cluster's. A key is
+/// the cluster's if the first control plane had it at `init`, or if another control plane has it
+/// now, because it may have been replaced since.
 fn find_foreign_keys(
     join: &InspectedJoin<'_>,
-    nodes: Comparison<'_>,
-) -> Result<Vec<String>, Unjudged> {
+    nodes: ControlPlanePair<'_>,
+) -> Result<Vec<String>, NoVerdict> {
     let mut flaws = Vec::new();
     for path in SHARED_KEYS {
         // `same-files` reports a file that is missing.
@@ -89,20 +95,23 @@ fn find_foreign_keys(
         if !was_replaced {
             flaws.push(format!(
                 "{} has another key than on the other control planes",
-                file_name(path)
+                short_path(path)
             ));
         }
     }
     Ok(flaws)
 }
 
-/// How a certificate differs from the first control plane's, apart from the names that it is valid for.
+/// Describes how a certificate of the joined control plane differs from the same one on the first:
+/// in subject, validity, issuer, key type, lifetime and usages. Differences that follow from a
+/// changed `ClusterConfiguration` or another version of kubeadm are left out. The alternative names
+/// are not compared here.
 pub(super) fn compare_certificates(
     first: &Certificate,
     joined: &Certificate,
     join: &InspectedJoin<'_>,
-) -> Result<Vec<String>, Unjudged> {
-    let nodes = join.comparison()?;
+) -> Result<Vec<String>, NoVerdict> {
+    let nodes = join.pair_with_first_control_plane()?;
     let mut flaws = compare_subjects(first, joined, nodes);
 
     if !(joined.not_before..=joined.not_after).contains(&join.inspected_at.wall) {
@@ -112,13 +121,15 @@ pub(super) fn compare_certificates(
         ));
     }
 
-    if let Some(ca) = find_issuer(first, nodes.first)
-        && find_issuer(joined, nodes.joined) != Some(ca)
+    if let Some(ca_file) = find_issuer(first, nodes.first)
+        && find_issuer(joined, nodes.joined) != Some(ca_file)
     {
-        flaws.push(format!("is not signed by {}", file_name(ca)));
+        flaws.push(format!("is not signed by {}", short_path(ca_file)));
     }
 
-    if first.key_type != joined.key_type && !nodes.has_changed("encryptionAlgorithm")? {
+    if first.key_type != joined.key_type
+        && !nodes.has_cluster_setting_changed("encryptionAlgorithm")?
+    {
         flaws.push(describe_difference(
             "has a key that",
             Some(&joined.key_type),
@@ -127,7 +138,7 @@ pub(super) fn compare_certificates(
     }
 
     if first.lifetime.abs_diff(joined.lifetime) > LIFETIME_TOLERANCE
-        && !nodes.has_changed("certificateValidityPeriod")?
+        && !nodes.has_cluster_setting_changed("certificateValidityPeriod")?
     {
         flaws.push(format!(
             "expires after {}, but after {} on the first control plane",
@@ -144,15 +155,17 @@ pub(super) fn compare_certificates(
     Ok(flaws)
 }
 
-/// How the user and the groups of a certificate differ from the first control plane's.
+/// Describes how the user (common name) and the groups (organizations) of a joined node's
+/// certificate differ from those in the same certificate of the first control plane.
 pub(super) fn compare_subjects(
     first: &Certificate,
     joined: &Certificate,
-    nodes: Comparison<'_>,
+    nodes: ControlPlanePair<'_>,
 ) -> Vec<String> {
     let mut flaws = Vec::new();
 
-    // The first node may be named like one of kubeadm's fixed users, whose name then stays the same.
+    // A common name that is the first node's name must become the joined node's name. The exception is
+    // a first node that is named like one of kubeadm's fixed users, such as `kube-apiserver`.
     let is_fixed_user =
         joined.common_name == first.common_name && first.common_name.starts_with("kube");
     let expected = nodes.with_joined_identity(&first.common_name);
@@ -172,14 +185,18 @@ pub(super) fn compare_subjects(
     flaws
 }
 
-/// How the host names and addresses in a certificate differ from those that the first control plane's and the configuration suggest.
-fn compare_names(
+/// Describes how the subject alternative names of a joined node's certificate differ from the
+/// expected ones. Expected are those of the first control plane, with the joined node's own name
+/// and address, and adjusted for names that were added to or removed from the
+/// `ClusterConfiguration` since `init`. Nothing is compared if the cluster's `networking` has
+/// changed.
+fn compare_alt_names(
     path: &str,
     first: &Certificate,
     joined: &Certificate,
-    nodes: Comparison<'_>,
-) -> Result<Vec<String>, Unjudged> {
-    if nodes.has_changed("networking")? {
+    nodes: ControlPlanePair<'_>,
+) -> Result<Vec<String>, NoVerdict> {
+    if nodes.has_cluster_setting_changed("networking")? {
         return Ok(Vec::new());
     }
     let configured_at_init = configured_names(path, nodes.first.kubeadm_inputs.cluster.as_ref()?);
@@ -212,9 +229,10 @@ fn compare_names(
         .collect())
 }
 
-/// The names that the `ClusterConfiguration` adds to the certificate at this path.
+/// Returns the subject alternative names, in lower case, that the `ClusterConfiguration` in
+/// `cluster` adds to the certificate at this path.
 fn configured_names(path: &str, cluster: &Value) -> BTreeSet<String> {
-    match file_name(path) {
+    match short_path(path) {
         "apiserver.crt" => {
             let mut names = lowercase_items(&cluster["apiServer"]["certSANs"]);
             if let Some(endpoint) = cluster["controlPlaneEndpoint"].as_str() {
@@ -242,7 +260,8 @@ fn host_of(endpoint: &str) -> &str {
     host.trim_matches(['[', ']'])
 }
 
-/// The file on the node with the CA that has signed a certificate.
+/// Returns the path of the CA on this node that has signed the certificate; `None` if none of the
+/// node's CAs has.
 fn find_issuer(certificate: &Certificate, node: &Inspection) -> Option<&'static str> {
     let issuer = certificate.issuer_key_id.as_ref()?;
     SHARED_KEYS.into_iter().find(|path| {
@@ -252,7 +271,8 @@ fn find_issuer(certificate: &Certificate, node: &Inspection) -> Option<&'static 
     })
 }
 
-/// Whether the private key next to a certificate is for another public key.
+/// Whether the `.key` file next to the certificate at `path` holds a private key that does not
+/// belong to the certificate. False if there is no readable key.
 fn mismatches_its_key(path: &str, certificate: &Certificate, node: &Inspection) -> bool {
     let Some(stem) = path.strip_suffix(".crt") else {
         return false;
@@ -268,7 +288,8 @@ fn mismatches_its_key(path: &str, certificate: &Certificate, node: &Inspection) 
     }
 }
 
-/// In whole days from two days on, so that a year minus a few seconds is 365 days.
+/// Formats a certificate's lifetime, in whole days if it is two days or more. The tolerance is
+/// added first, so that a year minus a few seconds is still 365 days.
 fn describe_lifetime(lifetime: Duration) -> String {
     const SECONDS_PER_DAY: u64 = 24 * 3600;
 

@@ -1,12 +1,11 @@
 //! A control plane that has joined has the same files as the first one, with the same permissions and owners.
 
-use super::comparison::{Comparison, file_name};
-use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, Unjudged};
+use super::comparison::{ControlPlanePair, short_path};
+use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, NoVerdict};
 use crate::event::Inspection;
 use crate::event::inspection::{FileContent, InspectedFile};
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
-    title: "same-files",
     requirement: "a joined control plane has the same files as the first one, with the same permissions, and no secret that everybody can read",
     evidence: "manifests, kubeconfigs, certificates, keys, the kubelet's files and etcd's data folder: whether they exist and are valid, their modes and owners",
     tolerance: "only the first has `super-admin.conf`; who may read a public key; files that kubeadm did not write; skipped phases",
@@ -37,30 +36,40 @@ pub(super) type SameFiles = AfterJoin<Files>;
 pub(super) struct Files;
 
 impl JoinCheck for Files {
-    fn find_flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, Unjudged> {
-        let nodes = join.comparison()?;
+    /// Checks that kubeadm has written the same files on the joined control plane as on the first
+    /// one, and reports at most one flaw for each file: other permissions, or else something that
+    /// is wrong with the file itself.
+    fn find_flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, NoVerdict> {
+        let nodes = join.pair_with_first_control_plane()?;
 
         let mut flaws = Vec::new();
         if should_have_the_same_files(nodes)? {
             flaws = find_missing_and_extra_files(nodes);
         }
 
+        // `is_new` means that kubeadm has written the file.
         for (path, file) in nodes.joined.files.iter().filter(|(_, file)| file.is_new) {
-            let difference = match nodes.first.files.get(path) {
-                Some(first) if first.is_new => compare_permissions(first, file),
+            let permission_flaw = match nodes.first.files.get(path) {
+                Some(file_on_first) if file_on_first.is_new => {
+                    compare_permissions(file_on_first, file)
+                }
                 _ => None,
             };
-            if let Some(flaw) = difference.or_else(|| check_file_by_itself(path, file)) {
-                flaws.push(format!("{} {flaw}", file_name(path)));
+            if let Some(flaw) = permission_flaw.or_else(|| check_file_by_itself(path, file)) {
+                flaws.push(format!("{} {flaw}", short_path(path)));
             }
         }
         Ok(flaws)
     }
 }
 
-fn should_have_the_same_files(nodes: Comparison<'_>) -> Result<bool, Unjudged> {
+/// Whether kubeadm should have written the same set of files on both nodes. It need not if a phase
+/// that writes files was skipped, or if its version or its feature gates differ.
+fn should_have_the_same_files(nodes: ControlPlanePair<'_>) -> Result<bool, NoVerdict> {
     let skips_files = nodes.skipped_phases().any(may_write_files);
-    Ok(!skips_files && !nodes.has_version_skew() && !nodes.has_changed("featureGates")?)
+    Ok(!skips_files
+        && !nodes.has_version_skew()
+        && !nodes.has_cluster_setting_changed("featureGates")?)
 }
 
 fn may_write_files(phase: &str) -> bool {
@@ -69,18 +78,20 @@ fn may_write_files(phase: &str) -> bool {
         .any(|prefix| phase.starts_with(prefix))
 }
 
-fn find_missing_and_extra_files(nodes: Comparison<'_>) -> Vec<String> {
+/// Describes the files that kubeadm has written on only one of the two control planes.
+/// `super-admin.conf` is rightly missing, because `kubeadm join` does not write it.
+fn find_missing_and_extra_files(nodes: ControlPlanePair<'_>) -> Vec<String> {
     let mut flaws = Vec::new();
     for path in written_paths(nodes.first) {
         if path != SUPER_ADMIN && !nodes.joined.files.contains_key(path) {
-            flaws.push(format!("{} is missing", file_name(path)));
+            flaws.push(format!("{} is missing", short_path(path)));
         }
     }
     for path in written_paths(nodes.joined) {
         if !nodes.first.files.contains_key(path) {
             flaws.push(format!(
                 "has {}, which the first control plane does not have",
-                file_name(path)
+                short_path(path)
             ));
         }
     }
@@ -95,16 +106,20 @@ fn written_paths(node: &Inspection) -> impl Iterator<Item = &str> {
         .map(|(path, _)| path.as_str())
 }
 
+/// Describes how the mode, or else the owner, of a file on the joined control plane differs from
+/// the same file on the first. `None` if they agree.
 fn compare_permissions(first: &InspectedFile, joined: &InspectedFile) -> Option<String> {
     let relevant_bits = match joined.content {
-        // `init` and `join` write these with different functions.
+        // These are public, and `init` and `join` differ in who may read them.
         FileContent::Certificates(_) | FileContent::PublicKey(_) => !READ_BY_GROUP_AND_OTHERS,
-        // A folder may be stricter than on the first control plane.
+        // A folder may be stricter than on the first control plane, so only the permissions that it grants
+        // are compared.
         FileContent::Folder => joined.mode,
         _ => u32::MAX,
     };
 
-    if (first.mode ^ joined.mode) & relevant_bits != 0 {
+    let differing_bits = first.mode ^ joined.mode;
+    if differing_bits & relevant_bits != 0 {
         Some(format!(
             "has mode {:o}, but {:o} on the first control plane",
             joined.mode, first.mode
@@ -119,14 +134,17 @@ fn compare_permissions(first: &InspectedFile, joined: &InspectedFile) -> Option<
     }
 }
 
-/// What is wrong with a file even if the first control plane has it too.
+/// Describes what is wrong with a file of a joined control plane, regardless of the first one: it
+/// must not be there, is invalid, or exposes a secret. `None` if the file is fine.
 fn check_file_by_itself(path: &str, file: &InspectedFile) -> Option<String> {
+    if path == SUPER_ADMIN {
+        return Some("belongs only on the first control plane".into());
+    }
+
+    let is_open_to_others = file.mode & ACCESS_BY_OTHERS != 0;
     match &file.content {
-        _ if path == SUPER_ADMIN => Some("belongs only on the first control plane".into()),
         FileContent::Invalid(reason) => Some(format!("is {reason}")),
-        FileContent::PrivateKey(_) | FileContent::Kubeconfig(_)
-            if file.mode & ACCESS_BY_OTHERS != 0 =>
-        {
+        FileContent::PrivateKey(_) | FileContent::Kubeconfig(_) if is_open_to_others => {
             Some(format!("holds a secret, and has mode {:o}", file.mode))
         }
         _ => None,

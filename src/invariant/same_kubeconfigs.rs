@@ -1,13 +1,12 @@
 //! The kubeconfigs of a control plane that has joined lead to the same servers, as the same users, as those of the first one.
 
-use super::comparison::{Comparison, describe_set_difference, file_name};
+use super::comparison::{ControlPlanePair, describe_set_difference, short_path};
 use super::same_certificates::{compare_certificates, compare_subjects};
-use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, Unjudged};
+use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, NoVerdict};
 use crate::event::Inspection;
 use crate::event::inspection::{CLUSTER_CA, FileContent, Kubeconfig};
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
-    title: "same-kubeconfigs",
     requirement: "a joined control plane has kubeconfigs like the first one's",
     evidence: "the server, the CA, the certificate and the names of all other settings in each `/etc/kubernetes/*.conf`",
     tolerance: "names, addresses, and what the configuration asks for; a kubelet may use its own API server instead of the cluster's endpoint",
@@ -25,11 +24,13 @@ pub(super) type SameKubeconfigs = AfterJoin<Kubeconfigs>;
 pub(super) struct Kubeconfigs;
 
 impl JoinCheck for Kubeconfigs {
-    fn find_flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, Unjudged> {
-        let nodes = join.comparison()?;
+    /// Compares each kubeconfig of the joined control plane with the same file on the first one:
+    /// its settings, its server and its user.
+    fn find_flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, NoVerdict> {
+        let nodes = join.pair_with_first_control_plane()?;
 
         let mut flaws = Vec::new();
-        for path in nodes.paths_on_both() {
+        for path in nodes.files_written_on_both() {
             let first = find_kubeconfig(nodes.first, path);
             let joined = find_kubeconfig(nodes.joined, path);
             let (Some(first), Some(joined)) = (first, joined) else {
@@ -43,7 +44,7 @@ impl JoinCheck for Kubeconfigs {
             differences.extend(compare_users(path, first, joined, join)?);
 
             for difference in differences {
-                flaws.push(format!("{} {difference}", file_name(path)));
+                flaws.push(format!("{} {difference}", short_path(path)));
             }
         }
         Ok(flaws)
@@ -57,7 +58,13 @@ fn find_kubeconfig<'a>(node: &'a Inspection, path: &str) -> Option<&'a Kubeconfi
     }
 }
 
-fn compare_settings(first: &Kubeconfig, joined: &Kubeconfig, nodes: Comparison<'_>) -> Vec<String> {
+/// Describes the settings that only one of two kubeconfigs has, apart from server and user, and
+/// reports if the joined node's kubeconfig does not trust the cluster's CA.
+fn compare_settings(
+    first: &Kubeconfig,
+    joined: &Kubeconfig,
+    nodes: ControlPlanePair<'_>,
+) -> Vec<String> {
     let mut flaws = describe_set_difference(&joined.other_settings, &first.other_settings);
 
     let cluster_cas = nodes.joined.certificates(CLUSTER_CA);
@@ -70,31 +77,41 @@ fn compare_settings(first: &Kubeconfig, joined: &Kubeconfig, nodes: Comparison<'
     flaws
 }
 
-/// Without a load balancer, the first control plane's address is also the cluster's endpoint. The file says which of the two is meant.
+/// Checks the server in one kubeconfig of the joined control plane against the same file on the
+/// first. Returns a description if the server is wrong, and `Ok(None)` if it is acceptable.
+///
+/// `admin.conf` must keep the cluster's endpoint. In the other files, the joined node's address
+/// must replace the first node's.
 fn compare_servers(
     path: &str,
     first: &Kubeconfig,
     joined: &Kubeconfig,
-    nodes: Comparison<'_>,
-) -> Result<Option<String>, Unjudged> {
+    nodes: ControlPlanePair<'_>,
+) -> Result<Option<String>, NoVerdict> {
     let expected = if path == ADMIN_CONF {
         first.server.clone()
     } else {
         nodes.with_joined_addresses(&first.server)
     };
-    if joined.server == expected || (path != ADMIN_CONF && nodes.has_version_skew()) {
+    if joined.server == expected {
+        return Ok(None);
+    }
+    // Versions of kubeadm differ in which server they give to the components.
+    if path != ADMIN_CONF && nodes.has_version_skew() {
         return Ok(None);
     }
 
     let first_uses_endpoint =
         find_kubeconfig(nodes.first, ADMIN_CONF).is_some_and(|admin| admin.server == first.server);
     if first_uses_endpoint {
-        // In some versions `init` leaves the kubelet with the endpoint, and `join` does not.
+        // In some versions, `init` leaves the kubelet with the cluster's endpoint, and `join` gives
+        // it the local API server.
         let local_server = format!("https://{}:6443", nodes.joined.address);
         let uses_endpoint_or_local = joined.server == first.server || joined.server == local_server;
-        if (path == KUBELET_CONF && uses_endpoint_or_local)
-            || nodes.has_changed("controlPlaneEndpoint")?
-        {
+        if path == KUBELET_CONF && uses_endpoint_or_local {
+            return Ok(None);
+        }
+        if nodes.has_cluster_setting_changed("controlPlaneEndpoint")? {
             return Ok(None);
         }
     }
@@ -105,19 +122,24 @@ fn compare_servers(
     )))
 }
 
+/// Describes how the client certificate in a kubeconfig of the joined control plane differs from
+/// the one in the same file on the first. Returns nothing if the first has no client certificate.
 fn compare_users(
     path: &str,
     first: &Kubeconfig,
     joined: &Kubeconfig,
     join: &InspectedJoin<'_>,
-) -> Result<Vec<String>, Unjudged> {
+) -> Result<Vec<String>, NoVerdict> {
     match (&first.client, &joined.client) {
         (None, _) => Ok(Vec::new()),
         (Some(_), None) => Ok(vec!["has no client certificate".into()]),
-        // the first kubelet has its certificate from kubeadm, and later ones from the controller manager
-        (Some(first), Some(joined)) if path == KUBELET_CONF => {
-            Ok(compare_subjects(first, joined, join.comparison()?))
-        }
+        // The first kubelet has its certificate from kubeadm, and later kubelets have theirs from the
+        // controller manager. So only the subjects must be alike.
+        (Some(first), Some(joined)) if path == KUBELET_CONF => Ok(compare_subjects(
+            first,
+            joined,
+            join.pair_with_first_control_plane()?,
+        )),
         (Some(first), Some(joined)) => compare_certificates(first, joined, join),
     }
 }

@@ -1,11 +1,10 @@
 //! The kubelet of a control plane that has joined is configured like the first one's.
 
-use super::comparison::{AllowedDifferences, Comparison, FieldPath};
-use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, Unjudged};
+use super::comparison::{AllowedDifferences, ControlPlanePair, FieldPath};
+use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, NoVerdict};
 use crate::event::inspection::{KUBELET_CONFIGS, KUBELET_FLAGS};
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
-    title: "same-kubelet",
     requirement: "a joined control plane's kubelet has the same settings as the first one's",
     evidence: "`config.yaml`, `instance-config.yaml` and `kubeadm-flags.env` in `/var/lib/kubelet`",
     tolerance: "names, addresses, and what configuration or patches ask for; between two versions, only flags that both have are compared",
@@ -23,59 +22,71 @@ pub(super) type SameKubelet = AfterJoin<KubeletSettings>;
 pub(super) struct KubeletSettings;
 
 impl JoinCheck for KubeletSettings {
-    fn find_flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, Unjudged> {
-        let nodes = join.comparison()?;
+    /// Compares the kubelet's flags and configuration files on the joined control plane with those
+    /// on the first, and describes the differences that nothing accounts for.
+    fn find_flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, NoVerdict> {
+        let nodes = join.pair_with_first_control_plane()?;
 
         let mut flaws = Vec::new();
-        for path in nodes.paths_on_both() {
-            let mut allowed = match path {
-                KUBELET_FLAGS => allowed_flags(nodes),
-                _ if KUBELET_CONFIGS.contains(&path) => allowed_settings(path, nodes)?,
-                _ => continue,
+        for path in nodes.files_written_on_both() {
+            let mut allowed = if path == KUBELET_FLAGS {
+                allowed_flag_differences(nodes)
+            } else if KUBELET_CONFIGS.contains(&path) {
+                allowed_config_differences(path, nodes)?
+            } else {
+                continue;
             };
-            allowed.has_other_defaults = nodes.has_version_skew();
-            flaws.extend(allowed.find_other_differences(path, nodes));
+            allowed.defaults_may_differ = nodes.has_version_skew();
+            flaws.extend(allowed.find_forbidden_differences(path, nodes));
         }
         Ok(flaws)
     }
 }
 
-fn allowed_settings(path: &str, nodes: Comparison<'_>) -> Result<AllowedDifferences, Unjudged> {
+/// Returns how the kubelet's configuration file at `path` may differ between the two nodes: in the
+/// settings that have changed in the cluster since `init`, and in what patches change.
+fn allowed_config_differences(
+    path: &str,
+    nodes: ControlPlanePair<'_>,
+) -> Result<AllowedDifferences, NoVerdict> {
     let changed_settings = nodes.changed_kubelet_settings()?;
 
     let mut allowed = AllowedDifferences {
-        free_fields: changed_settings
+        ignored_fields: changed_settings
             .into_iter()
             .map(|setting| setting.path)
             .collect(),
-        // All nodes get one configuration, with whatever addresses are in it.
-        shared_fields: vec![FieldPath::root()],
+        // All nodes get the same configuration, so any field may keep the first node's address.
+        cluster_wide_fields: vec![FieldPath::root()],
         ..AllowedDifferences::default()
     };
     allowed.add_patches(PATCH_TARGET, path, nodes);
     Ok(allowed)
 }
 
-fn allowed_flags(nodes: Comparison<'_>) -> AllowedDifferences {
-    // kubeadm sets the first only on a node that is not called like its host, and takes the second from the image repository.
-    let mut free_fields = vec![
+/// Returns the kubelet's flags that may differ between the two nodes: two that kubeadm derives
+/// itself, and those for which the nodes have different `kubeletExtraArgs`.
+fn allowed_flag_differences(nodes: ControlPlanePair<'_>) -> AllowedDifferences {
+    let mut ignored_fields = vec![
+        // kubeadm only sets this on a node that is not named like its host.
         flag_path("hostname-override"),
+        // kubeadm derives this from the image repository.
         flag_path("pod-infra-container-image"),
     ];
 
     let first_args = &nodes.first.kubeadm_inputs.node.kubelet_args;
     let joined_args = &nodes.joined.kubeadm_inputs.node.kubelet_args;
     for name in first_args.keys().chain(joined_args.keys()) {
-        let value_if_alike = first_args
+        let first_value_for_joined_node = first_args
             .get(name)
             .map(|value| nodes.with_joined_addresses(value));
-        if joined_args.get(name) != value_if_alike.as_ref() {
-            free_fields.push(flag_path(name));
+        if joined_args.get(name) != first_value_for_joined_node.as_ref() {
+            ignored_fields.push(flag_path(name));
         }
     }
 
     AllowedDifferences {
-        free_fields,
+        ignored_fields,
         ..AllowedDifferences::default()
     }
 }

@@ -2,12 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use super::comparison::{Comparison, describe_set_difference};
-use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, Unjudged};
+use super::comparison::{ControlPlanePair, describe_set_difference};
+use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, NoVerdict};
 use crate::event::inspection::NodeObject;
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
-    title: "same-labels",
     requirement: "a joined control plane has the same labels and taints as the first one",
     evidence: "the Node objects",
     tolerance: "the host name; what `node-labels`, `taints` or `skipPhases` ask for; taints for a node's condition; labels of other programs",
@@ -33,17 +32,19 @@ pub(super) type SameLabels = AfterJoin<LabelsAndTaints>;
 pub(super) struct LabelsAndTaints;
 
 impl JoinCheck for LabelsAndTaints {
-    fn find_flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, Unjudged> {
-        let nodes = join.comparison()?;
+    /// Checks the labels and taints of the joined control plane's Node object. Those that kubeadm's
+    /// phase `mark-control-plane` sets are only required if neither node has skipped that phase.
+    fn find_flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, NoVerdict> {
+        let nodes = join.pair_with_first_control_plane()?;
         let first = nodes.first.node_object.as_ref()?;
         let joined = nodes.joined.node_object.as_ref()?;
-        let is_marked = !nodes.skipped_phases().any(marks_control_plane);
+        let should_be_marked = !nodes.skipped_phases().any(marks_control_plane);
 
         let mut flaws = Vec::new();
-        for difference in compare_labels(first, joined, nodes, is_marked) {
+        for difference in compare_labels(first, joined, nodes, should_be_marked) {
             flaws.push(format!("its Node {difference} among its labels"));
         }
-        if is_marked {
+        if should_be_marked {
             for difference in compare_taints(joined, nodes) {
                 flaws.push(format!("its Node {difference} among its taints"));
             }
@@ -56,11 +57,15 @@ fn marks_control_plane(phase: &str) -> bool {
     phase.ends_with("mark-control-plane") || phase == "control-plane-join"
 }
 
+/// Describes how the labels of the joined node differ from those of the first control plane. The
+/// host name and the labels from the kubelet's `--node-labels` are not compared. `should_be_marked`
+/// says whether kubeadm's phase `mark-control-plane` ran on both nodes; if not, its labels are not
+/// compared either.
 fn compare_labels(
     first: &NodeObject,
     joined: &NodeObject,
-    nodes: Comparison<'_>,
-    is_marked: bool,
+    nodes: ControlPlanePair<'_>,
+    should_be_marked: bool,
 ) -> Vec<String> {
     // Labels that only the joined node has are from other programs, unless they are roles.
     let roles = joined
@@ -78,20 +83,20 @@ fn compare_labels(
     for key in configured_label_keys(nodes) {
         compared_keys.remove(key);
     }
-    if !is_marked {
+    if !should_be_marked {
         compared_keys.retain(|key| !MARKING_LABELS.contains(key));
     }
 
     let mut expected = labels_with_keys(first, &compared_keys);
-    // It is required even if `init` has left it out too.
-    if is_marked {
+    // The role label is required even if the first control plane lacks it too.
+    if should_be_marked {
         expected.insert(CONTROL_PLANE_LABEL.to_owned());
     }
     describe_set_difference(&labels_with_keys(joined, &compared_keys), &expected)
 }
 
 /// The keys in the `--node-labels` of either node's kubelet.
-fn configured_label_keys(nodes: Comparison<'_>) -> impl Iterator<Item = &str> {
+fn configured_label_keys(nodes: ControlPlanePair<'_>) -> impl Iterator<Item = &str> {
     [nodes.first, nodes.joined]
         .into_iter()
         .filter_map(|node| node.kubeadm_inputs.node.kubelet_args.get("node-labels"))
@@ -116,8 +121,10 @@ fn describe_label(key: &str, value: &str) -> String {
     }
 }
 
-/// Each node's configuration says which taints it gets, so they are not compared with the first one's.
-fn compare_taints(joined: &NodeObject, nodes: Comparison<'_>) -> Vec<String> {
+/// Describes how the taints of the joined node differ from those that its own kubeadm configuration
+/// asks for, by default the control-plane taint. Taints that Kubernetes sets for a node's condition
+/// are ignored.
+fn compare_taints(joined: &NodeObject, nodes: ControlPlanePair<'_>) -> Vec<String> {
     let settings = &nodes.joined.kubeadm_inputs.node;
     let mut expected = match &settings.taints {
         Some(taints) => taints.clone(),
@@ -126,14 +133,22 @@ fn compare_taints(joined: &NodeObject, nodes: Comparison<'_>) -> Vec<String> {
 
     // The kubelet's taints are allowed, but not required.
     if let Some(taints) = settings.kubelet_args.get("register-with-taints") {
-        let without_empty_values = taints.split(',').map(|taint| taint.replace("=:", ":"));
-        expected.extend(without_empty_values.filter(|taint| joined.taints.contains(taint)));
+        for flag_value in taints.split(',') {
+            // The flag's `key=:effect` is `key:effect` in the Node object.
+            let taint = flag_value.replace("=:", ":");
+            if joined.taints.contains(&taint) {
+                expected.insert(taint);
+            }
+        }
     }
 
-    describe_set_difference(&lasting_taints(&joined.taints), &lasting_taints(&expected))
+    describe_set_difference(
+        &without_condition_taints(&joined.taints),
+        &without_condition_taints(&expected),
+    )
 }
 
-fn lasting_taints(taints: &BTreeSet<String>) -> BTreeSet<String> {
+fn without_condition_taints(taints: &BTreeSet<String>) -> BTreeSet<String> {
     taints
         .iter()
         .filter(|taint| !is_condition_taint(taint))

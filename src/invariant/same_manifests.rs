@@ -2,12 +2,11 @@
 
 use serde_json::Value;
 
-use super::comparison::{AllowedDifferences, ChangedSetting, Comparison, FieldPath};
-use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, Unjudged};
+use super::comparison::{AllowedDifferences, ChangedSetting, ControlPlanePair, FieldPath};
+use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, NoVerdict};
 use crate::event::inspection::MANIFESTS_DIR;
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
-    title: "same-manifests",
     requirement: "a joined control plane has the same static pods as the first one",
     evidence: "the manifests of etcd, the API server, the controller manager and the scheduler, field by field",
     tolerance: "names, addresses, etcd's `--initial-cluster`, and what configuration or patches ask for; between two versions, only flags that both have are compared",
@@ -24,25 +23,25 @@ pub(super) struct Manifests;
 /// A static pod, and the part of the `ClusterConfiguration` that is about it.
 struct StaticPod {
     name: &'static str,
-    section: &'static [&'static str],
+    config_section: &'static [&'static str],
 }
 
 const STATIC_PODS: [StaticPod; 4] = [
     StaticPod {
         name: "etcd",
-        section: &["etcd", "local"],
+        config_section: &["etcd", "local"],
     },
     StaticPod {
         name: "kube-apiserver",
-        section: &["apiServer"],
+        config_section: &["apiServer"],
     },
     StaticPod {
         name: "kube-controller-manager",
-        section: &["controllerManager"],
+        config_section: &["controllerManager"],
     },
     StaticPod {
         name: "kube-scheduler",
-        section: &["scheduler"],
+        config_section: &["scheduler"],
     },
 ];
 
@@ -59,15 +58,17 @@ const SETTINGS_NOT_IN_MANIFESTS: [&str; 8] = [
 ];
 
 impl JoinCheck for Manifests {
-    fn find_flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, Unjudged> {
-        let nodes = join.comparison()?;
+    /// Compares the manifest of each static pod on the joined control plane with that on the first,
+    /// and describes the differences that nothing accounts for.
+    fn find_flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, NoVerdict> {
+        let nodes = join.pair_with_first_control_plane()?;
 
         let mut flaws = Vec::new();
         for pod in &STATIC_PODS {
             let manifest = pod.manifest_path();
-            if nodes.paths_on_both().any(|path| path == manifest) {
+            if nodes.files_written_on_both().any(|path| path == manifest) {
                 let allowed = pod.allowed_differences(nodes)?;
-                flaws.extend(allowed.find_other_differences(&manifest, nodes));
+                flaws.extend(allowed.find_forbidden_differences(&manifest, nodes));
             }
         }
         Ok(flaws)
@@ -87,25 +88,32 @@ impl StaticPod {
         self.container_field("command").join(&format!("--{name}"))
     }
 
-    fn allowed_differences(&self, nodes: Comparison<'_>) -> Result<AllowedDifferences, Unjudged> {
+    /// Returns how this pod's manifest may differ between the first and the joined control plane,
+    /// given their kubeadm configurations, patches and versions.
+    fn allowed_differences(
+        &self,
+        nodes: ControlPlanePair<'_>,
+    ) -> Result<AllowedDifferences, NoVerdict> {
         let mut allowed = AllowedDifferences {
             // The invariant `initial-cluster` judges these.
-            free_fields: vec![
+            ignored_fields: vec![
                 self.flag("initial-cluster"),
                 self.flag("initial-cluster-state"),
             ],
-            shared_fields: self.configured_fields(nodes.joined.kubeadm_inputs.cluster.as_ref()?),
+            cluster_wide_fields: self
+                .configured_fields(nodes.joined.kubeadm_inputs.cluster.as_ref()?),
             changed_values: Vec::new(),
-            has_other_defaults: nodes.has_version_skew(),
+            defaults_may_differ: nodes.has_version_skew(),
         };
 
-        if nodes.first.kubeadm_inputs.node.health_check_timeout
-            != nodes.joined.kubeadm_inputs.node.health_check_timeout
-        {
+        // kubeadm derives the startup probe's threshold from its timeout for health checks.
+        let first_timeout = &nodes.first.kubeadm_inputs.node.health_check_timeout;
+        let joined_timeout = &nodes.joined.kubeadm_inputs.node.health_check_timeout;
+        if first_timeout != joined_timeout {
             let threshold = self
                 .container_field("startupProbe")
                 .join("failureThreshold");
-            allowed.free_fields.push(threshold);
+            allowed.ignored_fields.push(threshold);
         }
 
         allowed.add_patches(self.name, &self.manifest_path(), nodes);
@@ -115,52 +123,83 @@ impl StaticPod {
         Ok(allowed)
     }
 
-    /// Allows what follows from a change of the `ClusterConfiguration` since `init`.
+    /// Extends `allowed` by the differences that one changed setting causes in this pod's manifest.
+    /// The setting of the `ClusterConfiguration` was changed after `kubeadm init`, so only the
+    /// joined node's manifest has its new value.
     fn allow_changed_setting(&self, setting: ChangedSetting, allowed: &mut AllowedDifferences) {
-        let segments = setting.path.segments();
+        // Each pod has its own section of the configuration, such as `apiServer`.
+        let full_path = setting.path.segments();
         let is_for_another_pod = STATIC_PODS
             .iter()
-            .any(|pod| pod.name != self.name && segments.starts_with(pod.section));
-        if is_for_another_pod {
+            .any(|pod| pod.name != self.name && full_path.starts_with(pod.config_section));
+        let path_in_section = full_path
+            .strip_prefix(self.config_section)
+            .unwrap_or(&full_path);
+        if is_for_another_pod || is_absent_from_manifests(path_in_section) {
             return;
         }
 
-        match segments.strip_prefix(self.section).unwrap_or(&segments) {
-            [key, ..] if SETTINGS_NOT_IN_MANIFESTS.contains(key) || key.ends_with("SANs") => {}
-            ["extraArgs", name, ..] => allowed.free_fields.push(self.flag(name)),
-            ["extraEnvs", name, ..] => allowed
-                .free_fields
-                .push(self.container_field("env").join(name)),
-            ["extraVolumes", name, ..] => {
-                let volume = FieldPath::from_segments(&["spec", "volumes", name]);
-                let mount = self.container_field("volumeMounts").join(name);
-                allowed.free_fields.extend([volume, mount]);
+        if let Some(fields) = self.fields_for_extra_setting(path_in_section) {
+            allowed.ignored_fields.extend(fields);
+            return;
+        }
+
+        // Other settings, such as versions, images and networks, show in several places. Allow any
+        // field that contains the old or the new value, and expect other defaults.
+        for value in setting.values {
+            let is_too_common = matches!(value.as_str(), "" | "true" | "false");
+            if !is_too_common {
+                allowed.changed_values.push(value);
             }
-            // Versions, images, networks, folders and feature gates show in several places.
-            _ => {
-                let distinctive_values = setting
-                    .values
-                    .into_iter()
-                    .filter(|value| !matches!(value.as_str(), "" | "true" | "false"));
-                allowed.changed_values.extend(distinctive_values);
-                allowed.has_other_defaults = true;
+        }
+        allowed.defaults_may_differ = true;
+    }
+
+    /// Returns the fields of this pod's manifest that kubeadm writes for one item of `extraArgs`,
+    /// `extraEnvs` or `extraVolumes`. `setting_path` begins with that list and the item's name.
+    /// Returns `None` for any other setting.
+    fn fields_for_extra_setting(&self, setting_path: &[&str]) -> Option<Vec<FieldPath>> {
+        let list = *setting_path.first()?;
+        let item_name = *setting_path.get(1)?;
+
+        match list {
+            "extraArgs" => Some(vec![self.flag(item_name)]),
+            "extraEnvs" => Some(vec![self.container_field("env").join(item_name)]),
+            "extraVolumes" => {
+                let volume = FieldPath::from_segments(&["spec", "volumes", item_name]);
+                let mount = self.container_field("volumeMounts").join(item_name);
+                Some(vec![volume, mount])
             }
+            _ => None,
         }
     }
 
-    /// The flags and variables that the `ClusterConfiguration` sets.
+    /// Returns the fields of this pod's manifest that the `ClusterConfiguration` in `cluster` sets
+    /// alike on all nodes: the environment, and the flags from `extraArgs`.
     fn configured_fields(&self, cluster: &Value) -> Vec<FieldPath> {
-        let section = self.section.iter().fold(cluster, |value, key| &value[key]);
+        let config_section = self
+            .config_section
+            .iter()
+            .fold(cluster, |value, key| &value[key]);
 
         let mut fields = vec![self.container_field("env")];
-        for name in argument_names(&section["extraArgs"]) {
+        for name in argument_names(&config_section["extraArgs"]) {
             fields.push(self.flag(name));
         }
         fields
     }
 }
 
-/// `extraArgs` is a map in v1beta3, and a list of names and values in later versions.
+/// Whether the setting of the `ClusterConfiguration` at this path has no effect on any static pod's
+/// manifest. Lists such as `certSANs` only affect certificates.
+fn is_absent_from_manifests(setting_path: &[&str]) -> bool {
+    setting_path
+        .first()
+        .is_some_and(|key| SETTINGS_NOT_IN_MANIFESTS.contains(key) || key.ends_with("SANs"))
+}
+
+/// Returns the names of the flags in `extraArgs`, which is a map in v1beta3, and a list of names
+/// and values in later versions.
 fn argument_names(extra_args: &Value) -> Vec<&str> {
     match extra_args {
         Value::Object(args) => args.keys().map(String::as_str).collect(),

@@ -1,9 +1,8 @@
 //! The API server and the etcd of a control plane that has joined each serve a write.
 
-use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, Unjudged};
+use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, NoVerdict};
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
-    title: "serves-writes",
     requirement: "a joined control plane's API server and its etcd each serve a write",
     evidence: "a write of the key `joinder/probe` to its member, and of the ConfigMap `joinder-probe` to its API server, with its own credentials",
     tolerance: "10 s; no answer while a fault stops processes or disturbs the network",
@@ -18,7 +17,9 @@ pub(super) type ServesWrites = AfterJoin<Writes>;
 pub(super) struct Writes;
 
 impl JoinCheck for Writes {
-    fn find_flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, Unjudged> {
+    /// Evaluates the test writes to the joined node's etcd and API server. A failed write is
+    /// returned as `NoAnswer` and not as a flaw, because a fault or a busy machine may explain it.
+    fn find_flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, NoVerdict> {
         let probes = join.probes()?;
 
         let mut unanswered = Vec::new();
@@ -34,7 +35,7 @@ impl JoinCheck for Writes {
         if unanswered.is_empty() {
             Ok(Vec::new())
         } else {
-            Err(Unjudged::NoAnswer(unanswered))
+            Err(NoVerdict::NoAnswer(unanswered))
         }
     }
 }

@@ -6,6 +6,7 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::Deserialize;
 
 use super::Invariant;
+use crate::event::CheckId;
 
 /// Which invariants are checked, and what a violation does.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
@@ -48,7 +49,8 @@ impl Invariants {
             .filter(|invariant| !self.off.contains(invariant))
     }
 
-    /// Do control planes have to be inspected?
+    /// Whether an enabled invariant needs the files and settings of each control plane to be read
+    /// after `init` or `join`.
     pub fn need_inspections(&self) -> bool {
         self.enabled()
             .any(|invariant| invariant.info().needs_inspection)
@@ -56,9 +58,9 @@ impl Invariants {
 }
 
 impl Invariant {
-    /// Its name in verdicts, with its number if it has one.
-    pub fn title(self) -> &'static str {
-        self.info().title
+    /// Its name in verdicts, which includes its number if it has one: `I2 same-list`.
+    pub fn check_id(self) -> CheckId {
+        CheckId::invariant(self.info().number, self.as_str())
     }
 }
 
@@ -92,7 +94,7 @@ mod tests {
                 invariant.as_str()
             );
             assert_eq!(
-                invariant.title().rsplit(' ').next(),
+                invariant.check_id().to_string().rsplit(' ').next(),
                 Some(invariant.as_str())
             );
         }

@@ -2,14 +2,12 @@
 
 use std::time::Duration;
 
-use super::samples::names_leader;
 use super::{InvariantInfo, Rule, RuleContext, RuleResult, Violation};
 use crate::event::{EtcdSample, Event, EventRecord};
 use crate::state::ClusterState;
 use crate::sys::clock::Stamp;
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
-    title: "stable-leader",
     requirement: "the leader changes only if a member or a fault gave cause, and at most once more for each join",
     evidence: "the highest term in which a voter names a leader",
     tolerance: "a cause counts from 15 s before to 3 s after the change: a member that stopped or started answering, a voter that never started, a reset, a fault",
@@ -46,26 +44,35 @@ struct LeaderChange {
 }
 
 impl Rule for StableLeader {
-    fn apply(&mut self, entry: &EventRecord, context: &RuleContext) -> Result<(), Violation> {
-        if entry.event.begins_cluster() {
+    /// With each sample of etcd, records a change of leader if there is one. Each join may cause
+    /// one change. More changes without an observed cause, such as a fault or a stopped member, are
+    /// a violation.
+    fn check_event(
+        &mut self,
+        record: &EventRecord,
+        context: &RuleContext,
+    ) -> Result<(), Violation> {
+        if record.event.begins_cluster() {
             *self = Self::default();
         }
-        let Event::EtcdSampled { node, sample } = &entry.event else {
+        let Event::EtcdSampled { node, sample } = &record.event else {
             return Ok(());
         };
 
-        self.decide_due_changes(sample.observed_at, context.state);
+        self.classify_old_changes(sample.observed_at, context.state);
         if self.unexplained_changes.len() > context.state.join_count {
-            return Err(self.too_many_changes(context.state));
+            return Err(self.violation_for_too_many_changes(context.state));
         }
 
-        self.record_term(node, sample, entry.seq);
+        self.record_term(node, sample, record.seq);
         Ok(())
     }
 
-    fn finish(&self, context: &RuleContext) -> RuleResult {
+    /// The invariant has held if there were no more changes of leader without an observed cause
+    /// than joins. Recent changes, whose cause was still awaited, count too.
+    fn final_result(&self, context: &RuleContext) -> RuleResult {
         let Some(term) = self.highest_term else {
-            return context.result_without_answers("no voter named a leader");
+            return context.result_if_etcd_gave_no_evidence("no voter named a leader");
         };
 
         let recent_without_cause = self
@@ -96,35 +103,43 @@ impl Rule for StableLeader {
 }
 
 impl StableLeader {
-    /// Decides about the changes whose causes would have been observed by now.
-    fn decide_due_changes(&mut self, now: Stamp, state: &ClusterState) {
-        let margin = state.with_patience(CAUSE_MARGIN_AFTER);
-        for change in self
+    /// Takes the changes of leader out of `recent_changes` that are so old that their cause would
+    /// have been observed by now. Those without a cause are added to `unexplained_changes`.
+    fn classify_old_changes(&mut self, now: Stamp, state: &ClusterState) {
+        // `--patience` multiplies all time limits, for slow machines.
+        let margin = state.scale_timeout(CAUSE_MARGIN_AFTER);
+        let old_changes = self
             .recent_changes
-            .extract_if(.., |change| now.since(change.time) >= margin)
-        {
+            .extract_if(.., |change| now.since(change.time) >= margin);
+
+        for change in old_changes {
             if !change.has_cause(state) {
                 self.unexplained_changes.push(change);
             }
         }
     }
 
-    /// Records a change if a voter names the leader of a higher term than any before.
+    /// If the sampled voter names a leader in a higher Raft term than any before, remembers that
+    /// term. Every such term but the first is a change of leader. `seq` is the number of the
+    /// sample's event.
     fn record_term(&mut self, node: &str, sample: &EtcdSample, seq: u64) {
         let Some(status) = &sample.status else {
+            return;
+        };
+        let Some(leader) = status.leader else {
             return;
         };
         let is_new_term = self
             .highest_term
             .is_none_or(|highest| status.term > highest.number);
-        if status.is_learner || !names_leader(status) || !is_new_term {
+        if status.is_learner || !is_new_term {
             return;
         }
 
         if let Some(previous) = self.highest_term {
             let description = format!(
-                "{} became leader in term {}, after term {}, according to {node}",
-                status.leader, status.term, previous.number
+                "{leader} became leader in term {}, after term {}, according to {node}",
+                status.term, previous.number
             );
             self.recent_changes.push(LeaderChange {
                 time: sample.observed_at,
@@ -139,7 +154,9 @@ impl StableLeader {
         });
     }
 
-    fn too_many_changes(&self, state: &ClusterState) -> Violation {
+    /// Builds the violation that the leader has changed without a cause more often than the joins
+    /// allow.
+    fn violation_for_too_many_changes(&self, state: &ClusterState) -> Violation {
         let changes = describe_changes(&self.unexplained_changes);
         let unit = if state.has_kubeadm {
             "joins"
@@ -164,7 +181,7 @@ impl LeaderChange {
     /// Whether etcd was disturbed shortly before the change, or since.
     fn has_cause(&self, state: &ClusterState) -> bool {
         state.last_risk_to_quorum().is_some_and(|disturbed| {
-            self.time.since(disturbed) <= state.with_patience(CAUSE_MARGIN_BEFORE)
+            self.time.since(disturbed) <= state.scale_timeout(CAUSE_MARGIN_BEFORE)
         })
     }
 }
@@ -181,7 +198,7 @@ fn describe_changes<'a>(changes: impl IntoIterator<Item = &'a LeaderChange>) -> 
 mod tests {
     use crate::event::{MemberMilestone, Verdict};
     use crate::invariant::Invariant;
-    use crate::invariant::fixture::EventFixture;
+    use crate::invariant::event_fixture::EventFixture;
 
     const INVARIANT: Invariant = Invariant::StableLeader;
 

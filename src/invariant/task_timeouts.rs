@@ -5,7 +5,7 @@ use crate::event::{Event, EventRecord, Outcome};
 use crate::sys::clock::human_duration;
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
-    title: "I11 limits",
+    number: Some(11),
     requirement: "every task ends by itself within its `timeout`",
     evidence: "how the tasks ended, except those whose failure is ignored or known",
     origin: "k3s-io/k3s#12794",
@@ -20,35 +20,39 @@ pub(super) struct TaskTimeouts {
 }
 
 impl Rule for TaskTimeouts {
-    fn apply(&mut self, entry: &EventRecord, _: &RuleContext) -> Result<(), Violation> {
+    /// Returns a violation if a task had to be ended at its timeout, unless its failure is ignored
+    /// or known. Counts all other tasks that ran.
+    fn check_event(&mut self, record: &EventRecord, _: &RuleContext) -> Result<(), Violation> {
         let Event::TaskFinished {
             name,
             outcome,
-            counts_as_failure: counts,
+            counts_as_failure,
             ..
-        } = &entry.event
+        } = &record.event
         else {
             return Ok(());
         };
 
         match outcome {
-            Outcome::TimedOut { timeout: limit } if *counts => {
+            Outcome::TimedOut { timeout } if *counts_as_failure => {
                 let actual = format!(
                     "task {name:?} was ended at its limit of {}",
-                    human_duration(*limit)
+                    human_duration(*timeout)
                 );
-                return Err(Violation::new(actual, [entry.seq]));
+                return Err(Violation::new(actual, [record.seq]));
             }
             Outcome::Skipped { .. } => {}
             _ => {
                 self.ended_count += 1;
-                self.last_ended_seq = entry.seq;
+                self.last_ended_seq = record.seq;
             }
         }
         Ok(())
     }
 
-    fn finish(&self, _: &RuleContext) -> RuleResult {
+    /// The invariant has held if at least one task has ended, since none had to be ended at its
+    /// timeout.
+    fn final_result(&self, _: &RuleContext) -> RuleResult {
         match self.ended_count {
             0 => RuleResult::NotApplicable("no task ended".into()),
             count => RuleResult::held(
@@ -65,7 +69,7 @@ mod tests {
 
     use crate::event::{Outcome, Verdict};
     use crate::invariant::Invariant;
-    use crate::invariant::fixture::EventFixture;
+    use crate::invariant::event_fixture::EventFixture;
 
     const TIMED_OUT: Outcome = Outcome::TimedOut {
         timeout: Duration::from_mins(5),

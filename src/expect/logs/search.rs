@@ -13,6 +13,11 @@ use crate::sys::wait::timeout;
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(20);
 const SCRIPT: &str = include_str!("search.sh");
 
+// The exit codes of the script.
+const EXIT_FOUND: i32 = 0;
+const EXIT_NOT_FOUND: i32 = 10;
+const EXIT_NEVER_RAN: i32 = 11;
+
 /// A search for a text in the lines since a time.
 pub(super) struct Search<'a> {
     pub(super) component: Component,
@@ -52,6 +57,8 @@ pub(super) enum SearchError {
 }
 
 impl Search<'_> {
+    /// Searches the component's log in this node. An etcd that runs without Kubernetes has one log
+    /// file, which is searched here. All other logs are searched by a script in the node.
     pub(super) async fn run_in(&self, node: &Node) -> Result<SearchResult, SearchError> {
         if let Some(file) = node.etcd_log() {
             let log = node.read_file(file).await?;
@@ -63,6 +70,7 @@ impl Search<'_> {
             .map_err(|_| SearchError::TimedOut)?
     }
 
+    /// Runs the search script in the node, and derives the result from its exit code and last line.
     async fn run_script(&self, node: &Node) -> Result<SearchResult, SearchError> {
         let mut process = node.agent().run(self.command("/var"));
         let mut last_line = None;
@@ -74,35 +82,39 @@ impl Search<'_> {
         }
     }
 
-    fn command(&self, root: &str) -> Vec<String> {
-        // containerd's timestamps are compared as text
-        let from = format!("{:.9}", self.from);
-        let second = self.from.as_second().to_string();
+    /// Returns the command line that runs the search script. `var_dir` is the folder with the
+    /// node's logs, which is `/var` except in tests.
+    fn command(&self, var_dir: &str) -> Vec<String> {
+        // The script compares containerd's timestamps as text, so it needs all nine decimals.
+        let from_timestamp = format!("{:.9}", self.from);
+        let from_unix_second = self.from.as_second().to_string();
         let was_running = self.was_running.to_string();
-        let ignored = if self.component == Component::Etcd {
+        // etcd logs the connections that joinder opens to see them refused. Those do not count.
+        let ignored_text = if self.component == Component::Etcd {
             probe_address()
         } else {
             String::new()
         };
 
-        [
+        let script_name = "joinder";
+        let words = [
             "bash",
             "-c",
             SCRIPT,
-            "joinder",
+            script_name,
             self.component.as_str(),
             self.text,
-            &from,
-            &second,
+            &from_timestamp,
+            &from_unix_second,
             &was_running,
-            &ignored,
-            root,
-        ]
-        .map(str::to_owned)
-        .into()
+            &ignored_text,
+            var_dir,
+        ];
+        words.map(str::to_owned).into()
     }
 
-    /// Searches the log of an etcd that runs without Kubernetes.
+    /// Searches the log file of an etcd that runs without Kubernetes. Lines from before the
+    /// search's start time, and lines about joinder's own test connections, do not count.
     fn search_etcd_file(&self, log: &str) -> Result<SearchResult, SearchError> {
         if log.trim().is_empty() {
             return Err(SearchError::Empty);
@@ -124,14 +136,16 @@ fn probe_address() -> String {
     format!("{PROBE_SOURCE}:")
 }
 
+/// Interprets the exit code of the search script; `code` is `None` if the script was killed. If the
+/// log could not be searched, the script's last line says why.
 fn result_of_script(
     code: Option<i32>,
     last_line: Option<String>,
 ) -> Result<SearchResult, SearchError> {
     match (code, last_line) {
-        (Some(0), _) => Ok(SearchResult::Found),
-        (Some(10), _) => Ok(SearchResult::NotFound),
-        (Some(11), _) => Ok(SearchResult::NeverRan),
+        (Some(EXIT_FOUND), _) => Ok(SearchResult::Found),
+        (Some(EXIT_NOT_FOUND), _) => Ok(SearchResult::NotFound),
+        (Some(EXIT_NEVER_RAN), _) => Ok(SearchResult::NeverRan),
         (Some(_), Some(last_line)) => Err(SearchError::Unreadable { last_line }),
         (Some(code), None) => Err(SearchError::Exited(code)),
         (None, _) => Err(SearchError::Killed),
@@ -149,7 +163,7 @@ fn lines_since(log: &str, from: Timestamp) -> impl Iterator<Item = &str> {
     })
 }
 
-/// The field `ts` of a line of JSON.
+/// Returns the time in the field `ts` of a line of etcd's JSON log; `None` if the line has none.
 fn parse_timestamp(line: &str) -> Option<Timestamp> {
     let (_, after_key) = line.split_once(r#""ts":""#)?;
     let value = after_key.split('"').next()?;

@@ -10,7 +10,7 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::Deserialize;
 use serde::de::{self, Deserializer};
 
-use super::unmeasured::{Coverage, Unmeasured};
+use super::unmeasured::{MeasurementQuery, Unmeasured};
 use crate::event::Verdict;
 use crate::expect::{CheckContext, Component, Conclusion, JudgeContext, TimeScope};
 use crate::state::Measure;
@@ -149,6 +149,8 @@ impl<T: Unit> AnyAmount for Amount<T> {
         self.ratio_to.is_some()
     }
 
+    /// Reports mistakes in the bounds for one measure. They must be amounts or, with `ratioTo`,
+    /// percentages, and some value must be able to meet them.
     fn check(&self, context: &mut CheckContext<'_, '_>) {
         let limits = [self.equals, self.min, self.max];
         let has_percentage = limits
@@ -190,6 +192,7 @@ impl<T: Unit> AnyAmount for Amount<T> {
         }
     }
 
+    /// Describes the bounds, with the nodes and the time that they apply to.
     fn describe(&self) -> String {
         let nodes = match self.of {
             NodeScope::Each => "on each node",
@@ -203,20 +206,23 @@ impl<T: Unit> AnyAmount for Amount<T> {
         format!("{} {nodes}{time}", self.describe_bounds())
     }
 
+    /// Compares what was measured of one component with the bounds, on each node or in sum, and
+    /// combines the results. A node that should have been measured and was not makes the result
+    /// inconclusive, unless another has already failed.
     fn judge(
         &self,
         component: Component,
         measure: Measure,
         context: &JudgeContext<'_>,
     ) -> Conclusion {
-        let coverage = Coverage {
+        let query = MeasurementQuery {
             state: context.state,
             component,
             measure,
-            range: context.window.range(self.over),
-            needs_earlier: self.is_relative(),
+            range: context.covered_range(self.over),
+            needs_earlier_values: self.is_relative(),
         };
-        let measurements = Measurements::collect(&coverage, self.of);
+        let measurements = Measurements::collect(&query, self.of);
 
         let mut parts: Vec<Conclusion> = measurements
             .values
@@ -258,7 +264,9 @@ impl<T: Comparable> Amount<T> {
         }
     }
 
-    /// Judges the value of one node, or the sum. `None` if the bounds are percentages and there is no earlier value.
+    /// Compares one measured value with the bounds. `node` is the name of a node, or stands for the
+    /// sum of all. If the bounds are percentages, they refer to the value before the task; without
+    /// such a value, this returns `None`.
     fn judge_value(&self, node: &str, value: u64, measurements: &Measurements) -> Option<Conclusion>
     where
         T: Unit,
@@ -283,7 +291,8 @@ impl<T: Comparable> Amount<T> {
     }
 }
 
-/// Of a value that may be higher than measured, only the upper bound can be judged.
+/// Whether a measured value meets the bounds. If the true value `may_be_higher`, because
+/// measurements are missing, only the upper bound is checked.
 fn is_within<T: Comparable>(bounds: Bounds<T>, value: T, may_be_higher: bool) -> bool {
     if may_be_higher {
         bounds.equals.or(bounds.max).is_none_or(|max| value <= max)
@@ -307,23 +316,21 @@ struct Measurements {
 }
 
 impl Measurements {
-    fn collect(coverage: &Coverage<'_>, scope: NodeScope) -> Self {
-        let Coverage {
+    /// Collects the values that the query asks for, the last values before its time range, and the
+    /// nodes that lack values. Depending on `scope`, they are kept by node, summed up, or reduced
+    /// to the node of etcd's leader.
+    fn collect(query: &MeasurementQuery<'_>, scope: NodeScope) -> Self {
+        let MeasurementQuery {
             state,
             component,
             measure,
             range,
             ..
-        } = *coverage;
-        let mut values =
-            state
-                .measurements
-                .amounts_between(component.as_str(), measure, range.start, range.end);
-        let mut earlier_values =
-            state
-                .measurements
-                .values_before(component.as_str(), measure, range.start);
-        let mut unmeasured = coverage.unmeasured_nodes();
+        } = *query;
+        let recorded = &state.measurements;
+        let mut values = recorded.amounts_between(component.as_str(), measure, range);
+        let mut earlier_values = recorded.values_before(component.as_str(), measure, range.start);
+        let mut unmeasured = query.unmeasured_nodes();
 
         match scope {
             NodeScope::Each => {}
@@ -345,7 +352,8 @@ impl Measurements {
         }
     }
 
-    /// Whether the value of this entry may be higher than measured.
+    /// Whether the true value for this node, or the true sum, may be higher than the measured one,
+    /// because measurements are missing.
     fn is_incomplete(&self, node: &str) -> bool {
         match self.scope {
             NodeScope::Sum => !self.unmeasured.is_empty(),
@@ -353,7 +361,8 @@ impl Measurements {
         }
     }
 
-    /// The value that a percentage refers to. `None` if the component has started during the task, or was not measured before it.
+    /// Returns the last value before the task, to which a percentage refers. Returns `None` if
+    /// there is none or it is zero, or if a sum would lack the earlier value of some node.
     fn earlier_value(&self, node: &str) -> Option<u64> {
         let lacks_earlier_value = self
             .unmeasured
@@ -369,7 +378,8 @@ impl Measurements {
     }
 }
 
-/// One entry with the sum; none if there are no values.
+/// Replaces the values of the single nodes with one entry for their sum. Without values, the result
+/// is empty too.
 fn sum_up(values: &ValuesByNode) -> ValuesByNode {
     if values.is_empty() {
         return ValuesByNode::new();

@@ -5,7 +5,7 @@ use std::fmt;
 use std::time::Duration;
 
 use crate::event::upstream::etcd::metric;
-use crate::event::{EtcdMetrics, MemberId, MemberMilestone};
+use crate::event::{EtcdMetrics, MemberMilestone, MemberStatus};
 use crate::expect::Component;
 use crate::state::{ClusterState, Measure, MemberHistory, NodeState};
 use crate::sys::clock::Stamp;
@@ -42,30 +42,33 @@ impl fmt::Display for Unmeasured {
 }
 
 /// One measure of one component over a time.
-pub(super) struct Coverage<'a> {
+pub(super) struct MeasurementQuery<'a> {
     pub(super) state: &'a ClusterState,
     pub(super) component: Component,
     pub(super) measure: Measure,
     pub(super) range: TimeRange,
     /// Whether values from before that time are needed too.
-    pub(super) needs_earlier: bool,
+    pub(super) needs_earlier_values: bool,
 }
 
-impl Coverage<'_> {
-    /// The nodes whose amounts are unknown. Nodes that the workflow has removed or keeps down are not among them.
+impl MeasurementQuery<'_> {
+    /// Returns the nodes for which the measurement should exist and is missing or incomplete, each
+    /// with the reason. Nodes that the workflow has removed or keeps down are left out.
     pub(super) fn unmeasured_nodes(&self) -> BTreeMap<String, Unmeasured> {
         let mut unmeasured = BTreeMap::new();
         for (name, node) in &self.state.nodes {
             if node.is_removed || self.is_held_down(name) {
                 continue;
             }
-            if let Some(reason) = self.check_node(name, node) {
+            if let Some(reason) = self.reason_if_unmeasured(name, node) {
                 unmeasured.insert(name.clone(), reason);
             }
         }
         unmeasured
     }
 
+    /// Whether the workflow has stopped or disconnected this node or its member, and has not undone
+    /// that.
     fn is_held_down(&self, name: &str) -> bool {
         self.state
             .downtimes
@@ -73,11 +76,13 @@ impl Coverage<'_> {
             .any(|down| down.node == name && down.released.is_none())
     }
 
-    fn check_node(&self, name: &str, node: &NodeState) -> Option<Unmeasured> {
+    /// Returns why the measurement is missing or incomplete for this node. Returns `None` if it is
+    /// complete, or if the component does not run there.
+    fn reason_if_unmeasured(&self, name: &str, node: &NodeState) -> Option<Unmeasured> {
         if let Some(metric) = self.missing_metric(name, node) {
             return Some(Unmeasured::NoMetric(metric));
         }
-        if !self.should_run(name, node) {
+        if !self.is_expected_to_run(name, node) {
             return None;
         }
         if let Some(reason) = self.state.lost_reason(name) {
@@ -87,31 +92,39 @@ impl Coverage<'_> {
             return Some(Unmeasured::NoValue);
         }
 
-        if self.needs_earlier && !self.has_earlier_value(name) && self.ran_before(name, node) {
+        if self.needs_earlier_values && !self.has_earlier_value(name) && self.ran_before(name, node)
+        {
             return Some(Unmeasured::NoEarlierValue);
         }
         None
     }
 
-    /// Whether the component runs on the node, as far as that is known.
-    fn should_run(&self, name: &str, node: &NodeState) -> bool {
-        let is_observed = node.has_member
+    /// Whether the component should be running on this node, as far as the events show, so that
+    /// there should be measurements of it.
+    fn is_expected_to_run(&self, name: &str, node: &NodeState) -> bool {
+        // joinder monitors all control planes. Of another node, a measurement or a lost connection
+        // shows that it was monitored.
+        let is_monitored = node.has_member
             || self.state.lost_reason(name).is_some()
             || self.was_ever_measured(name, Component::Node);
 
         match self.component {
-            Component::Node => is_observed,
-            Component::Etcd => self
-                .state
-                .last_sample(name)
-                .is_some_and(|sample| sample.status.is_some()),
+            Component::Node => is_monitored,
+            Component::Etcd => {
+                let last_sample = self.state.last_sample(name);
+                last_sample.is_some_and(|sample| sample.status.is_some())
+            }
+            // Only control planes have an API server.
             Component::KubeApiserver if !node.has_member => false,
-            component if self.has_value(name, component, Measure::Cpu) => true,
-            component => {
-                // If the node is measured, and the component only was, then its process has ended.
-                let has_ended = self.was_ever_measured(name, component)
+            Component::KubeApiserver | Component::Kubelet | Component::Kubeadm => {
+                if self.has_value(name, self.component, Measure::Cpu) {
+                    return true;
+                }
+
+                // The process has ended if it was measured earlier, and now only its node is.
+                let has_ended = self.was_ever_measured(name, self.component)
                     && self.has_value(name, Component::Node, Measure::Cpu);
-                is_observed && joined_at(node).is_some() && !has_ended
+                is_monitored && joined_at(node).is_some() && !has_ended
             }
         }
     }
@@ -123,12 +136,10 @@ impl Coverage<'_> {
             .any(|(measured, _)| measured == component.as_str())
     }
 
+    /// Whether this measure of this component was taken on the node within the query's time range.
     fn has_value(&self, name: &str, component: Component, measure: Measure) -> bool {
-        let TimeRange { start, end } = self.range;
-        let values =
-            self.state
-                .measurements
-                .amounts_between(component.as_str(), measure, start, end);
+        let recorded = &self.state.measurements;
+        let values = recorded.amounts_between(component.as_str(), measure, self.range);
         values.contains_key(name)
     }
 
@@ -139,44 +150,48 @@ impl Coverage<'_> {
         values.contains_key(name)
     }
 
+    /// Whether the component had been running on this node for long enough before the query's time
+    /// range that it should have been measured then.
     fn ran_before(&self, name: &str, node: &NodeState) -> bool {
         let member_started = self
             .state
             .milestones_on_node(name)
-            .and_then(|moments| moments.get(&MemberMilestone::Started))
+            .and_then(|milestones| milestones.get(&MemberMilestone::Started))
             .map(|started| started.time);
-        let since = match self.component {
+        let running_since = match self.component {
             Component::Etcd => member_started,
             _ => joined_at(node).or(member_started),
         };
-        since.is_some_and(|since| since.after(TIME_TO_FIRST_MEASUREMENT) < self.range.start)
+        running_since.is_some_and(|since| since.after(TIME_TO_FIRST_MEASUREMENT) < self.range.start)
     }
 
-    /// A metric that the node's member must have, and that reads as nothing.
+    /// If the measure comes from a metric of etcd that this node's member does not report, returns
+    /// the name of that metric. A size or a byte counter that is missing reads as zero.
     fn missing_metric(&self, name: &str, node: &NodeState) -> Option<&'static str> {
-        let (Component::Etcd, Some((read_at, metrics))) = (self.component, &node.metrics) else {
+        if self.component != Component::Etcd {
             return None;
-        };
-        if *read_at < self.range.start && !self.should_run(name, node) {
+        }
+        let (read_at, metrics) = node.metrics.as_ref()?;
+
+        let has_stopped_earlier =
+            *read_at < self.range.start && !self.is_expected_to_run(name, node);
+        if has_stopped_earlier {
             return None;
         }
 
         match self.measure {
             Measure::DbSize if metrics.db_size == 0 => Some(metric::DB_SIZE),
             Measure::FsyncP99 if metrics.fsync_p99.is_none() => Some(metric::FSYNC),
-            Measure::PeerBytes if metrics.peer_sent_bytes == 0 && self.has_peer(name, metrics) => {
-                Some(metric::PEER_SENT)
-            }
-            Measure::PeerBytes
-                if metrics.peer_received_bytes == 0 && self.has_peer(name, metrics) =>
-            {
-                Some(metric::PEER_RECEIVED)
-            }
+            // etcd only creates these counters once it talks to a peer.
+            Measure::PeerBytes if !self.has_peer(name, metrics) => None,
+            Measure::PeerBytes if metrics.peer_sent_bytes == 0 => Some(metric::PEER_SENT),
+            Measure::PeerBytes if metrics.peer_received_bytes == 0 => Some(metric::PEER_RECEIVED),
             _ => None,
         }
     }
 
-    /// Whether the node's member talks to another one. etcd only creates the counters of peers then.
+    /// Whether the node's member talks to another one: its metrics show an active peer, or it knows
+    /// the leader of a cluster with several running members.
     fn has_peer(&self, name: &str, metrics: &EtcdMetrics) -> bool {
         let running_members = self
             .state
@@ -187,7 +202,7 @@ impl Coverage<'_> {
         let knows_leader = self
             .state
             .last_status(name)
-            .is_some_and(|status| status.leader != MemberId(0));
+            .is_some_and(MemberStatus::knows_leader);
 
         !metrics.active_peers.is_empty() || (running_members > 1 && knows_leader)
     }
@@ -198,7 +213,8 @@ fn is_running(member: &MemberHistory) -> bool {
         && member.observation_of(MemberMilestone::Removed).is_none()
 }
 
-/// When kubeadm made the node a part of the cluster, unless it was reset since.
+/// Returns when the node's `kubeadm init` or `kubeadm join` ended. Returns `None` if its last such
+/// command failed or is still running, or if it was reset since.
 fn joined_at(node: &NodeState) -> Option<Stamp> {
     let run = node
         .kubeadm_runs

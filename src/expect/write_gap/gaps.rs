@@ -42,7 +42,9 @@ impl Gap {
         DurationRange::new(self.min_duration, self.max_duration())
     }
 
-    /// `outages` must be in order.
+    /// Cuts this gap between acknowledged writes into the parts during which the workflow had taken
+    /// the quorum away (`outages`), and the parts outside of those. `outages` must be sorted by
+    /// time.
     pub(super) fn split_at_outages(&self, outages: &[TimeRange]) -> GapParts {
         let mut parts = GapParts::default();
         let mut rest = self.range;
@@ -67,7 +69,8 @@ impl Gap {
         parts
     }
 
-    /// A part of the gap. The clients may have tried to write during all of the time that is cut off.
+    /// Returns the part of this gap that lies in `range`. The time in which clients certainly tried
+    /// to write shrinks by all that is cut off, because the attempts may have been there.
     fn narrow_to(&self, range: TimeRange) -> Self {
         let cut_off = self.max_duration().saturating_sub(range.duration());
         Self {
@@ -92,10 +95,11 @@ pub(super) enum NoWrites {
 struct Boundary {
     time: Stamp,
     /// The event of the acknowledgement; `None` at the ends of the covered time.
-    seq: Option<u64>,
+    event_number: Option<u64>,
 }
 
-/// The times between acknowledgements within `range`. The last one ends with the range.
+/// Returns the gaps between consecutive acknowledged writes within `range`. The first gap begins
+/// with the range, or with the first write if that is later. The last one ends with the range.
 pub(super) fn find_gaps<'a>(
     writes: impl Iterator<Item = &'a WriteAttempt> + Clone,
     range: TimeRange,
@@ -109,32 +113,35 @@ pub(super) fn find_gaps<'a>(
         .filter(|write| write.acknowledged && write.ended <= range.end)
         .map(|write| Boundary {
             time: write.ended,
-            seq: Some(write.seq),
+            event_number: Some(write.seq),
         })
         .collect();
     gap_ends.sort_unstable();
     gap_ends.push(Boundary {
         time: range.end,
-        seq: None,
+        event_number: None,
     });
 
-    // The load may start within the range.
-    let mut start = Boundary {
-        time: range.start.max(*first_attempt),
-        seq: None,
-    };
     let mut gaps = Vec::new();
-    for end in gap_ends {
-        if end.time > start.time {
-            let gap_range = TimeRange::new(start.time, end.time);
-            gaps.push(Gap {
-                range: gap_range,
-                min_duration: attempts.time_spent_trying(gap_range),
-                evidence: start.seq.into_iter().chain(end.seq).collect(),
-            });
-            start.time = end.time;
+    let mut gap_start = Boundary {
+        time: range.start.max(*first_attempt),
+        event_number: None,
+    };
+    for gap_end in gap_ends {
+        if gap_end.time <= gap_start.time {
+            // This acknowledgement ends no gap, but is the evidence for the next one's start.
+            gap_start.event_number = gap_end.event_number;
+            continue;
         }
-        start.seq = end.seq;
+
+        let gap_range = TimeRange::new(gap_start.time, gap_end.time);
+        let events_at_ends = [gap_start.event_number, gap_end.event_number];
+        gaps.push(Gap {
+            range: gap_range,
+            min_duration: attempts.time_spent_trying(gap_range),
+            evidence: events_at_ends.into_iter().flatten().collect(),
+        });
+        gap_start = gap_end;
     }
 
     if gaps.is_empty() {
@@ -151,6 +158,8 @@ struct Attempts {
 }
 
 impl Attempts {
+    /// Collects the start times of all writes up to the end of `range`, and derives from their rate
+    /// how long a normal pause between two writes can be.
     fn new<'a>(writes: impl Iterator<Item = &'a WriteAttempt>, range: TimeRange) -> Self {
         let mut starts: Vec<Stamp> = writes
             .map(|write| write.began)
@@ -165,7 +174,9 @@ impl Attempts {
         }
     }
 
-    /// For how much of a gap a client certainly tried to write.
+    /// Returns for how much of a gap the clients were certainly trying to write: from the first
+    /// attempt in the gap until its end. Unusually long pauses between attempts are subtracted,
+    /// because then the machine itself was blocked, and not etcd.
     fn time_spent_trying(&self, gap: TimeRange) -> Duration {
         let starts = times_within(&self.starts, gap);
         let (Some(first), Some(last)) = (starts.first(), starts.last()) else {
@@ -183,15 +194,16 @@ impl Attempts {
     }
 }
 
-/// The mean time between the sorted `starts` within the range; zero if there are fewer than two.
+/// Returns the mean time between those of the sorted `starts` that are within the range; zero if
+/// there are fewer than two.
 fn mean_pause(starts: &[Stamp], range: TimeRange) -> Duration {
-    let starts = times_within(starts, range);
-    let [first, .., last] = starts else {
+    let starts_in_range = times_within(starts, range);
+    let [first, .., last] = starts_in_range else {
         return Duration::ZERO;
     };
 
-    let pauses = u32::try_from(starts.len()).unwrap_or(u32::MAX) - 1;
-    last.since(*first) / pauses
+    let pause_count = u32::try_from(starts_in_range.len()).unwrap_or(u32::MAX) - 1;
+    last.since(*first) / pause_count
 }
 
 fn times_within(sorted_times: &[Stamp], range: TimeRange) -> &[Stamp] {

@@ -13,16 +13,16 @@ use crate::sys::time_range::TimeRange;
 const MARGIN_BEFORE_PROMOTION: Duration = Duration::from_secs(1);
 const MARGIN_AFTER_PROMOTION: Duration = Duration::from_secs(5);
 
-/// Whether a time range overlaps with a promotion and its margins.
+/// Whether a time range overlaps with the time from shortly before a promotion until shortly after
+/// it. The promotion may have happened up to its `uncertainty` before it was observed.
 pub(super) fn is_near_promotion(range: TimeRange, promotion: &Observation) -> bool {
-    range.start <= promotion.time.after(MARGIN_AFTER_PROMOTION)
-        && promotion.time
-            <= range
-                .end
-                .after(MARGIN_BEFORE_PROMOTION + promotion.uncertainty)
+    let margin_before = MARGIN_BEFORE_PROMOTION + promotion.uncertainty;
+    let starts_early_enough = range.start <= promotion.time.after(MARGIN_AFTER_PROMOTION);
+    let ends_late_enough = promotion.time <= range.end.after(margin_before);
+    starts_early_enough && ends_late_enough
 }
 
-/// The promotions from one voter to two that are near this time range.
+/// Returns the moments in or near this time range at which the cluster grew from one voter to two.
 pub(super) fn second_voter_promotions(state: &ClusterState, range: TimeRange) -> Vec<Observation> {
     let mut promotions = Vec::new();
     for (id, member) in &state.members {
@@ -41,7 +41,9 @@ pub(super) fn second_voter_promotions(state: &ClusterState, range: TimeRange) ->
     promotions
 }
 
-/// The parts of a time range in which there was no quorum because the workflow had stopped voters.
+/// Returns the parts of a time range in which there was no quorum because the workflow had taken
+/// voters down, sorted by time. The range is cut wherever the quorum may have changed, and adjacent
+/// periods without one are merged.
 pub(super) fn planned_outages(state: &ClusterState, range: TimeRange) -> Vec<TimeRange> {
     let mut outages: Vec<TimeRange> = Vec::new();
 
@@ -59,14 +61,15 @@ pub(super) fn planned_outages(state: &ClusterState, range: TimeRange) -> Vec<Tim
     outages
 }
 
-/// The ends of the range, and the times in it at which the quorum may have come or gone, in order.
+/// Returns, sorted, both ends of the range and each time within it at which the quorum may have
+/// come or gone: a member was taken down or recovered, or a voter was added or removed.
 fn quorum_change_times(state: &ClusterState, range: TimeRange) -> Vec<Stamp> {
     let mut times = BTreeSet::from([range.start, range.end]);
 
-    for down in &state.downtimes {
-        times.insert(down.start);
-        if let Some(back) = down.recovered {
-            times.insert(back);
+    for downtime in &state.downtimes {
+        times.insert(downtime.start);
+        if let Some(recovered) = downtime.recovered {
+            times.insert(recovered);
         }
     }
 
@@ -86,20 +89,22 @@ fn quorum_change_times(state: &ClusterState, range: TimeRange) -> Vec<Stamp> {
         .collect()
 }
 
+/// Whether the workflow had taken so many voters down at this time that the others were no quorum.
 fn is_quorum_taken_down(state: &ClusterState, time: Stamp) -> bool {
     let voters: Vec<&MemberHistory> = state
         .members
         .values()
         .filter(|member| is_voter_at(member, time))
         .collect();
-    let down = voters
+    let down_count = voters
         .iter()
         .filter(|voter| is_taken_down(state, voter, time))
         .count();
 
-    down > 0 && voters.len() - down < quorum(voters.len())
+    down_count > 0 && voters.len() - down_count < quorum(voters.len())
 }
 
+/// Whether the member had been observed as a voter by this time, and was not yet removed.
 fn is_voter_at(member: &MemberHistory, time: Stamp) -> bool {
     let is_promoted = member
         .voter_since()
@@ -110,10 +115,12 @@ fn is_voter_at(member: &MemberHistory, time: Stamp) -> bool {
     is_promoted && !is_removed
 }
 
+/// Whether the workflow had stopped or disconnected this member before this time, and the member
+/// had not recovered yet.
 fn is_taken_down(state: &ClusterState, member: &MemberHistory, time: Stamp) -> bool {
-    state.downtimes.iter().any(|down| {
-        member.is_on_node(&down.node)
-            && down.start <= time
-            && down.recovered.is_none_or(|back| time < back)
+    state.downtimes.iter().any(|downtime| {
+        member.is_on_node(&downtime.node)
+            && downtime.start <= time
+            && downtime.recovered.is_none_or(|recovered| time < recovered)
     })
 }

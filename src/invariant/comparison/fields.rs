@@ -39,12 +39,13 @@ impl FieldPath {
         self.0.last().map(String::as_str)
     }
 
-    /// Is it one of these fields, or a part of one?
+    /// Whether this field is one of `others`, or is nested in one of them.
     pub(super) fn is_within_any(&self, others: &[Self]) -> bool {
         others.iter().any(|other| self.0.starts_with(&other.0))
     }
 
-    /// The flag, if the field is one.
+    /// Returns the command-line flag that this field stands for, such as `--name`; `None` for any
+    /// other field.
     pub(super) fn flag(&self) -> Option<&str> {
         self.last_segment().filter(|last| last.starts_with("--"))
     }
@@ -66,13 +67,15 @@ impl fmt::Display for FieldPath {
 /// The values of a document as text. Empty maps, empty lists and nulls count as not set.
 pub(super) type Fields = BTreeMap<FieldPath, String>;
 
+/// Turns a YAML document into a flat map from the path of each value to its text.
 pub(super) fn flatten(document: &Value) -> Fields {
     let mut fields = Fields::new();
     add_value(&mut fields, &FieldPath::root(), document);
     fields
 }
 
-/// The fields that only one of the two has, or that have different values.
+/// Returns the fields that are set in only one of two flattened documents, or have different values
+/// in them.
 pub(super) fn changed_fields(before: &Fields, after: &Fields) -> BTreeSet<FieldPath> {
     before
         .keys()
@@ -82,7 +85,8 @@ pub(super) fn changed_fields(before: &Fields, after: &Fields) -> BTreeSet<FieldP
         .collect()
 }
 
-/// The flag and the value of `--flag=value`.
+/// Splits `--flag=value` into `--flag` and `value`. The value is empty if there is no `=`. Returns
+/// `None` if the word is not a flag.
 pub(super) fn split_flag(word: &str) -> Option<(&str, &str)> {
     if !word.starts_with("--") {
         return None;
@@ -90,6 +94,8 @@ pub(super) fn split_flag(word: &str) -> Option<(&str, &str)> {
     Some(word.split_once('=').unwrap_or((word, "")))
 }
 
+/// Adds the scalars in `value`, which is at `path` in a document, to the flat map `fields`. Maps
+/// and lists are descended into, and nulls are left out.
 fn add_value(fields: &mut Fields, path: &FieldPath, value: &Value) {
     match value {
         Value::Null => {}
@@ -108,22 +114,28 @@ fn add_value(fields: &mut Fields, path: &FieldPath, value: &Value) {
     }
 }
 
-/// Adds an item under its flag or its name, or else under its index.
-fn add_list_item(fields: &mut Fields, list: &FieldPath, index: usize, item: &Value) {
-    if list.is_list_of_flags()
+/// Adds one item of a list to the flat map `fields`. So that the order of the list does not matter,
+/// a command-line flag is stored under the flag, and a map with a `name` under that name. Any other
+/// item is stored under its index.
+fn add_list_item(fields: &mut Fields, list_path: &FieldPath, index: usize, item: &Value) {
+    if list_path.is_list_of_flags()
         && let Some((flag, value)) = item.as_str().and_then(split_flag)
     {
-        add_text(fields, list.join(flag), value);
+        add_text(fields, list_path.join(flag), value);
     } else if let (Some(name), Some(map)) = (item["name"].as_str(), item.as_object()) {
-        for (key, value) in map.iter().filter(|(key, _)| *key != "name") {
-            add_value(fields, &list.join(name).join(key), value);
+        let item_path = list_path.join(name);
+        for (key, value) in map {
+            if key != "name" {
+                add_value(fields, &item_path.join(key), value);
+            }
         }
     } else {
-        add_value(fields, &list.join(&index.to_string()), item);
+        add_value(fields, &list_path.join(&index.to_string()), item);
     }
 }
 
-/// A flag may be given several times: its values are kept in their order.
+/// Stores a value under `path`. If there is one already, as for a flag that is given several times,
+/// the new one is appended after a space.
 fn add_text(fields: &mut Fields, path: FieldPath, value: &str) {
     fields
         .entry(path)

@@ -1,13 +1,13 @@
 //! Compares a control plane that has joined with the first one. Only names, addresses, keys, and what configuration or patches asked for may
 //! differ.
 
-mod documents;
+mod allowed_differences;
+mod control_plane_pair;
 mod fields;
-mod nodes;
 mod patches;
 
-pub(super) use documents::AllowedDifferences;
-pub(super) use fields::FieldPath;
-pub(super) use nodes::{
-    ChangedSetting, Comparison, describe_difference, describe_set_difference, file_name,
+pub(super) use allowed_differences::AllowedDifferences;
+pub(super) use control_plane_pair::{
+    ChangedSetting, ControlPlanePair, describe_difference, describe_set_difference, short_path,
 };
+pub(super) use fields::FieldPath;

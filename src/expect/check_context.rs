@@ -58,7 +58,7 @@ impl<'f> CheckContext<'_, 'f> {
         self.findings.report_with_help(&self.path, mistake, help);
     }
 
-    /// Reports bounds that no value can meet.
+    /// Reports a mistake at `key` if the bounds are given and no value can meet them.
     pub(super) fn check_bounds<T: Comparable>(
         &mut self,
         key: &'static str,
@@ -87,9 +87,11 @@ impl<'f> CheckContext<'_, 'f> {
         }
     }
 
-    /// Returns whether this selects exactly one node, and reports a mistake otherwise.
-    pub(super) fn require_one_node(&mut self, pick: &SelectorTerm) -> bool {
-        let selector = Selector(vec![pick.clone()]);
+    /// Reports a mistake unless this term of a workflow, such as `cp2`, selects exactly one node
+    /// that is known before the run. A term such as `leader`, which depends on the state of etcd,
+    /// is a mistake too. Returns whether the term has selected exactly one node.
+    pub(super) fn require_one_node(&mut self, node_term: &SelectorTerm) -> bool {
+        let selector = Selector(vec![node_term.clone()]);
         let selected = check_selector(
             &selector,
             self.topology,
@@ -100,13 +102,14 @@ impl<'f> CheckContext<'_, 'f> {
 
         if selected.depends_on_etcd || selected.nodes.len() > 1 {
             self.report_with_help(
-                format!("`{pick}` does not select exactly one node"),
+                format!("`{node_term}` does not select exactly one node"),
                 format!("nodes: {}", self.topology.describe_nodes()),
             );
         }
         selected.nodes.len() == 1
     }
 
+    /// Whether the selector selects at least one node, and only workers.
     pub(super) fn selects_only_workers(&self, selector: &Selector) -> bool {
         let selected = self.topology.select(selector);
         !selected.nodes.is_empty() && selected.worker_count() == selected.nodes.len()

@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
-use super::clients::describe_clients;
+use super::client_failures::describe_clients;
 use super::gaps::{Gap, NoWrites, find_gaps};
 use super::quorum::{is_near_promotion, planned_outages, second_voter_promotions};
 use crate::event::Verdict;
-use crate::expect::{Conclusion, noise};
+use crate::expect::Conclusion;
+use crate::expect::duration_verdict::{Machine, judge_duration};
 use crate::state::{ClusterState, Noise, Observation, WriteAttempt};
 use crate::sys::clock::human_duration;
 use crate::sys::time_range::{DurationRange, TimeRange};
@@ -39,6 +40,9 @@ pub(super) struct GapJudge<'a> {
 }
 
 impl<'a> GapJudge<'a> {
+    /// Finds, within this time range, the gaps between acknowledged writes to etcd and what may
+    /// explain them: the promotion of a second voter, and outages that the workflow has caused.
+    /// `has_one_to_two_bounds` says whether gaps near that promotion are judged separately.
     pub(super) fn new(
         state: &'a ClusterState,
         range: TimeRange,
@@ -54,44 +58,55 @@ impl<'a> GapJudge<'a> {
         }
     }
 
+    /// Judges the gaps of one kind against their bounds. If the machine was busy, in the whole time
+    /// range or during the gap that would fail, the text says so and a long gap is only
+    /// inconclusive.
     pub(super) fn judge(&self, kind: GapKind, bounds: Bounds<DurationSpec>) -> Conclusion {
-        let general_noise = self
-            .state
-            .measurements
-            .noise(self.range.start, self.range.end);
+        // "Noise" is a sign of a busy machine, such as a slow disk or missed samples.
+        let noise_in_range = self.state.measurements.noise(self.range);
 
-        match self.gaps_of_kind(kind) {
-            Ok(gaps) => {
-                let noise = general_noise.or_else(|| self.noise_during_failing_gap(&gaps, bounds));
-                let conclusion = self.judge_gaps(kind, &gaps, bounds, noise.is_some());
-                conclusion.with_noise(noise.as_ref())
-            }
+        let gaps = match self.gaps_of_kind(kind) {
+            Ok(gaps) => gaps,
             Err(no_writes) => {
-                Conclusion::inconclusive(no_writes.to_string()).with_noise(general_noise.as_ref())
+                let conclusion = Conclusion::inconclusive(no_writes.to_string());
+                return conclusion.mention_busy_machine(noise_in_range.as_ref());
             }
-        }
+        };
+
+        let noise = noise_in_range.or_else(|| self.noise_during_failing_gap(&gaps, bounds));
+        let machine = Machine::from_noise(noise.as_ref());
+        self.judge_gaps(kind, &gaps, bounds, machine)
+            .mention_busy_machine(noise.as_ref())
     }
 
+    /// Returns the gaps between acknowledged writes that are of this kind. A gap that reaches into
+    /// an outage, in which the workflow had taken the quorum away, is split: that part is of the
+    /// kind `WhileDown`, and the rest of another.
     fn gaps_of_kind(&self, kind: GapKind) -> Result<Vec<Gap>, NoWrites> {
         if kind == GapKind::ThroughApi {
             return find_gaps(self.state.client_history.api_writes.iter(), self.range);
         }
+        let etcd_gaps = self.etcd_gaps.as_ref().map_err(|no_writes| *no_writes)?;
 
         let mut gaps = Vec::new();
-        for gap in self.etcd_gaps.as_ref().map_err(|no_writes| *no_writes)? {
+        for gap in etcd_gaps {
             let parts = gap.split_at_outages(&self.outages);
             if kind == GapKind::WhileDown {
                 gaps.extend(parts.during_outages);
-            } else {
-                let parts_with_quorum = parts.outside_outages.into_iter();
-                gaps.extend(
-                    parts_with_quorum.filter(|part| self.kind_outside_outages(part) == kind),
-                );
+                continue;
+            }
+
+            for part in parts.outside_outages {
+                if self.kind_outside_outages(&part) == kind {
+                    gaps.push(part);
+                }
             }
         }
         Ok(gaps)
     }
 
+    /// Classifies a gap during which there should have been a quorum. It is `OneToTwo` if it is
+    /// near the promotion of the second voter, and the workflow has separate bounds for that.
     fn kind_outside_outages(&self, gap: &Gap) -> GapKind {
         let is_near_second_voter = self
             .second_voter_promotions
@@ -105,29 +120,35 @@ impl<'a> GapJudge<'a> {
         }
     }
 
-    /// The machine may have been busy just during the gap that would fail the bounds.
+    /// If the longest gap would fail the bounds, checks whether samples were missed during that
+    /// very gap, which shows that the machine was busy, and returns that finding. Otherwise returns
+    /// `None`.
     fn noise_during_failing_gap(
         &self,
         gaps: &[Gap],
         bounds: Bounds<DurationSpec>,
     ) -> Option<Noise> {
-        let gap = gaps.iter().max_by_key(|gap| gap.min_duration)?;
+        let longest_gap = gaps.iter().max_by_key(|gap| gap.min_duration)?;
 
-        match noise::judge_duration(self.state, &bounds, gap.duration(), false) {
-            Verdict::Fail => self
-                .state
+        let verdict = judge_duration(self.state, &bounds, longest_gap.duration(), Machine::Quiet);
+        if verdict == Verdict::Fail {
+            self.state
                 .measurements
-                .missed_samples_noise(gap.range.start, gap.range.end),
-            _ => None,
+                .missed_samples_noise(longest_gap.range)
+        } else {
+            None
         }
     }
 
+    /// Judges the longest of these gaps between acknowledged writes, after handling the cases in
+    /// which there is nothing to measure: the situation that this kind of gap is about never
+    /// occurred, or the clients did not write.
     fn judge_gaps(
         &self,
         kind: GapKind,
         gaps: &[Gap],
         bounds: Bounds<DurationSpec>,
-        was_busy: bool,
+        machine: Machine,
     ) -> Conclusion {
         let history = &self.state.client_history;
         match kind {
@@ -141,11 +162,12 @@ impl<'a> GapJudge<'a> {
             GapKind::ThroughApi if self.were_clients_idle(history.api_writes.iter()) => {
                 no_writes_in_range()
             }
-            _ => self.judge_longest_gap(kind, gaps, bounds, was_busy),
+            _ => self.judge_longest_gap(kind, gaps, bounds, machine),
         }
     }
 
-    /// No outage is a gap of zero.
+    /// Judges the bounds for gaps without a quorum (`whileDown`) if the workflow never took the
+    /// quorum away. That counts as a gap of zero, provided that any voter was observed.
     fn judge_no_outage(&self, bounds: Bounds<DurationSpec>) -> Conclusion {
         if self
             .state
@@ -159,22 +181,28 @@ impl<'a> GapJudge<'a> {
         }
 
         let no_gap = DurationRange::exactly(Duration::ZERO);
-        let verdict = noise::judge_duration(self.state, &bounds, no_gap, false);
+        let verdict = judge_duration(self.state, &bounds, no_gap, Machine::Quiet);
         Conclusion::new(verdict, "there always was a quorum")
     }
 
-    /// Whether no write was under way, although the range is long enough for several.
+    /// Whether none of these writes overlaps with the time range, although the range is so long
+    /// that working clients would have written.
     fn were_clients_idle<'w>(&self, mut writes: impl Iterator<Item = &'w WriteAttempt>) -> bool {
         self.range.duration() > MAX_TIME_WITHOUT_WRITE
             && !writes.any(|write| write.ended >= self.range.start && write.began <= self.range.end)
     }
 
+    /// Compares the longest gap between acknowledged writes with the bounds.
+    ///
+    /// Each gap has a minimum, in which clients certainly tried to write, and a maximum, from one
+    /// acknowledgement to the next. So the longest gap lies between the largest minimum and the
+    /// largest maximum, which may belong to different gaps.
     fn judge_longest_gap(
         &self,
         kind: GapKind,
         gaps: &[Gap],
         bounds: Bounds<DurationSpec>,
-        was_busy: bool,
+        machine: Machine,
     ) -> Conclusion {
         let longest_possible = gaps.iter().max_by_key(|gap| gap.max_duration());
         let longest_certain = gaps.iter().max_by_key(|gap| gap.min_duration);
@@ -183,13 +211,12 @@ impl<'a> GapJudge<'a> {
             return no_writes_in_range();
         };
 
-        let duration = DurationRange::new(
-            longest_certain.min_duration,
-            longest_possible
-                .max_duration()
-                .max(self.history_resolution()),
-        );
-        let verdict = noise::judge_duration(self.state, &bounds, duration, was_busy);
+        // Old writes are thinned out to save memory, which may hide a gap.
+        let max_duration = longest_possible
+            .max_duration()
+            .max(self.longest_hidden_gap());
+        let duration = DurationRange::new(longest_certain.min_duration, max_duration);
+        let verdict = judge_duration(self.state, &bounds, duration, machine);
 
         let decisive_gap = if verdict == Verdict::Fail {
             longest_certain
@@ -200,14 +227,17 @@ impl<'a> GapJudge<'a> {
             .with_evidence(decisive_gap.evidence.clone())
     }
 
-    /// Old writes are thinned out, which may hide gaps of up to this length.
-    fn history_resolution(&self) -> Duration {
+    /// Returns how long a gap can be without showing in the history, because old writes in the time
+    /// range were thinned out to save memory. Zero if none were.
+    fn longest_hidden_gap(&self) -> Duration {
         match self.state.client_history.thinned_out {
-            Some((thinned_until, resolution)) if thinned_until > self.range.start => resolution,
+            Some(thinned) if thinned.until > self.range.start => thinned.resolution,
             _ => Duration::ZERO,
         }
     }
 
+    /// Describes how long a gap between acknowledged writes was, and when it ended. For writes
+    /// directly to etcd, adds what became of the clients' calls.
     fn describe_gap(&self, kind: GapKind, gap: &Gap) -> String {
         let min = human_duration(gap.min_duration);
         let max = human_duration(gap.max_duration());

@@ -30,10 +30,13 @@ pub(super) struct RegisterWrites<'a> {
     by_value: BTreeMap<u64, &'a RegisterCall>,
     /// One entry for each acknowledgement, in their order.
     newest_over_time: Vec<NewestWrite<'a>>,
-    has_forgotten_calls: bool,
+    has_dropped_calls: bool,
 }
 
 impl<'a> RegisterWrites<'a> {
+    /// Indexes the writes of one register, which is a key that joinder's test clients overwrite
+    /// again and again. The writes can then be looked up by their value, and by which was the
+    /// newest acknowledged one at any time.
     pub(super) fn new(
         history: &'a ClientHistory,
         key: &'a str,
@@ -57,7 +60,8 @@ impl<'a> RegisterWrites<'a> {
             }
         }
 
-        // A slow write may be acknowledged after one that started later.
+        // Each entry is to hold the write that started last among those acknowledged so far. That
+        // is the previous entry's write if a slow write was acknowledged after a later one.
         newest_over_time.sort_by_key(|newest| newest.until);
         for index in 1..newest_over_time.len() {
             let previous = newest_over_time[index - 1].write;
@@ -71,19 +75,27 @@ impl<'a> RegisterWrites<'a> {
             key,
             by_value,
             newest_over_time,
-            has_forgotten_calls: register.dropped_until.is_some(),
+            has_dropped_calls: register.dropped_until.is_some(),
         }
     }
 
-    /// What is wrong if a read that started at this time returns this value.
+    /// Checks a read of this register that began at `read_began` and returned `value`, which is
+    /// `None` if the key did not exist. Returns what is wrong with the read, or `None` if it is
+    /// valid.
+    ///
+    /// A read must not return a value that was never written, nor one that an acknowledged write
+    /// had already replaced when the read began.
     pub(super) fn check_read(&self, value: Option<u64>, read_began: Stamp) -> Option<ReadAnomaly> {
-        let newest = self.newest_write_before(read_began);
+        let newest_write = self.newest_write_before(read_began);
         let Some(value) = value else {
-            return newest.map(ReadAnomaly::missed);
+            // Finding no key is only right if no write had been acknowledged.
+            return newest_write.map(ReadAnomaly::missed);
         };
 
-        let Some(origin) = self.by_value.get(&value) else {
-            let may_be_unrecorded = self.has_forgotten_calls
+        let Some(write_of_value) = self.by_value.get(&value) else {
+            // The write may have been dropped from the history, or its client may have been lost
+            // before it could report it.
+            let may_be_unrecorded = self.has_dropped_calls
                 || self
                     .history
                     .earliest_unreported_write(self.key, value)
@@ -95,12 +107,14 @@ impl<'a> RegisterWrites<'a> {
             };
         };
 
-        match (origin.ended, newest) {
-            (Some(origin_ended), Some(newest)) if origin_ended < newest.began => {
-                Some(ReadAnomaly::missed(newest))
-            }
-            _ => None,
+        if let Some(newest_write) = newest_write
+            && write_of_value
+                .ended
+                .is_some_and(|ended| ended < newest_write.began)
+        {
+            return Some(ReadAnomaly::missed(newest_write));
         }
+        None
     }
 
     /// Of the writes that were acknowledged before this time, the one that started last.

@@ -11,7 +11,7 @@ use crate::event::{Inspection, NotCollected};
 
 /// A control plane that has joined, next to the first one.
 #[derive(Clone, Copy)]
-pub(in crate::invariant) struct Comparison<'a> {
+pub(in crate::invariant) struct ControlPlanePair<'a> {
     pub(in crate::invariant) first: &'a Inspection,
     pub(in crate::invariant) joined: &'a Inspection,
 }
@@ -23,14 +23,18 @@ pub(in crate::invariant) struct ChangedSetting {
     pub(in crate::invariant) values: Vec<String>,
 }
 
-impl<'a> Comparison<'a> {
-    /// The files that kubeadm has written on both nodes. What was there before it ran is the user's business.
-    pub(in crate::invariant) fn paths_on_both(self) -> impl Iterator<Item = &'a str> {
+impl<'a> ControlPlanePair<'a> {
+    /// Returns the paths of the files that kubeadm has written on both nodes. Files that were there
+    /// before it ran are left out.
+    pub(in crate::invariant) fn files_written_on_both(self) -> impl Iterator<Item = &'a str> {
         let paths = self.first.files.keys().map(String::as_str);
-        paths.filter(move |path| has_new_file(self.first, path) && has_new_file(self.joined, path))
+        paths.filter(move |path| {
+            was_written_by_kubeadm(self.first, path) && was_written_by_kubeadm(self.joined, path)
+        })
     }
 
-    /// Do the nodes have different versions of kubeadm, which have different defaults?
+    /// Whether the two nodes are known to have different versions of kubeadm, whose defaults may
+    /// differ.
     pub(in crate::invariant) fn has_version_skew(self) -> bool {
         match (
             &self.first.kubeadm_inputs.version,
@@ -41,7 +45,8 @@ impl<'a> Comparison<'a> {
         }
     }
 
-    /// What has changed in the `ClusterConfiguration` since `init`.
+    /// Returns the settings of the `ClusterConfiguration` that changed between `kubeadm init` on
+    /// the first node and the join of the other. Fails if either configuration could not be read.
     pub(in crate::invariant) fn changed_cluster_settings(
         self,
     ) -> Result<Vec<ChangedSetting>, &'a NotCollected> {
@@ -50,7 +55,9 @@ impl<'a> Comparison<'a> {
         Ok(changed_settings(before, after))
     }
 
-    /// What has changed in the cluster's `KubeletConfiguration` since `init`.
+    /// Returns the settings of the cluster's `KubeletConfiguration` that changed between `kubeadm
+    /// init` on the first node and the join of the other. Fails if either configuration could not
+    /// be read.
     pub(in crate::invariant) fn changed_kubelet_settings(
         self,
     ) -> Result<Vec<ChangedSetting>, &'a NotCollected> {
@@ -59,8 +66,12 @@ impl<'a> Comparison<'a> {
         Ok(changed_settings(before, after))
     }
 
-    /// Has this key at the top of the `ClusterConfiguration` changed since `init`?
-    pub(in crate::invariant) fn has_changed(self, key: &str) -> Result<bool, &'a NotCollected> {
+    /// Whether this top-level key of the `ClusterConfiguration` changed between `kubeadm init` and
+    /// the join. Fails if either configuration could not be read.
+    pub(in crate::invariant) fn has_cluster_setting_changed(
+        self,
+        key: &str,
+    ) -> Result<bool, &'a NotCollected> {
         let before = self.first.kubeadm_inputs.cluster.as_ref()?;
         let after = self.joined.kubeadm_inputs.cluster.as_ref()?;
         Ok(before[key] != after[key])
@@ -73,31 +84,42 @@ impl<'a> Comparison<'a> {
         on_first.iter().chain(on_joined).map(String::as_str)
     }
 
-    /// A text of the first control plane as it should be on the joined one. Only the first kind of address that it contains is replaced.
+    /// Turns a text from the first control plane into the text that the joined one should have, by
+    /// replacing the first node's address with the joined node's.
+    ///
+    /// The advertised address, the actual address and the CRI socket are tried in this order, and
+    /// only the first of them that occurs in the text is replaced.
     pub(in crate::invariant) fn with_joined_addresses(self, text: &str) -> String {
-        for pair in addresses_of(self.first)
-            .into_iter()
-            .zip(addresses_of(self.joined))
-        {
-            if let (Some(of_first), Some(of_joined)) = pair
-                && let Some(replaced) = replace_address(text, &of_first, &of_joined)
-            {
+        let first_addresses = addresses_of(self.first);
+        let joined_addresses = addresses_of(self.joined);
+
+        for (first_address, joined_address) in first_addresses.iter().zip(&joined_addresses) {
+            let (Some(first_address), Some(joined_address)) = (first_address, joined_address)
+            else {
+                continue;
+            };
+            if let Some(replaced) = replace_address(text, first_address, joined_address) {
                 return replaced;
             }
         }
         text.to_owned()
     }
 
-    /// The same, and with the joined node's name if the text is the first one's name, or the user that is named after it.
+    /// Turns a text from the first control plane into the text that the joined one should have. The
+    /// first node's name, or its kubelet's user `system:node:NAME`, becomes that of the joined
+    /// node. In any other text, the addresses are replaced.
     pub(in crate::invariant) fn with_joined_identity(self, text: &str) -> String {
-        match text.strip_suffix(&self.first.name) {
-            Some(prefix @ ("" | "system:node:")) => format!("{prefix}{}", self.joined.name),
-            _ => self.with_joined_addresses(text),
+        if text == self.first.name {
+            self.joined.name.clone()
+        } else if text == format!("system:node:{}", self.first.name) {
+            format!("system:node:{}", self.joined.name)
+        } else {
+            self.with_joined_addresses(text)
         }
     }
 }
 
-fn has_new_file(node: &Inspection, path: &str) -> bool {
+fn was_written_by_kubeadm(node: &Inspection, path: &str) -> bool {
     node.files.get(path).is_some_and(|file| file.is_new)
 }
 
@@ -111,23 +133,25 @@ fn addresses_of(node: &Inspection) -> [Option<String>; 3] {
     ]
 }
 
+/// Returns the settings that differ between two versions of a configuration, each with its old and
+/// its new value, as far as those are set.
 fn changed_settings(before: &Value, after: &Value) -> Vec<ChangedSetting> {
-    let before = fields::flatten(before);
-    let after = fields::flatten(after);
+    let old_fields = fields::flatten(before);
+    let new_fields = fields::flatten(after);
 
     let mut settings = Vec::new();
-    for path in fields::changed_fields(&before, &after) {
-        let values = [before.get(&path), after.get(&path)]
-            .into_iter()
-            .flatten()
-            .cloned()
-            .collect();
+    for path in fields::changed_fields(&old_fields, &new_fields) {
+        let mut values = Vec::new();
+        values.extend(old_fields.get(&path).cloned());
+        values.extend(new_fields.get(&path).cloned());
         settings.push(ChangedSetting { path, values });
     }
     settings
 }
 
-/// Replaces `from` where no digit stands next to it: 10.0.0.1 is not in 10.0.0.11. `None` if it is not in the text.
+/// Replaces each occurrence of the address `from` with `to`. An occurrence next to a digit does not
+/// count, because 10.0.0.1 is not a part of 10.0.0.11. Returns `None` if there is nothing to
+/// replace.
 fn replace_address(text: &str, from: &str, to: &str) -> Option<String> {
     let ranges: Vec<Range<usize>> = text
         .match_indices(from)
@@ -139,26 +163,29 @@ fn replace_address(text: &str, from: &str, to: &str) -> Option<String> {
     }
 
     let mut replaced = text.to_owned();
+    // Going backwards keeps the remaining ranges valid.
     for range in ranges.into_iter().rev() {
         replaced.replace_range(range, to);
     }
     Some(replaced)
 }
 
+/// Whether there is a digit directly before or after this range of the text.
 fn touches_digit(text: &str, range: &Range<usize>) -> bool {
     text[..range.start].ends_with(|c: char| c.is_ascii_digit())
         || text[range.end..].starts_with(|c: char| c.is_ascii_digit())
 }
 
-/// `--profiling is "true", but not set on the first control plane`.
+/// Describes a value that differs between the joined and the first control plane: `--profiling is
+/// "true", but not set on the first control plane`. `None` stands for a value that is not set.
 pub(in crate::invariant) fn describe_difference(
     subject: impl Display,
-    joined: Option<&str>,
-    first: Option<&str>,
+    joined_value: Option<&str>,
+    first_value: Option<&str>,
 ) -> String {
-    let joined = describe_value(joined);
-    let first = describe_value(first);
-    format!("{subject} is {joined}, but {first} on the first control plane")
+    let on_joined = describe_value(joined_value);
+    let on_first = describe_value(first_value);
+    format!("{subject} is {on_joined}, but {on_first} on the first control plane")
 }
 
 fn describe_value(value: Option<&str>) -> String {
@@ -168,7 +195,8 @@ fn describe_value(value: Option<&str>) -> String {
     }
 }
 
-/// How a set differs from what the first control plane suggests: `lacks a, b` and `also has c`.
+/// Describes how a set on the joined node differs from the expected one, in up to two phrases:
+/// `lacks a, b` and `also has c`. Returns nothing if the sets are equal.
 pub(in crate::invariant) fn describe_set_difference(
     joined: &BTreeSet<String>,
     expected: &BTreeSet<String>,
@@ -186,8 +214,9 @@ pub(in crate::invariant) fn describe_set_difference(
     differences
 }
 
-/// A path as short as it is clear: `etcd/server.crt`, `admin.conf`.
-pub(in crate::invariant) fn file_name(path: &str) -> &str {
+/// Shortens a path for messages by removing kubeadm's well-known folders: `etcd/server.crt`,
+/// `admin.conf`.
+pub(in crate::invariant) fn short_path(path: &str) -> &str {
     let folders = [
         "/etc/kubernetes/manifests/",
         "/etc/kubernetes/pki/",

@@ -3,14 +3,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::{Examples, InvariantInfo, Rule, RuleContext, RuleResult, Violation};
+use super::{InvariantInfo, PassedChecks, Rule, RuleContext, RuleResult, Violation};
 use crate::event::upstream::{etcd, kubeadm};
 use crate::event::{Event, EventRecord, MemberId, MemberMilestone, SpanKind};
 use crate::state::ClusterState;
 use crate::sys::clock::{Stamp, human_duration};
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
-    title: "promoted",
     requirement: "`kubeadm join` does not go on while its learner is in sync and not promoted",
     evidence: "kubeadm's output after it has added the member, the member list, and the Raft index of the learner and of the voters",
     tolerance: "5 s in which the learner is in sync",
@@ -24,41 +23,48 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
 const TOLERANCE: Duration = Duration::from_secs(5);
 
 #[derive(Default)]
-pub(super) struct Promoted {
+pub(super) struct LearnerPromoted {
     /// The joins whose learners are not promoted yet, by node.
-    joins: BTreeMap<String, JoinStage>,
-    promoted_nodes: Examples,
+    unpromoted_joins: BTreeMap<String, JoinStage>,
+    promoted_nodes: PassedChecks,
 }
 
 /// How far a node's kubeadm is.
 enum JoinStage {
     /// It has added its member.
-    Added,
-    /// It has gone on to what follows the promotion, as the event `seq` shows.
-    WentOn {
-        seq: u64,
+    MemberAdded,
+    /// It has gone on to a phase that comes after the promotion of its learner.
+    PastPromotion {
+        /// The number of the event that shows that.
+        kubeadm_event: u64,
+        /// Since when the learner has been ready for its promotion; `None` while it is not.
         in_sync_since: Option<Stamp>,
     },
 }
 
-impl Rule for Promoted {
-    fn apply(&mut self, entry: &EventRecord, context: &RuleContext) -> Result<(), Violation> {
-        match &entry.event {
-            Event::KubeadmLine { node, line, .. } => self.follow_output(node, line, entry.seq),
+impl Rule for LearnerPromoted {
+    /// Tracks each join from when kubeadm adds its learner until the learner is promoted or
+    /// removed, or kubeadm fails. With each sample of etcd, checks that kubeadm has not gone on
+    /// without promoting a learner that was ready.
+    fn check_event(
+        &mut self,
+        record: &EventRecord,
+        context: &RuleContext,
+    ) -> Result<(), Violation> {
+        match &record.event {
+            Event::KubeadmLine { node, line, .. } => {
+                self.track_kubeadm_output(node, line, record.seq);
+            }
             Event::KubeadmFinished {
                 node,
                 exit_code: Some(0),
                 ..
-            } => self.mark_as_gone_on(node, entry.seq),
+            } => self.mark_as_past_promotion(node, record.seq),
             Event::KubeadmFinished { node, .. } => {
-                self.joins.remove(node);
+                self.unpromoted_joins.remove(node);
             }
-            Event::MemberMilestone {
-                id,
-                milestone: moment,
-                ..
-            } => {
-                self.follow_member(*id, *moment, entry.seq, context);
+            Event::MemberMilestone { id, milestone, .. } => {
+                self.track_member(*id, *milestone, record.seq, context);
             }
             Event::EtcdSampled { .. } => self.check_waiting_learners(context.state)?,
             _ => {}
@@ -66,41 +72,52 @@ impl Rule for Promoted {
         Ok(())
     }
 
-    fn finish(&self, context: &RuleContext) -> RuleResult {
+    /// The invariant has held if at least one join's learner was seen to be promoted.
+    fn final_result(&self, context: &RuleContext) -> RuleResult {
         if self.promoted_nodes.is_empty() {
             context.result_without_joins()
         } else {
-            self.promoted_nodes.to_result("true of ", ", ")
+            self.promoted_nodes.to_held_result("true of ", ", ")
         }
     }
 }
 
-impl Promoted {
-    fn follow_output(&mut self, node: &str, line: &str, seq: u64) {
+impl LearnerPromoted {
+    /// Updates how far a node's `kubeadm join` is, if this line of its output shows that it has
+    /// added its member, or has begun a phase that comes after the promotion. `seq` is the number
+    /// of the line's event.
+    fn track_kubeadm_output(&mut self, node: &str, line: &str, seq: u64) {
         match kubeadm::span_begun_by(line) {
             Some(SpanKind::EtcdStart) => {
-                self.joins.insert(node.to_owned(), JoinStage::Added);
+                self.unpromoted_joins
+                    .insert(node.to_owned(), JoinStage::MemberAdded);
             }
             Some(
                 SpanKind::EtcdPublish | SpanKind::KubeletCertificate | SpanKind::ReadinessFloor,
-            ) => self.mark_as_gone_on(node, seq),
+            ) => self.mark_as_past_promotion(node, seq),
             _ => {}
         }
     }
 
-    fn mark_as_gone_on(&mut self, node: &str, seq: u64) {
-        if let Some(stage @ JoinStage::Added) = self.joins.get_mut(node) {
-            *stage = JoinStage::WentOn {
-                seq,
+    /// Notes that kubeadm on this node has gone past the point at which it promotes its learner, as
+    /// the event with the number `kubeadm_event` shows. Does nothing unless kubeadm has added a
+    /// learner that is not promoted yet.
+    fn mark_as_past_promotion(&mut self, node: &str, kubeadm_event: u64) {
+        if let Some(stage @ JoinStage::MemberAdded) = self.unpromoted_joins.get_mut(node) {
+            *stage = JoinStage::PastPromotion {
+                kubeadm_event,
                 in_sync_since: None,
             };
         }
     }
 
-    fn follow_member(
+    /// Starts to track a join when its learner appears in the member list, and stops when the
+    /// learner is promoted or removed. A promotion counts as a passed check, with the event number
+    /// `seq` as its evidence.
+    fn track_member(
         &mut self,
         id: MemberId,
-        moment: MemberMilestone,
+        milestone: MemberMilestone,
         seq: u64,
         context: &RuleContext,
     ) {
@@ -113,54 +130,70 @@ impl Promoted {
             return;
         };
 
-        match moment {
-            // In case kubeadm's line about the new member was reworded.
+        match milestone {
+            // kubeadm's output normally shows this first, but a new version may word it differently.
             MemberMilestone::Announced if context.is_joining(node) => {
-                self.joins.entry(node.clone()).or_insert(JoinStage::Added);
+                self.unpromoted_joins
+                    .entry(node.clone())
+                    .or_insert(JoinStage::MemberAdded);
             }
-            MemberMilestone::Promoted if self.joins.contains_key(node) => {
-                self.joins.remove(node);
+            MemberMilestone::Promoted if self.unpromoted_joins.contains_key(node) => {
+                self.unpromoted_joins.remove(node);
                 self.promoted_nodes.push(node.clone(), [seq]);
             }
             MemberMilestone::Removed => {
-                self.joins.remove(node);
+                self.unpromoted_joins.remove(node);
             }
             _ => {}
         }
     }
 
+    /// Returns a violation if some `kubeadm join` has gone on to its later phases without promoting
+    /// its learner, although the learner has been in sync with the leader for longer than the
+    /// tolerance.
     fn check_waiting_learners(&mut self, state: &ClusterState) -> Result<(), Violation> {
-        for (node, stage) in &mut self.joins {
-            let JoinStage::WentOn { seq, in_sync_since } = stage else {
+        // `--patience` multiplies all time limits, for slow machines.
+        let tolerance = state.scale_timeout(TOLERANCE);
+
+        for (node, stage) in &mut self.unpromoted_joins {
+            let JoinStage::PastPromotion {
+                kubeadm_event,
+                in_sync_since,
+            } = stage
+            else {
                 continue;
             };
-            let Some(sample_seq) = find_sample_of_promotable_learner(node, state) else {
+            let Some(learner_event) = find_sample_of_promotable_learner(node, state) else {
+                // The learner is not in sync, so the time starts again when it is.
                 *in_sync_since = None;
                 continue;
             };
 
-            let since = *in_sync_since.get_or_insert(state.now);
-            let waited = state.now.since(since);
-            if waited >= state.with_patience(TOLERANCE) {
+            let first_seen_in_sync = *in_sync_since.get_or_insert(state.now);
+            let in_sync_for = state.now.since(first_seen_in_sync);
+            if in_sync_for >= tolerance {
                 let actual = format!(
                     "kubeadm on {node} has gone on, \
                      but its member has been a learner that is in sync for {}",
-                    human_duration(waited)
+                    human_duration(in_sync_for)
                 );
-                return Err(Violation::new(actual, [*seq, sample_seq]).on_node(node));
+                let evidence = [*kubeadm_event, learner_event];
+                return Err(Violation::new(actual, evidence).on_node(node));
             }
         }
         Ok(())
     }
 }
 
-/// The event that shows that the node's member is a learner that etcd would promote, if it is one.
+/// If the node's member is a learner that has caught up with the leader, so that etcd would promote
+/// it, returns the number of the event with its latest status. Otherwise returns `None`.
 fn find_sample_of_promotable_learner(node: &str, state: &ClusterState) -> Option<u64> {
     let status = state.if_fresh(state.nodes.get(node)?.status.as_ref())?;
     let list = state.last_changed_member_list()?;
+    // The leader's log is the longest of all voters.
     let leader_index = state
         .voter_reports()
-        .map(|(.., voter)| voter.value.raft_index)
+        .map(|voter| voter.status.value.raft_index)
         .max()?;
 
     let is_listed_as_learner = list
@@ -170,14 +203,18 @@ fn find_sample_of_promotable_learner(node: &str, state: &ClusterState) -> Option
     let is_promotable = status.value.is_learner
         && is_listed_as_learner
         && etcd::is_in_sync(status.value.raft_index, leader_index);
-    is_promotable.then_some(status.seq)
+    if is_promotable {
+        Some(status.seq)
+    } else {
+        None
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use crate::event::Verdict;
     use crate::invariant::Invariant;
-    use crate::invariant::fixture::EventFixture;
+    use crate::invariant::event_fixture::EventFixture;
 
     const ANNOUNCED: &str = "[etcd] Announced new etcd member joining to the existing etcd cluster";
     const NEXT_PHASE: &str =

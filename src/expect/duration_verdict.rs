@@ -1,35 +1,56 @@
 //! Verdicts about times on a busy machine, which makes things slower, but never faster.
 
 use crate::event::Verdict;
-use crate::state::ClusterState;
+use crate::state::{ClusterState, Noise};
 use crate::sys::time_range::DurationRange;
 use crate::workflow::{Bounds, DurationSpec};
 
-/// Judges a duration that is only known as a range. `--patience` extends the upper bound.
+/// Whether the machine was overloaded while a duration was measured.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Machine {
+    Quiet,
+    Busy,
+}
+
+impl Machine {
+    /// The machine was busy if there is any sign of that (`noise`), such as a slow disk.
+    pub(super) fn from_noise(noise: Option<&Noise>) -> Self {
+        if noise.is_some() {
+            Self::Busy
+        } else {
+            Self::Quiet
+        }
+    }
+}
+
+/// Compares a duration that is only known to lie within a range (`took`) with a workflow's bounds.
+/// The verdict is inconclusive unless the whole range is on one side of each bound.
 ///
-/// If the machine was busy, a duration below the upper bound still passes, and one below the lower bound still fails. Whatever depends
-/// on it being long is inconclusive, because the machine may have caused that.
+/// A busy machine makes things slower, never faster. On one, a long duration therefore proves
+/// nothing: it neither fails an upper bound nor passes a lower one.
 pub(super) fn judge_duration(
     state: &ClusterState,
     bounds: &Bounds<DurationSpec>,
     took: DurationRange,
-    was_busy: bool,
+    machine: Machine,
 ) -> Verdict {
     let lower_bound = bounds.equals.or(bounds.min).map(|bound| bound.0);
+    // `--patience` multiplies all time limits, for slow machines.
     let upper_bound = bounds
         .equals
         .or(bounds.max)
-        .map(|bound| state.with_patience(bound.0));
+        .map(|bound| state.scale_timeout(bound.0));
+    let was_quiet = machine == Machine::Quiet;
 
     let is_too_short = lower_bound.is_some_and(|bound| took.max < bound);
-    let is_too_long = upper_bound.is_some_and(|bound| took.min > bound) && !was_busy;
-    let is_long_enough = lower_bound.is_none_or(|bound| took.min >= bound && !was_busy);
-    let is_short_enough = upper_bound.is_none_or(|bound| took.max <= bound);
+    let is_too_long = upper_bound.is_some_and(|bound| took.min > bound && was_quiet);
+    let certainly_fails = is_too_short || is_too_long;
 
-    Verdict::from_certainty(
-        is_too_short || is_too_long,
-        is_long_enough && is_short_enough,
-    )
+    let is_long_enough = lower_bound.is_none_or(|bound| took.min >= bound && was_quiet);
+    let is_short_enough = upper_bound.is_none_or(|bound| took.max <= bound);
+    let certainly_passes = is_long_enough && is_short_enough;
+
+    Verdict::from_certainty(certainly_fails, certainly_passes)
 }
 
 #[cfg(test)]
@@ -72,12 +93,12 @@ mod tests {
             (Bounds::exactly(seconds(4)), Verdict::Fail, Verdict::Fail),
         ] {
             assert_eq!(
-                judge_duration(&state, &bounds, took, false),
+                judge_duration(&state, &bounds, took, Machine::Quiet),
                 when_quiet,
                 "{bounds}"
             );
             assert_eq!(
-                judge_duration(&state, &bounds, took, true),
+                judge_duration(&state, &bounds, took, Machine::Busy),
                 when_busy,
                 "{bounds}"
             );
@@ -87,15 +108,15 @@ mod tests {
     #[test]
     fn patience_extends_only_the_upper_bound() {
         let mut state = ClusterState::default();
-        state.patience = 5;
+        state.timeout_factor = 5;
         let took = DurationRange::exactly(Duration::from_secs(4));
 
         assert_eq!(
-            judge_duration(&state, &at_most(seconds(1)), took, false),
+            judge_duration(&state, &at_most(seconds(1)), took, Machine::Quiet),
             Verdict::Pass
         );
         assert_eq!(
-            judge_duration(&state, &at_least(seconds(5)), took, false),
+            judge_duration(&state, &at_least(seconds(5)), took, Machine::Quiet),
             Verdict::Fail
         );
     }

@@ -45,22 +45,27 @@ pub(super) struct RuleContext<'a> {
 }
 
 impl RuleContext<'_> {
-    /// The result if etcd has not given what the invariant needs: inconclusive for this reason, unless etcd was never expected to answer.
-    pub(super) fn result_without_answers(&self, reason: &str) -> RuleResult {
+    /// Returns the result of an invariant that has got nothing to judge from etcd. That is
+    /// inconclusive, with `reason` as its text, unless no answer could be expected: etcd is
+    /// external, `init` never ran, or the case ended right after it.
+    pub(super) fn result_if_etcd_gave_no_evidence(&self, reason: &str) -> RuleResult {
         if self.setup.has_external_etcd {
             return RuleResult::NotApplicable(EXTERNAL_ETCD.into());
         }
+        let Some(watched_after_init) = self.state.watched_for() else {
+            return RuleResult::NotApplicable("no cluster was initialized".into());
+        };
 
-        match self.state.watched_for() {
-            None => RuleResult::NotApplicable("no cluster was initialized".into()),
-            Some(watched) if watched < self.state.with_patience(TIME_TO_FIRST_EVIDENCE) => {
-                RuleResult::NotApplicable("the case ended right after init".into())
-            }
-            Some(_) => RuleResult::Inconclusive(reason.into()),
+        // `--patience` multiplies all time limits, for slow machines.
+        if watched_after_init < self.state.scale_timeout(TIME_TO_FIRST_EVIDENCE) {
+            RuleResult::NotApplicable("the case ended right after init".into())
+        } else {
+            RuleResult::Inconclusive(reason.into())
         }
     }
 
-    /// The result if no join has given the invariant anything to judge.
+    /// Returns "not applicable", with the reason why no join has given an invariant about joins
+    /// anything to judge.
     pub(super) fn result_without_joins(&self) -> RuleResult {
         let reason = if !self.state.has_kubeadm {
             "no kubeadm runs here"
@@ -74,8 +79,9 @@ impl RuleContext<'_> {
         RuleResult::NotApplicable(reason.into())
     }
 
-    /// The node whose join has succeeded with this event, if it was to add a member to etcd.
-    pub(super) fn node_joined_with_member<'e>(&self, event: &'e Event) -> Option<&'e str> {
+    /// If this event is the successful end of a join on a control plane with stacked etcd, returns
+    /// the name of that node.
+    pub(super) fn control_plane_joined_by<'e>(&self, event: &'e Event) -> Option<&'e str> {
         match event {
             Event::OperationFinished {
                 operation: Operation::Join,
@@ -86,6 +92,7 @@ impl RuleContext<'_> {
         }
     }
 
+    /// Whether this node is a control plane that is meant to run an etcd member.
     pub(super) fn has_stacked_member(&self, node: &str) -> bool {
         let has_member = self
             .state
@@ -95,7 +102,7 @@ impl RuleContext<'_> {
         has_member && !self.setup.has_external_etcd
     }
 
-    /// Whether `kubeadm join` runs on this node.
+    /// Whether `kubeadm join` is running on this node now.
     pub(super) fn is_joining(&self, node: &str) -> bool {
         self.state
             .nodes

@@ -82,6 +82,7 @@ impl EventFixture {
         }
     }
 
+    /// Appends an event at the current time, with the next number.
     fn publish(mut self, event: Event) -> Self {
         let seq = self.entries.last().map_or(1, |last| last.seq + 1);
         self.entries.push(EventRecord {
@@ -122,7 +123,7 @@ impl EventFixture {
 
     /// From its next sample on, the member reports this cluster ID.
     pub(super) fn in_cluster(mut self, node: u64, cluster: u64) -> Self {
-        self.statuses.entry(node).or_default().cluster_id = MemberId(cluster);
+        self.statuses.entry(node).or_default().cluster_id = Some(MemberId(cluster));
         self
     }
 
@@ -130,7 +131,7 @@ impl EventFixture {
     pub(super) fn follows(mut self, node: u64, term: u64, leader: u64) -> Self {
         let status = self.statuses.entry(node).or_default();
         status.term = term;
-        status.leader = MemberId(leader);
+        status.leader = MemberId::from_raw(leader);
         self
     }
 
@@ -152,7 +153,8 @@ impl EventFixture {
         self
     }
 
-    /// The member answers with its status. A learner returns no list.
+    /// Adds a sample in which the member on this node reports its status and the member list
+    /// `members`. With `None` it answers as a learner, because learners return no list.
     fn answers(self, node: u64, members: Option<Vec<Member>>) -> Self {
         let status = MemberStatus {
             id: MemberId(node),
@@ -190,6 +192,8 @@ impl EventFixture {
         self.answers(node, Some(members))
     }
 
+    /// Adds a sample in which the member on `node` lists these voters, and a learner that has not
+    /// started.
     pub(super) fn lists_voters_and_new_learner(
         self,
         node: u64,
@@ -201,6 +205,8 @@ impl EventFixture {
         self.answers(node, Some(members))
     }
 
+    /// Adds a sample in which the member on `node` lists these voters, and these learners with
+    /// their names.
     pub(super) fn lists_started_learners(
         self,
         node: u64,
@@ -225,6 +231,7 @@ impl EventFixture {
         self.answers(node, None)
     }
 
+    /// Adds a sample in which the member on this node refuses the connection.
     pub(super) fn does_not_answer(self, node: u64) -> Self {
         let sample = EtcdSample {
             observed_at: self.now(),
@@ -241,20 +248,22 @@ impl EventFixture {
         })
     }
 
-    pub(super) fn reaches(self, node: u64, moment: MemberMilestone) -> Self {
-        self.publish_moment(node, node_name(node), moment)
+    pub(super) fn reaches(self, node: u64, milestone: MemberMilestone) -> Self {
+        self.publish_milestone(node, node_name(node), milestone)
     }
 
-    pub(super) fn reaches_without_name(self, node: u64, moment: MemberMilestone) -> Self {
-        self.publish_moment(node, String::new(), moment)
+    pub(super) fn reaches_without_name(self, node: u64, milestone: MemberMilestone) -> Self {
+        self.publish_milestone(node, String::new(), milestone)
     }
 
-    fn publish_moment(self, node: u64, name: String, moment: MemberMilestone) -> Self {
+    /// Adds the event that the member on this node, with this name in the member list, has reached
+    /// a milestone.
+    fn publish_milestone(self, node: u64, name: String, milestone: MemberMilestone) -> Self {
         let now = self.now();
         self.publish(Event::MemberMilestone {
             id: MemberId(node),
             name,
-            milestone: moment,
+            milestone,
             observed_at: now,
         })
     }
@@ -275,6 +284,7 @@ impl EventFixture {
         })
     }
 
+    /// Adds the end of the kubeadm command on this node. Without a `code`, it was killed or lost.
     pub(super) fn ends_kubeadm(self, node: u64, code: Option<i32>, error: Option<&str>) -> Self {
         self.publish(Event::KubeadmFinished {
             node: node_name(node),
@@ -287,19 +297,20 @@ impl EventFixture {
 
     /// `init` ends on the first node, whose member does not answer five seconds later.
     pub(super) fn initialized(self) -> Self {
-        self.publish_work(1, Operation::Init)
+        self.publish_operation(1, Operation::Init)
             .wait_ms(5_000)
             .does_not_answer(1)
     }
 
     pub(super) fn joined(self, node: u64) -> Self {
-        self.publish_work(node, Operation::Join)
+        self.publish_operation(node, Operation::Join)
     }
 
-    fn publish_work(self, node: u64, work: Operation) -> Self {
+    /// Adds the event that an operation, such as a join, has succeeded on this node.
+    fn publish_operation(self, node: u64, operation: Operation) -> Self {
         let began = self.now();
         self.publish(Event::OperationFinished {
-            operation: work,
+            operation,
             target: node_name(node),
             began,
             duration: Duration::ZERO,
@@ -311,6 +322,8 @@ impl EventFixture {
         self.writes_manifest_with_name(node, &node_name(node), entries)
     }
 
+    /// Adds the event that this node has written etcd's manifest with this `--name`, and these
+    /// entries in `--initial-cluster`.
     pub(super) fn writes_manifest_with_name(self, node: u64, name: &str, entries: &[&str]) -> Self {
         let entries = entries.iter().map(|entry| (*entry).to_owned()).collect();
         self.publish_notice(
@@ -322,6 +335,7 @@ impl EventFixture {
         )
     }
 
+    /// Adds the event that an etcd process has started on this node for the first time.
     pub(super) fn starts_etcd(self, node: u64) -> Self {
         self.publish_notice(
             node,
@@ -332,6 +346,7 @@ impl EventFixture {
         )
     }
 
+    /// Adds the hash that the member on this node reports of its data at a revision.
     pub(super) fn reports_hash(self, node: u64, revision: u64, compacted: u64, hash: u32) -> Self {
         self.publish_notice(
             node,
@@ -353,7 +368,7 @@ impl EventFixture {
         })
     }
 
-    /// kubeadm on one node calls the member of another one.
+    /// Adds a successful call that kubeadm on `node` makes to the member on the node `target`.
     pub(super) fn calls_etcd(self, node: u64, method: &str, target: u64) -> Self {
         let call = EtcdCall {
             method: method.into(),
@@ -383,7 +398,8 @@ impl EventFixture {
         )
     }
 
-    fn ends_write(self, took_ms: u64, end: CallOutcome) -> Self {
+    /// Adds a write of a test client that ends now, after `took_ms` milliseconds.
+    fn ends_write(self, took_ms: u64, outcome: CallOutcome) -> Self {
         let ended = self.now();
         let began = Stamp {
             mono: ended.mono.saturating_sub(took_ms * 1_000_000),
@@ -398,36 +414,42 @@ impl EventFixture {
             value: Some(1),
             began,
             ended,
-            outcome: end,
+            outcome,
             revision: 1,
         };
         self.publish(Event::ClientCallFinished { call })
     }
 
-    pub(super) fn fault(self, moment: FaultStatus) -> Self {
+    /// Adds the event that a fault, which is on no particular node, has reached this status.
+    pub(super) fn fault(self, status: FaultStatus) -> Self {
         self.publish(Event::FaultChanged {
             task_index: 1,
             id: "f".into(),
             node: String::new(),
             description: "cut".into(),
-            status: moment,
+            status,
         })
     }
 
-    pub(super) fn ends_task(self, task: &str, outcome: Outcome, counts: bool) -> Self {
+    /// Adds the end of the task with this name.
+    pub(super) fn ends_task(self, task: &str, outcome: Outcome, counts_as_failure: bool) -> Self {
         self.publish(Event::TaskFinished {
             index: 1,
             name: task.into(),
             outcome,
-            counts_as_failure: counts,
+            counts_as_failure,
             duration: Duration::ZERO,
         })
     }
 
-    pub(super) fn cleans_up(self, left: &[&str]) -> Self {
+    /// Adds a clean-up that has removed one container, and has left these objects behind.
+    pub(super) fn cleans_up(self, leftovers: &[&str]) -> Self {
         self.publish(Event::Cleaned {
             removed: vec!["container x".into()],
-            leftovers: left.iter().map(|object| (*object).to_owned()).collect(),
+            leftovers: leftovers
+                .iter()
+                .map(|object| (*object).to_owned())
+                .collect(),
         })
     }
 
@@ -440,6 +462,8 @@ impl EventFixture {
         self.judge_with_max_learners(invariant, 1)
     }
 
+    /// Replays the events with only this invariant enabled, for an etcd that allows `max_learners`
+    /// learners. Returns the invariant's verdict and its text.
     pub(super) fn judge_with_max_learners(
         self,
         invariant: Invariant,
@@ -459,10 +483,10 @@ impl EventFixture {
         let mut checker = InvariantChecker::new(&settings, setup);
 
         let mut state = RunState::default();
-        state.cluster.patience = self.patience;
-        for entry in &self.entries {
-            state.apply(entry);
-            if let Some(violated) = checker.apply(entry, &state.cluster).pop() {
+        state.cluster.timeout_factor = self.patience;
+        for record in &self.entries {
+            state.apply(record);
+            if let Some(violated) = checker.apply(record, &state.cluster).pop() {
                 let judgement = violated.judgement;
                 assert!(!judgement.evidence.is_empty(), "a violation needs evidence");
                 return (judgement.verdict, judgement.actual);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::samples::contains_voter;
+use super::member_answers::contains_voter;
 use super::{InvariantInfo, Rule, RuleContext, RuleResult, Violation};
 use crate::event::upstream::etcd::quorum;
 use crate::event::{CallKind, CallOutcome, ClientCall, Event, EventRecord};
@@ -11,7 +11,7 @@ use crate::sys::clock::{Stamp, human_duration};
 use crate::sys::time_range::TimeRange;
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
-    title: "I6 write-gap",
+    number: Some(6),
     requirement: "with a quorum, a write is acknowledged at least every 5s; every 10s while the second voter joins",
     evidence: "calls of joinder's own clients, and the members' statuses",
     tolerance: "counted from the latest of: the first write that waits, the last acknowledgement, 5 s after a member was away, a reset or a fault",
@@ -28,7 +28,7 @@ const MAX_GAP_AT_SECOND_VOTER: Duration = Duration::from_secs(10);
 const SETTLE_TIME: Duration = Duration::from_secs(5);
 
 #[derive(Default)]
-pub(super) struct WriteGap {
+pub(super) struct WritesAcknowledged {
     last_acknowledgement: Option<Acknowledgement>,
     /// When the first write since the last acknowledgement was sent.
     waiting_since: Option<Stamp>,
@@ -46,19 +46,27 @@ struct Acknowledgement {
     seq: u64,
 }
 
-impl Rule for WriteGap {
-    fn apply(&mut self, entry: &EventRecord, context: &RuleContext) -> Result<(), Violation> {
-        match &entry.event {
+impl Rule for WritesAcknowledged {
+    /// Tracks from the samples of etcd whether there is a quorum, and checks with each write of
+    /// joinder's test clients how long none has been acknowledged.
+    fn check_event(
+        &mut self,
+        record: &EventRecord,
+        context: &RuleContext,
+    ) -> Result<(), Violation> {
+        match &record.event {
             Event::EtcdSampled { .. } => self.track_quorum(context.state),
             Event::ClientCallFinished { call } if call.kind == CallKind::Write => {
-                self.check_write(call, entry.seq, context.state)?;
+                self.check_write(call, record.seq, context.state)?;
             }
             _ => {}
         }
         Ok(())
     }
 
-    fn finish(&self, context: &RuleContext) -> RuleResult {
+    /// The invariant has held if etcd acknowledged any write of joinder's test clients. It is not
+    /// applicable if the workflow has turned them off (`load`).
+    fn final_result(&self, context: &RuleContext) -> RuleResult {
         if self.acknowledged_count > 0 {
             let actual = format!(
                 "{} writes, at most {} between two",
@@ -67,14 +75,16 @@ impl Rule for WriteGap {
             );
             RuleResult::held(actual, self.longest_gap_evidence.clone())
         } else if context.setup.has_load {
-            context.result_without_answers("no client's write was acknowledged")
+            context.result_if_etcd_gave_no_evidence("no client's write was acknowledged")
         } else {
             RuleResult::NotApplicable("`load` is off".into())
         }
     }
 }
 
-impl WriteGap {
+impl WritesAcknowledged {
+    /// Notes the current time if too few voters answer for a quorum, or if the cluster has just
+    /// grown from one voter to two. Both excuse a gap between acknowledged writes.
     fn track_quorum(&mut self, state: &ClusterState) {
         let Some(list) = state.last_changed_member_list() else {
             self.last_without_quorum = Some(state.now);
@@ -91,24 +101,27 @@ impl WriteGap {
         }
         self.voter_count = voter_count;
 
-        let answering = state
+        let answering_voters = state
             .voter_reports()
-            .filter(|(.., status)| contains_voter(&list.value, status.value.id));
-        if answering.count() < quorum(voter_count) {
+            .filter(|voter| contains_voter(&list.value, voter.status.value.id));
+        if answering_voters.count() < quorum(voter_count) {
             self.last_without_quorum = Some(state.now);
         }
     }
 
-    /// Checks the gap up to the end of this write, whether it was acknowledged or not.
+    /// Handles a finished write of a test client, whose event has the number `seq`. Returns a
+    /// violation if, up to its end, etcd had acknowledged no write for too long. If this write was
+    /// acknowledged, it ends that gap.
     fn check_write(
         &mut self,
         write: &ClientCall,
         seq: u64,
         state: &ClusterState,
     ) -> Result<(), Violation> {
-        let waiting_since = self
-            .waiting_since
-            .map_or(write.began, |earlier| earlier.min(write.began));
+        let waiting_since = match self.waiting_since {
+            Some(earlier_write_began) => earlier_write_began.min(write.began),
+            None => write.began,
+        };
         self.waiting_since = Some(waiting_since);
 
         let gap = TimeRange::new(self.start_of_gap(waiting_since, state), write.ended);
@@ -117,7 +130,7 @@ impl WriteGap {
             None => vec![seq],
         };
 
-        if gap.duration() > self.max_duration_of(gap, state) {
+        if gap.duration() > self.allowed_duration_of(gap, state) {
             let actual = format!(
                 "no write was acknowledged for {}, with {} voters",
                 human_duration(gap.duration()),
@@ -141,12 +154,14 @@ impl WriteGap {
         Ok(())
     }
 
-    /// Since when a write has waited although etcd should have acknowledged one.
+    /// Returns the time from which missing acknowledgements count against etcd. That is the latest
+    /// of: when the oldest waiting write was sent, the last acknowledgement, a few seconds after
+    /// the last disturbance, and the last time without a quorum.
     fn start_of_gap(&self, waiting_since: Stamp, state: &ClusterState) -> Stamp {
         let acknowledged = self.last_acknowledgement.map(|last| last.time);
         let settled = state
             .last_disturbance()
-            .map(|time| time.after(state.with_patience(SETTLE_TIME)));
+            .map(|time| time.after(state.scale_timeout(SETTLE_TIME)));
 
         [acknowledged, settled, self.last_without_quorum]
             .into_iter()
@@ -154,16 +169,19 @@ impl WriteGap {
             .fold(waiting_since, Stamp::max)
     }
 
-    fn max_duration_of(&self, gap: TimeRange, state: &ClusterState) -> Duration {
+    /// Returns how long this gap between acknowledged writes may be. The limit is higher around the
+    /// promotion of the second voter, because from then on every write needs both members.
+    /// `--patience` multiplies either limit, for slow machines.
+    fn allowed_duration_of(&self, gap: TimeRange, state: &ClusterState) -> Duration {
         let is_at_second_voter = self.second_voter_promoted.is_some_and(|promoted| {
-            let settled = promoted.after(state.with_patience(SETTLE_TIME));
+            let settled = promoted.after(state.scale_timeout(SETTLE_TIME));
             gap.start.mono <= settled.mono && promoted <= gap.end
         });
 
         if is_at_second_voter {
-            state.with_patience(MAX_GAP_AT_SECOND_VOTER)
+            state.scale_timeout(MAX_GAP_AT_SECOND_VOTER)
         } else {
-            state.with_patience(MAX_GAP)
+            state.scale_timeout(MAX_GAP)
         }
     }
 }
@@ -172,7 +190,7 @@ impl WriteGap {
 mod tests {
     use crate::event::Verdict;
     use crate::invariant::Invariant;
-    use crate::invariant::fixture::EventFixture;
+    use crate::invariant::event_fixture::EventFixture;
 
     const INVARIANT: Invariant = Invariant::WriteGap;
 

@@ -16,7 +16,8 @@ struct ClientFailures<'a> {
     count_by_cause: BTreeMap<&'a str, usize>,
 }
 
-/// `412 writes acknowledged, writer cp-1: 3 failed (connection refused)`.
+/// Summarizes the calls of joinder's test clients that ended in this time range: `412 writes
+/// acknowledged, writer cp-1: 3 failed (connection refused)`.
 pub(super) fn describe_clients(history: &ClientHistory, range: TimeRange) -> String {
     let acknowledged = history
         .etcd_writes
@@ -41,6 +42,8 @@ pub(super) fn describe_clients(history: &ClientHistory, range: TimeRange) -> Str
     parts.join(", ")
 }
 
+/// Counts, for each test client, its unacknowledged calls that ended in this time range, by their
+/// result and by their cause.
 fn count_failures(history: &ClientHistory, range: TimeRange) -> BTreeMap<&str, ClientFailures<'_>> {
     let mut failures_by_client: BTreeMap<&str, ClientFailures<'_>> = BTreeMap::new();
 
@@ -57,17 +60,10 @@ fn count_failures(history: &ClientHistory, range: TimeRange) -> BTreeMap<&str, C
         }
         *failures
             .count_by_cause
-            .entry(root_cause(&call.reason))
+            .entry(call.root_cause())
             .or_default() += 1;
     }
     failures_by_client
-}
-
-/// The last of a chain of errors, which events only hold as text. It shortens the description, and no verdict depends on it.
-fn root_cause(error_chain: &str) -> &str {
-    error_chain
-        .rsplit_once(": ")
-        .map_or(error_chain, |(_, cause)| cause)
 }
 
 impl ClientFailures<'_> {
@@ -79,6 +75,7 @@ impl ClientFailures<'_> {
         }
     }
 
+    /// Returns the most frequent cause of the failures, after "mostly:" if there are several.
     fn describe_cause(&self) -> String {
         let most_frequent = self.count_by_cause.iter().max_by_key(|(_, count)| **count);
         let cause = most_frequent.map_or("", |(cause, _)| cause);

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use crate::event::{Member, MemberId, MemberStatus};
+use crate::event::{Member, MemberId};
 use crate::sys::clock::human_duration;
 
 /// `cp-1, cp-2, 3 (learner)`.
-pub(super) fn describe_list(members: &[Member]) -> String {
+pub(super) fn describe_member_list(members: &[Member]) -> String {
     let labels: Vec<String> = members.iter().map(describe_member).collect();
     labels.join(", ")
 }
@@ -19,7 +19,8 @@ fn describe_member(member: &Member) -> String {
     }
 }
 
-/// Adds to a text for how long members disagreed at the longest, if they ever did.
+/// Appends to the text of a verdict how long the longest disagreement between members lasted.
+/// Returns the text unchanged if there was none.
 pub(super) fn mention_disagreement(text: String, longest: Duration) -> String {
     if longest.is_zero() {
         return text;
@@ -28,10 +29,6 @@ pub(super) fn mention_disagreement(text: String, longest: Duration) -> String {
         "{text}, apart for {} at the longest",
         human_duration(longest)
     )
-}
-
-pub(super) fn names_leader(status: &MemberStatus) -> bool {
-    status.leader != MemberId(0)
 }
 
 pub(super) fn contains_voter(members: &[Member], id: MemberId) -> bool {

@@ -1,7 +1,7 @@
 //! What an invariant finds: a violation, or its result at the end of a case.
 
-/// A verdict lists at most this many examples.
-const MAX_EXAMPLES: usize = 12;
+/// A verdict lists at most this many passed checks.
+const MAX_LISTED_CHECKS: usize = 12;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Violation {
@@ -14,6 +14,7 @@ pub(super) struct Violation {
 }
 
 impl Violation {
+    /// A violation with the text of what was observed, and the numbers of the events that show it.
     pub(super) fn new(actual: impl Into<String>, evidence: impl Into<Vec<u64>>) -> Self {
         Self {
             actual: actual.into(),
@@ -22,6 +23,7 @@ impl Violation {
         }
     }
 
+    /// Names the node that the violation is about.
     pub(super) fn on_node(self, node: &str) -> Self {
         Self {
             node: Some(node.to_owned()),
@@ -46,6 +48,8 @@ pub(super) enum RuleResult {
 }
 
 impl RuleResult {
+    /// The result that the invariant held, with the text of what was observed, and the numbers of
+    /// the events that show it.
     pub(super) fn held(actual: impl Into<String>, evidence: impl Into<Vec<u64>>) -> Self {
         Self::Held {
             actual: actual.into(),
@@ -54,17 +58,20 @@ impl RuleResult {
     }
 }
 
-/// The first few cases in which an invariant held, and how many more there were.
+/// The occasions on which an invariant was checked and held, such as the nodes that joined correctly.
 #[derive(Clone, Default)]
-pub(super) struct Examples {
+pub(super) struct PassedChecks {
     descriptions: Vec<String>,
     evidence: Vec<u64>,
+    /// The number of checks that passed after the list was full.
     omitted: usize,
 }
 
-impl Examples {
+impl PassedChecks {
+    /// Adds a passed check with the numbers of the events that show it. Once the list is full,
+    /// further checks are only counted.
     pub(super) fn push(&mut self, description: String, evidence: impl IntoIterator<Item = u64>) {
-        if self.descriptions.len() < MAX_EXAMPLES {
+        if self.descriptions.len() < MAX_LISTED_CHECKS {
             self.descriptions.push(description);
             self.evidence.extend(evidence);
         } else {
@@ -76,8 +83,9 @@ impl Examples {
         self.descriptions.is_empty()
     }
 
-    /// The result that the invariant held, with the examples listed after `prefix`.
-    pub(super) fn to_result(&self, prefix: &str, separator: &str) -> RuleResult {
+    /// Returns the result that the invariant held. Its text is `prefix`, followed by the
+    /// descriptions of the passed checks: `true of cp-2, cp-3, and 4 more`.
+    pub(super) fn to_held_result(&self, prefix: &str, separator: &str) -> RuleResult {
         let list = self.descriptions.join(separator);
         let actual = match self.omitted {
             0 => format!("{prefix}{list}"),

@@ -21,7 +21,8 @@ pub(crate) trait Expectation {
     /// What is expected, as the user reads it.
     fn describe(&self) -> String;
 
-    /// Gathers information that is needed from before the step.
+    /// Collects evidence that is only available before the task's step runs. Most expectations need
+    /// none.
     async fn prepare(&self, _step: StepKind<'_>, _world: &CaseContext) -> Option<Evidence> {
         None
     }
@@ -32,7 +33,8 @@ pub(crate) trait Expectation {
     /// The verdicts. They only depend on events, so that a recorded run gives the same ones.
     fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement>;
 
-    /// Whether the events so far decide all of its verdicts.
+    /// Whether the events so far are enough for all verdicts of this expectation, so that none is
+    /// inconclusive.
     fn is_conclusive(&self, context: &JudgeContext<'_>) -> bool {
         let judgements = self.judge(context);
         judgements
@@ -40,8 +42,10 @@ pub(crate) trait Expectation {
             .all(|judgement| judgement.verdict != Verdict::Inconclusive)
     }
 
-    /// What the failed verdicts consist of. An expectation that puts unrelated things into one verdict separates them here, so that a
-    /// known bug in one does not excuse the others.
+    /// Lists what has gone wrong, so that each item can be compared with the known bugs
+    /// (`knownBad`). By default, each failed verdict is one item. An expectation that puts
+    /// unrelated things into one verdict separates them here, so that a known bug in one does not
+    /// excuse the others.
     fn failures(
         &self,
         part: FailedPart,
@@ -52,9 +56,10 @@ pub(crate) trait Expectation {
     }
 }
 
-/// Creates [`Expectations`](super::Expectations) from the table: the key in a workflow, the file, and the type in it.
+/// Creates [`Expectations`](super::Expectations) from the table: the key in a workflow, its variant of
+/// `ExpectationKey`, the file, and the type in it.
 macro_rules! expectations {
-    ($($key:literal $file:ident::$type:ident,)*) => {
+    ($($key:literal $variant:ident => $file:ident::$type:ident,)*) => {
         /// What a task expects of the cluster after its step.
         #[derive(Clone, Debug, Default, PartialEq, serde::Deserialize, schemars::JsonSchema)]
         #[serde(deny_unknown_fields)]
@@ -66,14 +71,14 @@ macro_rules! expectations {
             /// The keys of all expectations.
             pub const KEYS: &[&str] = &[$($key),*];
 
-            /// The task's expectations, by key.
+            /// Returns the expectations that the task has, each with its key in workflows.
             pub(crate) fn by_key(
                 &self,
-            ) -> impl Iterator<Item = (&'static str, &dyn registry::Expectation)> {
-                let mut expectations: Vec<(&'static str, &dyn registry::Expectation)> = Vec::new();
+            ) -> impl Iterator<Item = ($crate::event::ExpectationKey, &dyn Expectation)> {
+                let mut expectations: Vec<($crate::event::ExpectationKey, &dyn Expectation)> = Vec::new();
                 $(
                     if let Some(expectation) = &self.$file {
-                        expectations.push(($key, expectation));
+                        expectations.push(($crate::event::ExpectationKey::$variant, expectation));
                     }
                 )*
                 expectations.into_iter()
@@ -90,7 +95,9 @@ macro_rules! expectations {
                     .collect()
             }
 
-            /// The verdicts of all expectations that apply to the running versions.
+            /// Judges all of the task's expectations that apply to the running versions. The result
+            /// also says what the task's failed joins have left in etcd, and which of them were
+            /// expected to fail.
             pub fn assess(&self, context: &JudgeContext<'_>) -> Assessment {
                 let mut assessment = Assessment {
                     residues: context.residues(),

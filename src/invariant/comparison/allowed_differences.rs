@@ -1,0 +1,141 @@
+//! The differences between a document on a joined control plane and the same one on the first.
+
+use super::control_plane_pair::{ControlPlanePair, describe_difference, short_path};
+use super::fields::{FieldPath, flatten};
+use super::patches::patched_fields;
+use crate::event::Inspection;
+
+/// How a document may differ on the two nodes, apart from their names and addresses.
+#[derive(Debug, Default)]
+pub(in crate::invariant) struct AllowedDifferences {
+    /// Fields that may have any value, or none.
+    pub(in crate::invariant) ignored_fields: Vec<FieldPath>,
+    /// Fields that the configuration sets for all nodes, so that they may keep the first one's address.
+    pub(in crate::invariant) cluster_wide_fields: Vec<FieldPath>,
+    /// Values of settings that have changed. A field that contains one may differ.
+    pub(in crate::invariant) changed_values: Vec<String>,
+    /// Whether the defaults differ, as between two versions. Only flags that both nodes have can then be compared.
+    pub(in crate::invariant) defaults_may_differ: bool,
+}
+
+impl AllowedDifferences {
+    /// Allows the differences that kubeadm's `--patches` cause in the document at `path`. `target`
+    /// is kubeadm's name for that document, such as `etcd`, with which the file names of its
+    /// patches begin.
+    pub(in crate::invariant) fn add_patches(
+        &mut self,
+        target: &str,
+        path: &str,
+        nodes: ControlPlanePair<'_>,
+    ) {
+        self.add_patches_of(nodes.first, nodes.joined, target, path);
+        self.add_patches_of(nodes.joined, nodes.first, target, path);
+    }
+
+    /// Allows the differences that one node's kubeadm patches cause in the document at `path`. The
+    /// file names of the patches for that document begin with `target`.
+    fn add_patches_of(
+        &mut self,
+        node: &Inspection,
+        other_node: &Inspection,
+        target: &str,
+        path: &str,
+    ) {
+        let Some(document) = node.document(path) else {
+            return;
+        };
+
+        for patch in &node.kubeadm_inputs.patches {
+            if !patch.file.starts_with(target) {
+                continue;
+            }
+
+            let fields = patched_fields(patch, document);
+            if other_node.kubeadm_inputs.patches.contains(patch) {
+                // Both nodes have this patch, so its fields may be equal even if they contain the
+                // address of one node.
+                self.cluster_wide_fields.extend(fields);
+            } else {
+                // Only one node has this patch, so its fields are not compared.
+                self.ignored_fields.extend(fields);
+            }
+        }
+    }
+
+    /// Compares the YAML document at `path` on the first and on the joined control plane, field by
+    /// field, and describes each difference that is not allowed. Returns nothing if either node
+    /// lacks the document.
+    pub(in crate::invariant) fn find_forbidden_differences(
+        &self,
+        path: &str,
+        nodes: ControlPlanePair<'_>,
+    ) -> Vec<String> {
+        let (Some(first_document), Some(joined_document)) =
+            (nodes.first.document(path), nodes.joined.document(path))
+        else {
+            return Vec::new();
+        };
+        let first_fields = flatten(first_document);
+        let joined_fields = flatten(joined_document);
+        let only_on_joined = joined_fields
+            .keys()
+            .filter(|field| !first_fields.contains_key(field));
+
+        let mut differences = Vec::new();
+        for field in first_fields.keys().chain(only_on_joined) {
+            let first_value = first_fields.get(field).map(String::as_str);
+            let joined_value = joined_fields.get(field).map(String::as_str);
+
+            if !self.allows(field, first_value, joined_value, nodes) {
+                let subject = format!("{field} in {}", short_path(path));
+                differences.push(describe_difference(subject, joined_value, first_value));
+            }
+        }
+        differences
+    }
+
+    /// Whether a field may have these values on the first and on the joined control plane. A value
+    /// is `None` if the field is not set on that node.
+    ///
+    /// Normally the values must be equal, except that each node has its own name and addresses in
+    /// them.
+    fn allows(
+        &self,
+        field: &FieldPath,
+        first_value: Option<&str>,
+        joined_value: Option<&str>,
+        nodes: ControlPlanePair<'_>,
+    ) -> bool {
+        if field.is_within_any(&self.ignored_fields) {
+            return true;
+        }
+        // A value that is configured for the whole cluster stays the same even if it contains the
+        // first node's address.
+        if first_value == joined_value && field.is_within_any(&self.cluster_wide_fields) {
+            return true;
+        }
+
+        // If the defaults may differ, as between two versions of kubeadm, only flags that both
+        // nodes have are compared, and not even `--feature-gates`.
+        let (Some(first_value), Some(joined_value)) = (first_value, joined_value) else {
+            return self.defaults_may_differ;
+        };
+        let is_comparable_flag = field.flag().is_some_and(|flag| flag != "--feature-gates");
+        if self.defaults_may_differ && !is_comparable_flag {
+            return true;
+        }
+
+        // The node's name is only replaced in `--name`: a node may be called `control-plane`, which
+        // is also the value of a label.
+        let expected_value = if field.flag() == Some("--name") {
+            nodes.with_joined_identity(first_value)
+        } else {
+            nodes.with_joined_addresses(first_value)
+        };
+        let shows_changed_setting = self
+            .changed_values
+            .iter()
+            .any(|changed| first_value.contains(changed) || joined_value.contains(changed));
+        joined_value == expected_value || shows_changed_setting
+    }
+}
