@@ -13,10 +13,10 @@ use crate::event::upstream::kubeadm;
 use crate::plan::PlanOptions;
 use crate::runner::Replay;
 use crate::sys::process::{LineSplitter, Pipe};
-use crate::sys::redact::Redactor;
+use crate::sys::secret::Redactor;
 use crate::{agent, kinder, record, report};
 
-/// A workflow: its plans, or its errors as they are shown.
+/// Plans the input as a workflow. If it is refused, the error must have a message.
 pub fn workflow(input: &[u8]) {
     let text = String::from_utf8_lossy(input);
     if let Err(problems) =
@@ -26,7 +26,8 @@ pub fn workflow(input: &[u8]) {
     }
 }
 
-/// A workflow of kinder's, which is also written in version 2.
+/// Migrates the input as a workflow of kinder's to joinder's language. If it is refused, the error
+/// must have a message.
 pub fn kinder_workflow(input: &[u8]) {
     with_file("workflow.yaml", input, |_, file| {
         if let Err(problems) = kinder::migrate_workflow(file, &PlanOptions::default()) {
@@ -35,7 +36,7 @@ pub fn kinder_workflow(input: &[u8]) {
     });
 }
 
-/// `events.jsonl`: all reports are made of it, and it is judged again.
+/// Takes the input as a run's `events.jsonl`: makes all reports from it, and judges it again.
 pub fn events(input: &[u8]) {
     with_file("events.jsonl", input, |folder, _| {
         if report::rebuild_report(folder).is_ok() {
@@ -46,7 +47,7 @@ pub fn events(input: &[u8]) {
     });
 }
 
-/// A ledger gives a table or a warning.
+/// Reads the input as a ledger of rounds. If it is accepted, it must give a table or a warning.
 pub fn ledger(input: &[u8]) {
     with_file("rounds.jsonl", input, |_, file| {
         if let Ok(merged) = crate::ledger::merge_ledgers(&[file.to_owned()]) {
@@ -55,12 +56,13 @@ pub fn ledger(input: &[u8]) {
     });
 }
 
-/// Lines between host and agent.
+/// Parses the input as lines that joinder and its agent in a node send each other.
 pub fn protocol(input: &[u8]) {
     agent::fuzzing::check_protocol(input);
 }
 
-/// kubeadm's output: split into lines, without secrets, and searched for phases and the error.
+/// Takes the input as kubeadm's standard error: splits it into lines, removes secrets, and searches
+/// it for phases and the final error. Most results are dropped, because only a panic matters.
 pub fn kubeadm_output(input: &[u8]) {
     let redactor = Redactor::default();
     let mut redacted_lines = redactor.lines();
@@ -69,9 +71,9 @@ pub fn kubeadm_output(input: &[u8]) {
         output.push((Pipe::Err, redacted_lines.apply_to_piece(&line, continues)));
     };
 
-    let mut lines = LineSplitter::default();
-    lines.feed(input, &mut on_line);
-    lines.flush(&mut on_line);
+    let mut splitter = LineSplitter::default();
+    splitter.feed(input, &mut on_line);
+    splitter.flush(&mut on_line);
 
     for (_, line) in &output {
         kubeadm::span_begun_by(line);
@@ -93,7 +95,8 @@ pub fn proxy_frames(input: &[u8]) {
     agent::fuzzing::check_proxy_frames(input);
 }
 
-/// Calls `check` with a new folder, and the file in it.
+/// Writes `content` to a file of this name in a temporary folder, and calls `check` with the paths
+/// of the folder and the file.
 fn with_file(name: &str, content: &[u8], check: impl FnOnce(&Path, &Path)) {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let file = folder.path().join(name);

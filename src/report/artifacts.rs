@@ -14,12 +14,12 @@ use crate::ledger::file::LedgerWriter;
 use crate::record::{FinishError, RecordWriter};
 use crate::state::{Case, RunState};
 
-/// Up to this many tasks, a killed run leaves a JUnit file with all that it had done.
-const ALWAYS_CURRENT_TASKS: usize = 100;
+/// For a case with up to this many tasks, the JUnit file is rewritten at every change.
+const MAX_TASKS_FOR_EVERY_WRITE: usize = 100;
 
 /// Why a run's artifacts are incomplete.
 #[derive(Debug, Error)]
-pub(super) enum ArtifactsError {
+pub(crate) enum ArtifactsError {
     #[error("{dir}: {source}")]
     Write { dir: PathBuf, source: io::Error },
     #[error(transparent)]
@@ -59,12 +59,14 @@ impl ArtifactsWriter {
         Ok(())
     }
 
-    /// Records an event and updates the other files; `run` already includes it.
+    /// Appends an event to `events.jsonl`, and updates the files that depend on it. The event must
+    /// already be applied to `run`.
     pub(super) fn write_event(&mut self, entry: &EventRecord, run: &RunState) {
         let result = self.record.append(entry);
         self.remember_error(result);
 
-        // Before the next case's files, because both may use the same folder.
+        // One event can end a case and start the next. The ended case comes first, because both may
+        // write into the same folder.
         if let Some(case) = run.just_ended() {
             self.write_ended_case(entry, run, case);
         }
@@ -72,20 +74,22 @@ impl ArtifactsWriter {
             self.update_running_case(entry, case);
         }
 
+        // CI systems expect a JUnit file even from a run that ended before its first case.
         if let Event::RunFinished {
-            exit_code: exit,
-            duration: took,
+            exit_code,
+            duration,
         } = &entry.event
             && run.finished_cases.is_empty()
         {
             self.write_file(ReportFile {
                 path: junit::FILE_NAME.into(),
-                content: junit::render_run_without_case(*exit, *took),
+                content: junit::render_run_without_case(*exit_code, *duration),
             });
         }
     }
 
-    /// Writes the files about the whole run, and returns the folder.
+    /// Writes the files about the whole run, and returns the folder. Fails with the first error
+    /// that has occurred since the writer was created.
     pub(super) fn finish(&mut self, run: &RunState) -> Result<PathBuf, ArtifactsError> {
         for file in render_run_files(run) {
             self.write_file(file);
@@ -112,13 +116,15 @@ impl ArtifactsWriter {
         }
     }
 
+    /// Adds an event to the task logs, and keeps the case's JUnit file current, so that even a
+    /// killed run leaves one.
     fn update_running_case(&mut self, entry: &EventRecord, case: &Case) {
         if junit::is_changed_by(&entry.event) {
             self.junit_changes += 1;
-            if self
+            let is_write_due = self
                 .junit_changes
-                .is_multiple_of(changes_per_junit_write(case))
-            {
+                .is_multiple_of(changes_per_junit_write(case));
+            if is_write_due {
                 self.write_file(render_junit_file(case, entry.time));
             }
         }
@@ -139,9 +145,10 @@ impl ArtifactsWriter {
     }
 }
 
-/// Writing the JUnit file takes longer the more tasks it has, so a long case writes it less often.
+/// After how many changes the JUnit file is rewritten. Writing it takes longer the more tasks it
+/// has, so a long case writes it less often.
 fn changes_per_junit_write(case: &Case) -> usize {
-    if case.tasks.len() <= ALWAYS_CURRENT_TASKS {
+    if case.tasks.len() <= MAX_TASKS_FOR_EVERY_WRITE {
         1
     } else {
         case.tasks.len() / 10

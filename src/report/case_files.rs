@@ -37,7 +37,8 @@ pub(super) fn render_case_files(run: &RunState, case: &Case, now: Stamp) -> Vec<
     files
 }
 
-/// The files about the whole run. The last case's page is among them, because it shows the exit code.
+/// Renders the files that can only be completed at the end of a run: the index if there are several
+/// cases, and the last case's page and trace again, because the page shows the run's exit code.
 pub(super) fn render_run_files(run: &RunState) -> Vec<ReportFile> {
     let mut files = Vec::new();
     if let Some(case) = run.cases().last() {

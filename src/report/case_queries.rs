@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::event::Outcome;
+use crate::event::{Outcome, Verdict};
 use crate::state::{Case, CaseStatus, ExplainedVerdict, RunState, TaskRecord, TaskState};
 use crate::text::style::join_counts;
 
@@ -28,7 +28,8 @@ pub(super) fn is_group(case: &Case, task: &TaskRecord) -> bool {
     tasks_in_group(case, task).next().is_some()
 }
 
-/// Whether the task was stopped while it ran. [`Task::stopped`] also holds for one that never started or never ended.
+/// Whether the task was stopped while it ran. Unlike [`TaskRecord::is_unfinished`], this is false
+/// for a task that never started or never ended.
 pub(super) fn was_interrupted(task: &TaskRecord) -> bool {
     matches!(
         task.state,
@@ -39,13 +40,18 @@ pub(super) fn was_interrupted(task: &TaskRecord) -> bool {
     )
 }
 
-/// `None` for a task that was not planned.
+/// The task's timeout; `None` if it is unknown, because the record has no plan for the task.
 pub(super) fn task_timeout(task: &TaskRecord) -> Option<Duration> {
     if task.plan.timeout == Duration::MAX {
         None
     } else {
         Some(task.plan.timeout)
     }
+}
+
+/// Whether a verdict needs the user's attention. A known failure does not.
+pub(super) fn is_problem(verdict: Verdict) -> bool {
+    matches!(verdict, Verdict::Inconclusive | Verdict::Fail)
 }
 
 /// The verdicts on all expectations, each with its task.
@@ -81,14 +87,15 @@ pub(super) fn expected_and_actual(verdict: &ExplainedVerdict) -> String {
     )
 }
 
-/// [`expected_and_actual`], and below it the samples that show it.
+/// What was expected and what was seen, followed by one line for each sample that the verdict is
+/// based on.
 pub(super) fn explain_with_samples(verdict: &ExplainedVerdict) -> String {
     let mut lines = vec![expected_and_actual(verdict)];
     lines.extend(verdict.evidence_lines());
     lines.join("\n")
 }
 
-/// `1 failed, 2 passed`.
+/// How many of the run's cases have ended with each result, such as `1 failed, 2 passed`.
 pub(super) fn describe_case_counts(run: &RunState) -> String {
     let counts = join_counts(&[
         (run.count_cases(CaseStatus::Failed), "failed"),

@@ -21,17 +21,29 @@ const MAX_KUBEADM_LINES: usize = 20;
 /// Later rows of the table of what happened are left out.
 const MAX_HISTORY_ROWS: usize = 100;
 
-/// The first failed case of the run in `dir` as Markdown, and warnings about its record.
+/// The text of an issue about a failed case.
+#[derive(Debug)]
+pub struct Issue {
+    pub markdown: String,
+    /// Problems with the run's record.
+    pub warnings: Vec<String>,
+}
+
+/// Describes the first failed case of the run in `dir` for a GitHub issue.
 ///
 /// # Errors
 /// If the events cannot be used, or contain no failure.
-pub fn render_issue(dir: &Path) -> Result<(String, Vec<String>), RecordError> {
+pub fn render_issue(dir: &Path) -> Result<Issue, RecordError> {
     let mut search = FailureSearch::default();
     let read_warnings = read_events(dir, |entry| search.apply(entry))?;
-    let warnings = read_warnings.messages(search.run.finished.is_some());
+    let has_run_ended = search.run.finished.is_some();
+    let warnings = read_warnings.messages(has_run_ended);
 
     if let Some(failure) = search.first_failure() {
-        return Ok((failure.to_markdown(), warnings));
+        return Ok(Issue {
+            markdown: failure.to_markdown(),
+            warnings,
+        });
     }
 
     let path = dir.join(EVENTS_FILE);
@@ -52,8 +64,10 @@ struct FailureSearch {
 }
 
 impl FailureSearch {
+    /// Takes the next event of the record. If it ends the first failed case, that case is kept with
+    /// its history.
     fn apply(&mut self, entry: &EventRecord) {
-        // a repeated case would be counted twice
+        // Skip events that the record repeats, or their case would be counted twice.
         if entry.seq <= self.highest_seq {
             return;
         }
@@ -73,6 +87,8 @@ impl FailureSearch {
         }
     }
 
+    /// The first case that ended as failed. If no case did, the one that had already failed when
+    /// the run was killed.
     fn first_failure(&self) -> Option<Failure<'_>> {
         let (case, history) = match &self.first_failed {
             Some((case, history)) => (case, history),
@@ -109,6 +125,8 @@ struct HistoryRow {
 }
 
 impl CaseHistory {
+    /// Adds a row if the event is the start or end of kubeadm, a change of etcd's membership, or a
+    /// triggered fault. Lines of kubeadm's output are kept separately.
     fn apply(&mut self, entry: &EventRecord) {
         match &entry.event {
             Event::KubeadmLine { node, line, .. } => self.add_kubeadm_line(node, line),
@@ -117,39 +135,39 @@ impl CaseHistory {
             }
             Event::KubeadmFinished {
                 node,
-                exit_code: code,
+                exit_code,
                 error,
-                duration: took,
+                duration,
                 ..
             } => {
-                if *code != Some(0) {
+                if *exit_code != Some(0) {
                     self.failed_node.get_or_insert_with(|| node.clone());
                 }
                 self.add_row(
                     entry.time,
                     node,
-                    describe_kubeadm_end(*code, error.as_deref(), *took),
+                    describe_kubeadm_end(*exit_code, error.as_deref(), *duration),
                 );
             }
             Event::MemberMilestone {
                 id,
                 name,
-                milestone: moment,
+                milestone,
                 ..
             } => {
-                if let Some(change) = describe_membership_change(*moment) {
+                if let Some(change) = describe_membership_change(*milestone) {
                     self.add_row(entry.time, name, format!("etcd: member {id} {change}"));
                 }
             }
             Event::FaultChanged {
                 node,
-                description: what,
+                description,
                 status: FaultStatus::Triggered { .. },
                 ..
             } => self.add_row(
                 entry.time,
                 node,
-                format!("fault: {}", escape_markdown(what)),
+                format!("fault: {}", escape_markdown(description)),
             ),
             _ => {}
         }
@@ -165,13 +183,16 @@ impl CaseHistory {
         }
     }
 
+    /// Remembers a line of kubeadm's output on a node. Only the last lines are kept, without Go's
+    /// stack traces.
     fn add_kubeadm_line(&mut self, node: &str, line: &str) {
         let lines = self
             .kubeadm_lines_by_node
             .entry(node.to_owned())
             .or_default();
 
-        // with a high verbosity, kubeadm ends with a stack trace: a function, then its file
+        // At a high verbosity, kubeadm ends with a stack trace, in which each frame has two lines:
+        // the function, then its indented file. On seeing the second one, drop both.
         let is_file_in_stack_trace = line.starts_with(char::is_whitespace) && line.contains(".go:");
         if is_file_in_stack_trace {
             lines.pop_back();
@@ -185,15 +206,22 @@ impl CaseHistory {
     }
 }
 
-fn describe_kubeadm_end(exit_code: Option<i32>, error: Option<&str>, took: Duration) -> String {
-    let took = human_duration(took);
+/// Says in Markdown how a kubeadm command ended. `error` is the message that kubeadm printed, if
+/// any. Without an exit code, the command did not end by itself.
+fn describe_kubeadm_end(exit_code: Option<i32>, error: Option<&str>, duration: Duration) -> String {
+    let duration = human_duration(duration);
     match (error, exit_code) {
-        (None, Some(0)) => format!("kubeadm has finished after {took}"),
-        (None, Some(code)) => format!("**kubeadm fails** after {took} with exit code {code}"),
+        (None, Some(0)) => format!("kubeadm has finished after {duration}"),
+        (None, Some(code)) => format!("**kubeadm fails** after {duration} with exit code {code}"),
         (None, None) => {
-            format!("**kubeadm has not finished** after {took}: it is stopped, or its node is lost")
+            format!(
+                "**kubeadm has not finished** after {duration}: it is stopped, or its node is lost"
+            )
         }
-        (Some(error), _) => format!("**kubeadm fails** after {took}: {}", escape_markdown(error)),
+        (Some(error), _) => format!(
+            "**kubeadm fails** after {duration}: {}",
+            escape_markdown(error)
+        ),
     }
 }
 
@@ -233,6 +261,7 @@ impl Failure<'_> {
         text
     }
 
+    /// Writes the section that lists the failed steps and the failed checks.
     fn write_what_happened(&self, text: &mut String) {
         text.push_str("#### What happened?\n\n");
 
@@ -253,13 +282,15 @@ impl Failure<'_> {
                 text,
                 "- {} / {}: wanted {}; saw {}",
                 self.quote(task),
-                self.quote(&judgement.name),
+                self.quote(&judgement.name.to_string()),
                 self.quote(&judgement.expected),
                 self.quote(&judgement.actual)
             );
         }
     }
 
+    /// Writes the section that lists what each failed check expected, and that commands succeed if
+    /// one did not.
     fn write_what_was_expected(&self, text: &mut String) {
         text.push_str("\n#### What did you expect to happen?\n\n");
 
@@ -272,6 +303,8 @@ impl Failure<'_> {
         }
     }
 
+    /// Writes the section with a table of what kubeadm, etcd and faults did in which order, and the
+    /// command that runs the case again.
     fn write_reproduction(&self, text: &mut String) {
         text.push_str(
             "\n#### How can we reproduce it (as minimally and precisely as possible)?\n\n",
@@ -298,17 +331,19 @@ impl Failure<'_> {
         }
     }
 
+    /// Writes the section that says in how many of its rounds the case has failed.
     fn write_failure_rate(&self, text: &mut String) {
-        let mut failed = 0;
-        let mut passed = 0;
-        let cases = self
+        let all_cases = self
             .run
             .finished_cases
             .iter()
             .chain(unfinished_failed_case(self.run));
-        for round in
-            cases.filter(|case| case.name_without_round() == self.case.name_without_round())
-        {
+        let rounds =
+            all_cases.filter(|case| case.name_without_round() == self.case.name_without_round());
+
+        let mut failed = 0;
+        let mut passed = 0;
+        for round in rounds {
             match round.status() {
                 CaseStatus::Failed => failed += 1,
                 CaseStatus::Passed => passed += 1,
@@ -323,6 +358,7 @@ impl Failure<'_> {
         );
     }
 
+    /// Writes the end of kubeadm's output from the first node on which it failed, if there is one.
     fn write_kubeadm_lines(&self, text: &mut String) {
         if let Some(node) = &self.history.failed_node
             && let Some(lines) = self.history.kubeadm_lines_by_node.get(node)
@@ -351,41 +387,51 @@ impl Failure<'_> {
         checks
     }
 
+    /// Names the versions that the case ran with, what was replaced by the user's own builds, and
+    /// the container engine.
     fn describe_versions(&self) -> String {
         let Case {
             kubernetes,
             etcd,
-            customizations: custom,
+            customizations,
             ..
         } = self.case;
         if kubernetes.is_empty() && etcd.is_empty() {
             return "Not recorded: the workflow only runs commands.".to_owned();
         }
 
-        let etcd_prefix = if kubernetes.is_empty() {
-            "etcd "
+        let versions = if kubernetes.is_empty() {
+            format!("etcd {etcd}")
+        } else if etcd.is_empty() {
+            kubernetes.clone()
         } else {
-            ", etcd "
+            format!("{kubernetes}, etcd {etcd}")
         };
-        let etcd = surround_nonempty(etcd_prefix, etcd, "");
-        let custom = surround_nonempty(", with a custom ", &custom.join(" and "), "");
-        let engine = self.run.info.as_ref().map_or("", |(.., engine)| engine);
-        format!("{kubernetes}{etcd}{custom}. Each node is a container in {engine}.")
+        let custom = surround_nonempty(", with a custom ", &customizations.join(" and "), "");
+        let engine = match &self.run.info {
+            Some(info) => info.engine.as_str(),
+            None => "",
+        };
+        format!("{versions}{custom}. Each node is a container in {engine}.")
     }
 
-    /// Text as Markdown, with short names of nodes.
+    /// Escapes text for Markdown, and removes the cluster's name from the names of nodes in it.
     fn quote(&self, text: &str) -> String {
         escape_markdown(&self.case.strip_cluster_name(text))
     }
 }
 
-/// A cluster's name with unusual characters is from an edited record, and could match markup. Then nothing is shortened.
-fn shorten_names_in_markdown(case: &Case, quoted: &str) -> String {
-    let shortened = case.strip_cluster_name(quoted);
-    if without_name_characters(&shortened) == without_name_characters(quoted) {
+/// Removes the cluster's name from the names of nodes in text that is already Markdown.
+///
+/// In an edited record, the cluster's name may contain markup, so that removing it would undo the
+/// escaping. The text is then left as it is.
+fn shorten_names_in_markdown(case: &Case, markdown: &str) -> String {
+    let shortened = case.strip_cluster_name(markdown);
+    let is_markup_intact = without_name_characters(&shortened) == without_name_characters(markdown);
+    if is_markup_intact {
         shortened
     } else {
-        quoted.to_owned()
+        markdown.to_owned()
     }
 }
 
@@ -399,15 +445,15 @@ mod tests {
     use crate::record::fixture::{record_text, run_folder};
     use crate::state::fixture::RunFixture;
 
-    fn issue_of(events: &[EventRecord]) -> Result<(String, Vec<String>), RecordError> {
+    fn issue_of(events: &[EventRecord]) -> Result<Issue, RecordError> {
         let dir = run_folder(&record_text(events));
         render_issue(dir.path())
     }
 
     #[test]
     fn a_failed_run_becomes_an_issue() {
-        let (text, warnings) = issue_of(&RunFixture::failing().entries).expect("made");
-        insta::assert_snapshot!("issue", text);
+        let Issue { markdown, warnings } = issue_of(&RunFixture::failing().entries).expect("made");
+        insta::assert_snapshot!("issue", markdown);
         assert_eq!(warnings, [""; 0]);
     }
 
@@ -429,10 +475,11 @@ mod tests {
             .expect_err("its start is missing")
             .to_string();
         assert!(error.contains("is incomplete"), "{error}");
-        let (text, warnings) = issue_of(&[&events[..], &events[..]].concat()).expect("made");
+        let Issue { markdown, warnings } =
+            issue_of(&[&events[..], &events[..]].concat()).expect("made");
         assert!(
-            warnings[0].contains("repeated or out of order") && text.contains("in 1 of 1 runs"),
-            "{warnings:?}\n{text}"
+            warnings[0].contains("repeated or out of order") && markdown.contains("in 1 of 1 runs"),
+            "{warnings:?}\n{markdown}"
         );
     }
 
@@ -448,10 +495,10 @@ mod tests {
                 )
             })
             .expect("an end");
-        let (text, warnings) = issue_of(&events[..end]).expect("made");
+        let Issue { markdown, warnings } = issue_of(&events[..end]).expect("made");
         assert!(
-            warnings[0].contains("it was killed") && text.contains("in 1 of 1 runs"),
-            "{warnings:?}\n{text}"
+            warnings[0].contains("it was killed") && markdown.contains("in 1 of 1 runs"),
+            "{warnings:?}\n{markdown}"
         );
     }
 
@@ -473,7 +520,7 @@ mod tests {
                     *error = None;
                 }
             }
-            let text = issue_of(&events).expect("made").0;
+            let text = issue_of(&events).expect("made").markdown;
             assert!(
                 text.contains(expected) && text.contains("The last lines of kubeadm"),
                 "{text}"
@@ -497,7 +544,7 @@ mod tests {
             }
         }
 
-        let text = issue_of(&events).expect("made").0;
+        let text = issue_of(&events).expect("made").markdown;
 
         assert!(!text.contains("<b>") && !text.contains('\x1b'), "{text}");
         assert!(

@@ -13,17 +13,18 @@ pub(super) fn is_kinder_case(case: &Case) -> bool {
     case.language == KINDER_LANGUAGE
 }
 
-/// `5m0s`, `1.5s`, `300ms`.
+/// Formats a duration as Go does, such as `5m0s`, `1.5s` or `300ms`.
 pub(super) fn format_go_duration(duration: Duration) -> String {
     let total_seconds = duration.as_secs();
     if total_seconds == 0 && !duration.is_zero() {
+        // Below one second, Rust's `Debug` format is the same as Go's.
         return format!("{duration:?}");
     }
 
     let hours = total_seconds / 3_600;
     let minutes = total_seconds / 60 % 60;
-    let seconds = format!("{}.{:09}", total_seconds % 60, duration.subsec_nanos());
-    let seconds = seconds.trim_end_matches('0').trim_end_matches('.');
+    let exact_seconds = format!("{}.{:09}", total_seconds % 60, duration.subsec_nanos());
+    let seconds = exact_seconds.trim_end_matches('0').trim_end_matches('.');
     match (hours, minutes) {
         (0, 0) => format!("{seconds}s"),
         (0, _) => format!("{minutes}m{seconds}s"),
@@ -31,18 +32,20 @@ pub(super) fn format_go_duration(duration: Duration) -> String {
     }
 }
 
+/// The JUnit result that kinder would give a task in this state.
 pub(super) fn task_result(task: &TaskRecord) -> TestResult {
     match &task.state {
         TaskState::Waiting => TestResult::Skipped(NOT_RUN.into()),
         TaskState::Running { .. } => TestResult::Failure(STILL_RUNNING.into()),
         TaskState::Ended {
             outcome,
-            counts_as_failure: counts,
+            counts_as_failure,
             ..
-        } => outcome_result(outcome, *counts),
+        } => outcome_result(outcome, *counts_as_failure),
     }
 }
 
+/// The JUnit result that kinder gives a task that has ended with this outcome.
 pub(super) fn outcome_result(outcome: &Outcome, fails_case: bool) -> TestResult {
     match outcome {
         Outcome::Passed => TestResult::Passed,
@@ -51,8 +54,8 @@ pub(super) fn outcome_result(outcome: &Outcome, fails_case: bool) -> TestResult 
         Outcome::Failed { reason } | Outcome::NotStarted { reason } => {
             TestResult::Failure(reason.clone())
         }
-        Outcome::TimedOut { timeout: limit } => {
-            TestResult::Failure(timeout_message(&format_go_duration(*limit)))
+        Outcome::TimedOut { timeout } => {
+            TestResult::Failure(timeout_message(&format_go_duration(*timeout)))
         }
         Outcome::Stopped => TestResult::Failure(CANCELED.into()),
         Outcome::Skipped { reason } => TestResult::Skipped(reason.clone()),

@@ -7,7 +7,7 @@ mod artifacts;
 mod case_files;
 mod case_queries;
 mod ci;
-mod compare;
+mod compare_runs;
 mod html;
 mod issue;
 mod kinder_format;
@@ -20,13 +20,15 @@ mod task_names;
 mod terminal;
 mod trace;
 
+pub(crate) use artifacts::ArtifactsError;
 pub use artifacts::ArtifactsWriter;
-pub use compare::compare_runs;
-pub use issue::render_issue;
+pub use compare_runs::compare_runs;
+pub use issue::{Issue, render_issue};
 pub use rebuild::rebuild_report;
-pub use reporter::{ArtifactsResult, Reporter};
+pub(crate) use reporter::ArtifactsResult;
+pub use reporter::Reporter;
 pub use terminal::cluster_snapshot::{
-    ClusterSnapshot, ComponentUsage, MemberSnapshot, NodeSnapshot, SlotSnapshot,
+    ClusterSnapshot, ComponentUsage, MemberSnapshot, NodeSnapshot, NodeStatus, SlotSnapshot,
 };
 pub use terminal::event_text::verbose_event_text;
 pub use terminal::kinder_lines::KinderLines;

@@ -10,37 +10,37 @@ use crate::text::style::make_printable;
 const COLUMNS: [(&str, Timing); 7] = [
     (
         "create",
-        Timing::Work {
+        Timing::Operation {
             on_node: Operation::CreateNode,
             on_cluster: Operation::CreateNodes,
         },
     ),
     (
         "boot",
-        Timing::Work {
+        Timing::Operation {
             on_node: Operation::Boot,
             on_cluster: Operation::Boot,
         },
     ),
     (
         "init",
-        Timing::Work {
+        Timing::Operation {
             on_node: Operation::Init,
             on_cluster: Operation::Init,
         },
     ),
     (
         "join",
-        Timing::Work {
+        Timing::Operation {
             on_node: Operation::Join,
-            on_cluster: Operation::Joins,
+            on_cluster: Operation::AllJoins,
         },
     ),
     (
         "ready",
-        Timing::Work {
-            on_node: Operation::Ready,
-            on_cluster: Operation::Ready,
+        Timing::Operation {
+            on_node: Operation::WaitForReady,
+            on_cluster: Operation::WaitForReady,
         },
     ),
     (
@@ -62,10 +62,12 @@ const COLUMNS: [(&str, Timing); 7] = [
 /// What a column measures.
 #[derive(Clone, Copy)]
 enum Timing {
-    Work {
+    /// The duration of an operation: `on_node` in the rows of nodes, `on_cluster` in the last row.
+    Operation {
         on_node: Operation,
         on_cluster: Operation,
     },
+    /// The time that a node's etcd member took from one milestone to another.
     Member {
         from: MemberMilestone,
         to: MemberMilestone,
@@ -73,19 +75,24 @@ enum Timing {
 }
 
 impl Timing {
+    /// This column's time for one node; `None` if it was not measured.
     fn for_node(self, cluster: &ClusterState, name: &str, node: &NodeState) -> Option<Duration> {
         match self {
-            Self::Work { on_node, .. } => node.total_duration(on_node),
+            Self::Operation { on_node, .. } => node.total_duration(on_node),
             Self::Member { from, to } => {
                 let milestones = cluster.milestones_on_node(name)?;
-                Some(milestones.get(&to)?.time.since(milestones.get(&from)?.time))
+                let start = milestones.get(&from)?.time;
+                let end = milestones.get(&to)?.time;
+                Some(end.since(start))
             }
         }
     }
 
     fn for_cluster(self, case: &Case) -> Option<Duration> {
         match self {
-            Self::Work { on_cluster, .. } => case.operation_durations.get(&on_cluster).copied(),
+            Self::Operation { on_cluster, .. } => {
+                case.operation_durations.get(&on_cluster).copied()
+            }
             Self::Member { .. } => None,
         }
     }
@@ -108,6 +115,8 @@ pub(super) struct Measurement<'a> {
 }
 
 impl NodeTimes {
+    /// Collects the times of each node, and of the whole cluster in a last row. Rows without any
+    /// time are left out.
     pub(super) fn new(cluster: &ClusterState, case: &Case) -> Self {
         let mut rows = Vec::new();
         for (name, node) in cluster.sorted_nodes() {
@@ -125,7 +134,8 @@ impl NodeTimes {
         Self { rows }
     }
 
-    /// The headers, then the rows, without columns that have no value; empty if nothing was measured.
+    /// The table as text: first the headers, then the rows. Columns without any value are left out,
+    /// and the table is empty if nothing was measured.
     pub(super) fn to_cells(&self) -> Vec<Vec<String>> {
         if self.rows.is_empty() {
             return Vec::new();
@@ -135,7 +145,10 @@ impl NodeTimes {
             .filter(|&column| self.has_value_in(column))
             .collect();
         let mut headers = vec!["node".to_owned()];
-        headers.extend(columns.iter().map(|&column| COLUMNS[column].0.to_owned()));
+        for &column in &columns {
+            let (title, _) = COLUMNS[column];
+            headers.push(title.to_owned());
+        }
 
         let mut table = vec![headers];
         for row in &self.rows {
@@ -148,7 +161,7 @@ impl NodeTimes {
         table
     }
 
-    /// Row by row.
+    /// All times that were measured, row by row.
     pub(super) fn measurements(&self) -> Vec<Measurement<'_>> {
         let mut measurements = Vec::new();
         for row in &self.rows {

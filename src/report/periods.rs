@@ -1,83 +1,49 @@
 //! When tasks, terms, phases and members' states started and ended. The timeline, the highlights and the trace show them.
 
-use crate::event::{MemberId, MemberMilestone};
+use crate::event::MemberMilestone;
 use crate::state::{
-    ClusterState, JoinSpan, KubeadmRun, LeaderTerm, MemberHistory, NodeState, TaskRecord,
+    ClusterState, JoinSpan, KubeadmRun, LeaderTerm, MemberHistory, NodeState, OpenTimeRange,
 };
 use crate::sys::clock::Stamp;
 use crate::sys::time_range::TimeRange;
 
-/// A range of time that may still last.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Period {
-    pub(super) start: Stamp,
-    pub(super) end: Option<Stamp>,
-}
-
-impl Period {
-    /// Ends it at `now` if it still lasts.
-    pub(super) fn closed_at(self, now: Stamp) -> TimeRange {
-        TimeRange::new(self.start, self.end.unwrap_or(now))
-    }
-
-    pub(super) fn overlaps(self, range: TimeRange) -> bool {
-        self.start < range.end && self.end.is_none_or(|end| range.start < end)
-    }
-
-    pub(super) fn is_ongoing_at(self, time: Stamp) -> bool {
-        self.start <= time && self.end.is_none_or(|end| time < end)
-    }
-}
-
-/// `None` if the task never started.
-pub(super) fn task_period(task: &TaskRecord) -> Option<Period> {
-    let (start, end) = task.run_time?;
-    Some(Period { start, end })
-}
-
-/// Each term lasts until the next one.
-pub(super) fn leader_terms(cluster: &ClusterState) -> impl Iterator<Item = (&LeaderTerm, Period)> {
+/// Each of the cluster's Raft terms with its time. A term lasts until the next one begins, so the
+/// last one has no end.
+pub(super) fn leader_terms(
+    cluster: &ClusterState,
+) -> impl Iterator<Item = (&LeaderTerm, OpenTimeRange)> {
     cluster.terms.iter().enumerate().map(|(index, term)| {
-        let end = cluster.terms.get(index + 1).map(|next| next.start);
-        (
-            term,
-            Period {
-                start: term.start,
-                end,
-            },
-        )
+        let next_term = cluster.terms.get(index + 1);
+        let period = OpenTimeRange {
+            start: term.start,
+            end: next_term.map(|next| next.start),
+        };
+        (term, period)
     })
 }
 
-/// etcd reports the ID 0 if there is no leader.
-pub(super) fn has_leader(term: &LeaderTerm) -> bool {
-    term.leader != MemberId(0)
-}
-
+/// The name of the node whose member leads in this term; `None` if there is no leader, or its node
+/// is unknown.
 pub(super) fn leader_node<'a>(cluster: &'a ClusterState, term: &LeaderTerm) -> Option<&'a str> {
-    cluster.members.get(&term.leader)?.node.as_deref()
+    let member = cluster.members.get(&term.leader?)?;
+    member.node.as_deref()
 }
 
-/// Each phase lasts until the next one; the last one has no end.
-pub(super) fn kubeadm_phases(run: &KubeadmRun) -> impl Iterator<Item = (&str, Period)> {
+/// The name of each phase of a kubeadm command with its time. A phase lasts until the next one
+/// begins, so the last one has no end.
+pub(super) fn kubeadm_phases(run: &KubeadmRun) -> impl Iterator<Item = (&str, OpenTimeRange)> {
     run.phases
         .iter()
         .enumerate()
         .map(|(index, (phase, start))| {
             let end = run.phases.get(index + 1).map(|(_, next_start)| *next_start);
-            (phase.as_str(), Period { start: *start, end })
+            (phase.as_str(), OpenTimeRange { start: *start, end })
         })
 }
 
-/// The times during which a node's etcd did not answer.
-pub(super) fn unanswered_periods(node: &NodeState) -> impl Iterator<Item = Period> {
-    node.outages
-        .iter()
-        .map(|&(start, end)| Period { start, end })
-}
-
+/// The timed parts of the node's joins, and the whole joins.
 pub(super) fn join_spans(node: &NodeState) -> impl DoubleEndedIterator<Item = &JoinSpan> {
-    node.spans.iter().map(|(span, _seq)| span)
+    node.spans.iter().map(|recorded| &recorded.span)
 }
 
 pub(super) fn span_range(span: &JoinSpan) -> TimeRange {
@@ -98,12 +64,13 @@ pub(super) fn milestones_by_time(member: &MemberHistory) -> Vec<(Stamp, MemberMi
     milestones
 }
 
-/// `None` if the member never was a learner.
-pub(super) fn learner_period(member: &MemberHistory) -> Option<Period> {
+/// The time during which the member was a learner: from being added until its promotion or removal.
+/// `None` if it never was one.
+pub(super) fn learner_period(member: &MemberHistory) -> Option<OpenTimeRange> {
     let start = milestone_time(member, MemberMilestone::Announced)?;
     let end = [MemberMilestone::Promoted, MemberMilestone::Removed]
         .into_iter()
         .filter_map(|milestone| milestone_time(member, milestone))
         .min();
-    Some(Period { start, end })
+    Some(OpenTimeRange { start, end })
 }

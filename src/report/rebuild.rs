@@ -28,7 +28,8 @@ pub fn rebuild_report(dir: &Path) -> Result<RebuiltReport, RecordError> {
     let warnings = read_events(dir, |entry| {
         run.apply(entry);
         last_event_time = entry.time;
-        // written immediately, because a run may have a thousand rounds
+        // Write each case's files as soon as it ends, because those of a thousand rounds do not fit
+        // into memory. After an error, nothing more is written.
         if let Some(case) = run.just_ended()
             && write_result.is_ok()
         {
@@ -42,6 +43,7 @@ pub fn rebuild_report(dir: &Path) -> Result<RebuiltReport, RecordError> {
             path: events_file(dir),
         });
     }
+    // A run that was killed leaves a case without an end.
     if let Some(unfinished) = &run.current_case {
         write_files(dir, render_case_files(&run, unfinished, last_event_time))?;
     }
@@ -52,10 +54,12 @@ pub fn rebuild_report(dir: &Path) -> Result<RebuiltReport, RecordError> {
     } else {
         html::PAGE_FILE
     };
+    let (artifacts, use_colour) = (None, false);
+    let has_run_ended = run.finished.is_some();
     Ok(RebuiltReport {
         page: dir.join(first_page),
-        summary: render_summary(&run, None, false),
-        warnings: warnings.messages(run.finished.is_some()),
+        summary: render_summary(&run, artifacts, use_colour),
+        warnings: warnings.messages(has_run_ended),
     })
 }
 

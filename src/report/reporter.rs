@@ -8,12 +8,12 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::time::{MissedTickBehavior, interval};
 
-use super::artifacts::ArtifactsWriter;
+use super::artifacts::{ArtifactsError, ArtifactsWriter};
 use super::ci::github;
 use super::terminal::live_frame::render_frame;
 use super::terminal::live_view::LiveView;
 use super::terminal::mode::{LogReader, OutputMode, View};
-use super::terminal::print::{render_event, render_notice};
+use super::terminal::render_event::{render_event, render_notice};
 use super::terminal::slow_tasks::SlowTasks;
 use super::terminal::summary::render_summary;
 use crate::event::EventRecord;
@@ -26,7 +26,7 @@ use crate::text::style::paint_lines;
 const REFRESH_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The path of a run's artifacts, or why they are incomplete; `None` if it has none.
-pub type ArtifactsResult = Option<Result<PathBuf, String>>;
+pub(crate) type ArtifactsResult = Option<Result<PathBuf, ArtifactsError>>;
 
 pub struct Reporter {
     artifacts: Option<ArtifactsWriter>,
@@ -64,8 +64,9 @@ impl Reporter {
         }
     }
 
-    /// Runs until the bus closes.
-    pub async fn listen(
+    /// Shows and records events until their channel closes, and refreshes the live view in between.
+    /// Then prints the run's summary, and returns where the artifacts are.
+    pub(crate) async fn listen(
         mut self,
         mut events: mpsc::UnboundedReceiver<EventRecord>,
     ) -> ArtifactsResult {
@@ -92,9 +93,10 @@ impl Reporter {
         self.print(&render_event(entry, &self.run, self.mode));
     }
 
-    /// Updates what changes without an event: times, and reports of slow tasks.
+    /// Updates what changes without an event: warns of tasks that have become slow, and redraws the
+    /// live view with the current times.
     fn refresh(&mut self, now: Stamp) {
-        for notice in self.slow_tasks.new_notices(&self.run, now) {
+        for notice in self.slow_tasks.take_new_notices(&self.run, now) {
             self.print(&render_notice(&notice, now, &self.run, self.mode));
         }
 
@@ -104,13 +106,18 @@ impl Reporter {
         }
     }
 
+    /// Ends the output of a run: removes the live view, completes the artifacts, and prints the
+    /// summary. In GitHub Actions, the job's summary page is written too.
     fn finish(mut self) -> ArtifactsResult {
         if let Output::Live(view) = &self.output {
             view.close();
             self.output = Output::stderr_lines();
         }
 
-        let artifacts = self.finish_artifacts();
+        let artifacts = self
+            .artifacts
+            .as_mut()
+            .map(|writer| writer.finish(&self.run));
         let summary = render_summary(&self.run, artifacts.as_ref(), self.mode.use_colour);
         self.print_escaped(&summary);
 
@@ -125,11 +132,7 @@ impl Reporter {
         artifacts
     }
 
-    fn finish_artifacts(&mut self) -> ArtifactsResult {
-        let result = self.artifacts.as_mut()?.finish(&self.run);
-        Some(result.map_err(|error| error.to_string()))
-    }
-
+    /// Prints text so that a CI system cannot take any of it for a command.
     fn print_escaped(&mut self, text: &str) {
         self.print(&self.mode.reader.escape_commands(text));
     }
@@ -185,11 +188,11 @@ mod tests {
         drop(sender);
 
         let result = reporter.listen(receiver).await;
-        assert_eq!(result, Some(Ok(dir.path().to_owned())));
+        assert_eq!(result.expect("artifacts").expect("complete"), dir.path());
         read_files_below(dir.path())
     }
 
-    /// Texts by their relative paths.
+    /// The text of each file below `root`, by its path relative to `root`.
     fn read_files_below(root: &Path) -> BTreeMap<String, String> {
         let mut files = BTreeMap::new();
         let mut folders = vec![root.to_owned()];

@@ -44,7 +44,8 @@ impl TaskLogs {
         }
     }
 
-    /// Writes an event to the logs; `case` already includes it.
+    /// Opens, extends or closes the log of the task that an event belongs to. The event must
+    /// already be applied to `case`.
     pub(super) fn apply(&mut self, entry: &EventRecord, case: &Case) -> io::Result<()> {
         match &entry.event {
             Event::CaseStarted { .. } => {
@@ -57,14 +58,16 @@ impl TaskLogs {
                 }
             }
             Event::Output {
-                task_index: index,
+                task_index,
                 node,
                 line,
                 ..
-            } => self.write_line(*index, node, line)?,
+            } => self.write_line(*task_index, node, line)?,
             Event::KubeadmStarted { node, argv } => {
-                let command = argv.get(1).map_or("", String::as_str);
-                if let Some(index) = task_running_kubeadm(case, command) {
+                // kubeadm's events name their node but not their task, so remember the task for the
+                // lines that follow.
+                let subcommand = argv.get(1).map_or("", String::as_str);
+                if let Some(index) = task_running_kubeadm(case, subcommand) {
                     self.kubeadm_tasks.insert(node.clone(), index);
                     self.write_line(index, node, &format!("$ {}", argv.join(" ")))?;
                 }
@@ -104,6 +107,8 @@ impl TaskLogs {
         Ok(())
     }
 
+    /// Appends a line of output to a task's log, if that is open. In joinder's format, the node's
+    /// name comes first unless it is empty, and control characters are made visible.
     fn write_line(&mut self, task_index: usize, node: &str, line: &str) -> io::Result<()> {
         let Some(log) = self.logs_by_task.get_mut(&task_index) else {
             return Ok(());
@@ -130,23 +135,26 @@ impl TaskLogs {
     }
 }
 
-/// The running task that this kubeadm command belongs to: the one that names the command, else the one that started last. Groups are
-/// skipped, because they only wait for their tasks.
-fn task_running_kubeadm(case: &Case, command: &str) -> Option<usize> {
+/// The index of the running task that has most likely started kubeadm with this subcommand, such as
+/// `join`. A task whose summary mentions the subcommand is preferred, and then the one that started
+/// last. Groups are skipped, because they only wait for their tasks.
+fn task_running_kubeadm(case: &Case, subcommand: &str) -> Option<usize> {
     let mut candidates = Vec::new();
     for task in &case.tasks {
         if let TaskState::Running { began } = task.state
             && !is_group(case, task)
         {
-            let names_command = task.plan.summary.contains(command);
-            candidates.push((names_command, began, task.plan.index));
+            candidates.push((&task.plan, began));
         }
     }
 
-    let (_, _, index) = candidates.into_iter().max()?;
-    Some(index)
+    let (best, _) = candidates
+        .into_iter()
+        .max_by_key(|(plan, began)| (plan.summary.contains(subcommand), *began, plan.index))?;
+    Some(best.index)
 }
 
+/// The start of a task's log: its name, description and settings between two lines of dashes.
 pub(super) fn render_header(task: &TaskPlan, format: LogFormat) -> String {
     let rule = "-".repeat(RULE_WIDTH);
     let name = numbered_name(task.index, &task.name);
@@ -167,6 +175,7 @@ pub(super) fn render_header(task: &TaskPlan, format: LogFormat) -> String {
     }
 }
 
+/// The end of a task's log: its verdicts with their samples, its outcome and its duration.
 fn render_footer(task: &TaskRecord) -> String {
     let mut lines = vec!["-".repeat(RULE_WIDTH)];
 
@@ -187,12 +196,15 @@ fn render_footer(task: &TaskRecord) -> String {
 
     if let TaskState::Ended {
         outcome,
-        counts_as_failure: counts,
-        duration: took,
+        counts_as_failure,
+        duration,
     } = &task.state
     {
-        lines.push(format!("outcome : {}", describe_outcome(outcome, *counts)));
-        lines.push(format!("time    : {}", human_duration(*took)));
+        lines.push(format!(
+            "outcome : {}",
+            describe_outcome(outcome, *counts_as_failure)
+        ));
+        lines.push(format!("time    : {}", human_duration(*duration)));
     }
     lines
         .iter()
@@ -207,8 +219,8 @@ fn describe_outcome(outcome: &Outcome, fails_case: bool) -> String {
         Outcome::Passed => "passed".into(),
         Outcome::Failed { reason } => format!("failed{ignored}: {reason}"),
         Outcome::NotStarted { reason } => format!("could not start{ignored}: {reason}"),
-        Outcome::TimedOut { timeout: limit } => {
-            format!("timed out after {}{ignored}", human_duration(*limit))
+        Outcome::TimedOut { timeout } => {
+            format!("timed out after {}{ignored}", human_duration(*timeout))
         }
         Outcome::Stopped => "stopped".into(),
         Outcome::Skipped { reason } => format!("skipped: {reason}"),
@@ -227,11 +239,11 @@ mod tests {
         text: String,
     }
 
-    fn write_logs(script: &RunFixture) -> Vec<LogFile> {
+    fn write_logs(fixture: &RunFixture) -> Vec<LogFile> {
         let dir = tempfile::tempdir().expect("a folder");
         let mut run = RunState::default();
         let mut logs = TaskLogs::new(dir.path());
-        for entry in &script.entries {
+        for entry in &fixture.entries {
             run.apply(entry);
             if let Some(case) = &run.current_case {
                 logs.apply(entry, case).expect("written");
@@ -275,14 +287,14 @@ mod tests {
 
     #[test]
     fn kubeadms_lines_go_to_the_task_of_a_group_that_runs_it() {
-        let mut script = RunFixture::grouped();
-        script.publish_output(3, "", "mine");
-        script.start_kubeadm("n", "join");
-        script.publish_kubeadm_line("n", "[etcd] joining");
-        script.finish_task(3, "exec in all", Outcome::Passed, false);
-        script.publish_kubeadm_line("n", "[etcd] joined");
+        let mut fixture = RunFixture::grouped();
+        fixture.publish_output(3, "", "mine");
+        fixture.start_kubeadm("n", "join");
+        fixture.publish_kubeadm_line("n", "[etcd] joining");
+        fixture.finish_task(3, "exec in all", Outcome::Passed, false);
+        fixture.publish_kubeadm_line("n", "[etcd] joined");
 
-        let files = write_logs(&script);
+        let files = write_logs(&fixture);
 
         assert_eq!(output_lines(&files[0]), [""; 0]);
         assert_eq!(

@@ -7,6 +7,7 @@ const MAX_NAME_BYTES: usize = 80;
 /// The same for tasks in kinder's language, whose names are used unchanged.
 const MAX_KINDER_NAME_BYTES: usize = 200;
 
+/// A task's name as kinder reports it: `task-NN-NAME`, or `task-NN` for a task without a name.
 pub(super) fn numbered_name(index: usize, name: &str) -> String {
     let number = format!("task-{index:02}");
     // in kinder's language, a task without a name is called by its number
@@ -17,19 +18,21 @@ pub(super) fn numbered_name(index: usize, name: &str) -> String {
     }
 }
 
-/// Changes the task's name only where a file name requires it.
+/// The name of a task's log file in a workflow of kinder's. The task's name is only changed where a
+/// file name requires it.
 pub(super) fn kinder_log_file_name(index: usize, name: &str) -> String {
     let mut name = one_line(name).replace('/', "-");
     name.truncate(name.floor_char_boundary(MAX_KINDER_NAME_BYTES));
     format!("{}-log.txt", numbered_name(index, &name))
 }
 
-/// Unique for each index, because the number ends at the first `-`.
+/// The name of a task's log file. Tasks with different indexes never get the same one.
 pub(super) fn log_file_name(index: usize, name: &str) -> String {
     format!("task-{index:02}-{}-log.txt", sanitize(name))
 }
 
-/// `name` with `-` for all characters that may have a meaning in a shell, a path or an archive.
+/// Makes a task's name safe for a shell, a path and an archive: each run of unusual characters
+/// becomes one `-`, and a long name is cut off.
 fn sanitize(name: &str) -> String {
     let mut sanitized = String::new();
     for c in name.chars() {

@@ -5,13 +5,12 @@ use std::io;
 use serde_json::{Value, json};
 
 use super::periods::{
-    has_leader, join_spans, kubeadm_phases, leader_node, leader_terms, milestones_by_time,
-    span_range, task_period,
+    join_spans, kubeadm_phases, leader_node, leader_terms, milestones_by_time, span_range,
 };
 use crate::event::{CallKind, MemberId, MemberMilestone, Operation};
 use crate::state::{
-    CallSummary, Case, ClusterState, KubeadmRun, Measure, MemberHistory, NodeState, RunState,
-    TaskRecord,
+    CallSummary, Case, ClusterState, KubeadmRun, Measure, MemberHistory, NodeState,
+    OperationRecord, RunState, TaskRecord,
 };
 use crate::sys::clock::Stamp;
 use crate::sys::time_range::TimeRange;
@@ -32,9 +31,19 @@ const KUBEADM_TID: usize = 1;
 const MEMBER_TID: usize = 2;
 const SPANS_TID: usize = 3;
 
+/// The format's types of events, the values of `ph`.
+const METADATA_EVENT: &str = "M";
+const SLICE_EVENT: &str = "X";
+const INSTANT_EVENT: &str = "i";
+const COUNTER_EVENT: &str = "C";
+/// An instant event belongs to one thread, not to its whole process.
+const THREAD_SCOPE: &str = "t";
+
 /// Viewers read times as doubles, which are exact up to here.
 const MAX_MICROSECONDS: u64 = (1 << 53) - 1;
 
+/// Renders a case in Chrome's trace format, which Perfetto shows as processes with threads. The
+/// cluster, the clients and each node become one process each.
 pub(super) fn render_trace(run: &RunState, case: &Case) -> io::Result<Vec<u8>> {
     let cluster = &run.cluster;
     let mut trace = TraceBuilder {
@@ -82,11 +91,13 @@ struct TraceBuilder<'a> {
 
 /// What a case consists of.
 impl TraceBuilder<'_> {
+    /// Adds a task as a slice of the trace, with a mark for each of its verdicts at its end. A task
+    /// that never started is left out.
     fn add_task(&mut self, task: &TaskRecord) {
-        let Some(period) = task_period(task) else {
+        let Some(period) = task.run_time else {
             return;
         };
-        let range = period.closed_at(self.cluster.now);
+        let range = period.ending_by(self.cluster.now);
 
         // tasks of a group run in parallel, so each has its own thread
         let index = task.plan.index;
@@ -95,7 +106,11 @@ impl TraceBuilder<'_> {
             FIRST_TASK_TID + index,
             &format!("task {index}"),
         );
-        let args = json!({"does": task.plan.summary, "failed": task.failed(), "trouble": task.step_error()});
+        let args = json!({
+            "does": task.plan.summary,
+            "failed": task.failed(),
+            "trouble": task.step_error(),
+        });
         self.add_slice(thread, &task.plan.name, range, &args);
 
         for verdict in &task.verdicts {
@@ -111,6 +126,7 @@ impl TraceBuilder<'_> {
         }
     }
 
+    /// Adds a thread with one slice for each Raft term, named after the term's leader.
     fn add_leaders(&mut self) {
         if self.cluster.terms.is_empty() {
             return;
@@ -118,16 +134,21 @@ impl TraceBuilder<'_> {
 
         let thread = self.add_thread(CLUSTER_PID, LEADER_TID, "leader");
         for (term, period) in leader_terms(self.cluster) {
-            let leader = match leader_node(self.cluster, term) {
-                Some(node) => self.case.short_node_name(node).to_owned(),
-                None if has_leader(term) => term.leader.to_string(),
-                None => "no leader".to_owned(),
+            let leader = if let Some(node) = leader_node(self.cluster, term) {
+                self.case.short_node_name(node).to_owned()
+            } else if let Some(member_id) = term.leader {
+                member_id.to_string()
+            } else {
+                "no leader".to_owned()
             };
-            let args = json!({"term": term.term, "member": term.leader});
-            self.add_slice(thread, &leader, period.closed_at(self.cluster.now), &args);
+            // As in etcd, the ID 0 stands for no leader.
+            let args = json!({"term": term.term, "member": term.leader.unwrap_or_default()});
+            self.add_slice(thread, &leader, period.ending_by(self.cluster.now), &args);
         }
     }
 
+    /// Adds a process with one thread for each of joinder's test clients, which shows the client's
+    /// first calls.
     fn add_clients(&mut self) {
         if self.cluster.clients.is_empty() {
             return;
@@ -162,6 +183,8 @@ impl TraceBuilder<'_> {
         );
     }
 
+    /// Adds a node as a process of the trace, with threads for kubeadm, its etcd member and the
+    /// timed parts of its joins (spans), and counters for its resource use.
     fn add_node(&mut self, pid: usize, name: &str, node: &NodeState) {
         self.add_process(pid, self.case.short_node_name(name));
         let kubeadm_thread = self.add_thread(pid, KUBEADM_TID, "kubeadm");
@@ -188,25 +211,32 @@ impl TraceBuilder<'_> {
         self.add_counters(pid, name);
     }
 
+    /// Adds slices for creating and booting the node's container.
     fn add_node_start(&mut self, thread: Thread, node: &NodeState) {
-        for &(work, start, took) in &node.operations {
-            let name = match work {
+        for &OperationRecord {
+            operation,
+            began,
+            duration,
+        } in &node.operations
+        {
+            let name = match operation {
                 Operation::CreateNode => "create",
                 Operation::Boot => "boot",
-                // kubeadm has its own slices
+                // The other operations run kubeadm, which gets its own slices.
                 _ => continue,
             };
             self.add_slice(
                 thread,
                 name,
-                TimeRange::new(start, start.after(took)),
+                TimeRange::new(began, began.after(duration)),
                 &json!({}),
             );
         }
     }
 
+    /// Adds a slice for one kubeadm command, and inside it a slice for each of its phases.
     fn add_kubeadm_run(&mut self, thread: Thread, run: &KubeadmRun) {
-        // timestamps from a file are not trusted, and may run backwards
+        // Times in a damaged record may run backwards, so the end is kept from preceding the start.
         let end = run.ended.unwrap_or(self.cluster.now).max(run.began);
         let args = json!({"passed": run.passed(), "error": run.failure()});
         self.add_slice(
@@ -217,8 +247,8 @@ impl TraceBuilder<'_> {
         );
 
         for (phase, period) in kubeadm_phases(run) {
-            // limited to its command, so that viewers nest it correctly
-            let range = period.closed_at(end);
+            // Viewers only nest a phase below its command if it lies entirely within it.
+            let range = period.ending_by(end);
             let nested = TimeRange::new(
                 range.start.clamp(run.began, end),
                 range.end.clamp(run.began, end),
@@ -227,6 +257,8 @@ impl TraceBuilder<'_> {
         }
     }
 
+    /// Adds one slice for each state that an etcd member went through. A state lasts from the
+    /// milestone that begins it until the next milestone.
     fn add_member(&mut self, thread: Thread, id: MemberId, member: &MemberHistory) {
         let milestones = milestones_by_time(member);
         for (index, &(start, milestone)) in milestones.iter().enumerate() {
@@ -252,12 +284,13 @@ impl TraceBuilder<'_> {
         }
     }
 
+    /// Adds the node's resource use over time, with one counter for each component and metric.
     fn add_counters(&mut self, pid: usize, node: &str) {
-        for (component, measure, points) in self.cluster.measurements.over_time(node) {
-            let name = format!("{component} {}", name_with_unit(measure));
-            for (time, value) in points {
+        for series in self.cluster.measurements.over_time(node) {
+            let name = format!("{} {}", series.component, name_with_unit(series.measure));
+            for (time, value) in series.values {
                 self.events.push(json!({
-                    "ph": "C",
+                    "ph": COUNTER_EVENT,
                     "pid": pid,
                     "name": name,
                     "ts": self.microseconds(time),
@@ -270,32 +303,37 @@ impl TraceBuilder<'_> {
 
 /// The events of the format.
 impl TraceBuilder<'_> {
+    /// Names a process of the trace, and makes viewers sort it by its `pid`.
     fn add_process(&mut self, pid: usize, name: &str) {
         for (key, args) in [
             ("process_name", json!({"name": name})),
             ("process_sort_index", json!({"sort_index": pid})),
         ] {
             self.events
-                .push(json!({"ph": "M", "pid": pid, "name": key, "args": args}));
+                .push(json!({"ph": METADATA_EVENT, "pid": pid, "name": key, "args": args}));
         }
     }
 
+    /// Names a thread of the trace, and makes viewers sort it by its `tid`.
     fn add_thread(&mut self, pid: usize, tid: usize, name: &str) -> Thread {
         for (key, args) in [
             ("thread_name", json!({"name": name})),
             ("thread_sort_index", json!({"sort_index": tid})),
         ] {
-            self.events
-                .push(json!({"ph": "M", "pid": pid, "tid": tid, "name": key, "args": args}));
+            self.events.push(
+                json!({"ph": METADATA_EVENT, "pid": pid, "tid": tid, "name": key, "args": args}),
+            );
         }
         Thread { pid, tid }
     }
 
+    /// Adds an event with a duration, which viewers draw as a bar. They show `args` when it is
+    /// selected.
     fn add_slice(&mut self, thread: Thread, name: &str, range: TimeRange, args: &Value) {
         let start = self.microseconds(range.start);
         let duration = self.microseconds(range.end).saturating_sub(start);
         self.events.push(json!({
-            "ph": "X",
+            "ph": SLICE_EVENT,
             "pid": thread.pid,
             "tid": thread.tid,
             "name": name,
@@ -305,10 +343,12 @@ impl TraceBuilder<'_> {
         }));
     }
 
+    /// Adds an event without a duration, which viewers draw as a mark. They show `args` when it is
+    /// selected.
     fn add_instant(&mut self, thread: Thread, name: &str, time: Stamp, args: &Value) {
         self.events.push(json!({
-            "ph": "i",
-            "s": "t",
+            "ph": INSTANT_EVENT,
+            "s": THREAD_SCOPE,
             "pid": thread.pid,
             "tid": thread.tid,
             "name": name,
@@ -325,7 +365,7 @@ impl TraceBuilder<'_> {
     }
 }
 
-/// A counter has no field for its unit.
+/// The name of a counter. It includes the unit, because the trace format has no field for that.
 fn name_with_unit(measure: Measure) -> &'static str {
     match measure {
         Measure::Cpu => "CPU time (µs/s)",
@@ -345,8 +385,8 @@ pub(super) mod tests {
     use super::*;
     use crate::state::fixture::{RunFixture, final_state};
 
-    fn trace_of(script: &RunFixture) -> Value {
-        let run = final_state(script);
+    fn trace_of(fixture: &RunFixture) -> Value {
+        let run = final_state(fixture);
         let bytes = render_trace(&run, run.cases().last().expect("a case")).expect("written");
         serde_json::from_slice(&bytes).expect("JSON")
     }
@@ -434,7 +474,7 @@ pub(super) mod tests {
 
     #[test]
     fn every_event_follows_the_format() {
-        for script in [
+        for fixture in [
             RunFixture::passing(),
             RunFixture::failing(),
             RunFixture::stopped(),
@@ -442,7 +482,7 @@ pub(super) mod tests {
             RunFixture::hostile(),
             RunFixture::matrix(),
         ] {
-            let trace = trace_of(&script);
+            let trace = trace_of(&fixture);
             assert!(events(&trace).len() > 3);
             assert_valid(trace.to_string().as_bytes());
         }
@@ -487,14 +527,14 @@ pub(super) mod tests {
 
     #[test]
     fn slices_of_a_thread_are_separate_or_nested() {
-        for script in [
+        for fixture in [
             RunFixture::passing(),
             RunFixture::failing(),
             RunFixture::stopped(),
             RunFixture::grouped(),
             RunFixture::hostile(),
         ] {
-            let slices = slices(&trace_of(&script));
+            let slices = slices(&trace_of(&fixture));
             for first in &slices {
                 for second in slices.iter().filter(|slice| slice.thread == first.thread) {
                     let crosses = first.start < second.start

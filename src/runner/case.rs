@@ -6,12 +6,13 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
+use super::case_facts::LastingFault;
 use super::decision::{CaseResult, Decision, decide_case};
-use super::facts::StandingFault;
-use super::invariants::{InvariantMonitor, invariant_event};
+use super::invariant_monitor::{InvariantMonitor, invariant_event};
 use super::task::{self, RunningCase, TaskResult, stop_for_cleanup};
 use crate::cluster::Cluster;
 use crate::event::{Event, Outcome};
+use crate::fault::TaskVerdict;
 use crate::plan::{Plan, Step, Task};
 use crate::state::Bus;
 use crate::step::{self, CaseContext, StepError};
@@ -21,7 +22,8 @@ use crate::sys::stop::Stop;
 /// So that an engine that hangs does not delay cleanup.
 const LOG_EXPORT_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// Runs all tasks, reports each exactly once, and removes what is left unless `retain`.
+/// Runs the tasks of a case in order, removes the cluster unless `retain`, and decides whether the
+/// case has passed. Every task is reported exactly once, also if it is skipped.
 pub async fn run_case(
     plan: &Plan,
     context: &mut CaseContext,
@@ -32,30 +34,29 @@ pub async fn run_case(
         known_bad: &plan.known_bad,
         facts: RefCell::default(),
     };
-    // a violated invariant stops ordinary tasks, but not cleanup
-    let ordinary_stop = stop.child();
-    let invariants = InvariantMonitor::start(plan, &context.events, stop, &ordinary_stop);
+    // The tasks get their own stop, so that a violated invariant can end them but not the cleanup.
+    let tasks_stop = stop.child();
+    let invariants = InvariantMonitor::start(plan, &context.events, stop, &tasks_stop);
     context.inspects_nodes = plan.invariants.need_inspections();
     for warning in &plan.topology.warnings {
         context.events.warn(warning.clone());
     }
 
-    // once there is a failure, only forced tasks still run
+    // After a failure, only tasks with `force: true` still run.
     let mut first_failure: Option<String> = None;
     let mut has_nodes = false;
     for task in &plan.tasks {
+        // Faults can only be healed and judged while their nodes exist.
         if matches!(task.step, Step::Delete(_)) {
-            heal_standing_faults(context, stop, &case).await;
+            heal_lasting_faults(context, stop, &case).await;
         }
-        let result = match skip_reason(
-            task,
-            context,
-            &ordinary_stop,
-            retain,
-            first_failure.as_deref(),
-        ) {
+
+        let skip_reason =
+            reason_to_skip(task, context, &tasks_stop, retain, first_failure.as_deref());
+        let result = match skip_reason {
             Some(reason) => task::skip_task(task, context, &reason),
-            None => task::run_task(task, context, &ordinary_stop, &case).await,
+            // Boxed, because the steps' futures are nested almost as deeply as the compiler allows.
+            None => Box::pin(task::run_task(task, context, &tasks_stop, &case)).await,
         };
         has_nodes = has_nodes_after(task, &result.outcome, has_nodes);
 
@@ -65,13 +66,13 @@ pub async fn run_case(
             first_failure = Some(failure);
             save_diagnostics(context, stop).await;
         }
-        // before the next task, because the signal may make a forced task fail
-        case.facts.borrow_mut().note_signal(stop);
+        // Record a Ctrl-C now: if a later task fails because of it, the case counts as stopped.
+        case.facts.borrow_mut().record_signal_if_any(stop);
     }
-    heal_standing_faults(context, stop, &case).await;
+    heal_lasting_faults(context, stop, &case).await;
 
     let mut facts = case.facts.into_inner();
-    // also if there is no `delete` task, or if it failed or was skipped
+    // Nodes remain if the workflow has no `delete` task, or if that failed or was skipped.
     if !retain && has_nodes {
         facts.has_leftovers = clean_up(context, stop).await.is_err();
     }
@@ -79,12 +80,13 @@ pub async fn run_case(
         observer.stop().await;
     }
     invariants.finish(&mut facts);
-    facts.note_signal(stop);
+    facts.record_signal_if_any(stop);
 
     publish_final_verdicts(decide_case(plan, &facts), &context.events)
 }
 
-/// Runs a case. After an abort its nodes are of no use, so they are removed in spite of `retain`.
+/// Like [`run_case`], but removes the cluster in spite of `retain` if the run was aborted. An abort
+/// means that the environment has turned out to be unusable, so the nodes are of no use.
 pub(super) async fn run_and_clean_up_after_abort(
     plan: &Plan,
     context: &mut CaseContext,
@@ -105,28 +107,36 @@ pub(crate) struct CreationResult {
     pub(crate) is_complete: bool,
 }
 
-/// Runs a case and keeps its cluster. After a failure the cluster is removed unless `retain`, and after an abort in any case.
+/// Runs a case whose purpose is to create a cluster, and keeps that cluster on success.
+///
+/// An incomplete cluster is removed unless `retain`. If the run was aborted because the environment
+/// is unusable, it is removed in any case.
 pub(crate) async fn run_and_keep_on_success(
     plan: &Plan,
     context: &mut CaseContext,
     stop: &Stop,
     retain: bool,
 ) -> CreationResult {
-    let mut case = run_case(plan, context, stop, true).await;
+    let retain_until_result_is_known = true;
+    let mut result = run_case(plan, context, stop, retain_until_result_is_known).await;
 
-    let is_complete = case.first_failure.is_none() && !stop.soft.is_cancelled();
+    let is_complete = result.first_failure.is_none() && !stop.soft.is_cancelled();
     if !is_complete && (!retain || is_aborted(stop)) {
-        case.has_leftovers = clean_up(context, stop).await.is_err();
+        result.has_leftovers = clean_up(context, stop).await.is_err();
     }
-    CreationResult { case, is_complete }
+    CreationResult {
+        case: result,
+        is_complete,
+    }
 }
 
 fn is_aborted(stop: &Stop) -> bool {
     stop.abort.reason().is_some()
 }
 
-/// Why a task does not run. A forced task runs also after a failure or a stop.
-fn skip_reason(
+/// Why a task must be skipped; `None` if it runs. A task with `force: true` also runs after an
+/// earlier failure or a stop.
+fn reason_to_skip(
     task: &Task,
     context: &CaseContext,
     stop: &Stop,
@@ -147,17 +157,18 @@ fn skip_reason(
     task::unmet_condition(task, context)
 }
 
-/// Are there nodes that no `delete` has removed yet?
+/// Whether nodes may exist after this task, so that the end of the case has to remove them.
 fn has_nodes_after(task: &Task, outcome: &Outcome, had_nodes: bool) -> bool {
     match (&task.step, outcome) {
         (Step::Delete(_), Outcome::Passed) => false,
         (_, Outcome::Skipped { .. }) => had_nodes,
-        // tasks in a group need existing nodes, so they never create the first ones
+        // The tasks inside a group need not be checked: they never create the first nodes.
         (step, _) => had_nodes || step.changes_nodes(),
     }
 }
 
-/// Why no ordinary task may follow this one: it failed, also in a known way, or an invariant was violated.
+/// The reason to skip the following tasks: this task has failed, even if as a known bug, or an
+/// invariant was violated. `None` if the case can go on.
 fn describe_failure(
     task: &Task,
     result: &TaskResult,
@@ -170,25 +181,31 @@ fn describe_failure(
     Some(format!("{invariant} does not hold"))
 }
 
-/// Heals the remaining faults, and judges those that no task has healed.
-async fn heal_standing_faults(context: &CaseContext, stop: &Stop, case: &RunningCase<'_>) {
-    let (heal_errors, verdicts) = context.faults.heal_remaining().await;
-    for error in heal_errors {
+/// Heals the faults that `fault` steps have injected and no `heal` step has removed. Then publishes
+/// the verdict on each, and adds it to the facts of the case.
+async fn heal_lasting_faults(context: &CaseContext, stop: &Stop, case: &RunningCase<'_>) {
+    let healing = context.faults.heal_remaining().await;
+    for error in healing.leftovers {
         context.events.warn(format!(
             "a fault of an earlier task may still be active: {error}"
         ));
     }
-    // the signal may have come before a fault's trigger
+    // After a stop the verdicts are dropped: a fault may not have had the time to trigger.
     if stop.soft.is_cancelled() {
         return;
     }
 
-    for (task_index, task_name, judgement) in verdicts {
-        let fault = StandingFault {
+    for TaskVerdict {
+        task_index,
+        task_name,
+        judgement,
+    } in healing.verdicts
+    {
+        let fault = LastingFault {
             task_index,
             judgement: judgement.clone(),
         };
-        case.facts.borrow_mut().standing_faults.push(fault);
+        case.facts.borrow_mut().lasting_faults.push(fault);
         context.events.publish(Event::Judged {
             task_index,
             task_name,
@@ -204,10 +221,10 @@ async fn save_diagnostics(context: &CaseContext, stop: &Stop) {
     };
 
     for node in &cluster.nodes {
-        if let Ok(Some(state)) = node.container_problem().await {
+        if let Ok(Some(problem)) = node.container_problem().await {
             context
                 .events
-                .warn(format!("container {} {state}", node.name));
+                .warn(format!("container {} {problem}", node.name));
         }
     }
     if let Some(folder) = &context.node_logs_dir {
@@ -215,6 +232,8 @@ async fn save_diagnostics(context: &CaseContext, stop: &Stop) {
     }
 }
 
+/// Saves the nodes' logs in `folder`, and tells the user where they are. Gives up with a warning
+/// after a timeout or a stop.
 async fn export_logs(cluster: &Cluster, folder: &Path, events: &Bus, stop: &Stop) {
     let errors = tokio::select! {
         errors = cluster.export_logs(folder) => errors,
@@ -228,7 +247,7 @@ async fn export_logs(cluster: &Cluster, folder: &Path, events: &Bus, stop: &Stop
     }
 }
 
-/// Removes all that the run has made, also after a soft stop. The error names what could not be removed.
+/// Removes the cluster, also after the first Ctrl-C. The error names what could not be removed.
 async fn clean_up(context: &mut CaseContext, stop: &Stop) -> Result<(), StepError> {
     step::delete_cluster(context, &stop_for_cleanup(stop)).await
 }

@@ -61,7 +61,8 @@ pub(crate) struct ContextBuilder<'a> {
 }
 
 impl ContextBuilder<'_> {
-    /// Gets the images if the case creates nodes, and checks the user's own programs. No container of the cluster is created yet.
+    /// Builds the context in which a case's steps run. This gets the images if the case creates
+    /// nodes, and checks the programs that the user supplies. It creates no node yet.
     pub(crate) async fn build(
         &self,
         case: &ScheduledCase,
@@ -122,7 +123,8 @@ impl ContextBuilder<'_> {
         }
     }
 
-    /// Checks that the cluster can be created, and gets its images.
+    /// Checks that the cluster can be created on this machine, gets its images, and checks that the
+    /// workflow can run with the versions in them.
     async fn prepare_for_nodes(&self, plan: &Plan) -> Result<ClusterImages, SetupError> {
         let runtime = self.engine.runtime.as_ref();
         cluster::check_names_are_free(&plan.topology, runtime).await?;
@@ -141,13 +143,15 @@ impl ContextBuilder<'_> {
             return Err(SetupError::UnsupportedImage {
                 file: plan.file.clone(),
                 image: images.node,
-                reason,
+                reason: Box::new(reason),
             });
         }
         Ok(images)
     }
 }
 
+/// Checks the programs of `--kubeadm`, `--kubelet` and `--etcd`: the cluster must have a use for
+/// them, and they must be able to run in a Linux container.
 fn check_replaced_programs(plan: &Plan, nodes: &NodeOptions) -> Result<(), SetupError> {
     let runs_only_etcd = plan.topology.etcd_only.is_some();
     if runs_only_etcd && (nodes.kubeadm.is_some() || nodes.kubelet.is_some()) {

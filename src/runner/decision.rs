@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::facts::{CaseFacts, TaskFacts};
+use super::case_facts::{CaseFacts, TaskFacts};
 use crate::event::{Judgement, Outcome, Verdict};
 use crate::expect::{Affected, Assessment, FailedPart, FailedTask, Failure, KnownBad};
 use crate::invariant::{Invariant, InvariantVerdict};
@@ -21,15 +21,23 @@ pub struct CaseResult {
 }
 
 impl CaseResult {
+    /// Sums up the result in one word. `policy` says what an inconclusive case counts as.
     pub(crate) fn conclusion(&self, policy: InconclusivePolicy) -> Conclusion {
         if self.first_failure.is_some() {
             return Conclusion::Failed;
         }
-        match policy {
-            InconclusivePolicy::CountAsFailed if self.inconclusive => Conclusion::Failed,
-            InconclusivePolicy::Report if self.inconclusive => Conclusion::Inconclusive,
-            _ if self.has_leftovers => Conclusion::Leftovers,
-            _ => Conclusion::Passed,
+        if self.inconclusive {
+            match policy {
+                InconclusivePolicy::CountAsFailed => return Conclusion::Failed,
+                InconclusivePolicy::Report => return Conclusion::Inconclusive,
+                InconclusivePolicy::CountAsPassed => {}
+            }
+        }
+
+        if self.has_leftovers {
+            Conclusion::Leftovers
+        } else {
+            Conclusion::Passed
         }
     }
 }
@@ -72,7 +80,7 @@ pub(super) struct AbsentBug<'plan> {
 /// What a task means for its case.
 #[derive(Debug)]
 pub(super) struct TaskDecision {
-    /// How the task ended. It was stopped if that took away the verdicts on which the rest depends.
+    /// The outcome of its step, or `Stopped` if a stop has prevented verdicts that were needed.
     pub(super) outcome: Outcome,
     pub(super) failure: TaskFailure,
     pub(super) inconclusive: bool,
@@ -88,9 +96,13 @@ pub(super) enum TaskFailure {
     /// It has failed in a known way, on these nodes.
     Known { nodes: BTreeSet<String> },
     /// It makes the case fail.
-    Counts,
+    FailsCase,
 }
 
+/// Decides whether a case has passed, from the facts that were collected while it ran.
+///
+/// A case fails by the first of these: a failed task, a failed fault, a violated invariant, or a
+/// task that passed although the workflow lists it as a known bug (`knownBad`).
 pub(super) fn decide_case<'plan>(plan: &'plan Plan, facts: &CaseFacts) -> Decision<'plan> {
     let tasks = decide_tasks(plan, facts);
     let invariants: Vec<InvariantVerdict> = facts
@@ -101,28 +113,30 @@ pub(super) fn decide_case<'plan>(plan: &'plan Plan, facts: &CaseFacts) -> Decisi
 
     let failure_outside_tasks = first_failure_outside_tasks(plan, facts);
     let stopped =
-        failure_outside_tasks.is_none() && had_no_failed_task_at_signal(plan, facts, &tasks);
+        failure_outside_tasks.is_none() && signal_came_before_any_failed_task(plan, facts, &tasks);
 
-    let mut failed = first_failed_task(plan, &tasks).or(failure_outside_tasks);
-    // a signal may be the cause of what is found at the end
-    if failed.is_none() && facts.tasks_before_signal.is_none() {
-        failed = first_failed_invariant(&invariants);
+    let mut first_failure = first_failed_task(plan, &tasks).or(failure_outside_tasks);
+    // After a signal such as Ctrl-C, the invariants that are judged at the end of the case do not
+    // fail it, because the signal may have caused their violation.
+    let got_signal = facts.tasks_before_signal.is_some();
+    if first_failure.is_none() && !got_signal {
+        first_failure = first_failed_invariant(&invariants);
     }
 
     let mut absent_bugs = Vec::new();
     let ran_to_its_end =
-        failed.is_none() && !stopped && !tasks.iter().any(DecidedTask::has_known_failure);
+        first_failure.is_none() && !stopped && !tasks.iter().any(DecidedTask::has_known_failure);
     if ran_to_its_end {
         absent_bugs = judge_absent_bugs(&plan.known_bad, &tasks);
-        failed = first_unexpected_pass(&absent_bugs);
+        first_failure = first_unexpected_pass(&absent_bugs);
     }
 
     let inconclusive = tasks.iter().any(|task| task.decision.inconclusive)
-        || any_inconclusive(facts.standing_faults.iter().map(|fault| &fault.judgement))
+        || any_inconclusive(facts.lasting_faults.iter().map(|fault| &fault.judgement))
         || any_inconclusive(invariants.iter().map(|verdict| &verdict.judgement));
 
     let result = CaseResult {
-        first_failure: failed,
+        first_failure,
         inconclusive,
         has_leftovers: facts.has_leftovers,
         stopped,
@@ -134,9 +148,11 @@ pub(super) fn decide_case<'plan>(plan: &'plan Plan, facts: &CaseFacts) -> Decisi
     }
 }
 
-/// The part of [`decide_case`] that is about one task. A live run needs it when the task ends, to know whether the next one runs.
+/// Decides what one task means for its case: it has no failure, fails as one of the workflow's
+/// known bugs (`known_bad`) describes, or fails the case.
 ///
-/// `ignoreError` covers every failure, also a timeout or a command that did not start; kinder's covers only a non-zero exit code.
+/// `ignoreError` covers every failure here, also a timeout or a command that did not start. In
+/// kinder it covers only a non-zero exit code.
 pub(super) fn decide_task(task: &Task, facts: &TaskFacts, known_bad: &[KnownBad]) -> TaskDecision {
     let mut decision = TaskDecision {
         outcome: facts.step.outcome.clone(),
@@ -144,7 +160,8 @@ pub(super) fn decide_task(task: &Task, facts: &TaskFacts, known_bad: &[KnownBad]
         inconclusive: false,
         known_bugs: Vec::new(),
     };
-    if facts.assessment.is_none() && depends_on_verdicts(task, facts, known_bad) {
+    let was_stopped_before_judging = facts.assessment.is_none();
+    if was_stopped_before_judging && depends_on_verdicts(task, facts, known_bad) {
         decision.outcome = Outcome::Stopped;
         return decision;
     }
@@ -165,11 +182,12 @@ pub(super) fn decide_task(task: &Task, facts: &TaskFacts, known_bad: &[KnownBad]
         residues: &assessment.residues,
         expectation_count: task.expect.by_key().count(),
     };
+    // The verdict of the explanation is `Fail` unless a known bug may account for the failures.
     let explanation = failed_task.explain(known_bad, &facts.builds);
     decision.inconclusive |= explanation.verdict == Verdict::Inconclusive;
     decision.known_bugs = explanation.judgements;
     decision.failure = match explanation.verdict {
-        Verdict::Fail => TaskFailure::Counts,
+        Verdict::Fail => TaskFailure::FailsCase,
         _ => TaskFailure::Known {
             nodes: affected_nodes(&failures, assessment.kubeadm_nodes),
         },
@@ -177,20 +195,22 @@ pub(super) fn decide_task(task: &Task, facts: &TaskFacts, known_bad: &[KnownBad]
     decision
 }
 
-/// Could the verdicts change what the step's outcome means? A step that passed may miss its expectations, and one that failed may be meant
-/// to fail.
+/// Whether the task's result is open until its expectations and faults are judged. A step that
+/// passed may still miss its expectations, and a step that failed may have been meant to fail.
 fn depends_on_verdicts(task: &Task, facts: &TaskFacts, known_bad: &[KnownBad]) -> bool {
-    if facts.step.outcome.reason().is_none() {
+    let has_step_failed = facts.step.outcome.reason().is_some();
+    if !has_step_failed {
         return !task.expect.is_empty() || !facts.fault_verdicts.is_empty();
     }
 
-    let may_be_known = known_bad.iter().any(|entry| {
-        entry.fails.step == task.name && entry.affects(&facts.builds) == Affected::Yes
-    });
-    may_be_known || task.allows_failed_joins(facts.step.failed_joins)
+    let may_be_known_bug = known_bad
+        .iter()
+        .any(|bug| bug.fails.step == task.name && bug.affects(&facts.builds) == Affected::Yes);
+    may_be_known_bug || task.allows_failed_joins(facts.step.failed_joins)
 }
 
-/// All that went wrong in a task, except joins that were to fail.
+/// Lists the failures of a task's step, expectations and faults, except the failed joins that the
+/// workflow expects.
 fn unexpected_failures(facts: &TaskFacts, assessment: &Assessment) -> Vec<Failure> {
     let mut failures = Vec::new();
     for failure in facts.step.failures.iter().map(Failure::from_step) {
@@ -203,7 +223,7 @@ fn unexpected_failures(facts: &TaskFacts, assessment: &Assessment) -> Vec<Failur
         }
     }
 
-    // `joins` reports a failed join once more
+    // The expectation `joins` also reports each failed join. Skip those that the step has reported.
     let failed_nodes = nodes_named_by(&failures);
     for failure in &assessment.failures {
         let is_repeated = failure
@@ -215,6 +235,7 @@ fn unexpected_failures(facts: &TaskFacts, assessment: &Assessment) -> Vec<Failur
         }
     }
 
+    // The faults of a task that was stopped before it was judged do not count.
     if facts.assessment.is_some() {
         failures.extend(Failure::from_judgements(
             FailedPart::Fault,
@@ -258,6 +279,7 @@ impl DecidedTask<'_, '_> {
     }
 }
 
+/// Decides each task that has run, in the order in which the tasks ended.
 fn decide_tasks<'plan, 'facts>(
     plan: &'plan Plan,
     case: &'facts CaseFacts,
@@ -280,10 +302,11 @@ pub(super) fn find_task(plan: &Plan, index: usize) -> Option<&Task> {
     plan.all_tasks().find(|task| task.index == index)
 }
 
-/// The name of the first task whose failure counts. A task of a group counts through its group, which may ignore it.
+/// The name of the first task that fails the case. Tasks inside a group are passed over: the group
+/// fails for them, unless it ignores errors.
 fn first_failed_task(plan: &Plan, tasks: &[DecidedTask<'_, '_>]) -> Option<String> {
     let failed = tasks.iter().find(|task| {
-        task.decision.failure == TaskFailure::Counts && is_top_level(plan, task.planned)
+        task.decision.failure == TaskFailure::FailsCase && is_top_level(plan, task.planned)
     })?;
     Some(failed.planned.name.clone())
 }
@@ -294,8 +317,8 @@ fn is_top_level(plan: &Plan, task: &Task) -> bool {
         .any(|top_level| top_level.index == task.index)
 }
 
-/// `false` if there was no signal.
-fn had_no_failed_task_at_signal(
+/// Whether a signal such as Ctrl-C has stopped the case, and no task had failed until then.
+fn signal_came_before_any_failed_task(
     plan: &Plan,
     facts: &CaseFacts,
     tasks: &[DecidedTask<'_, '_>],
@@ -307,10 +330,11 @@ fn had_no_failed_task_at_signal(
     first_failed_task(plan, tasks_before_signal).is_none()
 }
 
-/// The task whose standing fault has failed, else the invariant that was violated while the tasks ran.
+/// Names what has failed the case apart from its tasks' own results: the task that injected a fault
+/// that was judged as failed later, else the first invariant that was violated while the tasks ran.
 fn first_failure_outside_tasks(plan: &Plan, facts: &CaseFacts) -> Option<String> {
     let failed_fault = facts
-        .standing_faults
+        .lasting_faults
         .iter()
         .find(|fault| fault.judgement.verdict == Verdict::Fail);
 
@@ -320,15 +344,16 @@ fn first_failure_outside_tasks(plan: &Plan, facts: &CaseFacts) -> Option<String>
     }
 }
 
-/// Objects that the clean-up leaves behind do not fail the case: they have their own exit code.
+/// The name of the first violated invariant. `NothingLeft` is passed over, because objects that the
+/// cleanup leaves behind have their own exit code and do not fail the case.
 fn first_failed_invariant(invariants: &[InvariantVerdict]) -> Option<String> {
     let failed = invariants.iter().find(|verdict| {
         verdict.judgement.verdict == Verdict::Fail && verdict.invariant != Invariant::NothingLeft
     })?;
-    Some(failed.judgement.name.clone())
+    Some(failed.judgement.name.to_string())
 }
 
-/// The first task that had to fail and did not.
+/// The name of the first task that passed although a known bug should have made it fail.
 fn first_unexpected_pass(absent_bugs: &[AbsentBug<'_>]) -> Option<String> {
     let bug = absent_bugs
         .iter()
@@ -336,16 +361,18 @@ fn first_unexpected_pass(absent_bugs: &[AbsentBug<'_>]) -> Option<String> {
     Some(bug.task.name.clone())
 }
 
-/// Some violations follow from a failed join: they are known if that node has failed in a known way.
+/// Returns the verdict on an invariant, changed from `Fail` to `KnownFailure` if a known bug
+/// explains it: the invariant is one that a failed join violates, and a task has failed on the same
+/// node as that bug describes.
 fn excuse_known_violation(
     verdict: &InvariantVerdict,
     tasks: &[DecidedTask<'_, '_>],
 ) -> InvariantVerdict {
     let mut verdict = verdict.clone();
-    let follows_from_join = verdict.judgement.verdict == Verdict::Fail
+    let may_follow_from_failed_join = verdict.judgement.verdict == Verdict::Fail
         && verdict.invariant.info().excused_by_known_join_failure;
 
-    if follows_from_join
+    if may_follow_from_failed_join
         && let Some(node) = &verdict.node
         && tasks.iter().any(|task| task.has_known_failure_on(node))
     {
@@ -354,23 +381,24 @@ fn excuse_known_violation(
     verdict
 }
 
-/// The verdicts on the entries of `knownBad` in a case without failures.
+/// For a case in which nothing has failed, judges each known bug that the workflow lists: should
+/// its task have failed with these versions? Bugs of other versions get no verdict.
 fn judge_absent_bugs<'plan>(
     known_bad: &[KnownBad],
     tasks: &[DecidedTask<'plan, '_>],
 ) -> Vec<AbsentBug<'plan>> {
     let mut absent_bugs = Vec::new();
-    for entry in known_bad {
-        // a task that was skipped proves nothing
+    for bug in known_bad {
+        // A task that was skipped is not in `tasks`, and proves nothing about its bug.
         let Some(task) = tasks
             .iter()
-            .find(|task| task.planned.name == entry.fails.step)
+            .find(|task| task.planned.name == bug.fails.step)
         else {
             continue;
         };
 
         let is_conclusive = !task.decision.inconclusive;
-        if let Some(judgement) = entry.judge_pass(&task.facts.builds, is_conclusive) {
+        if let Some(judgement) = bug.judge_pass(&task.facts.builds, is_conclusive) {
             absent_bugs.push(AbsentBug {
                 task: task.planned,
                 judgement,

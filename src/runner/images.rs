@@ -12,12 +12,13 @@ use crate::image::lookup::local_images::{self, image_reference};
 use crate::image::version::VersionRequest;
 use crate::image::{ImageError, ImageProvider, PublishedImages, is_custom_build, node_versions};
 use crate::plan::{Plan, Task};
-use crate::step::Upgrade;
+use crate::step::UpgradeTarget;
 
 /// As `docker images` prints an ID.
 const SHORT_ID_LENGTH: usize = 12;
 
-/// Gets all images of a plan before its first node starts.
+/// Finds or pulls all images that a plan needs, so that a missing one is noticed before the first
+/// node starts.
 pub(super) async fn provide_images(
     plan: &Plan,
     options: &NodeOptions,
@@ -25,8 +26,9 @@ pub(super) async fn provide_images(
 ) -> Result<ClusterImages, SetupError> {
     let mut images = provide_initial_image(plan, options, provider).await?;
 
-    for version in node_kubernetes_versions(plan) {
-        let image = provider.node_image(Some(version), None).await?;
+    for version in skewed_kubernetes_versions(plan) {
+        let etcd_version = None;
+        let image = provider.node_image(Some(version), etcd_version).await?;
         images
             .skewed_node_images
             .insert(version.to_owned(), image_reference(&image).to_owned());
@@ -51,7 +53,8 @@ pub(super) async fn provide_images(
     Ok(images)
 }
 
-/// The image of an external etcd. Default for `version`: the one in the node image, as with kinder.
+/// The reference of the image for an external etcd of this `version`. Without a version, the etcd
+/// that is bundled in the plan's node image is used, as in kinder.
 pub(crate) async fn external_etcd_image(
     plan: &Plan,
     options: &NodeOptions,
@@ -67,7 +70,8 @@ pub(crate) async fn external_etcd_image(
     Ok(image_reference(&image).to_owned())
 }
 
-/// What these plans need in addition to the published node images: downloads, and commands that the user has to run.
+/// Lists for the user what these plans need besides kind's published node images: releases to
+/// download, images that workflows name, and build commands to run. Sorted, and without repeats.
 pub(crate) fn unpublished_needs<'a>(
     plans: impl IntoIterator<Item = &'a Plan>,
     published: &PublishedImages,
@@ -94,7 +98,8 @@ pub(crate) fn unpublished_needs<'a>(
     needs.into_iter().collect()
 }
 
-/// What a record says of a node image that is asked for by this name.
+/// Reads the versions in a node image, and describes it for a run's record. `name` is the name by
+/// which the image was requested.
 pub(crate) async fn describe_node_image(
     image: &Image,
     name: &str,
@@ -104,7 +109,8 @@ pub(crate) async fn describe_node_image(
     Ok(describe_image(image, Some(name), &contents))
 }
 
-/// Gets the image that the cluster is created from.
+/// Gets the image that the cluster is created from, and returns it with the versions that it
+/// contains. The images that later steps need are not filled in yet.
 async fn provide_initial_image(
     plan: &Plan,
     options: &NodeOptions,
@@ -119,19 +125,22 @@ async fn provide_initial_image(
         inspect_node_image(&image, provider).await?
     };
     images.is_custom_build = is_custom_build(&image, name);
-    // nodes of an image that does not fix its etcd pull the version that the workflow names
-    if !image.labels.contains_key(label::ETCD) && plan.cluster.etcd.version.is_some() {
+    // If the image is not built for one etcd version, its nodes pull the workflow's version.
+    let has_fixed_etcd = image.labels.contains_key(label::ETCD);
+    if !has_fixed_etcd && plan.cluster.etcd.version.is_some() {
         images.etcd.clone_from(&plan.cluster.etcd.version);
     }
     images.used = Some(describe_image(&image, name, &images));
     Ok(images)
 }
 
+/// The image that the command line names, else the one that the workflow names.
 fn requested_image_name<'a>(plan: &'a Plan, options: &'a NodeOptions) -> Option<&'a str> {
     options.image.as_deref().or(plan.cluster.image.as_deref())
 }
 
-/// The image with the requested name, else one with the requested versions.
+/// Gets the image for the cluster's first nodes: by name if one is requested, else by the versions
+/// in the workflow.
 async fn find_cluster_image(
     plan: &Plan,
     options: &NodeOptions,
@@ -154,6 +163,7 @@ fn inspect_etcd_image(image: &Image) -> ClusterImages {
     }
 }
 
+/// Reads which versions of Kubernetes and etcd a node image contains.
 async fn inspect_node_image(
     image: &Image,
     provider: &ImageProvider<'_>,
@@ -167,71 +177,82 @@ async fn inspect_node_image(
     })
 }
 
+/// Describes an image for a run's record. `contents` has the versions that were found in it.
 fn describe_image(
     image: &Image,
     requested_name: Option<&str>,
     contents: &ClusterImages,
 ) -> UsedImage {
-    let id = image.id.trim_start_matches("sha256:");
-    let short_id = id.chars().take(SHORT_ID_LENGTH).collect();
+    // Name and versions do not identify a user's own build, so its ID is recorded too.
+    let custom_id = if is_custom_build(image, requested_name) {
+        let id = image.id.trim_start_matches("sha256:");
+        Some(id.chars().take(SHORT_ID_LENGTH).collect())
+    } else {
+        None
+    };
+
     UsedImage {
         name: requested_name.unwrap_or(&contents.node).to_owned(),
         kubernetes: contents.kubernetes.clone().unwrap_or_default(),
         etcd: contents.etcd.clone().unwrap_or_default(),
-        custom_id: is_custom_build(image, requested_name).then_some(short_id),
+        custom_id,
     }
 }
 
-/// Gets the images of the upgrades that will run. `final_image` is the user's choice for the last one.
+/// Gets the node image for each upgrade that will run, and adds it to `images`.
+///
+/// `final_image_name` is the value of `--upgrade-image`. It is used for every upgrade that has the
+/// same target as the last one, because a workflow may upgrade its nodes in several tasks.
 async fn add_upgrade_images(
     plan: &Plan,
-    final_image: Option<&str>,
+    final_image_name: Option<&str>,
     images: &mut ClusterImages,
     provider: &ImageProvider<'_>,
 ) -> Result<(), SetupError> {
     let upgrades = step_images::upgrades(plan);
-    let final_versions = upgrades.last().map(|upgrade| upgrade.step.versions());
+    let final_target = upgrades.last().map(|upgrade| upgrade.target);
+    // The versions that the cluster will run when it gets to the next upgrade.
     let mut running = images.clone();
 
-    for PlannedUpgrade { task, step } in upgrades {
-        if is_skipped_with(task, &running) {
+    for PlannedUpgrade { task, target } in upgrades {
+        if will_be_skipped(task, &running) {
             continue;
         }
-        if let Err(reason) =
-            step.check_reachable_from(running.kubernetes.as_deref().unwrap_or_default())
-        {
+        let running_kubernetes = running.kubernetes.as_deref().unwrap_or_default();
+        if let Err(reason) = target.check_reachable_from(running_kubernetes) {
             return Err(SetupError::UnsupportedUpgrade {
                 task: task.name.clone(),
                 reason,
             });
         }
 
-        // a workflow may upgrade its nodes in several steps, which all go to the final versions
-        let name = if final_versions == Some(step.versions()) {
-            final_image
+        let requested_name = if final_target == Some(target) {
+            final_image_name
         } else {
             None
         };
-        let image = find_upgrade_image(step, name, provider)
+        let image = find_upgrade_image(target, requested_name, provider)
             .await
             .map_err(|source| SetupError::MissingUpgradeImage {
                 task: task.name.clone(),
                 source: Box::new(source),
             })?;
-        running = inspect_node_image(&image, provider).await?;
+        let upgraded = inspect_node_image(&image, provider).await?;
 
-        let description = describe_image(&image, name, &running);
-        if name.is_some() {
-            check_upgrade_image(&description, step, &task.name)?;
+        let description = describe_image(&image, requested_name, &upgraded);
+        if requested_name.is_some() {
+            check_upgrade_image(&description, target, &task.name)?;
             images.is_custom_build |= description.custom_id.is_some();
         }
         images.last_upgrade = Some(description);
-        images.upgrades.insert(step.versions(), running.clone());
+        images.upgrades.insert(target.key(), upgraded.clone());
+        running = upgraded;
     }
     Ok(())
 }
 
-fn is_skipped_with(task: &Task, running: &ClusterImages) -> bool {
+/// Whether the task's `when` condition excludes a cluster that runs these versions.
+fn will_be_skipped(task: &Task, running: &ClusterImages) -> bool {
     let Some(condition) = &task.when else {
         return false;
     };
@@ -240,40 +261,45 @@ fn is_skipped_with(task: &Task, running: &ClusterImages) -> bool {
         .is_some()
 }
 
+/// Gets the image with the requested name, else a node image with the target's versions.
 async fn find_upgrade_image(
-    upgrade: &Upgrade,
-    name: Option<&str>,
+    target: UpgradeTarget<'_>,
+    requested_name: Option<&str>,
     provider: &ImageProvider<'_>,
 ) -> Result<Image, ImageError> {
-    match name {
+    match requested_name {
         Some(name) => provider.named_image(name).await,
         None => {
             provider
-                .node_image(Some(&upgrade.to), upgrade.etcd.as_deref())
+                .node_image(Some(target.kubernetes), target.etcd)
                 .await
         }
     }
 }
 
-/// The plan was checked with the versions that the step names, so the image must have them.
-fn check_upgrade_image(image: &UsedImage, upgrade: &Upgrade, task: &str) -> Result<(), SetupError> {
-    let has_kubernetes = version_begins_with(&image.kubernetes, &upgrade.to);
-    let has_etcd = upgrade
+/// Checks that an image that the user has named contains the versions that the task upgrades to.
+/// The plan was only validated for those.
+fn check_upgrade_image(
+    image: &UsedImage,
+    target: UpgradeTarget<'_>,
+    task_name: &str,
+) -> Result<(), SetupError> {
+    let kubernetes_matches = version_begins_with(&image.kubernetes, target.kubernetes);
+    let etcd_matches = target
         .etcd
-        .as_ref()
         .is_none_or(|etcd| etcd.trim_start_matches('v') == image.etcd);
-    if has_kubernetes && has_etcd {
+    if kubernetes_matches && etcd_matches {
         return Ok(());
     }
 
-    let target = match &upgrade.etcd {
-        Some(etcd) => format!("{} and etcd {etcd}", upgrade.to),
-        None => upgrade.to.clone(),
+    let target_versions = match target.etcd {
+        Some(etcd) => format!("{} and etcd {etcd}", target.kubernetes),
+        None => target.kubernetes.to_owned(),
     };
     Err(SetupError::WrongUpgradeImage {
         image: Box::new(image.clone()),
-        task: task.to_owned(),
-        target,
+        task: task_name.to_owned(),
+        target: target_versions,
     })
 }
 
@@ -285,8 +311,8 @@ fn version_begins_with(version: &str, prefix: &str) -> bool {
     rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '-', '+']))
 }
 
-/// The versions of nodes that differ from the cluster's.
-fn node_kubernetes_versions(plan: &Plan) -> BTreeSet<&str> {
+/// The Kubernetes versions that single nodes are given in place of the cluster's.
+fn skewed_kubernetes_versions(plan: &Plan) -> BTreeSet<&str> {
     plan.topology
         .nodes
         .iter()
@@ -295,12 +321,12 @@ fn node_kubernetes_versions(plan: &Plan) -> BTreeSet<&str> {
 }
 
 fn all_kubernetes_versions(plan: &Plan) -> BTreeSet<&str> {
-    let mut versions = node_kubernetes_versions(plan);
+    let mut versions = skewed_kubernetes_versions(plan);
     if let Some(version) = &plan.cluster.kubernetes {
         versions.insert(version);
     }
     for upgrade in step_images::upgrades(plan) {
-        versions.insert(&upgrade.step.to);
+        versions.insert(upgrade.target.kubernetes);
     }
     versions
 }
@@ -311,7 +337,7 @@ fn all_etcd_versions(plan: &Plan) -> BTreeSet<&str> {
         versions.insert(version);
     }
     for upgrade in step_images::upgrades(plan) {
-        if let Some(version) = &upgrade.step.etcd {
+        if let Some(version) = upgrade.target.etcd {
             versions.insert(version);
         }
     }
@@ -325,7 +351,7 @@ mod tests {
 
     use super::*;
     use crate::engine::fake::{FakeEngine, FixedOutput};
-    use crate::runner::{base_request, load_workflows};
+    use crate::runner::{base_plan_options, load_workflows};
     use crate::sys::stop::Stop;
     use crate::workflow::list_examples;
 
@@ -343,7 +369,7 @@ mod tests {
     }
 
     fn load_plans(workflow: impl Into<PathBuf>) -> Vec<Plan> {
-        let files = load_workflows(&[workflow.into()], &base_request(&[])).expect("valid");
+        let files = load_workflows(&[workflow.into()], &base_plan_options(&[])).expect("valid");
         files
             .into_iter()
             .flat_map(|file| file.contents.plans)
@@ -371,7 +397,7 @@ mod tests {
     async fn each_shipped_workflow_finds_its_images_on_an_empty_machine_or_says_what_it_needs() {
         let mut workflows: Vec<PathBuf> = list_examples()
             .into_iter()
-            .map(|(name, _)| name.into())
+            .map(|example| example.name.into())
             .collect();
         workflows.push(PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("workflows/breaks"));
         let mut provided = 0;
@@ -401,7 +427,8 @@ mod tests {
         );
     }
 
-    /// The images of `lifecycle/upgrade`, from v1.36 to v1.37, with an own build of this version as its target.
+    /// Provides the images of `lifecycle/upgrade`, which goes from v1.36 to v1.37, with a custom
+    /// image of this version as `--upgrade-image`.
     async fn with_upgrade_image(version: &str) -> Result<ClusterImages, SetupError> {
         let engine = new_engine();
         engine.add_to_registry(

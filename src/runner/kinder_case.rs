@@ -19,13 +19,14 @@ use crate::state::Bus;
 use crate::step::Cmd;
 use crate::sys::env;
 use crate::sys::process::{self, ProcessExit, ProcessResult, Program};
-use crate::sys::redact::Redactor;
+use crate::sys::secret::Redactor;
 use crate::sys::stop::Stop;
 
 /// Time between SIGTERM and SIGKILL.
 const GRACE_PERIOD: Duration = Duration::from_secs(10);
 
-/// Runs all tasks and reports each exactly once.
+/// Runs the tasks of a workflow in kinder's language one after the other, and reports each exactly
+/// once. After a failure, a timeout or a signal, only tasks with `force: true` still run.
 pub(super) async fn run_kinder_case(plan: &Plan, events: &Bus, stop: &Stop) -> CaseResult {
     for warning in &plan.topology.warnings {
         events.warn(warning.clone());
@@ -35,14 +36,14 @@ pub(super) async fn run_kinder_case(plan: &Plan, events: &Bus, stop: &Stop) -> C
         env: &plan.env,
         events,
         stop,
-        cleanup_stop: stop_for_cleanup(stop),
+        forced_tasks_stop: stop_for_cleanup(stop),
         interruption: None,
         first_failed_task: None,
         output_readers: JoinSet::new(),
     };
     for task in &plan.tasks {
         if stop.soft.is_cancelled() {
-            case.interrupt(Interruption::Canceled);
+            case.record_interruption(Interruption::Canceled);
         }
         match case.skip_reason(task) {
             Some(reason) => {
@@ -59,7 +60,8 @@ pub(super) async fn run_kinder_case(plan: &Plan, events: &Bus, stop: &Stop) -> C
     }
 }
 
-/// Why only forced tasks still run. Of several, kinder reports the one that comes last here.
+/// Why only forced tasks still run. If several reasons apply, kinder reports the one that is
+/// declared last here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Interruption {
     Canceled,
@@ -68,7 +70,7 @@ enum Interruption {
 }
 
 impl Interruption {
-    /// In kinder's words.
+    /// kinder's message for a task that is skipped for this reason.
     fn skip_reason(self) -> &'static str {
         match self {
             Self::Canceled => "skipping because task workflow was canceled by the user",
@@ -82,8 +84,9 @@ struct KinderCase<'a> {
     env: &'a [(String, String)],
     events: &'a Bus,
     stop: &'a Stop,
-    /// Ends forced tasks: at the second signal, or at the third if an ordinary task was still ending at the second.
-    cleanup_stop: Stop,
+    /// Ends tasks with `force: true`: at the second Ctrl-C, or at the third if the second one was
+    /// used to kill another task.
+    forced_tasks_stop: Stop,
     interruption: Option<Interruption>,
     first_failed_task: Option<String>,
     /// These keep reading the output of processes that tasks have left running.
@@ -91,31 +94,40 @@ struct KinderCase<'a> {
 }
 
 impl KinderCase<'_> {
-    fn interrupt(&mut self, interruption: Interruption) {
+    /// Remembers why the remaining tasks are skipped. Of several reasons, the most severe one is
+    /// kept.
+    fn record_interruption(&mut self, interruption: Interruption) {
         self.interruption = self.interruption.max(Some(interruption));
     }
 
+    /// kinder's message if the task must be skipped; `None` if it runs. Tasks with `force: true`
+    /// are only skipped after a repeated Ctrl-C.
     fn skip_reason(&self, task: &Task) -> Option<&'static str> {
         if !task.force {
             self.interruption.map(Interruption::skip_reason)
-        } else if self.cleanup_stop.hard.is_cancelled() {
+        } else if self.forced_tasks_stop.hard.is_cancelled() {
             Some("skipping because task workflow was canceled by the user twice")
         } else {
             None
         }
     }
 
+    /// Runs a task's command, and reports its start and its result.
     async fn run_task(&mut self, task: &Task) {
         publish_task_start(task, self.events);
         let started = Instant::now();
-        let outcome = match self.program_of(task) {
-            Ok(command) => self.run_program(task, &command).await,
+        let outcome = match self.resolve_command(task) {
+            Ok(command) => self.run_command(task, &command).await,
             Err(error) => Outcome::NotStarted {
                 reason: error.to_string(),
             },
         };
-        if !task.force && self.stop.hard.is_cancelled() {
-            self.let_cleanup_run_until_third_signal();
+
+        // The first Ctrl-C asks the running task to end, and the second one (`stop.hard`) kills it.
+        // That must not also cancel the tasks with `force: true`, which clean up after it.
+        let was_killed_by_user = !task.force && self.stop.hard.is_cancelled();
+        if was_killed_by_user {
+            self.keep_forced_tasks_until_next_signal();
         }
 
         let result = TaskResult {
@@ -129,30 +141,36 @@ impl KinderCase<'_> {
         }
     }
 
-    fn let_cleanup_run_until_third_signal(&mut self) {
-        self.cleanup_stop = Stop {
+    /// Lets tasks with `force: true` run although the second Ctrl-C (`stop.hard`) has come. Only a
+    /// third one (`stop.after_hard`) ends them.
+    fn keep_forced_tasks_until_next_signal(&mut self) {
+        self.forced_tasks_stop = Stop {
             soft: self.stop.after_hard.child_token(),
             hard: self.stop.after_hard.clone(),
             ..self.stop.clone()
         };
     }
 
+    /// Records that a task has failed, timed out or was stopped, so that the following tasks are
+    /// skipped.
     fn record_failure(&mut self, task: &Task, outcome: &Outcome) {
         let interruption = match outcome {
             Outcome::TimedOut { .. } => Interruption::TimedOut,
             Outcome::Stopped => Interruption::Canceled,
             _ => Interruption::Failed,
         };
-        self.interrupt(interruption);
+        self.record_interruption(interruption);
 
-        // the exit code reports a stop; the task has not failed
+        // A task that was stopped has not failed; the run's exit code reports the stop.
         if interruption != Interruption::Canceled {
             self.first_failed_task
                 .get_or_insert_with(|| task.name.clone());
         }
     }
 
-    fn program_of(&self, task: &Task) -> Result<TaskCommand, StartError> {
+    /// Turns the task's `cmd` step into a program that can be started. As in a shell, a name
+    /// without `/` is searched in `PATH`.
+    fn resolve_command(&self, task: &Task) -> Result<TaskCommand, StartError> {
         let Step::Cmd(Cmd { program, args, dir }) = &task.step else {
             return Err(StartError::UnsupportedStep(task.step.key().to_owned()));
         };
@@ -175,10 +193,12 @@ impl KinderCase<'_> {
         })
     }
 
-    async fn run_program(&mut self, task: &Task, command: &TaskCommand) -> Outcome {
+    /// Runs a task's command, and publishes its output without secrets. At the task's timeout the
+    /// process gets SIGTERM, and after a grace period SIGKILL.
+    async fn run_command(&mut self, task: &Task, command: &TaskCommand) -> Outcome {
         let events = self.events;
         let program_stop = if task.force {
-            self.cleanup_stop.child()
+            self.forced_tasks_stop.child()
         } else {
             self.stop.child()
         };
@@ -243,7 +263,7 @@ enum StartError {
     KinderNotFound,
 }
 
-/// Searches joinder's `PATH`, even if the workflow sets another.
+/// Finds a program in joinder's own `PATH`, even if the workflow sets another one.
 fn find_in_path(program: &str) -> Result<PathBuf, StartError> {
     for folder in env::var("PATH").unwrap_or_default().split(':') {
         let path = Path::new(folder).join(program);
@@ -259,6 +279,7 @@ fn find_in_path(program: &str) -> Result<PathBuf, StartError> {
     }
 }
 
+/// Warns of the child processes that are still running after a task's program has ended.
 fn warn_of_remaining_processes(
     program: &str,
     result: &ProcessResult,
@@ -293,7 +314,8 @@ fn outcome_of_exit(exit: ProcessExit) -> Outcome {
     }
 }
 
-/// `ignoreError` covers only a non-zero exit code, not a program that could not be started, a timeout or a stop.
+/// Whether a task with this outcome makes its case fail. As in kinder, `ignoreError` covers only a
+/// non-zero exit code: not a program that could not be started, a timeout or a stop.
 fn fails_case(outcome: &Outcome, ignore_error: bool) -> bool {
     match outcome {
         Outcome::Passed | Outcome::Skipped { .. } => false,

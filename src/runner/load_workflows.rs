@@ -40,20 +40,22 @@ fn join_paragraphs(problems: &[FileProblem]) -> String {
     paragraphs.join("\n\n")
 }
 
-/// The part of a request that is the same for all commands.
-pub(crate) fn base_request(vars: &[(String, String)]) -> PlanOptions {
+/// The options for planning that all commands share: these `--var` values, the environment, and the
+/// lookup of release labels such as `stable`.
+pub(crate) fn base_plan_options(vars: &[(String, String)]) -> PlanOptions {
     PlanOptions {
         vars: vars.to_vec(),
         env: env::all_vars(),
-        labels: ReleaseLabels::new(image::resolve_release_label),
+        labels: ReleaseLabels::new(|label| Ok(image::resolve_release_label(label)?)),
         ..PlanOptions::default()
     }
 }
 
-/// Plans every file, or reports all mistakes in all of them.
+/// Plans each file in `paths`, and each workflow file below the folders in it. If there are
+/// mistakes, the error lists those of all files.
 pub(crate) fn load_workflows(
     paths: &[PathBuf],
-    request: &PlanOptions,
+    options: &PlanOptions,
 ) -> Result<Vec<WorkflowFile>, LoadError> {
     let mut problems = Vec::new();
     let mut file_paths = Vec::new();
@@ -67,7 +69,7 @@ pub(crate) fn load_workflows(
 
     let mut files = Vec::new();
     for path in file_paths {
-        match kinder::plan_workflow_file(&path, request) {
+        match kinder::plan_workflow_file(&path, options) {
             Ok(contents) => files.push(WorkflowFile { path, contents }),
             Err(mistakes) => problems.push(FileProblem::Mistakes(mistakes)),
         }
@@ -76,18 +78,19 @@ pub(crate) fn load_workflows(
         return Err(LoadError::BadFiles(problems));
     }
 
-    check_variables(request, &files)?;
+    check_variables(options, &files)?;
     Ok(files)
 }
 
-fn check_variables(request: &PlanOptions, files: &[WorkflowFile]) -> Result<(), LoadError> {
+/// Checks that each `--var` of the command line is declared by at least one of the files.
+fn check_variables(options: &PlanOptions, files: &[WorkflowFile]) -> Result<(), LoadError> {
     let declared: BTreeSet<&str> = files
         .iter()
         .flat_map(|file| &file.contents.vars)
         .map(String::as_str)
         .collect();
 
-    for (name, _value) in &request.vars {
+    for (name, _value) in &options.vars {
         if !declared.contains(name.as_str()) {
             return Err(LoadError::UnknownVariable {
                 name: name.clone(),
@@ -98,7 +101,8 @@ fn check_variables(request: &PlanOptions, files: &[WorkflowFile]) -> Result<(), 
     Ok(())
 }
 
-/// The end of a message about an unknown name: the one that was probably meant, or else all that there are.
+/// A hint to append to a message about an unknown name: the name that was probably meant, or else
+/// all known names. Empty if no name is known.
 pub(crate) fn suggest_name(unknown: &str, known: &BTreeSet<&str>) -> String {
     if let Some(similar) = closest_name(unknown, known.iter().copied()) {
         return format!("; did you mean {similar:?}?");
@@ -111,7 +115,8 @@ pub(crate) fn suggest_name(unknown: &str, known: &BTreeSet<&str>) -> String {
     format!("; there are: {}", names.join(", "))
 }
 
-/// All `*.yaml` files below a folder, sorted, except in hidden folders such as `.github`.
+/// Finds all workflow files below `root`, sorted, except in hidden folders such as `.github`. An
+/// unreadable folder, or a `root` without any workflow, is added to `problems`.
 fn search_folder(root: &Path, problems: &mut Vec<FileProblem>) -> Vec<PathBuf> {
     let mut files = Vec::new();
     let mut pending_folders = vec![root.to_owned()];
@@ -143,6 +148,7 @@ fn search_folder(root: &Path, problems: &mut Vec<FileProblem>) -> Vec<PathBuf> {
     files
 }
 
+/// Whether a file's name ends in `.yaml` or `.yml`, in any case, perhaps followed by `.gz`.
 fn is_workflow_name(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
     let unpacked = Path::new(name.strip_suffix(".gz").unwrap_or(&name));

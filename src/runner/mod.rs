@@ -3,25 +3,25 @@
 //! `run.rs` runs all cases, `case.rs` one of them, and `task.rs` one task.
 
 mod case;
+mod case_facts;
 mod case_setup;
 mod decision;
-mod expectations;
-mod facts;
-mod faults;
-mod folder;
 mod frontend;
 mod images;
-mod invariants;
+mod invariant_monitor;
 mod kinder_case;
 mod load_workflows;
 mod options;
 mod recording;
 mod replay;
 mod run;
+mod run_folder;
 mod schedule;
 mod setup_error;
 mod step_images;
 mod task;
+mod task_expectations;
+mod task_faults;
 
 pub use case::run_case;
 pub use decision::CaseResult;
@@ -30,14 +30,14 @@ pub use replay::Replay;
 pub(crate) use case::run_and_keep_on_success;
 pub(crate) use case_setup::{CasePaths, ConnectedEngine, ContextBuilder, REMOVAL_TIMEOUT};
 pub(crate) use decision::{Conclusion, InconclusivePolicy};
-pub(crate) use folder::{ARTIFACTS_ROOT, LATEST_LINK, RunFolder};
 pub(crate) use frontend::{Frontend, PreflightError};
 pub(crate) use images::{describe_node_image, external_etcd_image, unpublished_needs};
 pub(crate) use load_workflows::{
-    LoadError, WorkflowFile, base_request, load_workflows, suggest_name,
+    LoadError, WorkflowFile, base_plan_options, load_workflows, suggest_name,
 };
 pub(crate) use options::{FolderLayout, NodeOptions, RoundOptions, RunOptions};
 pub(crate) use recording::{CaseStart, Recording};
 pub(crate) use run::{Run, RunError, RunSummary};
+pub(crate) use run_folder::{ARTIFACTS_ROOT, LATEST_LINK, RunFolder};
 pub(crate) use schedule::{ScheduledCase, SeededCase, TooManyRounds, schedule_rounds};
 pub(crate) use setup_error::SetupError;

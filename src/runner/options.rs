@@ -9,7 +9,7 @@ use crate::plan::PlanOptions;
 #[derive(Debug)]
 pub(crate) struct RunOptions {
     /// What the cases were planned with.
-    pub(crate) request: PlanOptions,
+    pub(crate) plan_options: PlanOptions,
     pub(crate) nodes: NodeOptions,
     pub(crate) rounds: RoundOptions,
     pub(crate) inconclusive: InconclusivePolicy,

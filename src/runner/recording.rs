@@ -10,7 +10,7 @@ use super::schedule::ScheduledCase;
 use crate::cluster::ClusterImages;
 use crate::engine::EngineInfo;
 use crate::event::{self, CasePlan, Event};
-use crate::report::{ArtifactsResult, Reporter};
+use crate::report::{ArtifactsError, ArtifactsResult, Reporter};
 use crate::state::Bus;
 use crate::sys::wait::patience_factor;
 
@@ -43,16 +43,21 @@ impl Recording {
         }
     }
 
-    /// Publishes the run's last event, and waits for the reporter. If the artifacts are incomplete, returns the reason.
-    pub(crate) async fn finish(self, exit_code: u8, took: Duration) -> Option<String> {
+    /// Publishes the run's last event, and waits until the reporter has written everything. Returns
+    /// an error if the artifacts are incomplete.
+    pub(crate) async fn finish(self, exit_code: u8, duration: Duration) -> Option<ArtifactsError> {
         self.events.publish(Event::RunFinished {
             exit_code,
-            duration: took,
+            duration,
         });
         self.events.close();
 
-        let results = self.reporter.join_all().await;
-        results.into_iter().flatten().find_map(Result::err)
+        // The set has only one task, the reporter.
+        let reporter_result = self.reporter.join_all().await.pop()?;
+        match reporter_result {
+            Some(Err(error)) => Some(error),
+            Some(Ok(_)) | None => None,
+        }
     }
 }
 
@@ -68,6 +73,8 @@ pub(crate) struct CaseStart<'a> {
 }
 
 impl CaseStart<'_> {
+    /// The `CaseStarted` event. It holds all that is needed to report the case, and to judge it
+    /// again from the record.
     pub(crate) fn into_event(self) -> Event {
         let Self {
             case,
@@ -77,7 +84,7 @@ impl CaseStart<'_> {
             repeat_command,
         } = self;
         let plan = &case.plan;
-        let replaced = nodes
+        let replaced_programs = nodes
             .replaced_programs()
             .map(|(name, _path)| name.to_owned());
 
@@ -103,7 +110,7 @@ impl CaseStart<'_> {
                 cluster: plan.topology.name.clone(),
                 max_learners: plan.topology.max_learners(),
                 patience: patience_factor(),
-                replaced_programs: replaced.collect(),
+                replaced_programs: replaced_programs.collect(),
                 has_custom_image: images.is_custom_build,
                 node_image: images.used.clone().map(Box::new),
                 upgrade_image: images.last_upgrade.clone().map(Box::new),
@@ -117,7 +124,7 @@ impl CaseStart<'_> {
 pub(super) fn case_finished_event(
     case: &ScheduledCase,
     result: &CaseResult,
-    took: Duration,
+    duration: Duration,
 ) -> Event {
     Event::CaseFinished {
         index: case.number,
@@ -125,6 +132,6 @@ pub(super) fn case_finished_event(
         inconclusive: result.inconclusive,
         has_leftovers: result.has_leftovers,
         stopped: result.stopped,
-        duration: took,
+        duration,
     }
 }

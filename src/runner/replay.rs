@@ -3,19 +3,19 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use super::case_facts::{CaseFacts, CustomPrograms, LastingFault, StepResult, TaskFacts};
 use super::decision::{CaseResult, decide_case, find_task};
-use super::facts::{CaseFacts, OwnPrograms, StandingFault, StepResult, TaskFacts};
-use super::invariants::INVARIANT_TASK_INDEX;
+use super::invariant_monitor::INVARIANT_TASK_INDEX;
 use crate::event::{
-    CasePlan, Event, EventRecord, Evidence, Judgement, Outcome, StepFailure, Verdict,
+    CasePlan, CheckId, Event, EventRecord, Evidence, ExpectationKey, Judgement, Outcome,
+    StepFailure, Verdict,
 };
-use crate::expect::{
-    Assessment, Expectations, FailedPart, JudgeContext, KNOWN_BAD_PREFIX, TaskWindow,
-};
+use crate::expect::{Assessment, FailedPart, JudgeContext, RunningVersions};
 use crate::invariant::InvariantChecker;
 use crate::plan::{Plan, PlanOptions, plan_text};
 use crate::state::{ClusterState, RunState};
 use crate::sys::clock::Stamp;
+use crate::sys::time_range::TimeRange;
 use crate::workflow::Problems;
 
 /// A recorded run, as far as its events were read.
@@ -27,7 +27,8 @@ pub struct Replay {
 }
 
 impl Replay {
-    /// A replay for which other words for the same verdict are a difference too.
+    /// A replay that also reports a difference if a verdict is the same, but its explanation is
+    /// worded differently.
     pub fn comparing_wording() -> Self {
         Self {
             compares_wording: true,
@@ -35,51 +36,59 @@ impl Replay {
         }
     }
 
-    /// Takes the next event. If it is a verdict or the result of a case, and this version of joinder reaches another one, returns the
-    /// difference. Verdicts on faults are taken as they were recorded: their proofs were read in the nodes.
+    /// Takes the next event of the record. If the event is a verdict or the result of a case, and
+    /// this version of joinder comes to another one, returns a sentence about the difference.
+    ///
+    /// Verdicts on faults are taken as they were recorded, because their proofs were read in the
+    /// nodes.
     pub fn apply(&mut self, entry: &EventRecord) -> Option<String> {
         self.state.apply(entry);
 
         if let Event::CaseStarted {
-            case: name,
-            plan: recorded,
+            case: case_name,
+            plan: recorded_plan,
             file,
             etcd,
             ..
         } = &entry.event
         {
             self.case = None;
-            match plan_again(recorded, Path::new(file)) {
-                Ok(Some(plan)) => {
-                    self.case = Some(ReplayedCase::new(
-                        name,
-                        plan,
-                        recorded,
-                        etcd,
-                        self.compares_wording,
+            let plan = match plan_again(recorded_plan, Path::new(file)) {
+                Ok(Some(plan)) => plan,
+                // Without a workflow, the case has nothing to judge.
+                Ok(None) => return None,
+                Err(problems) => {
+                    return Some(format!(
+                        "case {case_name} cannot be judged again: {problems}"
                     ));
                 }
-                Ok(None) => {}
-                Err(problems) => {
-                    return Some(format!("case {name} cannot be judged again: {problems}"));
-                }
-            }
+            };
+            self.case = Some(ReplayedCase::new(
+                case_name,
+                plan,
+                recorded_plan,
+                etcd,
+                self.compares_wording,
+            ));
         }
-        self.case.as_mut()?.apply(entry, &self.state.cluster)
+
+        let case = self.case.as_mut()?;
+        case.apply(entry, &self.state.cluster)
     }
 }
 
-/// `None` if the case has no expectations: it ran without a workflow file, or with one in kinder's language.
+/// Plans the workflow that a record has stored for a case. Returns `None` if it has not stored one:
+/// the case ran without a workflow file, or with one in kinder's language.
 fn plan_again(recorded: &CasePlan, file: &Path) -> Result<Option<Plan>, Problems> {
     if recorded.workflow.is_null() {
         return Ok(None);
     }
 
-    let request = PlanOptions {
+    let options = PlanOptions {
         cluster_name: Some(recorded.cluster.clone()),
         ..PlanOptions::default()
     };
-    let loaded = plan_text(file, &recorded.workflow_text(), &request, None)?;
+    let loaded = plan_text(file, &recorded.workflow_text(), &options, None)?;
     Ok(loaded.plans.into_iter().next())
 }
 
@@ -89,8 +98,8 @@ struct ReplayedCase {
     plan: Plan,
     /// The version of etcd at its start.
     initial_etcd: Option<String>,
-    own_programs: OwnPrograms,
-    /// Was it recorded by a version that did not tell missing evidence from evidence that is not collected?
+    custom_programs: CustomPrograms,
+    /// It was recorded by joinder 0.2.0 or older, which collected less evidence.
     is_old_record: bool,
     compares_wording: bool,
     /// The tasks that have started and not ended, by index.
@@ -101,10 +110,12 @@ struct ReplayedCase {
 }
 
 impl ReplayedCase {
+    /// Prepares to judge a recorded case again. `plan` is its workflow as planned today, and `etcd`
+    /// the version that it started with, or empty if that is unknown.
     fn new(
         name: &str,
         plan: Plan,
-        recorded: &CasePlan,
+        recorded_plan: &CasePlan,
         etcd: &str,
         compares_wording: bool,
     ) -> Self {
@@ -117,26 +128,28 @@ impl ReplayedCase {
             } else {
                 Some(etcd.to_owned())
             },
-            own_programs: OwnPrograms {
-                kubeadm: is_own_program(recorded, "kubeadm"),
-                etcd: is_own_program(recorded, "etcd"),
+            custom_programs: CustomPrograms {
+                kubeadm: is_custom_program(recorded_plan, "kubeadm"),
+                etcd: is_custom_program(recorded_plan, "etcd"),
             },
-            is_old_record: !recorded.requires_evidence,
+            is_old_record: !recorded_plan.requires_evidence,
             compares_wording,
             running_tasks: BTreeMap::new(),
             facts: CaseFacts::default(),
         }
     }
 
+    /// Takes the next event of the case. If it is a verdict or the case's result, and judging again
+    /// gives another one, returns a sentence about the difference.
     fn apply(&mut self, entry: &EventRecord, state: &ClusterState) -> Option<String> {
         match &entry.event {
             Event::TaskStarted { index, .. } => {
                 self.running_tasks.insert(*index, ReplayedTask::default());
             }
             Event::Evidence {
-                task_index: index,
+                task_index,
                 evidence,
-            } => self.add_evidence(*index, evidence, state),
+            } => self.add_evidence(*task_index, evidence, state),
             Event::TaskFinished { index, outcome, .. } => self.finish_task(*index, outcome),
             Event::Judged {
                 task_index: INVARIANT_TASK_INDEX,
@@ -144,21 +157,21 @@ impl ReplayedCase {
                 ..
             } => return self.compare_invariant(judgement, state),
             Event::Judged {
-                task_index: index,
+                task_index,
                 judgement,
                 ..
-            } => return self.compare_task_verdict(*index, judgement, state),
+            } => return self.compare_task_verdict(*task_index, judgement, state),
             Event::CaseFinished {
-                failed_task: failed,
+                failed_task,
                 inconclusive,
-                has_leftovers: left,
+                has_leftovers,
                 stopped,
                 ..
             } => {
                 let recorded = CaseResult {
-                    first_failure: failed.clone(),
+                    first_failure: failed_task.clone(),
                     inconclusive: *inconclusive,
-                    has_leftovers: *left,
+                    has_leftovers: *has_leftovers,
                     stopped: *stopped,
                 };
                 return self.compare_result(&recorded, state);
@@ -172,26 +185,33 @@ impl ReplayedCase {
         None
     }
 
-    fn add_evidence(&mut self, index: usize, evidence: &Evidence, state: &ClusterState) {
-        let task = self.running_tasks.entry(index).or_default();
+    /// Stores a piece of evidence for a running task, and judges the task if its evidence is
+    /// complete with that.
+    fn add_evidence(&mut self, task_index: usize, evidence: &Evidence, state: &ClusterState) {
+        let task = self.running_tasks.entry(task_index).or_default();
         task.evidence.push(evidence.clone());
 
         let has_expectations =
-            find_task(&self.plan, index).is_some_and(|task| !task.expect.is_empty());
-        match evidence {
-            Evidence::Window { only_for: None, .. } => self.assess_task(index, state),
-            // a task that expects nothing may have no window
-            Evidence::StepEnded { .. } if !has_expectations => self.assess_task(index, state),
-            _ => {}
+            find_task(&self.plan, task_index).is_some_and(|planned| !planned.expect.is_empty());
+        let is_evidence_complete = match evidence {
+            // This marks the end of the time in which all of the task's expectations were observed.
+            Evidence::Window { only_for: None, .. } => true,
+            // A task without expectations may never get such a mark.
+            Evidence::StepEnded { .. } => !has_expectations,
+            _ => false,
+        };
+        if is_evidence_complete {
+            self.assess_task(task_index, state);
         }
     }
 
-    /// Judges a task by its evidence so far.
-    fn assess_task(&mut self, index: usize, state: &ClusterState) {
-        let Some(task) = self.running_tasks.get_mut(&index) else {
+    /// Judges a running task's expectations by its evidence so far, and stores the verdicts in the
+    /// task. Does nothing until the task's step has ended.
+    fn assess_task(&mut self, task_index: usize, state: &ClusterState) {
+        let Some(task) = self.running_tasks.get_mut(&task_index) else {
             return;
         };
-        let Some(planned) = find_task(&self.plan, index) else {
+        let Some(planned) = find_task(&self.plan, task_index) else {
             return;
         };
         let Some(Evidence::StepEnded {
@@ -205,12 +225,15 @@ impl ReplayedCase {
             return;
         };
 
-        let etcd = etcd.as_deref().or(self.initial_etcd.as_deref());
+        let versions = RunningVersions {
+            kubernetes: kubernetes.as_deref(),
+            etcd: etcd.as_deref().or(self.initial_etcd.as_deref()),
+        };
         let assessment = planned.expect.assess(&JudgeContext {
             state,
             topology: &self.plan.topology,
-            versions: (kubernetes.as_deref(), etcd),
-            window: TaskWindow {
+            versions,
+            window: TimeRange {
                 start: *began,
                 end: task.window_end().unwrap_or(*ended),
             },
@@ -222,33 +245,38 @@ impl ReplayedCase {
         task.assessed_evidence_count = task.evidence.len();
     }
 
+    /// Compares a recorded verdict on a task's expectation with the new one, and describes the
+    /// difference, if any. Verdicts on faults cannot be judged again, so they are only stored for
+    /// the result of the case.
     fn compare_task_verdict(
         &mut self,
-        index: usize,
+        task_index: usize,
         recorded: &Judgement,
         state: &ClusterState,
     ) -> Option<String> {
-        // these follow from the others, and show in the result of the case
-        if recorded.name.starts_with(KNOWN_BAD_PREFIX) {
+        // Verdicts on known bugs follow from the other verdicts; a change shows in the case's
+        // result.
+        if matches!(recorded.name, CheckId::KnownBad { .. }) {
             return None;
         }
-        // a record may have more evidence after the end of the window
+        // Judge the task again if more evidence has come since it was last judged.
         if self
             .running_tasks
-            .get(&index)
+            .get(&task_index)
             .is_some_and(ReplayedTask::has_unassessed_evidence)
         {
-            self.assess_task(index, state);
+            self.assess_task(task_index, state);
         }
 
-        let Some(task) = self.running_tasks.get_mut(&index) else {
-            self.facts.standing_faults.push(StandingFault {
-                task_index: index,
+        let Some(task) = self.running_tasks.get_mut(&task_index) else {
+            // After a task's end, only a fault that has outlived it gets a verdict.
+            self.facts.lasting_faults.push(LastingFault {
+                task_index,
                 judgement: recorded.clone(),
             });
             return None;
         };
-        if !Expectations::KEYS.contains(&recorded.key()) {
+        if !matches!(recorded.name, CheckId::Expectation { .. }) {
             task.fault_verdicts.push(recorded.clone());
             return None;
         }
@@ -262,14 +290,17 @@ impl ReplayedCase {
         }
     }
 
+    /// Adds the facts of a task that has ended to those of the case, as a live run does.
     fn finish_task(&mut self, index: usize, outcome: &Outcome) {
         let Some(task) = self.running_tasks.remove(&index) else {
             return;
         };
-        let initial_etcd = self.initial_etcd.as_deref();
-        let mut step = StepResult::from(outcome.clone());
-        let mut builds = self.own_programs.builds(None, initial_etcd);
 
+        let mut step = StepResult::from(outcome.clone());
+        let mut kubernetes_version = None;
+        let mut etcd_version = self.initial_etcd.as_deref();
+
+        // The evidence about the step's end has more details than its outcome.
         if *outcome != Outcome::Stopped
             && let Some(Evidence::StepEnded {
                 failed_joins,
@@ -279,17 +310,20 @@ impl ReplayedCase {
                 ..
             }) = task.step_evidence()
         {
-            builds = self
-                .own_programs
-                .builds(kubernetes.as_deref(), etcd.as_deref().or(initial_etcd));
+            kubernetes_version = kubernetes.as_deref();
+            etcd_version = etcd.as_deref().or(etcd_version);
             step.failed_joins = *failed_joins;
             if !failures.is_empty() {
                 step.failures.clone_from(failures);
             } else if let Some(assessment) = &task.assessment {
+                // Old records do not list the failures of single nodes.
                 split_failed_joins(&mut step, assessment);
             }
         }
 
+        let builds = self
+            .custom_programs
+            .builds(kubernetes_version, etcd_version);
         self.facts.tasks.push(TaskFacts {
             index,
             step,
@@ -299,29 +333,34 @@ impl ReplayedCase {
         });
     }
 
+    /// Compares a recorded verdict on an invariant with the new one, and describes the difference,
+    /// if any.
     fn compare_invariant(&mut self, recorded: &Judgement, state: &ClusterState) -> Option<String> {
-        // the first one that was not violated: the case has ended
+        // While a case runs, only violations get a verdict. A verdict on an invariant that the
+        // replay has not seen violated therefore means that the case has ended.
         if self.invariant_judgement(&recorded.name).is_none() {
             self.finish_invariants(state);
         }
 
         let replayed = self.invariant_judgement(&recorded.name)?;
-        let recorded = self.adapt_to_record(recorded.clone());
-        // whether a violation is known shows in the result of the case
-        if recorded.verdict == Verdict::KnownFailure && replayed.verdict == Verdict::Fail {
+        let adapted = self.adapt_to_record(recorded.clone());
+        // The replay marks a violation as a known bug only later, when it decides the case.
+        if adapted.verdict == Verdict::KnownFailure && replayed.verdict == Verdict::Fail {
             return None;
         }
-        describe_difference(&recorded, replayed, self.compares_wording)
+        describe_difference(&adapted, replayed, self.compares_wording)
     }
 
-    fn invariant_judgement(&self, name: &str) -> Option<&Judgement> {
+    fn invariant_judgement(&self, name: &CheckId) -> Option<&Judgement> {
         self.facts
             .invariants
             .iter()
             .map(|verdict| &verdict.judgement)
-            .find(|judgement| judgement.name == name)
+            .find(|judgement| judgement.name == *name)
     }
 
+    /// In a record of an old joinder, an invariant whose evidence was not collected yet counts as
+    /// not applicable. Other records keep the verdict as it is.
     fn adapt_to_record(&self, judgement: Judgement) -> Judgement {
         if self.is_old_record {
             judgement.adjust_for_old_record()
@@ -330,6 +369,8 @@ impl ReplayedCase {
         }
     }
 
+    /// Gives the final verdict on each invariant that has not been violated, and adds it to the
+    /// facts. Only the first call has an effect.
     fn finish_invariants(&mut self, state: &ClusterState) {
         let Some(invariants) = self.invariants.take() else {
             return;
@@ -340,7 +381,8 @@ impl ReplayedCase {
         }
     }
 
-    /// Decides the case again. One that a signal has stopped has no result.
+    /// Decides the case again, and describes the difference if the result is not the recorded one.
+    /// A case that was stopped by a signal is not compared.
     fn compare_result(&mut self, recorded: &CaseResult, state: &ClusterState) -> Option<String> {
         let has_stopped_task = self
             .facts
@@ -370,7 +412,9 @@ impl ReplayedCase {
     }
 }
 
-fn is_own_program(recorded: &CasePlan, program: &str) -> bool {
+/// Whether the recorded case ran the user's own build of `program`: from a custom image, or in
+/// place of the image's program.
+fn is_custom_program(recorded: &CasePlan, program: &str) -> bool {
     recorded.has_custom_image
         || recorded
             .replaced_programs
@@ -395,25 +439,28 @@ impl ReplayedTask {
             .find(|evidence| matches!(evidence, Evidence::StepEnded { .. }))
     }
 
-    /// The end of the latest window that applies to all expectations.
+    /// When the observation of all of the task's expectations ended; `None` if that is not
+    /// recorded. Windows for a single expectation (`only_for`) do not count.
     fn window_end(&self) -> Option<Stamp> {
-        self.evidence
-            .iter()
-            .rev()
-            .find_map(|evidence| match evidence {
-                Evidence::Window {
-                    only_for: None,
-                    end: to,
-                } => Some(*to),
-                _ => None,
-            })
+        for evidence in self.evidence.iter().rev() {
+            if let Evidence::Window {
+                only_for: None,
+                end,
+            } = evidence
+            {
+                return Some(*end);
+            }
+        }
+        None
     }
 
     fn has_unassessed_evidence(&self) -> bool {
         self.assessed_evidence_count < self.evidence.len()
     }
 
-    /// The new judgement that corresponds to a recorded one. `calls` gives several with one name, so the most similar is taken.
+    /// Finds the new judgement that corresponds to a recorded one, by its name. An expectation can
+    /// give several judgements with one name. Then one with the same expected value is preferred,
+    /// and after that one with the same verdict.
     fn counterpart_of(&self, recorded: &Judgement) -> Option<&Judgement> {
         let judgements = &self.assessment.as_ref()?.judgements;
         judgements
@@ -428,22 +475,27 @@ impl ReplayedTask {
     }
 }
 
-/// A record may have more evidence after the end of the window. An expectation that had passed by then stays passed, except
-/// `staleReads`, which counts the reads made for it.
+/// Merges two assessments of one task, of which `latest` is based on more evidence.
+///
+/// An expectation that had passed in `earlier` stays passed. The exception is `staleReads`, whose
+/// verdict depends on reads that are made for it afterwards.
 fn keep_earlier_passes(earlier: Option<Assessment>, mut latest: Assessment) -> Assessment {
-    for judgement in earlier.unwrap_or_default().judgements {
-        if judgement.verdict != Verdict::Pass || judgement.name == "staleReads" {
+    for old in earlier.unwrap_or_default().judgements {
+        let stays_passed =
+            old.verdict == Verdict::Pass && old.name != CheckId::from(ExpectationKey::StaleReads);
+        if !stays_passed {
             continue;
         }
         let counterpart = latest
             .judgements
             .iter_mut()
-            .find(|later| later.name == judgement.name && later.expected == judgement.expected);
-        if let Some(counterpart) = counterpart {
-            *counterpart = judgement;
+            .find(|new| new.name == old.name && new.expected == old.expected);
+        if let Some(new) = counterpart {
+            *new = old;
         }
     }
 
+    // Keep only the failures of expectations that still have a failed verdict.
     latest.failures.retain(|failure| match failure.part {
         FailedPart::Expectation(key) => has_failed(&latest.judgements, key),
         _ => false,
@@ -451,22 +503,24 @@ fn keep_earlier_passes(earlier: Option<Assessment>, mut latest: Assessment) -> A
     latest
 }
 
-fn has_failed(judgements: &[Judgement], key: &str) -> bool {
+fn has_failed(judgements: &[Judgement], key: ExpectationKey) -> bool {
     judgements
         .iter()
-        .any(|judgement| judgement.key() == key && judgement.verdict == Verdict::Fail)
+        .any(|judgement| judgement.name.is_expectation(key) && judgement.verdict == Verdict::Fail)
 }
 
-/// Events of joinder 0.2.0 and older have one error for all failed joins of a step: each of their nodes gets it.
+/// Gives `step` one failure for each node that failed to join. Records of joinder 0.2.0 and older
+/// have only one error for all of them, so each node gets that error.
 fn split_failed_joins(step: &mut StepResult, assessment: &Assessment) {
-    if step.failed_joins != Some(assessment.residues.len()) {
+    // `residues` says for each node whose join failed what it has left in etcd.
+    let failed_nodes = assessment.residues.keys();
+    if step.failed_joins != Some(failed_nodes.len()) {
         return;
     }
     let Some(reason) = step.outcome.reason() else {
         return;
     };
 
-    let failed_nodes = assessment.residues.keys();
     step.failures = failed_nodes
         .map(|node| StepFailure {
             node: Some(node.clone()),
@@ -485,13 +539,14 @@ fn describe_result(result: &CaseResult) -> &'static str {
     }
 }
 
-/// How the new verdict differs from the recorded one.
+/// Says how the new verdict differs from the recorded one; `None` if they agree. With
+/// `compares_wording`, another text about what was seen is a difference too.
 fn describe_difference(
     recorded: &Judgement,
     replayed: &Judgement,
     compares_wording: bool,
 ) -> Option<String> {
-    // old records give the reasons for "not applicable" in terms of missing evidence
+    // The reason for "not applicable" is never compared, because old records word it differently.
     let is_reworded =
         replayed.actual != recorded.actual && recorded.verdict != Verdict::NotApplicable;
     let differs = replayed.verdict != recorded.verdict || (compares_wording && is_reworded);

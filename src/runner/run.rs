@@ -7,11 +7,11 @@ use std::sync::Arc;
 use super::case::run_and_clean_up_after_abort;
 use super::case_setup::{CasePaths, ConnectedEngine, ContextBuilder, REMOVAL_TIMEOUT};
 use super::decision::{CaseResult, Conclusion};
-use super::folder::{CreateRootError, RunFolder};
 use super::frontend::Frontend;
 use super::kinder_case::run_kinder_case;
 use super::options::{FolderLayout, RunOptions};
 use super::recording::{CaseStart, Recording, case_finished_event};
+use super::run_folder::{CreateRootError, RunFolder};
 use super::schedule::ScheduledCase;
 use super::setup_error::SetupError;
 use crate::cluster::{self, ClusterImages};
@@ -66,6 +66,8 @@ pub(crate) struct RunSummary {
 }
 
 impl Run<'_> {
+    /// Creates the run's folder, starts to record events, and runs the scheduled cases. The caller
+    /// must finish the returned recording.
     pub(crate) async fn execute(
         &self,
         mut schedule: Vec<ScheduledCase>,
@@ -74,7 +76,7 @@ impl Run<'_> {
         folder.create_root()?;
         self.give_kinder_cases_their_folders(&mut schedule, &folder)?;
 
-        let ledger = folder.ledger(&self.options.rounds);
+        let ledger = folder.ledger_path(&self.options.rounds);
         let recording = self.start_recording(&folder, ledger.as_deref())?;
         self.collect_garbage().await;
 
@@ -88,11 +90,15 @@ impl Run<'_> {
         })
     }
 
-    /// A run's only case decides on the folder if it is in kinder's language, because its tasks write there too.
+    /// Chooses the folder for the run's artifacts.
+    ///
+    /// A workflow in kinder's language (version 1) was planned with a folder that its tasks write
+    /// to. If it is the run's only case, the run uses that folder too.
     fn choose_folder(&self, schedule: &[ScheduledCase]) -> RunFolder {
         if let [only_case] = schedule
             && let Language::V1 { artifacts } = &only_case.plan.language
         {
+            // The default folder is left to `RunFolder::choose`, so that it becomes the latest run.
             let is_joinders_default = self.options.layout == FolderLayout::Joinder
                 && artifacts.ends_with(RunFolder::default_path(self.id));
             if !is_joinders_default {
@@ -102,7 +108,9 @@ impl Run<'_> {
         RunFolder::choose(self.options.artifacts.as_deref(), self.id)
     }
 
-    /// Each of several cases has its own folder. A file in kinder's language needs that path for its templates, so it is planned again.
+    /// In a run with several cases, each case has its own subfolder. A workflow in kinder's
+    /// language (version 1) has that path expanded into its commands, so this plans each such
+    /// workflow again, with its subfolder.
     fn give_kinder_cases_their_folders(
         &self,
         schedule: &mut [ScheduledCase],
@@ -117,12 +125,13 @@ impl Run<'_> {
                 continue;
             }
             let case_folder = folder.path().join(case.folder_name());
-            let request = PlanOptions {
-                artifacts: ArtifactsLocation::Fixed(absolute(&case_folder).unwrap_or(case_folder)),
-                ..self.options.request.clone()
+            let absolute_folder = absolute(&case_folder).unwrap_or(case_folder);
+            let plan_options = PlanOptions {
+                artifacts: ArtifactsLocation::Fixed(absolute_folder),
+                ..self.options.plan_options.clone()
             };
 
-            let file = kinder::plan_workflow_file(Path::new(&case.plan.file), &request)
+            let file = kinder::plan_workflow_file(Path::new(&case.plan.file), &plan_options)
                 .map_err(RunError::Replan)?;
             if let Some(plan) = file.plans.into_iter().next() {
                 case.plan = Arc::new(plan);
@@ -131,6 +140,8 @@ impl Run<'_> {
         Ok(())
     }
 
+    /// Starts to show the run's events and to write them into `folder`. With a `ledger`, each
+    /// round's result is also appended to that file.
     fn start_recording(&self, folder: &RunFolder, ledger: Option<&Path>) -> io::Result<Recording> {
         let mut artifacts = ArtifactsWriter::create(folder.path())?;
         if let Some(ledger) = ledger {
@@ -142,7 +153,8 @@ impl Run<'_> {
         Ok(Recording::start(reporter, self.events, self.id, engine))
     }
 
-    /// Removes what crashed runs left behind.
+    /// Removes the containers and networks that crashed runs have left behind. Failures are only
+    /// warnings.
     async fn collect_garbage(&self) {
         let Some(engine) = self.engine else { return };
         let runtime = engine.runtime.as_ref();
@@ -168,6 +180,8 @@ impl Run<'_> {
         }
     }
 
+    /// Runs the cases in order, and adds each result to `summary`. Ends early after a stop, after
+    /// the first failure with `--until-fail`, or if a case cannot be set up.
     async fn run_cases(
         &self,
         schedule: &[ScheduledCase],
@@ -186,15 +200,17 @@ impl Run<'_> {
             summary.conclusion = summary.conclusion.max(conclusion);
             summary.has_inconclusive_case |= result.inconclusive;
 
-            let is_awaited_failure =
+            let stops_at_this_failure =
                 self.options.rounds.until_fail && conclusion == Conclusion::Failed;
-            if is_awaited_failure || self.stop.soft.is_cancelled() {
+            if stops_at_this_failure || self.stop.soft.is_cancelled() {
                 break;
             }
         }
         Ok(())
     }
 
+    /// Sets up and runs a case in joinder's own language (version 2), between the events of its
+    /// start and its end.
     async fn run_joinder_workflow(
         &self,
         case: &ScheduledCase,
@@ -241,12 +257,13 @@ impl Run<'_> {
         images: &ClusterImages,
     ) -> Stamp {
         let started = Stamp::now();
-        // not earlier: a run in which no case starts must not hide the one before it
+        // `_artifacts/latest` moves only now, so that a run in which no case starts does not hide
+        // the previous run.
         folder.update_latest_link();
 
         let start = CaseStart {
             case,
-            vars: &self.options.request.vars,
+            vars: &self.options.plan_options.vars,
             images,
             nodes: &self.options.nodes,
             repeat_command: (self.repeat_command)(case),
@@ -256,7 +273,8 @@ impl Run<'_> {
     }
 
     fn finish_case(&self, case: &ScheduledCase, result: &CaseResult, started: Stamp) {
-        let took = Stamp::now().since(started);
-        self.events.publish(case_finished_event(case, result, took));
+        let duration = Stamp::now().since(started);
+        self.events
+            .publish(case_finished_event(case, result, duration));
     }
 }

@@ -66,7 +66,8 @@ impl ScheduledCase {
         }
     }
 
-    /// Its folder within that of the run: its number and a safe form of its name. Empty for a run's only case.
+    /// The name of the case's folder within that of the run, such as `03-parallel_round_2`. Empty
+    /// for a run's only case, which uses the run's folder itself.
     pub(super) fn folder_name(&self) -> String {
         if self.schedule_length == 1 {
             return String::new();
@@ -77,8 +78,10 @@ impl ScheduledCase {
             .map(safe_in_file_name)
             .take(MAX_FOLDER_NAME_LENGTH)
             .collect();
-        // The bus must not take `token=_redacted_` for a secret: its listeners would use another folder.
-        if mask(&name) != name {
+        // Secrets are masked once more when the name is published in an event. If that changed the
+        // name, as with `token=_redacted_`, the reports would be written to another folder.
+        let still_looks_like_secret = mask(&name) != name;
+        if still_looks_like_secret {
             name = name.replace('=', "-");
         }
 
@@ -102,7 +105,8 @@ pub(crate) struct TooManyRounds {
     cases: usize,
 }
 
-/// All rounds in order, each with all cases. Round R uses its seed + R - 1, so that one round can be run alone.
+/// Lists what runs in which order: all cases for round 1, then all for round 2, and so on. A case's
+/// seed grows by one with each round, so that any round can be repeated alone with `--seed`.
 pub(crate) fn schedule_rounds(
     cases: &[SeededCase],
     options: &RoundOptions,
@@ -126,6 +130,8 @@ pub(crate) fn schedule_rounds(
     Ok(schedule)
 }
 
+/// The number of rounds that the options ask for. Fails if that many rounds of `cases` cases exceed
+/// the limit for one run.
 fn count_rounds(cases: usize, options: &RoundOptions) -> Result<u32, TooManyRounds> {
     let max_rounds = u32::try_from(SCHEDULED_CASES_LIMIT.max / cases.max(1)).unwrap_or(u32::MAX);
     let rounds = match options.repeat {

@@ -7,6 +7,9 @@ use super::frontend::PreflightError;
 use crate::cluster::CreateError;
 use crate::event::UsedImage;
 use crate::image::ImageError;
+use crate::kubeadm::overrides::PatchError;
+use crate::plan::UnsupportedPlan;
+use crate::step::VersionGapError;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SetupError {
@@ -20,10 +23,13 @@ pub(crate) enum SetupError {
     UnsupportedImage {
         file: String,
         image: String,
-        reason: String,
+        reason: Box<UnsupportedPlan>,
     },
     #[error("task {task:?}: {reason}")]
-    UnsupportedUpgrade { task: String, reason: String },
+    UnsupportedUpgrade {
+        task: String,
+        reason: VersionGapError,
+    },
     #[error("task {task:?} needs another node image")]
     MissingUpgradeImage {
         task: String,
@@ -46,5 +52,5 @@ pub(crate) enum SetupError {
     NotLinuxProgram { path: PathBuf },
     /// The planner has checked these documents, so this is a bug.
     #[error("{reason}")]
-    KubeadmDocuments { reason: String },
+    KubeadmDocuments { reason: PatchError },
 }

@@ -2,36 +2,18 @@
 
 use std::collections::BTreeSet;
 
-use crate::plan::{Plan, Step, Task};
-use crate::step::Upgrade;
+use crate::plan::{Plan, Task};
+use crate::step::{ImageNeed, UpgradeTarget};
 
-enum StepImage<'a> {
-    /// An image with only etcd, of this version.
-    Etcd(&'a str),
-    /// The node image that an upgrade goes to.
-    UpgradeTarget(&'a Upgrade),
-    /// The managers of Cluster API, of this version.
-    ClusterApi(&'a str),
-}
-
-/// The only function that knows which step needs which image.
-fn image_of_step<'a>(step: &'a Step, plan: &Plan) -> Option<StepImage<'a>> {
-    let runs_only_etcd = plan.topology.etcd_only.is_some();
-    match step {
-        Step::Member(member) => member.etcd_version().map(StepImage::Etcd),
-        Step::Downgrade(downgrade) if runs_only_etcd => Some(StepImage::Etcd(downgrade.version())),
-        Step::Upgrade(upgrade) => Some(StepImage::UpgradeTarget(upgrade)),
-        Step::Capi(capi) => Some(StepImage::ClusterApi(capi.version())),
-        _ => None,
-    }
-}
-
-/// The versions with which steps start members in a cluster of only etcd.
+/// The etcd versions for which steps need an image, such as a step that starts a member with
+/// another version.
 pub(super) fn etcd_versions(plan: &Plan) -> BTreeSet<&str> {
     let mut versions = BTreeSet::new();
     for task in plan.all_tasks() {
-        if let Some(StepImage::Etcd(version)) = image_of_step(&task.step, plan) {
-            versions.insert(version);
+        for need in task.step.image_needs(&plan.topology) {
+            if let ImageNeed::Etcd { version } = need {
+                versions.insert(version);
+            }
         }
     }
     versions
@@ -39,25 +21,30 @@ pub(super) fn etcd_versions(plan: &Plan) -> BTreeSet<&str> {
 
 pub(super) struct PlannedUpgrade<'a> {
     pub(super) task: &'a Task,
-    pub(super) step: &'a Upgrade,
+    pub(super) target: UpgradeTarget<'a>,
 }
 
-/// The upgrades, in the order of their tasks.
+/// The plan's upgrades of Kubernetes, in the order of their tasks.
 pub(super) fn upgrades(plan: &Plan) -> Vec<PlannedUpgrade<'_>> {
     let mut upgrades = Vec::new();
     for task in &plan.tasks {
-        if let Some(StepImage::UpgradeTarget(step)) = image_of_step(&task.step, plan) {
-            upgrades.push(PlannedUpgrade { task, step });
+        for need in task.step.image_needs(&plan.topology) {
+            if let ImageNeed::Upgrade(target) = need {
+                upgrades.push(PlannedUpgrade { task, target });
+            }
         }
     }
     upgrades
 }
 
+/// The version of Cluster API that the first step to use it needs; `None` if no step uses it.
 pub(super) fn cluster_api_version(plan: &Plan) -> Option<&str> {
-    plan.tasks
-        .iter()
-        .find_map(|task| match image_of_step(&task.step, plan)? {
-            StepImage::ClusterApi(version) => Some(version),
-            _ => None,
-        })
+    for task in &plan.tasks {
+        for need in task.step.image_needs(&plan.topology) {
+            if let ImageNeed::ClusterApi { version } = need {
+                return Some(version);
+            }
+        }
+    }
+    None
 }

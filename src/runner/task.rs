@@ -7,11 +7,11 @@ use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
+use super::case_facts::{CaseFacts, CustomPrograms, StepResult, TaskFacts};
 use super::decision::{TaskFailure, decide_task};
-use super::expectations::{FinishedStep, collect_evidence_before_step, judge_expectations};
-use super::facts::{CaseFacts, OwnPrograms, StepResult, TaskFacts};
-use super::faults::{
-    StepWithFaults, arm_faults, heal_standing_fault, inject_standing_fault, run_with_faults,
+use super::task_expectations::{FinishedStep, collect_evidence_before_step, judge_expectations};
+use super::task_faults::{
+    StepWithFaults, arm_faults, heal_lasting_fault, inject_lasting_fault, run_with_faults,
 };
 use crate::event::{Event, Evidence, Outcome};
 use crate::expect::{Assessment, Builds, KnownBad, describe_residues};
@@ -55,45 +55,51 @@ impl TaskResult {
     }
 }
 
-/// Runs a task that is not part of a group, and reports its result.
+/// Runs a top-level task: arms its faults, runs its step within the timeout, judges its
+/// expectations, and reports its result.
 pub(super) async fn run_task(
     task: &Task,
     context: &mut CaseContext,
-    stop: &Stop,
+    case_stop: &Stop,
     case: &RunningCase<'_>,
 ) -> TaskResult {
-    let stop = stop_for_task(task, stop);
-    let started = StartedTask::start(task, context, &stop, case).await;
-    let armed = match create_nodes_and_arm_faults(task, context, &stop).await {
+    let task_stop = stop_for_task(task, case_stop);
+    let started = StartedTask::start(task, context, &task_stop, case).await;
+    let armed = match create_nodes_and_arm_faults(task, context, &task_stop).await {
         Ok(armed) => armed,
-        Err(error) => return started.finish_unarmed(context, error).await,
+        Err(error) => return started.finish_without_step(context, error).await,
     };
 
-    let mut group_has_known_failure = false;
+    // A separate handle, because the step borrows `context` mutably.
     let faults = context.faults.clone();
-    let run_step = async |stop: &Stop| match &task.step {
+    let mut group_has_known_failure = false;
+    let run_step = async |step_stop: &Stop| match &task.step {
         Step::Group(group) => {
-            let results = run_group(group, context, stop, case).await;
+            let results = run_group(group, context, step_stop, case).await;
             group_has_known_failure = results.iter().any(|result| result.has_known_failure);
             check_group_results(group, &results)
         }
-        Step::Fault(fault) => inject_standing_fault(task, fault, context, stop).await,
-        step => step.run_alone(context, &task_context(task, stop)).await,
+        Step::Fault(fault) => inject_lasting_fault(task, fault, context, step_stop).await,
+        step => {
+            step.run_alone(context, &task_context(task, step_stop))
+                .await
+        }
     };
-    let mut step = run_with_faults(armed, &faults, &stop, async |stop| {
+    let mut ended_step = run_with_faults(armed, &faults, &task_stop, async |stop| {
         run_with_timeout(task, stop, run_step).await
     })
     .await;
     if let Step::Heal(fault_id) = &task.step {
-        heal_standing_fault(fault_id, context, &mut step).await;
+        heal_lasting_fault(fault_id, context, &mut ended_step).await;
     }
 
-    let mut result = started.finish(context, step).await;
+    let mut result = started.finish(context, ended_step).await;
     result.has_known_failure |= group_has_known_failure;
     result
 }
 
-/// Faults need nodes: `init` creates them if no earlier task did.
+/// Arms the task's faults; `None` if there is nothing to arm. Faults need running nodes, so for an
+/// `init` step with faults the nodes are created first, unless an earlier task has done that.
 async fn create_nodes_and_arm_faults(
     task: &Task,
     context: &mut CaseContext,
@@ -105,29 +111,33 @@ async fn create_nodes_and_arm_faults(
     arm_faults(task, context, stop).await
 }
 
-/// Like [`run_task`], but the step cannot change the context, which it shares with the other tasks of its group.
+/// Runs one task of a group: arms its faults, runs its step within the timeout, judges its
+/// expectations, and reports its result. Unlike in [`run_task`], the step cannot change the
+/// context, which the group's tasks share.
 async fn run_task_in_group(
     task: &Task,
     context: &CaseContext,
-    stop: &Stop,
+    group_stop: &Stop,
     case: &RunningCase<'_>,
 ) -> TaskResult {
-    let stop = stop_for_task(task, stop);
-    let started = StartedTask::start(task, context, &stop, case).await;
-    let armed = match arm_faults(task, context, &stop).await {
+    let task_stop = stop_for_task(task, group_stop);
+    let started = StartedTask::start(task, context, &task_stop, case).await;
+    let armed = match arm_faults(task, context, &task_stop).await {
         Ok(armed) => armed,
-        Err(error) => return started.finish_unarmed(context, error).await,
+        Err(error) => return started.finish_without_step(context, error).await,
     };
 
-    let run_step = async |stop: &Stop| task.step.run(context, &task_context(task, stop)).await;
-    let step = run_with_faults(armed, &context.faults, &stop, async |stop| {
+    let run_step =
+        async |step_stop: &Stop| task.step.run(context, &task_context(task, step_stop)).await;
+    let ended_step = run_with_faults(armed, &context.faults, &task_stop, async |stop| {
         run_with_timeout(task, stop, run_step).await
     })
     .await;
-    started.finish(context, step).await
+    started.finish(context, ended_step).await
 }
 
-/// Runs the tasks of a group at the same time. All are awaited; the first failure that counts stops the others.
+/// Runs the tasks of a group at the same time, and returns their results in their order. The first
+/// task that fails the case stops the others, unless the group has `keepGoing`.
 async fn run_group(
     group: &Group,
     context: &CaseContext,
@@ -149,7 +159,7 @@ async fn run_group(
     join_all(running_tasks).await
 }
 
-/// The step of a group fails if the failure of one of its tasks counts.
+/// Fails if any task of the group has failed the case. The error names those tasks.
 fn check_group_results(group: &Group, results: &[TaskResult]) -> Result<(), StepError> {
     let mut failed = Vec::new();
     for (task, result) in group.tasks.iter().zip(results) {
@@ -169,7 +179,7 @@ fn check_group_results(group: &Group, results: &[TaskResult]) -> Result<(), Step
     )))
 }
 
-/// Reports a task, and those of its group, as skipped.
+/// Reports a task as skipped. If it is a group, the tasks inside it are reported first.
 pub(super) fn skip_task(task: &Task, context: &CaseContext, reason: &str) -> TaskResult {
     for inner_task in task.group_tasks() {
         skip_task(inner_task, context, reason);
@@ -180,13 +190,15 @@ pub(super) fn skip_task(task: &Task, context: &CaseContext, reason: &str) -> Tas
     result
 }
 
-/// Why a task's `when` excludes the versions of the cluster.
+/// Says why the task's `when` condition excludes the cluster's versions; `None` if the task has no
+/// condition, or the condition is met.
 pub(super) fn unmet_condition(task: &Task, context: &CaseContext) -> Option<String> {
     let condition = task.when.as_ref()?;
     condition.describe_mismatch(context.kubernetes_version(), context.images.etcd.as_deref())
 }
 
-/// Cleanup goes on after a soft stop.
+/// A stop for work that must go on after the first Ctrl-C (`stop.soft`), such as cleanup. Only the
+/// second one (`stop.hard`) requests it.
 pub(super) fn stop_for_cleanup(stop: &Stop) -> Stop {
     Stop {
         soft: stop.hard.child_token(),
@@ -194,6 +206,8 @@ pub(super) fn stop_for_cleanup(stop: &Stop) -> Stop {
     }
 }
 
+/// The stop that a task obeys. A task with `force: true` goes on after the first Ctrl-C, like
+/// cleanup.
 fn stop_for_task(task: &Task, stop: &Stop) -> Stop {
     if task.force {
         stop_for_cleanup(stop)
@@ -209,13 +223,13 @@ pub(super) fn publish_task_start(task: &Task, events: &Bus) {
     });
 }
 
-pub(super) fn publish_task_end(task: &Task, result: &TaskResult, took: Duration, events: &Bus) {
+pub(super) fn publish_task_end(task: &Task, result: &TaskResult, duration: Duration, events: &Bus) {
     events.publish(Event::TaskFinished {
         index: task.index,
         name: task.name.clone(),
         outcome: result.outcome.clone(),
         counts_as_failure: result.fails_case,
-        duration: took,
+        duration,
     });
 }
 
@@ -231,6 +245,8 @@ struct StartedTask<'a> {
 }
 
 impl<'a> StartedTask<'a> {
+    /// Reports the start of a task, and collects the evidence that its expectations need from
+    /// before the step. The task's time is counted from then on.
     async fn start(
         task: &'a Task,
         context: &CaseContext,
@@ -251,7 +267,7 @@ impl<'a> StartedTask<'a> {
     }
 
     /// Finishes a task whose step has not run, because its faults could not be armed.
-    async fn finish_unarmed(self, context: &CaseContext, error: StepError) -> TaskResult {
+    async fn finish_without_step(self, context: &CaseContext, error: StepError) -> TaskResult {
         let step = if self.stop.soft.is_cancelled() {
             StepResult::from(Outcome::Stopped)
         } else {
@@ -260,12 +276,14 @@ impl<'a> StartedTask<'a> {
         self.finish(context, step.into()).await
     }
 
-    /// Judges the task and reports its result.
-    async fn finish(self, context: &CaseContext, ended: StepWithFaults) -> TaskResult {
+    /// Completes a task whose step has ended: judges its expectations, decides what it means for
+    /// the case, and publishes its verdicts and its end.
+    async fn finish(self, context: &CaseContext, ended_step: StepWithFaults) -> TaskResult {
         let task = self.task;
         let step_duration = self.start_instant.elapsed();
 
-        let assessment = self.assess(context, &ended.step).await;
+        let assessment = self.assess(context, &ended_step.step).await;
+        // Tell the user what failed joins have left behind in etcd.
         if let Some(assessment) = &assessment
             && matches!(task.step, Step::Join(_) | Step::Scale(_))
         {
@@ -276,21 +294,21 @@ impl<'a> StartedTask<'a> {
 
         let facts = TaskFacts {
             index: task.index,
-            step: ended.step,
+            step: ended_step.step,
             builds: running_builds(context),
             assessment,
-            fault_verdicts: ended.fault_verdicts,
+            fault_verdicts: ended_step.fault_verdicts,
         };
         let result = self.decide_and_record(facts, &context.events);
 
-        // the time to meet the expectations counts only after a step that passed
-        let took = if result.outcome.passed() {
+        // The wait for the expectations is part of the task's duration only if its step passed.
+        let duration = if result.outcome.passed() {
             self.start_instant.elapsed()
         } else {
             step_duration
         };
-        self.compare_data(context).await;
-        publish_task_end(task, &result, took, &context.events);
+        self.compare_members_data(context).await;
+        publish_task_end(task, &result, duration, &context.events);
         result
     }
 
@@ -338,13 +356,16 @@ impl<'a> StartedTask<'a> {
 
         TaskResult {
             outcome: decision.outcome,
-            fails_case: decision.failure == TaskFailure::Counts,
+            fails_case: decision.failure == TaskFailure::FailsCase,
             has_known_failure: matches!(decision.failure, TaskFailure::Known { .. }),
         }
     }
 
-    /// Each task may change the data. Not after `fault`: members that it has just cut off would delay the next task.
-    async fn compare_data(&self, context: &CaseContext) {
+    /// Checks that all etcd voters hold the same data, which any task may have changed.
+    ///
+    /// This is skipped after a stop, after `delete`, and after `fault`: waiting for members that
+    /// the fault has just cut off would delay the next task.
+    async fn compare_members_data(&self, context: &CaseContext) {
         if matches!(self.task.step, Step::Delete(_) | Step::Fault(_))
             || self.stop.soft.is_cancelled()
         {
@@ -356,54 +377,87 @@ impl<'a> StartedTask<'a> {
     }
 }
 
+/// Identifies the builds of kubeadm and etcd that the cluster runs now: releases, or the user's
+/// own.
 fn running_builds(context: &CaseContext) -> Builds {
-    let is_own_image = context.images.is_custom_build;
-    let own_programs = OwnPrograms {
-        kubeadm: is_own_image || context.overrides.kubeadm.is_some(),
-        etcd: is_own_image || context.overrides.etcd.is_some(),
+    let is_custom_image = context.images.is_custom_build;
+    let custom_programs = CustomPrograms {
+        kubeadm: is_custom_image || context.overrides.kubeadm.is_some(),
+        etcd: is_custom_image || context.overrides.etcd.is_some(),
     };
-    own_programs.builds(context.kubernetes_version(), context.images.etcd.as_deref())
+    custom_programs.builds(context.kubernetes_version(), context.images.etcd.as_deref())
 }
 
-/// Runs the step with the task's timeout. When that has passed, the step is asked to stop, and gets time to end its processes in the nodes.
+/// Runs a task's step, and turns the way it ends into a result.
+///
+/// At the task's timeout, or when `task_stop` is requested, the step is asked to stop. It then has
+/// a grace period to end its processes in the nodes, before it is abandoned. A hard stop (the
+/// second Ctrl-C) abandons it at once.
 async fn run_with_timeout(
     task: &Task,
-    stop: &Stop,
+    task_stop: &Stop,
     run_step: impl AsyncFnOnce(&Stop) -> Result<(), StepError>,
 ) -> StepResult {
-    let step_stop = stop.child();
+    // `--patience` multiplies all timeouts, for slow machines.
+    let timeout = extend_by_patience(task.timeout.0);
     let timed_out = CancellationToken::new();
-    // `delete` stops by itself, and reports what is left
-    let obeys_stop = !matches!(task.step, Step::Delete(_));
+    let step_stop = task_stop.child();
+    // `delete` is not abandoned after a stop: it ends by itself, and reports what is left.
+    let is_abandoned_on_stop = !matches!(task.step, Step::Delete(_));
 
     let end_of_grace_period = async {
         tokio::select! {
-            () = stop.soft.cancelled(), if obeys_stop => {}
-            () = sleep(extend_by_patience(task.timeout.0)) => {
+            () = task_stop.soft.cancelled(), if is_abandoned_on_stop => {}
+            () = sleep(timeout) => {
                 timed_out.cancel();
                 step_stop.soft.cancel();
             }
         }
         sleep(STEP_GRACE_PERIOD).await;
     };
-    let result = tokio::select! {
+    let step_end = tokio::select! {
         biased;
-        result = run_step(&step_stop) => Some(result),
-        () = end_of_grace_period => None,
-        () = stop.hard.cancelled(), if obeys_stop => None,
+        result = run_step(&step_stop) => StepEnd::Returned(result),
+        () = end_of_grace_period => StepEnd::Abandoned,
+        () = task_stop.hard.cancelled(), if is_abandoned_on_stop => StepEnd::Abandoned,
     };
 
     if timed_out.is_cancelled() {
-        let limit = extend_by_patience(task.timeout.0);
-        return Outcome::TimedOut { timeout: limit }.into();
+        return Outcome::TimedOut { timeout }.into();
     }
+    match step_end {
+        StepEnd::Returned(result) => result_of_returned_step(task, result, task_stop),
+        StepEnd::Abandoned => Outcome::Stopped.into(),
+    }
+}
+
+enum StepEnd {
+    Returned(Result<(), StepError>),
+    /// The step was dropped while it still ran.
+    Abandoned,
+}
+
+/// The result of a step that has returned before its timeout. If it was asked to stop meanwhile, it
+/// counts as stopped, whatever it returned.
+fn result_of_returned_step(
+    task: &Task,
+    returned: Result<(), StepError>,
+    stop: &Stop,
+) -> StepResult {
+    // A group's error counts in spite of a stop: it means that one of its tasks has failed before.
+    if let Err(error) = &returned
+        && matches!(task.step, Step::Group(_))
+    {
+        return failed_step(error);
+    }
+
     let was_stopped = stop.soft.is_cancelled() && !task.force;
-    match result {
-        // one of its tasks has failed before the stop
-        Some(Err(error)) if matches!(task.step, Step::Group(_)) => failed_step(&error),
-        Some(Err(error)) if !was_stopped => failed_step(&error),
-        Some(Ok(())) if !was_stopped => Outcome::Passed.into(),
-        _ => Outcome::Stopped.into(),
+    if was_stopped {
+        return Outcome::Stopped.into();
+    }
+    match returned {
+        Ok(()) => Outcome::Passed.into(),
+        Err(error) => failed_step(&error),
     }
 }
 

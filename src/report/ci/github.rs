@@ -21,7 +21,8 @@ pub(in crate::report) fn start_group(case: &Case) -> String {
     format!("::group::{}\n", escape_data(case_title(case)))
 }
 
-/// Failures are printed after the group, where they are not folded.
+/// The commands that close a case's foldable group in the job log, followed by an annotation for
+/// each problem. Those come after the group, so that they are not folded away.
 pub(in crate::report) fn end_group(case: &Case) -> String {
     let mut problems = collect_problems(case);
     if !case.leftovers.is_empty() {
@@ -52,7 +53,9 @@ pub(in crate::report) fn escape_commands(text: &str) -> String {
         .collect()
 }
 
-/// `::` only counts as text if something visible comes before it, because programs differ in what they treat as a space.
+/// Breaks up GitHub's two forms of commands: `##[` anywhere, and `::` at the start of the line.
+/// Programs differ in what they treat as leading space, so `::` is only left alone after a visible
+/// ASCII character.
 fn escape_commands_in_line(line: &str) -> String {
     let line = line.replace("##[", "## [");
     match line.split_once("::") {
@@ -63,7 +66,8 @@ fn escape_commands_in_line(line: &str) -> String {
     }
 }
 
-/// Escapes a command's text for the runner, and makes terminal control characters visible.
+/// Escapes the text of a workflow command as GitHub's runner expects it, and makes terminal control
+/// characters visible.
 fn escape_data(text: &str) -> String {
     make_printable(text)
         .replace("##[", "## [")
@@ -99,14 +103,16 @@ struct Problem {
 }
 
 impl Problem {
-    fn from_verdict(level: Level, group: &str, verdict: &ExplainedVerdict) -> Self {
+    fn from_verdict(level: Level, task_name: &str, verdict: &ExplainedVerdict) -> Self {
         Self {
             level,
-            title: format!("{group} / {}", verdict.judgement.name),
+            title: format!("{task_name} / {}", verdict.judgement.name),
             message: explain_with_samples(verdict),
         }
     }
 
+    /// The workflow command that makes GitHub show this problem as an annotation. Its message ends
+    /// with the command that runs the case again.
     fn to_annotation(&self, case: &Case) -> String {
         let command = match self.level {
             Level::Error => "error",
@@ -126,7 +132,8 @@ impl Problem {
     }
 }
 
-/// The problems of a case, each once.
+/// Lists a case's failed steps, and its failed and inconclusive checks. Failures that are ignored
+/// are left out.
 fn collect_problems(case: &Case) -> Vec<Problem> {
     let mut problems = Vec::new();
 
@@ -169,7 +176,8 @@ fn collect_problems(case: &Case) -> Vec<Problem> {
     problems
 }
 
-/// The Markdown for `$GITHUB_STEP_SUMMARY`.
+/// The Markdown for `$GITHUB_STEP_SUMMARY`: a table of all cases, then the problems of those that
+/// did not pass, as far as GitHub's size limit allows.
 pub(in crate::report) fn render_step_summary(run: &RunState) -> String {
     if run.finished_cases.is_empty() {
         return "### joinder: ended before its first case\n".to_owned();
@@ -190,8 +198,9 @@ pub(in crate::report) fn render_step_summary(run: &RunState) -> String {
         write_case_details(&mut text, case);
 
         if text.len() > MAX_SUMMARY_BYTES {
-            // a cut within the case could leave its code block open
-            text.truncate(text.floor_char_boundary(MAX_SUMMARY_BYTES.min(length_before)));
+            // Drop this whole case, because a cut within it could leave a code block open.
+            let cut = MAX_SUMMARY_BYTES.min(length_before);
+            text.truncate(text.floor_char_boundary(cut));
             text += "\n\n… shortened; see the artifacts for the full list.\n";
             break;
         }
@@ -237,8 +246,8 @@ fn write_case_details(text: &mut String, case: &Case) {
     }
 }
 
-fn result_label(end: CaseStatus) -> &'static str {
-    match end {
+fn result_label(status: CaseStatus) -> &'static str {
+    match status {
         CaseStatus::Failed => "❌ failed",
         CaseStatus::Stopped => "⏹ stopped",
         CaseStatus::Inconclusive => "❔ inconclusive",
@@ -257,8 +266,8 @@ mod tests {
         line.trim_start().starts_with("::") || line.contains("##[")
     }
 
-    fn group_commands(script: &RunFixture) -> String {
-        let run = final_state(script);
+    fn group_commands(fixture: &RunFixture) -> String {
+        let run = final_state(fixture);
         start_group(&run.finished_cases[0]) + &end_group(&run.finished_cases[0])
     }
 
@@ -285,12 +294,12 @@ mod tests {
             "::error file=",
             "::warning file=",
         ];
-        for script in [
+        for fixture in [
             RunFixture::failing(),
             RunFixture::hostile(),
             RunFixture::with_leftovers(),
         ] {
-            let text = group_commands(&script);
+            let text = group_commands(&fixture);
             for line in text.lines() {
                 assert!(
                     commands.iter().any(|command| line.starts_with(command)),

@@ -13,7 +13,8 @@ pub(in crate::report) enum Section {
 }
 
 impl Section {
-    /// The section's header follows on the same line.
+    /// The marker that opens this section in a GitLab job log. It has no line end, because GitLab
+    /// takes the rest of the line as the section's header.
     pub(in crate::report) fn start(self, case: &Case, time: Stamp) -> String {
         let options = match self {
             Self::Case => "",

@@ -17,8 +17,8 @@ use std::collections::BTreeMap;
 use std::io;
 use std::time::Duration;
 
-use super::junit_xml::{Dialect, TestSuite, Testcase};
 use super::test_result::{CANCELED, NOT_RUN, STILL_RUNNING, TestResult, timeout_message};
+use super::xml_writer::{Dialect, TestSuite, Testcase};
 use crate::event::{Event, INVARIANTS_TASK, Outcome, Verdict};
 use crate::report::case_queries::{
     expected_and_actual, explain_with_samples, is_one_of_several, was_interrupted,
@@ -37,6 +37,7 @@ const RUN_CLASS: &str = "joinder";
 /// kinder's class for all testcases.
 const KINDER_CLASS: &str = "kinder.test.workflow";
 
+/// Whether an event can change the JUnit file of a running case.
 pub(in crate::report) fn is_changed_by(event: &Event) -> bool {
     matches!(
         event,
@@ -81,7 +82,10 @@ pub(in crate::report) fn render_run_without_case(
     suite.to_xml()
 }
 
+/// The test suite as kinder writes it, for a workflow in its language: one testcase for each task.
 fn kinder_suite(case: &Case, now: Stamp) -> TestSuite<'_> {
+    // Many JUnit readers merge testcases of the same class and name, so several cases need
+    // different classes.
     let class_name = if is_one_of_several(case) {
         one_line(&case.name)
     } else {
@@ -128,6 +132,8 @@ fn case_duration(case: &Case, now: Stamp) -> Duration {
     case.duration.unwrap_or_else(|| now.since(case.began))
 }
 
+/// One testcase for each task, followed by one for each of its verdicts. Then one for each
+/// invariant, and a last one if the cleanup has left something behind.
 fn collect_testcases(case: &Case, now: Stamp) -> Vec<Testcase> {
     let mut testcases = Vec::new();
 
@@ -146,7 +152,13 @@ fn collect_testcases(case: &Case, now: Stamp) -> Vec<Testcase> {
     }
 
     for verdict in &case.invariants {
-        testcases.push(verdict_testcase(case, INVARIANTS_TASK, verdict, false));
+        let is_failure_ignored = false;
+        testcases.push(verdict_testcase(
+            case,
+            INVARIANTS_TASK,
+            verdict,
+            is_failure_ignored,
+        ));
     }
 
     if !case.leftovers.is_empty() {
@@ -175,7 +187,7 @@ fn task_testcase(task: &TaskRecord, now: Stamp, result: TestResult) -> Testcase 
     let duration = match &task.state {
         TaskState::Waiting => Duration::ZERO,
         TaskState::Running { began } => now.since(*began),
-        TaskState::Ended { duration: took, .. } => *took,
+        TaskState::Ended { duration, .. } => *duration,
     };
     Testcase {
         name: numbered_name(task.plan.index, &task.plan.name),
@@ -184,7 +196,8 @@ fn task_testcase(task: &TaskRecord, now: Stamp, result: TestResult) -> Testcase 
     }
 }
 
-/// The result of the task's step, unless its failure is known or ignored.
+/// The JUnit result of a task's step. A failure that does not fail the case is softened: a known
+/// bug becomes a skip, and an ignored error a pass with a note.
 fn task_result(task: &TaskRecord, case: &Case) -> TestResult {
     let result = step_result(task, case);
     let TestResult::Failure(message) = &result else {
@@ -194,17 +207,21 @@ fn task_result(task: &TaskRecord, case: &Case) -> TestResult {
         return result;
     }
 
-    let known = task
+    let known_bug = task
         .verdicts
         .iter()
         .find(|verdict| verdict.judgement.verdict == Verdict::KnownFailure);
-    match known {
-        Some(verdict) => known_failure(verdict),
-        None if was_interrupted(task) => result,
-        None => ignored_failure(message),
+    if let Some(verdict) = known_bug {
+        known_failure(verdict)
+    } else if was_interrupted(task) {
+        // A stopped task does not fail the case either, but must not look like a pass.
+        result
+    } else {
+        ignored_failure(message)
     }
 }
 
+/// The JUnit result of a task's step, regardless of whether its failure is known or ignored.
 fn step_result(task: &TaskRecord, case: &Case) -> TestResult {
     let outcome = match &task.state {
         TaskState::Waiting => return TestResult::Skipped(NOT_RUN.into()),
@@ -220,12 +237,13 @@ fn step_result(task: &TaskRecord, case: &Case) -> TestResult {
         Outcome::NotStarted { reason } => {
             failure_with_output(task, &format!("could not start: {reason}"))
         }
-        Outcome::TimedOut { timeout: limit } => {
-            failure_with_output(task, &timeout_message(&human_duration(*limit)))
+        Outcome::TimedOut { timeout } => {
+            failure_with_output(task, &timeout_message(&human_duration(*timeout)))
         }
     }
 }
 
+/// Why a task of this case was stopped: by a violated invariant if there is one, else by the user.
 fn stop_reason(case: &Case) -> String {
     match case.invariants_with(Verdict::Fail).next() {
         Some(broken) => format!("stopped: {} does not hold", broken.judgement.name),
@@ -243,9 +261,10 @@ fn failure_with_output(task: &TaskRecord, reason: &str) -> TestResult {
     TestResult::Failure(lines.join("\n"))
 }
 
+/// The testcase for the verdict on one expectation or invariant, named `TASK / CHECK`.
 fn verdict_testcase(
     case: &Case,
-    group: &str,
+    task_name: &str,
     verdict: &ExplainedVerdict,
     is_failure_ignored: bool,
 ) -> Testcase {
@@ -263,9 +282,9 @@ fn verdict_testcase(
         Verdict::Fail => TestResult::Failure(explain_with_samples(verdict)),
     };
 
-    let check = one_line(&case.strip_cluster_name(&judgement.name));
+    let check = one_line(&case.strip_cluster_name(&judgement.name.to_string()));
     Testcase {
-        name: format!("{group} / {check}"),
+        name: format!("{task_name} / {check}"),
         duration: Duration::ZERO,
         result,
     }
@@ -292,10 +311,10 @@ mod tests {
     use crate::state::RunState;
     use crate::state::fixture::{RunFixture, final_state, make_judgement};
 
-    fn xml_of(script: &RunFixture) -> String {
-        let run = final_state(script);
+    fn xml_of(fixture: &RunFixture) -> String {
+        let run = final_state(fixture);
         let case = run.cases().next().expect("a case");
-        String::from_utf8(render_case(case, script.now()).expect("written")).expect("UTF-8")
+        String::from_utf8(render_case(case, fixture.now()).expect("written")).expect("UTF-8")
     }
 
     fn is_legal_in_xml(c: char) -> bool {
@@ -335,8 +354,8 @@ mod tests {
         }
     }
 
-    fn results(script: &RunFixture) -> Vec<(String, String)> {
-        parse_results(&xml_of(script))
+    fn results(fixture: &RunFixture) -> Vec<(String, String)> {
+        parse_results(&xml_of(fixture))
     }
 
     fn result(name: &str, result: &str) -> (String, String) {
@@ -383,11 +402,14 @@ mod tests {
 
     #[test]
     fn after_every_event_the_file_shows_what_is_known() {
-        let script = RunFixture::failing();
-        let final_names: Vec<String> = results(&script).into_iter().map(|(name, _)| name).collect();
+        let fixture = RunFixture::failing();
+        let final_names: Vec<String> = results(&fixture)
+            .into_iter()
+            .map(|(name, _)| name)
+            .collect();
 
         let mut run = RunState::default();
-        for entry in &script.entries {
+        for entry in &fixture.entries {
             run.apply(entry);
             let Some(case) = run.cases().next() else {
                 continue;
@@ -424,13 +446,13 @@ mod tests {
     }
 
     fn passing_in_cluster(cluster: &str) -> RunFixture {
-        let mut script = RunFixture::passing();
-        let json = serde_json::to_string(&script.entries)
+        let mut fixture = RunFixture::passing();
+        let json = serde_json::to_string(&fixture.entries)
             .expect("json")
             .replace("joinder-control", &format!("{cluster}-control"))
             .replace("\"on\":\"joinder\"", &format!("\"on\":\"{cluster}\""));
-        script.entries = serde_json::from_str(&json).expect("events");
-        script
+        fixture.entries = serde_json::from_str(&json).expect("events");
+        fixture
     }
 
     #[test]
@@ -449,16 +471,16 @@ mod tests {
 
     #[test]
     fn what_is_ignored_passes_with_a_note_and_what_is_known_is_skipped() {
-        let mut script = RunFixture::new();
-        script.start_case(&[("a", 60), ("b", 60)]);
+        let mut fixture = RunFixture::new();
+        fixture.start_case(&[("a", 60), ("b", 60)]);
 
-        script.start_task(1, "a");
-        script.publish_judgement(
+        fixture.start_task(1, "a");
+        fixture.publish_judgement(
             1,
             "a",
             make_judgement("members", Verdict::Fail, "voters 2", &[]),
         );
-        script.finish_task(1, "a", failed("exit code 3"), false);
+        fixture.finish_task(1, "a", failed("exit code 3"), false);
 
         let known = make_judgement(
             "known kubernetes/kubeadm#3317",
@@ -466,14 +488,14 @@ mod tests {
             "residue: voter",
             &[],
         );
-        script.start_task(2, "b");
-        script.publish_judgement(2, "b", known);
-        script.publish_judgement(2, "b", make_judgement("members", Verdict::Pass, "x", &[]));
-        script.publish_judgement(2, "b", make_judgement("members", Verdict::Pass, "y", &[]));
-        script.finish_task(2, "b", failed("can only promote"), false);
+        fixture.start_task(2, "b");
+        fixture.publish_judgement(2, "b", known);
+        fixture.publish_judgement(2, "b", make_judgement("members", Verdict::Pass, "x", &[]));
+        fixture.publish_judgement(2, "b", make_judgement("members", Verdict::Pass, "y", &[]));
+        fixture.finish_task(2, "b", failed("can only promote"), false);
 
         assert_eq!(
-            results(&script),
+            results(&fixture),
             [
                 result("task-01-a", "system-out"),
                 result("task-01-a / members", "system-out"),
@@ -483,22 +505,22 @@ mod tests {
                 result("task-02-b / members (2)", "passed")
             ]
         );
-        assert!(xml_of(&script).contains("kubernetes/kubeadm#3317"));
+        assert!(xml_of(&fixture).contains("kubernetes/kubeadm#3317"));
     }
 
     #[test]
     fn a_verdict_after_its_tasks_end_counts() {
-        let mut script = RunFixture::new();
-        script.start_case(&[("dead", 60)]);
-        script.start_task(1, "dead");
-        script.finish_task(1, "dead", Outcome::Passed, false);
-        script.publish_judgement(
+        let mut fixture = RunFixture::new();
+        fixture.start_case(&[("dead", 60)]);
+        fixture.start_task(1, "dead");
+        fixture.finish_task(1, "dead", Outcome::Passed, false);
+        fixture.publish_judgement(
             1,
             "dead",
             make_judgement("fault dead", Verdict::Fail, "it could not be undone", &[]),
         );
 
-        let results = results(&script);
+        let results = results(&fixture);
 
         assert!(
             results.contains(&result("task-01-dead / fault dead", "failure")),

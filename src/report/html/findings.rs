@@ -6,7 +6,7 @@ use super::badge::{Badge, StatusClass};
 use super::scale::Scale;
 use crate::event::{INVARIANTS_TASK, Verdict};
 use crate::report::case_queries::{task_verdicts, tasks_in_group};
-use crate::report::periods::task_period;
+
 use crate::state::{Case, EvidenceLine, ExplainedVerdict, KubeadmRun, RunState, TaskRecord};
 use crate::sys::clock::Stamp;
 
@@ -53,7 +53,8 @@ enum Severity {
     Ignored,
 }
 
-/// Failed steps, and expectations that did not pass; the worst first.
+/// The entries of the page's list of problems: failed steps, and expectations that did not pass.
+/// The worst come first.
 pub(super) fn problems(run: &RunState, case: &Case, scale: Scale) -> Vec<Finding> {
     let mut problems = Vec::new();
     for task in &case.tasks {
@@ -80,7 +81,7 @@ pub(super) fn problems(run: &RunState, case: &Case, scale: Scale) -> Vec<Finding
     problems.into_iter().map(|(_, finding)| finding).collect()
 }
 
-/// Also those that do not apply.
+/// The expectations that have passed or do not apply.
 pub(super) fn passed_expectations(case: &Case, scale: Scale) -> Vec<Finding> {
     task_verdicts(case)
         .filter(|(task, check)| expectation_severity(task, check).is_none())
@@ -88,7 +89,7 @@ pub(super) fn passed_expectations(case: &Case, scale: Scale) -> Vec<Finding> {
         .collect()
 }
 
-/// The worst first.
+/// The verdicts on all invariants, the worst first.
 pub(super) fn invariants(case: &Case, scale: Scale) -> Vec<Finding> {
     let mut findings = Vec::new();
     for verdict in [
@@ -113,7 +114,8 @@ pub(super) fn has_failed_subtask(case: &Case, group: &TaskRecord) -> bool {
     tasks_in_group(case, group).any(|task| task.step_error().is_some())
 }
 
-/// `None` if it is no problem.
+/// How bad the verdict on one of a task's expectations is; `None` if it has passed or does not
+/// apply.
 fn expectation_severity(task: &TaskRecord, check: &ExplainedVerdict) -> Option<Severity> {
     match check.judgement.verdict {
         Verdict::Pass | Verdict::NotApplicable => None,
@@ -137,7 +139,7 @@ impl Finding {
         Self {
             badge,
             task: task_name.to_owned(),
-            name: check.judgement.name.clone(),
+            name: check.judgement.name.to_string(),
             expected: check.judgement.expected.clone(),
             actual: check.judgement.actual.clone(),
             evidence: check
@@ -149,7 +151,8 @@ impl Finding {
         }
     }
 
-    /// `None` if the step did not fail.
+    /// The page's entry for a task whose step has failed, with the logs that may explain it; `None`
+    /// if the step did not fail.
     fn for_failed_step(
         run: &RunState,
         case: &Case,
@@ -190,7 +193,8 @@ impl Evidence {
     }
 }
 
-/// What may explain why a step failed: its output, warnings, and the output of each kubeadm that did not succeed.
+/// Collects the ends of the logs that may explain why a task's step failed: the task's own output,
+/// the warnings during it, and the output of each kubeadm command in it that did not succeed.
 fn log_tails(run: &RunState, case: &Case, task: &TaskRecord, scale: Scale) -> Vec<LogTail> {
     let mut tails = Vec::new();
     if !task.last_lines.is_empty() {
@@ -221,11 +225,12 @@ fn log_tails(run: &RunState, case: &Case, task: &TaskRecord, scale: Scale) -> Ve
 fn warnings_during(run: &RunState, task: &TaskRecord, scale: Scale) -> Vec<String> {
     run.notes
         .iter()
-        .filter(|(time, is_warning, _)| *is_warning && is_during(*time, task))
-        .map(|(time, _, text)| format!("{} {text}", scale.format_time(*time)))
+        .filter(|note| note.is_warning && is_during(note.time, task))
+        .map(|note| format!("{} {}", scale.format_time(note.time), note.text))
         .collect()
 }
 
+/// The last lines of a kubeadm command, under a title that says when and in which phase it ended.
 fn kubeadm_tail(kubeadm: &KubeadmRun, node: &str, scale: Scale) -> LogTail {
     let command = &kubeadm.command;
     let phase = kubeadm.phase().unwrap_or("no phase");
@@ -241,5 +246,6 @@ fn kubeadm_tail(kubeadm: &KubeadmRun, node: &str, scale: Scale) -> LogTail {
 }
 
 fn is_during(time: Stamp, task: &TaskRecord) -> bool {
-    task_period(task).is_some_and(|period| period.closed_at(time).contains(time))
+    task.run_time
+        .is_some_and(|run_time| run_time.ending_by(time).contains(time))
 }

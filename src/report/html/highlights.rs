@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use super::join_spans::describe_last_join;
 use super::scale::Scale;
-use super::spans::describe_last_join;
 use super::write_gap::{describe_api_gap, describe_longest_gap};
 use crate::event::{SpanKind, Verdict};
 use crate::report::case_queries::all_verdicts;
@@ -21,7 +21,8 @@ enum FirstTopic {
     LearnerSlot,
 }
 
-/// The sentences, if any. What caused writes to fail comes first.
+/// The sentences at the top of a case's page, about its longest delays. If a check of write gaps
+/// has failed, the sentence about the longest gap comes first.
 pub(super) fn highlights(cluster: &ClusterState, case: &Case, scale: Scale) -> Vec<String> {
     let first = if has_failed_write_gap_check(case) {
         FirstTopic::WriteGap
@@ -33,15 +34,11 @@ pub(super) fn highlights(cluster: &ClusterState, case: &Case, scale: Scale) -> V
 
 fn has_failed_write_gap_check(case: &Case) -> bool {
     all_verdicts(case).any(|check| {
-        check.judgement.verdict == Verdict::Fail && is_write_gap_check(&check.judgement.name)
+        check.judgement.verdict == Verdict::Fail && check.judgement.name.is_write_gap()
     })
 }
 
-/// The expectation `writeGap`, or the invariant about write gaps. A record has only their names.
-fn is_write_gap_check(name: &str) -> bool {
-    name.starts_with("writeGap") || name.contains("write-gap")
-}
-
+/// One sentence for each kind of delay that has occurred, starting with the topic `first`.
 fn sentences(cluster: &ClusterState, case: &Case, scale: Scale, first: FirstTopic) -> Vec<String> {
     let write_gap = describe_longest_gap(cluster, case, scale);
     let learner_slot = describe_learner_slot(cluster, case, scale);
@@ -66,7 +63,9 @@ struct SlotHolder<'a> {
     range: TimeRange,
 }
 
-/// Who waited longest for the learner slot, and who held it meanwhile; if nobody waited, who held it longest.
+/// A sentence about the learner slot, etcd's limit of one learner at a time: which node waited
+/// longest for it, and who held it meanwhile. If nobody waited, who held it longest. `None` if
+/// there was no learner.
 fn describe_learner_slot(cluster: &ClusterState, case: &Case, scale: Scale) -> Option<String> {
     let holders = slot_holders(cluster, case, scale);
     if let Some((node, wait)) = longest_slot_wait(cluster) {
@@ -86,14 +85,14 @@ fn describe_learner_slot(cluster: &ClusterState, case: &Case, scale: Scale) -> O
         human_duration(longest.range.duration())
     );
 
-    // a join whose end was not recorded has no spans, but may have waited
+    // A wait is only measured when its join ends. For an unfinished join, etcd's refusals show it.
     match describe_most_refused_join(cluster, case, scale) {
         Some(refusals) => Some(format!("{sentence}; {refusals}")),
         None => Some(sentence),
     }
 }
 
-/// The earliest first.
+/// The members that were learners, each with the time during which it was one; the earliest first.
 fn slot_holders<'a>(cluster: &'a ClusterState, case: &Case, scale: Scale) -> Vec<SlotHolder<'a>> {
     let mut holders = Vec::new();
     for member in cluster.members.values() {
@@ -106,7 +105,7 @@ fn slot_holders<'a>(cluster: &'a ClusterState, case: &Case, scale: Scale) -> Vec
         };
         holders.push(SlotHolder {
             name,
-            range: period.closed_at(scale.end()),
+            range: period.ending_by(scale.end()),
         });
     }
 
@@ -123,6 +122,8 @@ fn longest_slot_wait(cluster: &ClusterState) -> Option<(&str, &JoinSpan)> {
         .max_by_key(|(_, span)| span.duration)
 }
 
+/// Explains why the node `waiter` had to wait until etcd admitted it as a learner: how long each
+/// other learner held the slot during the wait, and how long the slot was free.
 fn describe_slot_wait(waiter: &str, wait: &JoinSpan, holders: &[SlotHolder<'_>]) -> String {
     let mut parts = Vec::new();
     let mut free_time = wait.duration;
@@ -155,33 +156,38 @@ fn overlap(first: TimeRange, second: TimeRange) -> Duration {
     TimeRange::new(first.start.max(second.start), first.end.min(second.end)).duration()
 }
 
+/// Says which node etcd refused most often to add as a learner, and since when; `None` if it
+/// refused no node.
 fn describe_most_refused_join(cluster: &ClusterState, case: &Case, scale: Scale) -> Option<String> {
     let mut refused_joins = Vec::new();
     for (name, node) in &cluster.nodes {
-        for (first_refusal, count) in node.kubeadm_runs.iter().filter_map(|run| run.slot_refusals) {
-            refused_joins.push((name, first_refusal, count));
+        for refusals in node.kubeadm_runs.iter().filter_map(|run| run.slot_refusals) {
+            refused_joins.push((name, refusals));
         }
     }
 
-    let (name, first_refusal, count) = refused_joins
+    let (name, refusals) = refused_joins
         .into_iter()
-        .max_by_key(|(_, _, count)| *count)?;
+        .max_by_key(|(_, refusals)| refusals.count)?;
     Some(format!(
-        "{} was refused {count} times, from {} on",
+        "{} was refused {} times, from {} on",
         case.short_node_name(name),
-        scale.format_time(first_refusal)
+        refusals.count,
+        scale.format_time(refusals.first)
     ))
 }
 
+/// Names the new members that served no clients until etcd's attempt to publish their name had
+/// timed out and was repeated; `None` if there were no such members.
 fn describe_publish_timeouts(cluster: &ClusterState, case: &Case, scale: Scale) -> Option<String> {
     let mut timeouts = Vec::new();
     for (name, node) in &cluster.nodes {
-        for (start, end) in node.publish_delays(scale.end()) {
+        for delay in node.publish_delays(scale.end()) {
             timeouts.push(format!(
                 "{} for {} from {} on",
                 case.short_node_name(name),
-                human_duration(end.since(start)),
-                scale.format_time(start)
+                human_duration(delay.duration()),
+                scale.format_time(delay.start)
             ));
         }
     }
@@ -204,7 +210,7 @@ mod tests {
     };
     use crate::report::html::write_gap::find_quorum_loss;
     use crate::state::fixture::{RunFixture, final_state, fixture_time};
-    use crate::state::{LeaderTerm, MemberHistory, Observation};
+    use crate::state::{LeaderTerm, MemberHistory, Observation, OpenTimeRange};
     use crate::sys::clock::Stamp;
 
     fn observed(ms: u64) -> Observation {
@@ -241,9 +247,9 @@ mod tests {
     }
 
     fn sentences_starting_with(first: FirstTopic, cluster: &ClusterState) -> Vec<String> {
-        let mut script = RunFixture::new();
-        script.start_case(&[]);
-        let case = final_state(&script).current_case.expect("a case");
+        let mut fixture = RunFixture::new();
+        fixture.start_case(&[]);
+        let case = final_state(&fixture).current_case.expect("a case");
         sentences(
             cluster,
             &case,
@@ -264,7 +270,7 @@ mod tests {
         });
     }
 
-    fn write_call(start_ms: u64, end_ms: u64, end: CallOutcome) -> ClientCall {
+    fn write_call(start_ms: u64, end_ms: u64, outcome: CallOutcome) -> ClientCall {
         ClientCall {
             client: "writer cp-1".into(),
             node: "cp-1".into(),
@@ -273,14 +279,21 @@ mod tests {
             value: Some(1),
             began: fixture_time(start_ms),
             ended: fixture_time(end_ms),
-            outcome: end,
+            outcome,
             revision: 1,
         }
     }
 
-    fn add_write(cluster: &mut ClusterState, start_ms: u64, end_ms: u64, end: CallOutcome) {
-        let call = write_call(start_ms, end_ms, end);
+    fn add_write(cluster: &mut ClusterState, start_ms: u64, end_ms: u64, outcome: CallOutcome) {
+        let call = write_call(start_ms, end_ms, outcome);
         apply(cluster, Event::ClientCallFinished { call });
+    }
+
+    fn outage(start_ms: u64, end_ms: Option<u64>) -> OpenTimeRange {
+        OpenTimeRange {
+            start: fixture_time(start_ms),
+            end: end_ms.map(fixture_time),
+        }
     }
 
     fn refused() -> CallOutcome {
@@ -352,13 +365,13 @@ mod tests {
             .or_default()
             .outages
             .extend([
-                (fixture_time(200), Some(fixture_time(900))),
-                (fixture_time(950), Some(fixture_time(3_900))),
-                (fixture_time(5_000), None),
+                outage(200, Some(900)),
+                outage(950, Some(3_900)),
+                outage(5_000, None),
             ]);
         cluster.terms.push(LeaderTerm {
             start: fixture_time(2_000),
-            leader: MemberId(0),
+            leader: None,
             term: 2,
         });
         assert_eq!(
@@ -392,7 +405,7 @@ mod tests {
     #[test]
     fn a_gap_through_the_api_server_has_its_own_sentence() {
         let mut cluster = ClusterState::default();
-        for (start_ms, end) in [
+        for (start_ms, outcome) in [
             (0, CallOutcome::Ok),
             (1_000, refused()),
             (4_000, CallOutcome::Ok),
@@ -400,7 +413,7 @@ mod tests {
             let call = ClientCall {
                 client: "api-writer".into(),
                 node: String::new(),
-                ..write_call(start_ms, start_ms + 10, end)
+                ..write_call(start_ms, start_ms + 10, outcome)
             };
             apply(&mut cluster, Event::ClientCallFinished { call });
         }

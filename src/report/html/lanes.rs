@@ -120,6 +120,8 @@ impl Lanes {
         self.next_y += height;
     }
 
+    /// Starts a new lane below the earlier ones. The following bars and flags go into its first
+    /// row.
     pub(super) fn start_lane(&mut self, label: &str, style: LabelStyle, height: u32) {
         let top = self.next_y;
         self.labels.push(Label {
@@ -143,7 +145,9 @@ impl Lanes {
         self.next_y = self.next_y.max(self.current.top_of_row(row + 1));
     }
 
-    /// The tooltip gets the bar's times appended.
+    /// Adds a bar to the selected row of the current lane. `class` has its CSS classes, and `text`
+    /// is written on it at the zoom levels at which that fits. The bar's times are appended to
+    /// `tooltip`.
     pub(super) fn add_bar(&mut self, range: TimeRange, class: &str, text: &str, tooltip: &str) {
         let scale = self.scale;
         let title = format!(
@@ -165,6 +169,11 @@ impl Lanes {
         });
     }
 
+    pub(super) fn add_unlabelled_bar(&mut self, range: TimeRange, class: &str, tooltip: &str) {
+        self.add_bar(range, class, "", tooltip);
+    }
+
+    /// Marks a moment on the current lane with a short text.
     pub(super) fn add_flag(&mut self, time: Stamp, text: &str, tooltip: String) {
         self.flags.push(Flag {
             x: self.scale.x_percent(time),
@@ -177,21 +186,22 @@ impl Lanes {
     }
 }
 
-/// For each range, the first row in which it starts after the range before it has ended.
+/// Spreads time ranges over rows so that those in one row do not overlap, and returns the row of
+/// each. A range goes into the first row that is free at its start.
 pub(super) fn assign_rows(ranges: impl Iterator<Item = TimeRange>) -> Vec<u32> {
-    let mut row_ends: Vec<Stamp> = Vec::new();
-    let mut rows = Vec::new();
+    let mut end_of_each_row: Vec<Stamp> = Vec::new();
+    let mut assigned_rows = Vec::new();
 
     for range in ranges {
-        let row = row_ends
-            .iter()
-            .position(|end| *end <= range.start)
-            .unwrap_or(row_ends.len());
-        match row_ends.get_mut(row) {
-            Some(end) => *end = range.end,
-            None => row_ends.push(range.end),
-        }
-        rows.push(u32::try_from(row).unwrap_or(0));
+        let free_row = end_of_each_row.iter().position(|end| *end <= range.start);
+        let row = if let Some(row) = free_row {
+            end_of_each_row[row] = range.end;
+            row
+        } else {
+            end_of_each_row.push(range.end);
+            end_of_each_row.len() - 1
+        };
+        assigned_rows.push(u32::try_from(row).unwrap_or(0));
     }
-    rows
+    assigned_rows
 }

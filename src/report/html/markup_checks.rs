@@ -18,7 +18,8 @@ enum TagKind {
     Empty,
 }
 
-/// Every element is known and closed, and the page loads and links to nothing outside.
+/// Asserts that every element of a page is known and closed, and that the page loads and links to
+/// nothing outside.
 pub(super) fn assert_safe_page(html: &str) {
     let mut open_elements = Vec::new();
     for tag in parse_tags(html) {
@@ -83,7 +84,7 @@ fn parse_tags(html: &str) -> Vec<Tag<'_>> {
     tags
 }
 
-/// `text` is what stands between the angle brackets.
+/// Parses one HTML tag from the text between its angle brackets.
 fn parse_tag(text: &str) -> Tag<'_> {
     let content = text.trim_matches('/');
     let (name, attributes) = content
@@ -104,6 +105,8 @@ fn parse_tag(text: &str) -> Tag<'_> {
     }
 }
 
+/// Splits the attributes of a tag into names and values. An attribute without a value gets an empty
+/// one.
 fn parse_attributes(text: &str) -> Vec<(&str, &str)> {
     let mut attributes = Vec::new();
     let mut rest = text.trim_start();

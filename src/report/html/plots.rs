@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::Serialize;
 
 use super::scale::Scale;
-use crate::state::{Case, ClusterState, Measure};
+use crate::state::{Case, ClusterState, Measure, MeasuredSeries};
 use crate::sys::clock::Stamp;
 
 /// The size of a plot's coordinate system.
@@ -53,6 +53,14 @@ struct Point {
     value: f64,
 }
 
+/// What a plot shows. Plots are sorted by these fields.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct PlotKey<'a> {
+    rank: usize,
+    component: &'a str,
+    measure: Measure,
+}
+
 /// The values of one node in one plot.
 struct NodeSeries<'a> {
     node_index: usize,
@@ -60,11 +68,18 @@ struct NodeSeries<'a> {
     points: Vec<Point>,
 }
 
+/// The plots of resource use: one for each component and metric, such as etcd's memory, with a line
+/// for each node. The components that matter most to a join come first.
 pub(super) fn plots(cluster: &ClusterState, case: &Case, scale: Scale) -> Vec<Plot> {
-    let mut series_by_plot: BTreeMap<_, Vec<NodeSeries<'_>>> = BTreeMap::new();
-    // nodes have the same order and colours as in the timeline
+    let mut series_by_plot: BTreeMap<PlotKey<'_>, Vec<NodeSeries<'_>>> = BTreeMap::new();
+    // A node's index chooses its colour, which is thus the same in all plots.
     for (node_index, (node, _)) in cluster.sorted_nodes().into_iter().enumerate() {
-        for (component, measure, values) in cluster.measurements.over_time(node) {
+        for MeasuredSeries {
+            component,
+            measure,
+            values,
+        } in cluster.measurements.over_time(node)
+        {
             if !is_plotted(cluster, node, component, measure) {
                 continue;
             }
@@ -81,19 +96,22 @@ pub(super) fn plots(cluster: &ClusterState, case: &Case, scale: Scale) -> Vec<Pl
                 node_name: case.short_node_name(node),
                 points,
             };
-            series_by_plot
-                .entry((component_rank(component), component, measure))
-                .or_default()
-                .push(series);
+            let key = PlotKey {
+                rank: component_rank(component),
+                component,
+                measure,
+            };
+            series_by_plot.entry(key).or_default().push(series);
         }
     }
 
     series_by_plot
         .into_iter()
-        .map(|((_, component, measure), series)| Plot::new(component, measure, &series, scale))
+        .map(|(key, series)| Plot::new(key.component, key.measure, &series, scale))
         .collect()
 }
 
+/// Whether this metric of a component gets a line in a plot.
 fn is_plotted(cluster: &ClusterState, node: &str, component: &str, measure: Measure) -> bool {
     match measure {
         Measure::PeakMemory => false,
@@ -107,7 +125,7 @@ fn has_working_set(cluster: &ClusterState, node: &str, component: &str) -> bool 
     cluster
         .measurements
         .over_time(node)
-        .any(|(name, measure, _)| name == component && measure == Measure::WorkingSet)
+        .any(|series| series.component == component && series.measure == Measure::WorkingSet)
 }
 
 fn component_rank(component: &str) -> usize {
@@ -118,6 +136,9 @@ fn component_rank(component: &str) -> usize {
 }
 
 impl Plot {
+    /// Draws one metric of a component, with a line for each node. The vertical axis reaches
+    /// slightly above the highest value. The more lines there are, the fewer points each gets, to
+    /// keep the page small.
     fn new(component: &str, measure: Measure, all_series: &[NodeSeries<'_>], scale: Scale) -> Self {
         let peak = all_series.iter().map(NodeSeries::peak).fold(0.0, f64::max);
         let top = if peak > 0.0 { peak * HEADROOM } else { 1.0 };
@@ -161,7 +182,8 @@ impl NodeSeries<'_> {
     }
 }
 
-/// Merges neighbours into their highest value, so that no peak is lost.
+/// Reduces a line to at most `max_points` points. Neighbouring points are merged into their highest
+/// value, so that no peak is lost.
 fn downsample(points: &[Point], max_points: usize) -> Vec<Point> {
     let chunk_size = points.len().div_ceil(max_points).max(1);
     points
@@ -176,6 +198,8 @@ fn downsample(points: &[Point], max_points: usize) -> Vec<Point> {
         .collect()
 }
 
+/// Splits a line wherever samples are missing for unusually long, and returns the SVG coordinates
+/// of each piece. `top` is the value at the plot's upper edge.
 fn line_segments(points: &[Point], top: f64, scale: Scale) -> Vec<String> {
     let interruption = MIN_INTERRUPTION.max(median_interval(points) * 4);
     points
@@ -196,6 +220,8 @@ fn median_interval(points: &[Point]) -> Duration {
         .unwrap_or_default()
 }
 
+/// The `points` attribute of an SVG polyline. `top` is the value at the plot's upper edge, where y
+/// is 0.
 fn format_coordinates(points: &[Point], top: f64, scale: Scale) -> String {
     let mut text = String::new();
     for point in points {
@@ -244,8 +270,11 @@ fn format_bytes(bytes: f64) -> String {
         }
     }
 
-    let decimals = usize::from(bytes >= 1_024.0);
-    format!("{value:.decimals$} {unit}")
+    if bytes >= 1_024.0 {
+        format!("{value:.1} {unit}")
+    } else {
+        format!("{value:.0} {unit}")
+    }
 }
 
 #[cfg(test)]

@@ -31,10 +31,11 @@ impl Scale {
         }
     }
 
+    /// The time axis of a case. For a case that has not ended, it reaches to the last event.
     pub(super) fn for_case(run: &RunState, case: &Case) -> Self {
         let start = run.time_origin.unwrap_or(case.began);
         let end = match case.duration {
-            Some(took) => case.began.after(took),
+            Some(duration) => case.began.after(duration),
             None => run.cluster.now,
         };
         Self::new(start, end)
@@ -57,12 +58,12 @@ impl Scale {
         self.length_in_seconds
     }
 
-    /// `17.4s`.
+    /// The seconds since the start of the axis, such as `17.4s`.
     pub(super) fn format_time(self, time: Stamp) -> String {
         format!("{:.1}s", self.seconds_since_start(time))
     }
 
-    /// From 0 to 1.
+    /// Where a time lies on the axis, from 0 at its left end to 1 at its right end.
     pub(super) fn position(self, time: Stamp) -> f64 {
         (self.seconds_since_start(time) / self.length_in_seconds).clamp(0.0, 1.0)
     }
@@ -75,7 +76,8 @@ impl Scale {
         format_percent(self.width(range).max(MIN_WIDTH))
     }
 
-    /// The smallest zoom level at which a text fits into the range.
+    /// The smallest zoom level at which `text` fits on a bar that covers `range`; `None` if it fits
+    /// at no level.
     pub(super) fn zoom_to_fit(self, text: &str, range: TimeRange) -> Option<u32> {
         let letters = u32::try_from(text.chars().count()).unwrap_or(u32::MAX);
         let needed_pixels = f64::from(letters) * LETTER_PIXELS + TEXT_PADDING_PIXELS;
@@ -86,10 +88,11 @@ impl Scale {
             .find(|zoom| range_pixels * f64::from(*zoom) >= needed_pixels)
     }
 
-    /// Position and text of the tick marks at a zoom level.
+    /// The tick marks of the axis at a zoom level, each as its position in percent and its label.
+    /// They are a round number of seconds apart.
     pub(super) fn ticks(self, zoom: u32) -> Vec<(String, String)> {
         let step = round_up_step(self.length_in_seconds / (TICKS_WITHOUT_ZOOM * f64::from(zoom)));
-        // a number in the last tenth of a step would extend beyond the edge
+        // Leave out a tick that is very close to the right edge, where its label would be cut off.
         let last_tick = self.length_in_seconds - step * 0.1;
 
         let mut ticks = Vec::new();
@@ -113,7 +116,7 @@ impl Scale {
     }
 }
 
-/// The next round number of seconds between two ticks.
+/// Rounds the distance between two ticks up to a round number of seconds, or to whole hours.
 fn round_up_step(seconds: f64) -> f64 {
     const STEPS: [f64; 14] = [
         0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 15.0, 30.0, 60.0, 120.0, 300.0, 600.0, 1_800.0,
@@ -126,6 +129,8 @@ fn round_up_step(seconds: f64) -> f64 {
         .unwrap_or_else(|| (seconds / HOUR).ceil() * HOUR)
 }
 
+/// The label of the tick at `seconds`, such as `0.5s`, `90s` or `2m30`. `step` is the distance
+/// between ticks; tenths are only shown if it is below a second.
 #[expect(
     clippy::cast_possible_truncation,
     clippy::cast_sign_loss,
@@ -136,11 +141,11 @@ fn format_tick(seconds: f64, step: f64) -> String {
         return format!("{seconds:.1}s");
     }
 
-    let seconds = seconds.round() as u64;
-    if seconds < 120 {
-        format!("{seconds}s")
+    let whole_seconds = seconds.round() as u64;
+    if whole_seconds < 120 {
+        format!("{whole_seconds}s")
     } else {
-        format!("{}m{:02}", seconds / 60, seconds % 60)
+        format!("{}m{:02}", whole_seconds / 60, whole_seconds % 60)
     }
 }
 

@@ -69,7 +69,7 @@ fn etcd_sample(number: u64, second: u64) -> EtcdSample {
         .collect();
     let status = MemberStatus {
         id: MemberId(number),
-        leader: MemberId(1),
+        leader: Some(MemberId(1)),
         term: 2,
         raft_index: second * 20,
         ..Default::default()
@@ -88,9 +88,9 @@ fn etcd_sample(number: u64, second: u64) -> EtcdSample {
 
 #[test]
 fn the_state_after_an_hour_is_hardly_larger_than_after_half_an_hour() {
-    let script = RunFixture::after_init(CONTROL_PLANES - 1);
-    let mut run = final_state(&script);
-    let mut seq = script.entries.len() as u64;
+    let fixture = RunFixture::after_init(CONTROL_PLANES - 1);
+    let mut run = final_state(&fixture);
+    let mut seq = fixture.entries.len() as u64;
 
     let mut sizes = Vec::new();
     for second in 60..3_660 {
@@ -124,6 +124,7 @@ fn the_state_after_an_hour_is_hardly_larger_than_after_half_an_hour() {
     );
 }
 
+/// A time that is extreme, random, or plausible for the event with this number.
 fn random_time(random: &mut Rng, seq: u64) -> Stamp {
     let mono = match random.u8(..4) {
         0 => 0,
@@ -137,7 +138,7 @@ fn random_time(random: &mut Rng, seq: u64) -> Stamp {
 }
 
 fn random_event(random: &mut Rng, time: Stamp) -> Event {
-    let took = Duration::from_millis(random.u64(..1 << 40));
+    let duration = Duration::from_millis(random.u64(..1 << 40));
     let node = node_name(random.u64(1..4));
 
     match random.u8(..8) {
@@ -145,13 +146,13 @@ fn random_event(random: &mut Rng, time: Stamp) -> Event {
             node,
             kind: SpanKind::SlotWait,
             began: time,
-            duration: took,
+            duration,
         },
         1 => Event::OperationFinished {
             operation: Operation::Join,
             target: node,
             began: time,
-            duration: took,
+            duration,
         },
         2 => Event::UsageSampled {
             node,
@@ -191,7 +192,7 @@ fn random_event(random: &mut Rng, time: Stamp) -> Event {
         _ => {
             let status = Some(MemberStatus {
                 id: MemberId(1),
-                leader: MemberId(random.u64(1..4)),
+                leader: Some(MemberId(random.u64(1..4))),
                 term: random.u64(..),
                 ..Default::default()
             });
@@ -214,7 +215,7 @@ fn random_event(random: &mut Rng, time: Stamp) -> Event {
 #[test]
 fn times_that_jump_give_a_page_and_a_trace_all_the_same() {
     let mut random = Rng::with_seed(11);
-    let mut script = RunFixture::joining();
+    let mut fixture = RunFixture::joining();
     for seq in 0..400 {
         let time = random_time(&mut random, seq);
         let event = random_event(&mut random, time);
@@ -222,16 +223,16 @@ fn times_that_jump_give_a_page_and_a_trace_all_the_same() {
         let published = if random.u8(..10) == 0 {
             time
         } else {
-            script.now()
+            fixture.now()
         };
-        script.entries.push(EventRecord {
+        fixture.entries.push(EventRecord {
             seq,
             time: published,
             event,
         });
     }
 
-    let run = final_state(&script);
+    let run = final_state(&fixture);
     let case = run.cases().last().expect("a case");
     let html = render_page(&run, case).expect("rendered");
 

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use serde_json::Value;
 
+use super::case_outcome::CaseOutcome;
+use super::case_page::PageView;
 use super::markup_checks::assert_safe_page;
-use super::outcome::CaseOutcome;
 use super::scale::Scale;
-use super::view::PageView;
 use super::{render_index, render_page};
 use crate::event::{
     CallKind, CallOutcome, ClientCall, EtcdCall, EtcdMetrics, EtcdSample, Event, EventRecord,
@@ -20,8 +20,8 @@ use crate::sys::clock::Stamp;
 const COMPONENTS: [&str; 4] = ["node", "etcd", "kube-apiserver", "kubelet"];
 const CALL_DURATION: Duration = Duration::from_millis(20);
 
-fn page_of(script: &RunFixture) -> String {
-    let run = final_state(script);
+fn page_of(fixture: &RunFixture) -> String {
+    let run = final_state(fixture);
     let case = run.cases().last().expect("a case");
     String::from_utf8(render_page(&run, case).expect("rendered")).expect("UTF-8")
 }
@@ -38,27 +38,27 @@ fn escaped(text: &str) -> String {
 
 /// A run with every kind of event, some of them failures.
 fn measured() -> RunFixture {
-    let mut script = RunFixture::joining();
+    let mut fixture = RunFixture::joining();
     for second in 0..30 {
-        publish_measurements(&mut script, second);
-        publish_write(&mut script, second);
+        publish_measurements(&mut fixture, second);
+        publish_write(&mut fixture, second);
     }
-    publish_fault(&mut script);
-    publish_proxied_calls(&mut script);
-    publish_spans(&mut script);
+    publish_fault(&mut fixture);
+    publish_proxied_calls(&mut fixture);
+    publish_spans(&mut fixture);
 
-    script.publish(Event::Warning {
+    fixture.publish(Event::Warning {
         text: "a late answer".into(),
     });
-    script.publish_milestone(2, &node_name(2), MemberMilestone::Removed);
+    fixture.publish_milestone(2, &node_name(2), MemberMilestone::Removed);
 
     let limit = Duration::from_mins(5);
-    script.finish_task(2, "join", Outcome::TimedOut { timeout: limit }, true);
-    script.finish_case(1, Some("join"));
-    script.finish(100)
+    fixture.finish_task(2, "join", Outcome::TimedOut { timeout: limit }, true);
+    fixture.finish_case(1, Some("join"));
+    fixture.finish(100)
 }
 
-fn publish_measurements(script: &mut RunFixture, second: u64) {
+fn publish_measurements(fixture: &mut RunFixture, second: u64) {
     for number in 1..=3 {
         for component in COMPONENTS {
             let usage = ResourceUsage {
@@ -67,10 +67,10 @@ fn publish_measurements(script: &mut RunFixture, second: u64) {
                 net_sent: second * 1_000,
                 ..ResourceUsage::default()
             };
-            script.publish(Event::UsageSampled {
+            fixture.publish(Event::UsageSampled {
                 node: node_name(number),
                 component: component.into(),
-                observed_at: script.now(),
+                observed_at: fixture.now(),
                 usage,
             });
         }
@@ -81,16 +81,16 @@ fn publish_measurements(script: &mut RunFixture, second: u64) {
             db_size: second << 16,
             ..EtcdMetrics::default()
         };
-        script.publish(Event::MetricsSampled {
+        fixture.publish(Event::MetricsSampled {
             node: node_name(number),
-            observed_at: script.now(),
+            observed_at: fixture.now(),
             metrics,
         });
     }
 }
 
-fn publish_write(script: &mut RunFixture, second: u64) {
-    let end = match second {
+fn publish_write(fixture: &mut RunFixture, second: u64) {
+    let outcome = match second {
         10 => CallOutcome::Unknown {
             reason: "no answer".into(),
         },
@@ -103,12 +103,12 @@ fn publish_write(script: &mut RunFixture, second: u64) {
         key: "k".into(),
         value: Some(second + 1),
         revision: second + 1,
-        ..write_call(script.now(), end)
+        ..write_call(fixture.now(), outcome)
     };
-    script.publish(Event::ClientCallFinished { call });
+    fixture.publish(Event::ClientCallFinished { call });
 }
 
-fn write_call(began: Stamp, end: CallOutcome) -> ClientCall {
+fn write_call(began: Stamp, outcome: CallOutcome) -> ClientCall {
     ClientCall {
         client: format!("writer {}", node_name(1)),
         node: node_name(1),
@@ -117,37 +117,37 @@ fn write_call(began: Stamp, end: CallOutcome) -> ClientCall {
         value: Some(1),
         began,
         ended: began.after(CALL_DURATION),
-        outcome: end,
+        outcome,
         revision: 0,
     }
 }
 
-fn publish_fault(script: &mut RunFixture) {
-    script.publish(fault_event(FaultStatus::Armed));
-    script.publish(fault_event(FaultStatus::Triggered {
+fn publish_fault(fixture: &mut RunFixture) {
+    fixture.publish(fault_event(FaultStatus::Armed));
+    fixture.publish(fault_event(FaultStatus::Triggered {
         trigger: "a call".into(),
-        began: script.now(),
+        began: fixture.now(),
         down_nodes: vec![node_name(2)],
         lasts_until_healed: true,
         interrupts: true,
     }));
-    script.publish(fault_event(FaultStatus::Confirmed {
+    fixture.publish(fault_event(FaultStatus::Confirmed {
         proof: "12 packets dropped".into(),
     }));
-    script.publish(fault_event(FaultStatus::Healed));
+    fixture.publish(fault_event(FaultStatus::Healed));
 }
 
-fn fault_event(moment: FaultStatus) -> Event {
+fn fault_event(status: FaultStatus) -> Event {
     Event::FaultChanged {
         task_index: 2,
         id: "cut".into(),
         node: String::new(),
         description: "cp2 cut off from <first>".into(),
-        status: moment,
+        status,
     }
 }
 
-fn publish_proxied_calls(script: &mut RunFixture) {
+fn publish_proxied_calls(fixture: &mut RunFixture) {
     for (method, status_code, fault) in [
         ("MemberAdd", Some(9), None),
         ("MemberAdd", Some(0), None),
@@ -156,30 +156,30 @@ fn publish_proxied_calls(script: &mut RunFixture) {
         let call = EtcdCall {
             method: method.into(),
             endpoint: "10.0.0.1:2379".into(),
-            began: script.now(),
-            ended: script.now().after(CALL_DURATION),
+            began: fixture.now(),
+            ended: fixture.now().after(CALL_DURATION),
             status_code,
             message: String::new(),
             disturbance: fault.map(str::to_owned),
         };
-        script.publish(Event::EtcdCallProxied {
+        fixture.publish(Event::EtcdCallProxied {
             node: node_name(2),
             call,
         });
     }
 }
 
-fn publish_spans(script: &mut RunFixture) {
-    for (span, ms) in [
+fn publish_spans(fixture: &mut RunFixture) {
+    for (kind, ms) in [
         (SpanKind::Join, 9_000),
         (SpanKind::Preflight, 500),
         (SpanKind::SlotWait, 4_000),
         (SpanKind::Promotion, 900),
     ] {
-        script.publish(Event::JoinSpan {
+        fixture.publish(Event::JoinSpan {
             node: node_name(3),
-            kind: span,
-            began: script.now(),
+            kind,
+            began: fixture.now(),
             duration: Duration::from_millis(ms),
         });
     }
@@ -187,7 +187,7 @@ fn publish_spans(script: &mut RunFixture) {
 
 #[test]
 fn the_data_of_pages() {
-    for (name, script) in [
+    for (name, fixture) in [
         ("passing", RunFixture::passing()),
         ("failing", RunFixture::failing()),
         ("stopped", RunFixture::stopped()),
@@ -195,7 +195,7 @@ fn the_data_of_pages() {
         ("left", RunFixture::with_leftovers()),
         ("measured", measured()),
     ] {
-        let run = final_state(&script);
+        let run = final_state(&fixture);
         let case = run.cases().last().expect("a case");
         let view = PageView::new(&run, case, Scale::for_case(&run, case));
 
@@ -209,7 +209,8 @@ fn the_data_of_pages() {
     }
 }
 
-/// One line for each bar; axes have their own test.
+/// Shortens a timeline's JSON for a snapshot: each bar becomes one line, and the axes, which have
+/// their own test, are dropped.
 fn condense_timeline(timeline: &mut Value) {
     for bar in items_mut(&mut timeline["bars"]) {
         let x = bar["x"].as_str().expect("a text");
@@ -224,7 +225,7 @@ fn condense_timeline(timeline: &mut Value) {
     timeline["bands"] = Value::Null;
 }
 
-/// Only the number of points of each segment.
+/// Shortens a plot's JSON for a snapshot: each piece of a line becomes the number of its points.
 fn condense_plot(plot: &mut Value) {
     for line in items_mut(&mut plot["lines"]) {
         for segment in items_mut(&mut line["pieces"]) {
@@ -250,7 +251,7 @@ fn a_step_that_a_broken_invariant_ended_is_reported_as_stopped() {
 
 #[test]
 fn a_page_is_well_formed_and_holds_every_verdict() {
-    for script in [
+    for fixture in [
         RunFixture::passing(),
         RunFixture::failing(),
         RunFixture::with_broken_invariant(),
@@ -260,14 +261,18 @@ fn a_page_is_well_formed_and_holds_every_verdict() {
         RunFixture::grouped(),
         measured(),
     ] {
-        let html = page_of(&script);
+        let html = page_of(&fixture);
         assert_safe_page(&html);
 
-        for entry in &script.entries {
+        for entry in &fixture.entries {
             let Event::Judged { judgement, .. } = &entry.event else {
                 continue;
             };
-            for text in [&judgement.name, &judgement.expected, &judgement.actual] {
+            for text in [
+                &judgement.name.to_string(),
+                &judgement.expected,
+                &judgement.actual,
+            ] {
                 assert!(html.contains(&escaped(text)), "{text}");
             }
         }
@@ -294,7 +299,8 @@ fn the_page_names_what_was_not_recorded() {
     }
 }
 
-/// Appends `suffix` to every value of a key that may be any text.
+/// Appends `suffix` to every string in the JSON of events, except to those that must keep a fixed
+/// form to be parsed.
 fn append_to_texts(value: &mut Value, suffix: &str) {
     const TYPED_KEYS: [&str; 12] = [
         "type", "wall", "id", "leader", "verdict", "is", "moment", "work", "op", "span", "address",
@@ -323,17 +329,17 @@ fn append_to_texts(value: &mut Value, suffix: &str) {
 #[test]
 fn hostile_text_is_text_wherever_it_comes_from() {
     let hostile = "</script></style><img src=x onerror=alert(1)>\"' onload=x {{ 1 }} {% endif %} <!-- \u{1b}[2J\0\u{202e}";
-    let mut script = measured();
-    script.publish_judgement(
+    let mut fixture = measured();
+    fixture.publish_judgement(
         2,
         "join",
         make_judgement("members", Verdict::Fail, "x", &[]),
     );
-    let mut entries = serde_json::to_value(&script.entries).expect("JSON");
+    let mut entries = serde_json::to_value(&fixture.entries).expect("JSON");
     append_to_texts(&mut entries, hostile);
-    script.entries = serde_json::from_value(entries).expect("events");
+    fixture.entries = serde_json::from_value(entries).expect("events");
 
-    let html = page_of(&script);
+    let html = page_of(&fixture);
 
     assert_safe_page(&html);
     assert!(
@@ -355,8 +361,8 @@ fn several_cases_have_a_list_the_worst_first() {
     assert_safe_page(&page_of(&RunFixture::matrix()));
 }
 
-fn push_event(script: &mut RunFixture, ms: u64, event: Event) {
-    script.entries.push(EventRecord {
+fn push_event(fixture: &mut RunFixture, ms: u64, event: Event) {
+    fixture.entries.push(EventRecord {
         seq: 0,
         time: fixture_time(ms),
         event,
@@ -367,7 +373,7 @@ fn hundred_nodes_over_an_hour() -> RunFixture {
     const HOUR_MS: u64 = 3_600_000;
     const SAMPLE_INTERVAL_MS: u64 = 10_000;
 
-    let mut script = RunFixture::after_init(99);
+    let mut fixture = RunFixture::after_init(99);
     for sample in 0..HOUR_MS / SAMPLE_INTERVAL_MS {
         let ms = sample * SAMPLE_INTERVAL_MS;
         for number in 1..=100 {
@@ -385,7 +391,7 @@ fn hundred_nodes_over_an_hour() -> RunFixture {
                     observed_at: fixture_time(ms),
                     usage,
                 };
-                push_event(&mut script, ms, event);
+                push_event(&mut fixture, ms, event);
             }
             if sample.is_multiple_of(20) {
                 let event = Event::KubeadmPhase {
@@ -393,7 +399,7 @@ fn hundred_nodes_over_an_hour() -> RunFixture {
                     observed_at: fixture_time(ms),
                     phase: "etcd".into(),
                 };
-                push_event(&mut script, ms, event);
+                push_event(&mut fixture, ms, event);
             }
         }
     }
@@ -403,17 +409,17 @@ fn hundred_nodes_over_an_hour() -> RunFixture {
             node: node_name(number),
             argv: vec![],
         };
-        push_event(&mut script, HOUR_MS, event);
+        push_event(&mut fixture, HOUR_MS, event);
     }
-    script
+    fixture
 }
 
 #[test]
 fn a_hundred_nodes_over_an_hour_are_no_more_than_five_megabytes() {
-    let script = hundred_nodes_over_an_hour();
+    let fixture = hundred_nodes_over_an_hour();
 
     let start = Stamp::now();
-    let html = page_of(&script);
+    let html = page_of(&fixture);
     let took = Stamp::now().since(start);
 
     assert!(html.contains("100 nodes over 3600 seconds"), "all of it");
@@ -425,7 +431,7 @@ fn a_hundred_nodes_over_an_hour_are_no_more_than_five_megabytes() {
     assert!(took < Duration::from_mins(1), "{took:?}");
 }
 
-fn publish_leader(script: &mut RunFixture, leader: MemberId) {
+fn publish_leader(fixture: &mut RunFixture, leader: Option<MemberId>) {
     let status = MemberStatus {
         id: MemberId(1),
         leader,
@@ -434,7 +440,7 @@ fn publish_leader(script: &mut RunFixture, leader: MemberId) {
         ..MemberStatus::default()
     };
     let sample = EtcdSample {
-        observed_at: script.now(),
+        observed_at: fixture.now(),
         members: None,
         status: Some(status),
         error: None,
@@ -442,7 +448,7 @@ fn publish_leader(script: &mut RunFixture, leader: MemberId) {
         samples_taken: 1,
         samples_missed: 0,
     };
-    script.publish(Event::EtcdSampled {
+    fixture.publish(Event::EtcdSampled {
         node: node_name(1),
         sample,
     });
@@ -450,22 +456,22 @@ fn publish_leader(script: &mut RunFixture, leader: MemberId) {
 
 #[test]
 fn after_a_lost_quorum_the_bars_of_leader_and_client_end() {
-    let mut script = RunFixture::joining();
-    publish_leader(&mut script, MemberId(1));
-    publish_leader(&mut script, MemberId(0));
+    let mut fixture = RunFixture::joining();
+    publish_leader(&mut fixture, Some(MemberId(1)));
+    publish_leader(&mut fixture, None);
 
     let failure = CallOutcome::Failed {
         reason: "no leader".into(),
     };
-    for (revision, end) in [(0, CallOutcome::Ok), (1, failure)] {
+    for (revision, outcome) in [(0, CallOutcome::Ok), (1, failure)] {
         let call = ClientCall {
             revision,
-            ..write_call(script.now(), end)
+            ..write_call(fixture.now(), outcome)
         };
-        script.publish(Event::ClientCallFinished { call });
+        fixture.publish(Event::ClientCallFinished { call });
     }
 
-    let page = page_of(&script);
+    let page = page_of(&fixture);
 
     assert!(
         page.contains("no answering member knows a leader"),

@@ -7,19 +7,19 @@ use std::time::Duration;
 use serde::Serialize;
 
 use super::badge::StatusClass;
+use super::join_spans::{describe_span_kind, is_publish_timeout};
 use super::lanes::{LANE_GAP, LOW_LANE, LabelStyle, Lanes, TALL_LANE, assign_rows};
 use super::scale::{Scale, ZOOM_LEVELS};
-use super::spans::{describe_span_kind, is_publish_timeout};
-use crate::event::{FaultStatus, MemberId, MemberMilestone, Operation, SpanKind};
+use crate::event::{FaultStatus, Judgement, MemberId, MemberMilestone, Operation, SpanKind};
 use crate::report::case_queries::all_verdicts;
 use crate::report::periods::{
-    has_leader, join_spans, kubeadm_phases, leader_node, leader_terms, learner_period,
-    milestone_time, milestones_by_time, span_range, task_period, unanswered_periods,
+    join_spans, kubeadm_phases, leader_node, leader_terms, learner_period, milestone_time,
+    milestones_by_time, span_range,
 };
 use crate::report::terminal::event_text::fault_change_line;
 use crate::state::{
-    Case, ClientStats, ClusterState, KubeadmRun, MemberHistory, NodeState, RunState, TaskRecord,
-    TaskState,
+    Case, ClientStats, ClusterState, KubeadmRun, MemberHistory, NodeState, OperationRecord,
+    RepeatedFailure, RunState, TaskRecord, TaskState,
 };
 use crate::sys::clock::{Stamp, human_duration};
 use crate::sys::time_range::TimeRange;
@@ -29,8 +29,12 @@ const SPACE_ABOVE_NODE: u32 = 10;
 /// Rows of nodes below the learner slot. More are not needed, because each node also waits on its own lane.
 const MAX_WAITING_ROWS: u32 = 6;
 const LEADER_COLOURS: usize = 4;
+/// In place of a zoom level, for a text that fits at none of them.
+const NO_ZOOM_FITS: u32 = 0;
 
-/// Explains bars of the class `late` (docs/findings/etcd-publish-timeout.md).
+/// The CSS class of bars during which a new member waited for etcd's publish timeout.
+const PUBLISH_TIMEOUT_CLASS: &str = "late";
+/// Explains those bars (docs/findings/etcd-publish-timeout.md).
 const PUBLISH_TIMEOUT_EXPLANATION: &str = "publish timeout: a new etcd member serves clients only after it has seen its own name published. After etcd has \
     compacted its log, the new member receives that within a snapshot, does not notice, and publishes again after 7s. Until then it may be promoted \
     and its metrics work, but clients wait, and kube-apiserver on the same node cannot start.";
@@ -52,7 +56,7 @@ const LEGEND: [(&str, &str); 22] = [
     ("m-learner", "learner"),
     ("m-voter", "voter"),
     ("m-silent", "etcd does not answer"),
-    ("late", "etcd's publish timeout"),
+    (PUBLISH_TIMEOUT_CLASS, "etcd's publish timeout"),
     ("s-span", "span"),
     ("s-slot-wait", "span: slot-wait"),
     ("w-ok", "calls succeed"),
@@ -83,6 +87,8 @@ pub(super) struct Timeline {
 }
 
 impl Timeline {
+    /// Lays out the timeline of a case as horizontal lanes: the tasks, the samples that verdicts
+    /// are based on, and the lanes of each cluster. The legend only lists the colours that occur.
     pub(super) fn new(run: &RunState, case: &Case, scale: Scale) -> Self {
         let mut lanes = Lanes::new(scale);
         draw_tasks(&mut lanes, case, scale);
@@ -100,7 +106,7 @@ impl Timeline {
         let mut legend = LEGEND.to_vec();
         legend.retain(|(class, _)| lanes.has_bar_of_class(class));
         let mut explanations = Vec::new();
-        if lanes.has_bar_of_class("late") {
+        if lanes.has_bar_of_class(PUBLISH_TIMEOUT_CLASS) {
             explanations.push(PUBLISH_TIMEOUT_EXPLANATION);
         }
 
@@ -133,9 +139,11 @@ pub(super) fn task_bands(case: &Case, scale: Scale) -> Vec<(String, String)> {
 fn started_tasks(case: &Case, scale: Scale) -> impl Iterator<Item = (&TaskRecord, TimeRange)> {
     case.tasks
         .iter()
-        .filter_map(move |task| Some((task, task_period(task)?.closed_at(scale.end()))))
+        .filter_map(move |task| Some((task, task.run_time?.ending_by(scale.end()))))
 }
 
+/// Names the kinds of data that the record lacks, so that the page can say why their lanes are
+/// missing.
 fn list_not_recorded(cluster: &ClusterState) -> Vec<&'static str> {
     let has_spans = cluster.nodes.values().any(|node| !node.spans.is_empty());
     let has_run_kubeadm = cluster
@@ -157,15 +165,21 @@ fn list_not_recorded(cluster: &ClusterState) -> Vec<&'static str> {
     missing
 }
 
+/// Draws the lane with one bar for each task that has started. Tasks that overlap in time get
+/// separate rows.
 fn draw_tasks(lanes: &mut Lanes, case: &Case, scale: Scale) {
     lanes.start_lane("tasks", LabelStyle::Head, TALL_LANE);
 
     let rows = assign_rows(started_tasks(case, scale).map(|(_, range)| range));
     for ((task, range), row) in started_tasks(case, scale).zip(rows) {
-        let class = match &task.state {
-            _ if task.failed() => "t-fail",
-            TaskState::Ended { outcome, .. } if outcome.passed() => "t-pass",
-            _ => "t-other",
+        let has_step_passed =
+            matches!(&task.state, TaskState::Ended { outcome, .. } if outcome.passed());
+        let class = if task.failed() {
+            "t-fail"
+        } else if has_step_passed {
+            "t-pass"
+        } else {
+            "t-other"
         };
         let tooltip = format!("task {}: {}", task.plan.name, task.plan.summary);
 
@@ -187,38 +201,69 @@ struct EvidenceMark {
     text_zoom: u32,
 }
 
-/// By time. A sample that several verdicts refer to is shown for the first of them.
+/// A mark on the time axis for each sample that a verdict is based on, earliest first.
 fn evidence_marks(case: &Case, scale: Scale) -> Vec<EvidenceMark> {
-    let mut samples = BTreeMap::new();
-    for check in all_verdicts(case) {
-        for evidence in &check.evidence {
-            if let Some((time, text)) = &evidence.description {
-                samples
-                    .entry((*time, evidence.seq))
-                    .or_insert((text, &check.judgement));
-            }
-        }
-    }
+    let samples = cited_samples(case);
 
     let mut marks = Vec::new();
-    let mut samples = samples.into_iter().peekable();
-    while let Some(((time, seq), (text, judgement))) = samples.next() {
-        let next_time = samples.peek().map_or(scale.end(), |((time, _), _)| *time);
-        let text_zoom = scale.zoom_to_fit(&format!(" {seq}"), TimeRange::new(time, next_time));
+    for (index, sample) in samples.iter().enumerate() {
+        let CitedSample {
+            time,
+            seq,
+            text,
+            judgement,
+        } = sample;
+
+        // The mark is labelled with the event's number, which has to fit before the next mark.
+        let next_time = match samples.get(index + 1) {
+            Some(next) => next.time,
+            None => scale.end(),
+        };
+        let text_zoom = scale.zoom_to_fit(&format!(" {seq}"), TimeRange::new(*time, next_time));
 
         marks.push(EvidenceMark {
-            seq,
-            x: scale.x_percent(time),
+            seq: *seq,
+            x: scale.x_percent(*time),
             class: StatusClass::for_verdict(judgement.verdict),
             title: format!(
                 "event {seq} at {}: {text}\nshows: {}",
-                scale.format_time(time),
+                scale.format_time(*time),
                 judgement.name
             ),
-            text_zoom: text_zoom.unwrap_or(0),
+            text_zoom: text_zoom.unwrap_or(NO_ZOOM_FITS),
         });
     }
     marks
+}
+
+/// A sample that a verdict is based on.
+struct CitedSample<'a> {
+    time: Stamp,
+    /// The sequence number of its event.
+    seq: u64,
+    text: String,
+    judgement: &'a Judgement,
+}
+
+/// The samples that the case's verdicts are based on, earliest first. A sample that several
+/// verdicts cite is listed once, with the first of them.
+fn cited_samples(case: &Case) -> Vec<CitedSample<'_>> {
+    let mut samples = BTreeMap::new();
+    for check in all_verdicts(case) {
+        for evidence in &check.evidence {
+            let Some((time, text)) = &evidence.description else {
+                continue;
+            };
+            let sample = CitedSample {
+                time: *time,
+                seq: evidence.seq,
+                text: text.to_string(),
+                judgement: &check.judgement,
+            };
+            samples.entry((sample.time, sample.seq)).or_insert(sample);
+        }
+    }
+    samples.into_values().collect()
 }
 
 /// Draws the lanes of one cluster.
@@ -240,12 +285,14 @@ struct SlotWait {
 }
 
 impl<'a> ClusterPainter<'a> {
+    /// Prepares to draw a cluster. Bars that have no end of their own will end where the cluster
+    /// was deleted, or else at the end of the case.
     fn new(lanes: &'a mut Lanes, cluster: &'a ClusterState, case: &'a Case, scale: Scale) -> Self {
         let deletion = cluster
             .operations
             .iter()
-            .filter(|(work, ..)| *work == Operation::Delete)
-            .map(|(_, start, _)| *start)
+            .filter(|record| record.operation == Operation::Delete)
+            .map(|record| record.began)
             .max();
         Self {
             lanes,
@@ -268,7 +315,8 @@ impl<'a> ClusterPainter<'a> {
         }
     }
 
-    /// Each fault has a lane, on which it waits for its trigger and then is active.
+    /// Draws a lane for each fault, with one bar while it waits for its trigger, and another while
+    /// it is active.
     fn draw_faults(&mut self) {
         for fault in &self.cluster.faults.histories {
             let label = format!("fault {}", fault.id);
@@ -278,7 +326,7 @@ impl<'a> ClusterPainter<'a> {
 
             let end = fault.ended.unwrap_or(self.end);
             let armed = TimeRange::new(fault.armed, fault.began.unwrap_or(end));
-            self.lanes.add_bar(armed, "f-armed", "", &tooltip);
+            self.lanes.add_unlabelled_bar(armed, "f-armed", &tooltip);
             if let Some(start) = fault.began {
                 let active = TimeRange::new(start, end);
                 self.lanes.add_bar(active, "f-done", &fault.id, &tooltip);
@@ -295,6 +343,8 @@ impl<'a> ClusterPainter<'a> {
         lines.join("\n")
     }
 
+    /// Draws the lane with one bar for each Raft term. A member keeps its colour in all terms that
+    /// it leads.
     fn draw_leaders(&mut self) {
         if self.cluster.terms.is_empty() {
             return;
@@ -304,8 +354,8 @@ impl<'a> ClusterPainter<'a> {
 
         let mut colours: BTreeMap<MemberId, usize> = BTreeMap::new();
         for (term, period) in leader_terms(self.cluster) {
-            let range = period.closed_at(self.end);
-            if !has_leader(term) {
+            let range = period.ending_by(self.end);
+            let Some(leader_id) = term.leader else {
                 self.lanes.add_bar(
                     range,
                     "w-fail",
@@ -313,13 +363,13 @@ impl<'a> ClusterPainter<'a> {
                     "no answering member knows a leader",
                 );
                 continue;
-            }
+            };
 
             let next_colour = colours.len() % LEADER_COLOURS;
-            let colour = *colours.entry(term.leader).or_insert(next_colour);
+            let colour = *colours.entry(leader_id).or_insert(next_colour);
             let leader = match leader_node(self.cluster, term) {
                 Some(node) => self.abbreviate(node),
-                None => term.leader.to_string(),
+                None => leader_id.to_string(),
             };
             let text = format!("{leader}, term {}", term.term);
             self.lanes.add_bar(
@@ -331,6 +381,9 @@ impl<'a> ClusterPainter<'a> {
         }
     }
 
+    /// Draws the lane that shows which member was etcd's learner at which time. By default etcd
+    /// admits one learner at a time (the learner slot), so the nodes that waited for it are drawn
+    /// below.
     fn draw_learner_slot(&mut self) {
         let learners: Vec<_> = self
             .cluster
@@ -351,11 +404,13 @@ impl<'a> ClusterPainter<'a> {
             };
             let tooltip = format!("{name} holds the learner slot");
             self.lanes
-                .add_bar(period.closed_at(self.end), "m-learner", &name, &tooltip);
+                .add_bar(period.ending_by(self.end), "m-learner", &name, &tooltip);
         }
         self.draw_waiting_nodes();
     }
 
+    /// Draws a lane with a bar for each time that a node waited until etcd admitted it as a
+    /// learner. Waits that overlap get separate rows; those beyond the last row are left out.
     fn draw_waiting_nodes(&mut self) {
         let mut waits: Vec<SlotWait> = self
             .cluster
@@ -369,8 +424,8 @@ impl<'a> ClusterPainter<'a> {
         waits.sort();
 
         let rows = assign_rows(waits.iter().map(|wait| wait.range));
-        let do_all_fit = rows.iter().all(|row| *row < MAX_WAITING_ROWS);
-        let label = if do_all_fit {
+        let shows_all = rows.iter().all(|row| *row < MAX_WAITING_ROWS);
+        let label = if shows_all {
             "waiting"
         } else {
             "waiting (some)"
@@ -387,11 +442,13 @@ impl<'a> ClusterPainter<'a> {
         }
     }
 
-    /// A wait lasts from etcd's first refusal until the node's member is added, or else until kubeadm ends.
+    /// The times during which a node waited because etcd refused to add it as a learner, one for
+    /// each kubeadm command that was refused. A wait lasts from the first refusal until the node's
+    /// member is added, or else until kubeadm ends.
     fn slot_waits(&self, name: &str, node: &NodeState) -> Vec<SlotWait> {
         let mut waits = Vec::new();
         for run in &node.kubeadm_runs {
-            let Some((first_refusal, refusals)) = run.slot_refusals else {
+            let Some(refusals) = run.slot_refusals else {
                 continue;
             };
 
@@ -399,18 +456,20 @@ impl<'a> ClusterPainter<'a> {
                 .members_on(name)
                 .into_iter()
                 .filter_map(|member| milestone_time(member, MemberMilestone::Announced))
-                .filter(|time| *time >= first_refusal)
+                .filter(|time| *time >= refusals.first)
                 .min();
             let end = added.or(run.ended).unwrap_or(self.scale.end());
             waits.push(SlotWait {
-                range: TimeRange::new(first_refusal, end),
+                range: TimeRange::new(refusals.first, end),
                 node: self.abbreviate(name),
-                text: format!("waiting, refused {refusals}×"),
+                text: format!("waiting, refused {}×", refusals.count),
             });
         }
         waits
     }
 
+    /// Draws the lane of one of joinder's test clients: a bar up to its last successful call, and
+    /// on top of that the gaps without a success, and the calls that failed.
     fn draw_client(&mut self, name: &str, client: &ClientStats) {
         let (Some(first_call), Some(end)) = (client.first_calls.first(), client.last_call_ended)
         else {
@@ -420,13 +479,11 @@ impl<'a> ClusterPainter<'a> {
         self.lanes
             .start_lane(&self.abbreviate(name), LabelStyle::Sub, LOW_LANE);
 
-        // after the last success no bar is green, whether calls failed or none was made
         let last_success = client.last_success.unwrap_or(first_call.began);
         let successful = TimeRange::new(first_call.began, last_success);
-        self.lanes.add_bar(
+        self.lanes.add_unlabelled_bar(
             successful,
             "w-ok",
-            "",
             &describe_client(name, client, operations),
         );
         if last_success < end {
@@ -436,11 +493,8 @@ impl<'a> ClusterPainter<'a> {
             );
         }
 
-        for &(start, end) in &client.gaps {
-            self.draw_gap(
-                TimeRange::new(start, end),
-                &format!("{name}: no successful {operations}"),
-            );
+        for &gap in &client.gaps {
+            self.draw_gap(gap, &format!("{name}: no successful {operations}"));
         }
         self.draw_failed_calls(name, client);
     }
@@ -450,8 +504,10 @@ impl<'a> ClusterPainter<'a> {
             .add_bar(gap, "w-gap", &human_duration(gap.duration()), tooltip);
     }
 
+    /// Draws a bar for each failed call of a client. A series of repeated failures has one bar, at
+    /// its first call.
     fn draw_failed_calls(&mut self, name: &str, client: &ClientStats) {
-        for (call, count) in &client.failures {
+        for RepeatedFailure { call, count } in &client.failures {
             let class = if call.is_result_unknown {
                 "w-unknown"
             } else {
@@ -464,10 +520,12 @@ impl<'a> ClusterPainter<'a> {
                 format!("{name}: {error}")
             };
             self.lanes
-                .add_bar(TimeRange::new(call.began, call.ended), class, "", &tooltip);
+                .add_unlabelled_bar(TimeRange::new(call.began, call.ended), class, &tooltip);
         }
     }
 
+    /// Draws a node's lanes: its start and kubeadm's phases, its etcd member, and the timed parts
+    /// of its joins.
     fn draw_node(&mut self, name: &str, node: &NodeState) {
         self.lanes.add_space(SPACE_ABOVE_NODE);
         self.lanes
@@ -481,16 +539,22 @@ impl<'a> ClusterPainter<'a> {
         self.draw_spans_lane(node);
     }
 
+    /// Draws bars for creating and booting the node's container.
     fn draw_node_start(&mut self, node: &NodeState) {
-        for &(work, start, took) in &node.operations {
-            let (text, tooltip) = match work {
+        for &OperationRecord {
+            operation,
+            began,
+            duration,
+        } in &node.operations
+        {
+            let (text, tooltip) = match operation {
                 Operation::CreateNode => ("create", "creating the container"),
                 Operation::Boot => ("boot", "boots, up to containerd's socket"),
-                // their phases are shown instead
+                // The other operations run kubeadm, whose phases are drawn instead.
                 _ => continue,
             };
             self.lanes.add_bar(
-                TimeRange::new(start, start.after(took)),
+                TimeRange::new(began, began.after(duration)),
                 "k-boot",
                 text,
                 tooltip,
@@ -498,6 +562,8 @@ impl<'a> ClusterPainter<'a> {
         }
     }
 
+    /// Draws one kubeadm command: a bar until its first phase, a bar for each phase, and a flag at
+    /// its end if it failed.
     fn draw_kubeadm_run(&mut self, run: &KubeadmRun) {
         let command = format!("kubeadm {}", run.command);
         let end = run.ended.unwrap_or(self.end);
@@ -505,12 +571,12 @@ impl<'a> ClusterPainter<'a> {
         let first_phase_start = run.phases.first().map_or(end, |(_, start)| *start);
         let startup = TimeRange::new(run.began, first_phase_start);
         self.lanes
-            .add_bar(startup, "k-other", "", &format!("{command} starts"));
+            .add_unlabelled_bar(startup, "k-other", &format!("{command} starts"));
 
         for (phase, period) in kubeadm_phases(run) {
             let tooltip = format!("{command}: {phase}");
             self.lanes
-                .add_bar(period.closed_at(end), phase_class(phase), phase, &tooltip);
+                .add_bar(period.ending_by(end), phase_class(phase), phase, &tooltip);
         }
 
         if let Some(error) = run.failure()
@@ -529,6 +595,8 @@ impl<'a> ClusterPainter<'a> {
         }
     }
 
+    /// Draws the lane of a node's etcd member: its waits to be added as a learner, its states, and
+    /// the times without an answer. A node without any of that gets no lane.
     fn draw_member_lane(&mut self, name: &str, node: &NodeState) {
         let members = self.members_on(name);
         let waits = self.slot_waits(name, node);
@@ -547,6 +615,8 @@ impl<'a> ClusterPainter<'a> {
         self.draw_member_outages(node);
     }
 
+    /// Draws one bar for each state of a member. A state lasts until the next one, and the last
+    /// state until the member's removal or the end of the cluster.
     fn draw_member_states(&mut self, member: &MemberHistory) {
         let end = milestone_time(member, MemberMilestone::Removed).unwrap_or(self.end);
         let changes = state_changes(member);
@@ -566,21 +636,23 @@ impl<'a> ClusterPainter<'a> {
         }
     }
 
+    /// Draws the times during which the node's etcd served no clients: while a new member waited
+    /// for etcd's timeout to publish its name again, and while it did not answer at all.
     fn draw_member_outages(&mut self, node: &NodeState) {
-        for (start, end) in node.publish_delays(self.end) {
+        for delay in node.publish_delays(self.end) {
             self.lanes.add_bar(
-                TimeRange::new(start, end),
-                "m-silent late",
+                delay,
+                &format!("m-silent {PUBLISH_TIMEOUT_CLASS}"),
                 "publish timeout",
                 "etcd serves no clients until it publishes its name again after 7s",
             );
         }
 
-        for period in unanswered_periods(node) {
-            if period.start < self.end {
-                let end = period.end.unwrap_or(self.end).max(period.start);
+        for outage in &node.outages {
+            if outage.start < self.end {
+                let end = outage.end.unwrap_or(self.end).max(outage.start);
                 self.lanes.add_bar(
-                    TimeRange::new(period.start, end),
+                    TimeRange::new(outage.start, end),
                     "m-silent",
                     "no answer",
                     "etcd does not answer",
@@ -589,18 +661,23 @@ impl<'a> ClusterPainter<'a> {
         }
     }
 
+    /// Draws the lane with the timed parts (spans) of the node's joins, such as preflight and
+    /// promotion.
     fn draw_spans_lane(&mut self, node: &NodeState) {
         if node.spans.is_empty() {
             return;
         }
         self.lanes.start_lane("spans", LabelStyle::Sub, LOW_LANE);
 
-        // the whole join would cover its parts
+        // The span of the whole join is left out, because its bar would hide those of its parts.
         for span in join_spans(node).filter(|span| span.kind != SpanKind::Join) {
             let name = span.kind.as_str();
             let tooltip = format!("span {name}: {}", describe_span_kind(span.kind));
             let (class, text) = if is_publish_timeout(span) {
-                (format!("s-span s-{name} late"), "publish timeout")
+                (
+                    format!("s-span s-{name} {PUBLISH_TIMEOUT_CLASS}"),
+                    "publish timeout",
+                )
             } else {
                 (format!("s-span s-{name}"), name)
             };
@@ -608,7 +685,7 @@ impl<'a> ClusterPainter<'a> {
         }
     }
 
-    /// A node has several if it has joined again.
+    /// The etcd members that have run on a node. There are several if the node has joined again.
     fn members_on(&self, node: &str) -> Vec<&'a MemberHistory> {
         self.cluster
             .members
@@ -643,12 +720,14 @@ impl MemberState {
     }
 }
 
+/// The states that a member went through, each with the time at which it began.
 fn state_changes(member: &MemberHistory) -> Vec<(Stamp, MemberState)> {
     let mut changes = Vec::new();
     for (time, milestone) in milestones_by_time(member) {
         let is_voter = matches!(changes.last(), Some((_, MemberState::Voter)));
         let state = match milestone {
             MemberMilestone::Announced => MemberState::Announced,
+            // A member that was added as a voter does not become a learner by starting.
             MemberMilestone::Started if !is_voter => MemberState::Learner,
             MemberMilestone::Founded | MemberMilestone::Promoted => MemberState::Voter,
             _ => continue,

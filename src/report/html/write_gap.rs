@@ -4,10 +4,8 @@ use std::time::Duration;
 
 use super::scale::Scale;
 use crate::event::MemberMilestone;
-use crate::report::periods::{
-    Period, has_leader, leader_terms, milestone_time, unanswered_periods,
-};
-use crate::state::{Case, ClusterState, MemberHistory};
+use crate::report::periods::{leader_terms, milestone_time};
+use crate::state::{Case, ClusterState, MemberHistory, OpenTimeRange};
 use crate::sys::clock::{Stamp, human_duration};
 use crate::sys::time_range::TimeRange;
 use crate::text::style::surround_nonempty;
@@ -17,75 +15,80 @@ const CAUSE_WINDOW: Duration = Duration::from_secs(1);
 /// Voters that appear within this time of the first one have founded the cluster with it.
 const FOUNDING_WINDOW: Duration = Duration::from_secs(1);
 /// A gap without an end counts from this length on, because writers stop slightly later than their members.
-const MIN_OPEN_GAP: Duration = Duration::from_secs(2);
+const MIN_ONGOING_GAP: Duration = Duration::from_secs(2);
 const MIN_API_GAP: Duration = Duration::from_secs(2);
 const MAX_NAMED_INCIDENTS: usize = 4;
 
+/// A time without an acknowledged write, although clients tried.
 #[derive(Clone, Copy)]
-enum Gap {
-    Ended(TimeRange),
-    /// Until the last attempt to write.
-    Open(TimeRange),
+struct Gap {
+    range: TimeRange,
+    /// No write has succeeded since; `range` ends at the last attempt.
+    is_ongoing: bool,
 }
 
+/// A sentence about the longest time in which etcd acknowledged no write, with the incidents that
+/// may have caused it; `None` if no gap was measured.
 pub(super) fn describe_longest_gap(
     cluster: &ClusterState,
     case: &Case,
     scale: Scale,
 ) -> Option<String> {
     let gap = longest_gap(cluster)?;
-    let (Gap::Ended(range) | Gap::Open(range)) = gap;
 
     let search = IncidentSearch {
         cluster,
         case,
         scale,
-        gap: range,
+        gap: gap.range,
     };
     let incidents = surround_nonempty("; ", &search.describe_first_incidents(), "");
 
-    let duration = human_duration(range.duration());
-    let start = scale.format_time(range.start);
-    let end = scale.format_time(range.end);
-    Some(match gap {
-        Gap::Open(_) => format!(
-            "No write was acknowledged after {start}; the last attempt was {duration} later{incidents}"
-        ),
-        Gap::Ended(_) => {
-            format!("The longest write gap was {duration}, from {start} to {end}{incidents}")
-        }
-    })
+    let duration = human_duration(gap.range.duration());
+    let start = scale.format_time(gap.range.start);
+    let end = scale.format_time(gap.range.end);
+    let sentence = if gap.is_ongoing {
+        format!("No write was acknowledged after {start}; the last attempt was {duration} later")
+    } else {
+        format!("The longest write gap was {duration}, from {start} to {end}")
+    };
+    Some(format!("{sentence}{incidents}"))
 }
 
+/// A sentence about the longest time in which no write through the API server succeeded; `None` if
+/// that was too short to mention.
 pub(super) fn describe_api_gap(cluster: &ClusterState, scale: Scale) -> Option<String> {
-    let (start, end) = cluster.api_write_gap.longest?;
-    let duration = end.since(start);
-    if duration < MIN_API_GAP {
+    let gap = cluster.api_write_gap.longest?;
+    if gap.duration() < MIN_API_GAP {
         return None;
     }
 
     Some(format!(
         "Through the API server, no write succeeded for {}, from {} to {}",
-        human_duration(duration),
-        scale.format_time(start),
-        scale.format_time(end)
+        human_duration(gap.duration()),
+        scale.format_time(gap.start),
+        scale.format_time(gap.end)
     ))
 }
 
+/// The longest time in which etcd acknowledged no write. A gap that lasts to the end of the record
+/// only counts above a minimum length, because the clients always stop slightly later than etcd.
 fn longest_gap(cluster: &ClusterState) -> Option<Gap> {
-    let ended = cluster
-        .etcd_write_gap
-        .longest
-        .map(|(start, end)| TimeRange::new(start, end));
-    let ended_duration = ended.map_or(Duration::ZERO, TimeRange::duration);
+    let longest_ended = cluster.etcd_write_gap.longest;
 
-    if let Some((start, last_attempt)) = cluster.etcd_write_gap.ongoing() {
-        let open = TimeRange::new(start, last_attempt);
-        if open.duration() >= MIN_OPEN_GAP && open.duration() > ended_duration {
-            return Some(Gap::Open(open));
-        }
+    if let Some(ongoing) = cluster.etcd_write_gap.ongoing()
+        && ongoing.duration() >= MIN_ONGOING_GAP
+        && longest_ended.is_none_or(|ended| ongoing.duration() > ended.duration())
+    {
+        return Some(Gap {
+            range: ongoing,
+            is_ongoing: true,
+        });
     }
-    ended.map(Gap::Ended)
+    longest_ended.map(|range| Gap {
+        range,
+        is_ongoing: false,
+    })
 }
 
 /// Something that may have caused a gap.
@@ -103,6 +106,8 @@ struct IncidentSearch<'a> {
 }
 
 impl IncidentSearch<'_> {
+    /// Lists the earliest few incidents that may have caused the write gap, separated by commas;
+    /// empty if there were no incidents.
     fn describe_first_incidents(&self) -> String {
         let mut incidents = self.membership_changes();
         incidents.extend(self.faults());
@@ -129,6 +134,8 @@ impl IncidentSearch<'_> {
         texts.join(", ")
     }
 
+    /// The additions, promotions and removals of etcd members during the write gap or shortly
+    /// before it.
     fn membership_changes(&self) -> Vec<Incident> {
         let mut incidents = Vec::new();
         for member in self.cluster.members.values() {
@@ -150,10 +157,13 @@ impl IncidentSearch<'_> {
         incidents
     }
 
+    /// Words for a milestone that a member reached at `time`, if it changed etcd's membership;
+    /// `None` for other milestones.
     fn describe_change(&self, milestone: MemberMilestone, time: Stamp) -> Option<&'static str> {
         match milestone {
             MemberMilestone::Announced => Some("was added as a learner"),
-            // nobody adds the founding members
+            // `Founded` means that the member was a voter from the start. That is only a change if
+            // the cluster existed before.
             MemberMilestone::Founded if self.is_after_founding(time) => {
                 Some("was added as a voter")
             }
@@ -163,6 +173,7 @@ impl IncidentSearch<'_> {
         }
     }
 
+    /// Whether `time` is clearly later than the moment at which the cluster's first voter appeared.
     fn is_after_founding(&self, time: Stamp) -> bool {
         let founding = self
             .cluster
@@ -173,6 +184,7 @@ impl IncidentSearch<'_> {
         founding.is_some_and(|founding| time.since(founding) > FOUNDING_WINDOW)
     }
 
+    /// The faults that began during the write gap or shortly before it.
     fn faults(&self) -> Vec<Incident> {
         let mut incidents = Vec::new();
         for fault in &self.cluster.faults.histories {
@@ -190,13 +202,16 @@ impl IncidentSearch<'_> {
         incidents
     }
 
+    /// The times during the write gap in which a node's etcd gave no answer.
     fn unanswering_members(&self) -> Vec<Incident> {
         let mut incidents = Vec::new();
         for (name, node) in &self.cluster.nodes {
-            for period in unanswered_periods(node).filter(|period| period.overlaps(self.gap)) {
-                let condition =
-                    format!("etcd on {} gave no answer", self.case.short_node_name(name));
-                incidents.push(self.lasting_incident(&condition, period));
+            for &outage in &node.outages {
+                if self.overlaps_gap(outage) {
+                    let condition =
+                        format!("etcd on {} gave no answer", self.case.short_node_name(name));
+                    incidents.push(self.lasting_incident(&condition, outage));
+                }
             }
         }
         incidents
@@ -204,12 +219,12 @@ impl IncidentSearch<'_> {
 
     fn times_without_leader(&self) -> Vec<Incident> {
         leader_terms(self.cluster)
-            .filter(|(term, period)| !has_leader(term) && period.overlaps(self.gap))
+            .filter(|(term, period)| term.leader.is_none() && self.overlaps_gap(*period))
             .map(|(_, period)| self.lasting_incident("there was no leader", period))
             .collect()
     }
 
-    fn lasting_incident(&self, condition: &str, period: Period) -> Incident {
+    fn lasting_incident(&self, condition: &str, period: OpenTimeRange) -> Incident {
         let start = self.scale.format_time(period.start);
         let text = match period.end {
             Some(end) => format!(
@@ -224,6 +239,11 @@ impl IncidentSearch<'_> {
         }
     }
 
+    fn overlaps_gap(&self, period: OpenTimeRange) -> bool {
+        period.start < self.gap.end && period.end.is_none_or(|end| self.gap.start < end)
+    }
+
+    /// Whether `time` is during the write gap, or shortly before it.
     fn may_have_caused_gap(&self, time: Stamp) -> bool {
         self.gap.start <= time.after(CAUSE_WINDOW) && time <= self.gap.end
     }
@@ -238,6 +258,7 @@ pub(super) struct VoterCount {
 }
 
 impl VoterCount {
+    /// Counts the members that were voters at `time`, and those of them that answered.
     fn new(cluster: &ClusterState, time: Stamp) -> Self {
         let mut count = Self {
             time,
@@ -268,17 +289,14 @@ impl VoterCount {
     }
 }
 
-/// The first time in the range at which too few voters answered.
+/// Finds the first moment in `range` at which no more than half of the voters answered; `None` if
+/// there always was a quorum.
 pub(super) fn find_quorum_loss(cluster: &ClusterState, range: TimeRange) -> Option<VoterCount> {
-    // it was lost already, or is lost when a member stops answering
+    // The quorum is either missing from the start, or gets lost when a member stops answering.
     let mut times = vec![range.start];
-    times.extend(
-        cluster
-            .nodes
-            .values()
-            .flat_map(unanswered_periods)
-            .map(|period| period.start),
-    );
+    for node in cluster.nodes.values() {
+        times.extend(node.outages.iter().map(|outage| outage.start));
+    }
     times.retain(|time| (range.start..range.end).contains(time));
     times.sort();
 
@@ -295,7 +313,8 @@ fn is_voter_at(member: &MemberHistory, time: Stamp) -> bool {
     has_vote && !is_removed
 }
 
-/// A member without a known node counts as answering.
+/// Whether the member's node had no outage of etcd at `time`. A member whose node is unknown counts
+/// as answering.
 fn is_answering_at(cluster: &ClusterState, member: &MemberHistory, time: Stamp) -> bool {
     let Some(node) = member
         .node
@@ -304,5 +323,9 @@ fn is_answering_at(cluster: &ClusterState, member: &MemberHistory, time: Stamp) 
     else {
         return true;
     };
-    !unanswered_periods(node).any(|period| period.is_ongoing_at(time))
+    let is_in_outage = node
+        .outages
+        .iter()
+        .any(|outage| outage.start <= time && outage.end.is_none_or(|end| time < end));
+    !is_in_outage
 }

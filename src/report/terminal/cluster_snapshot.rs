@@ -1,9 +1,10 @@
 //! The state of a running cluster at one moment. Its JSON is the output of `joinder watch`, described in `docs/reference/watch.md`.
 
 use std::collections::BTreeMap;
+use std::fmt;
 
 use jiff::Timestamp;
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct ClusterSnapshot {
@@ -51,8 +52,7 @@ pub struct NodeSnapshot {
     pub name: String,
     /// `control-plane` or `worker`.
     pub role: String,
-    /// `running`, `not answering`, or the container's state.
-    pub state: String,
+    pub state: NodeStatus,
     /// Why it does not answer, or why its member does not.
     #[serde(rename = "why")]
     pub error: Option<String>,
@@ -60,6 +60,32 @@ pub struct NodeSnapshot {
     /// By the name of the component.
     #[serde(rename = "used")]
     pub usage: BTreeMap<String, ComponentUsage>,
+}
+
+/// Whether a node can be observed. Its JSON is its text.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum NodeStatus {
+    Running,
+    /// Its container runs, but joinder's agent in it does not answer.
+    NotAnswering,
+    /// With the engine's word for the container's state, such as `exited`.
+    ContainerNotRunning(String),
+}
+
+impl fmt::Display for NodeStatus {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(match self {
+            Self::Running => "running",
+            Self::NotAnswering => "not answering",
+            Self::ContainerNotRunning(state) => state,
+        })
+    }
+}
+
+impl Serialize for NodeStatus {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -102,7 +128,8 @@ pub struct ComponentUsage {
 }
 
 impl ClusterSnapshot {
-    /// Compares what counts as a change for a reader: indexes, sizes, times and resource use do not.
+    /// Whether two snapshots show the same status, so that the second is not worth printing. Values
+    /// that change all the time are ignored: Raft indexes, sizes, times and resource use.
     pub(super) fn has_same_status(&self, other: &Self) -> bool {
         self.leader == other.leader
             && self.term == other.term
@@ -129,17 +156,16 @@ impl ClusterSnapshot {
 
 impl NodeSnapshot {
     pub(super) fn is_running(&self) -> bool {
-        self.state == "running"
+        self.state == NodeStatus::Running
     }
 
     fn has_same_status(&self, other: &Self) -> bool {
-        self.name == other.name
-            && self.state == other.state
-            && all_pairs_match(
-                self.member.as_slice(),
-                other.member.as_slice(),
-                MemberSnapshot::has_same_status,
-            )
+        let has_same_member = match (&self.member, &other.member) {
+            (Some(member), Some(other_member)) => member.has_same_status(other_member),
+            (None, None) => true,
+            _ => false,
+        };
+        self.name == other.name && self.state == other.state && has_same_member
     }
 }
 

@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use super::mode::View;
 use crate::event::upstream::kubeadm::{describe_phase, failed_phase};
 use crate::event::{
     Event, EventRecord, FaultStatus, INVARIANTS_TASK, Judgement, MemberMilestone, Operation,
-    Outcome, Verdict,
+    Outcome,
 };
-use crate::report::case_queries::join_task_names;
+use crate::report::case_queries::{is_problem, join_task_names};
 use crate::state::{Case, CaseStatus, TaskRecord};
 use crate::sys::clock::human_duration;
 use crate::text::style::{StyledLine, Tone, surround_nonempty, truncate_to_width, verdict_label};
@@ -19,84 +20,85 @@ const LINE_BREAK: &str = "\n         ";
 
 /// The verbose line for an event, without its time and colour.
 pub fn verbose_event_text(entry: &EventRecord) -> Option<String> {
-    Some(event_line(entry, true)?.text)
+    Some(event_line(entry, View::Verbose)?.text)
 }
 
-/// The line for an event, without its time. `verbose` adds phases, nodes and their times.
-pub(super) fn event_line(entry: &EventRecord, verbose: bool) -> Option<StyledLine> {
+/// The line that shows an event to the user, without its time; `None` if the event is not shown.
+/// The verbose view shows more events, such as kubeadm's phases.
+pub(super) fn event_line(entry: &EventRecord, view: View) -> Option<StyledLine> {
+    let verbose = view == View::Verbose;
     if verbose && let Some(detail) = describe_detail(entry) {
         return Some(StyledLine::faint(detail));
     }
 
     let line = match &entry.event {
         Event::RunStarted {
-            run_id: run,
-            joinder_version: joinder,
+            run_id,
+            joinder_version,
             engine,
             ..
-        } => StyledLine::faint(format!("joinder {joinder}, run {run}, {engine}")),
+        } => StyledLine::faint(format!("joinder {joinder_version}, run {run_id}, {engine}")),
         Event::CaseStarted { .. } => StyledLine::plain(describe_case_start(&entry.event)?),
         Event::TaskStarted { name, .. } => StyledLine::plain(format!("▶ {name}")),
         Event::TaskFinished {
             name,
             outcome,
-            counts_as_failure: counts,
-            duration: took,
+            counts_as_failure,
+            duration,
             ..
-        } => task_end_line(name, outcome, *counts, *took),
+        } => task_end_line(name, outcome, *counts_as_failure, *duration),
         Event::OperationFinished {
-            operation: work,
-            target: on,
-            duration: took,
+            operation,
+            target,
+            duration,
             ..
-        } => StyledLine::plain(describe_work(*work, on, *took)?),
+        } => StyledLine::plain(describe_operation(*operation, target, *duration)?),
         Event::KubeadmFinished {
             node,
             error: Some(error),
             phase,
             ..
         } => {
-            // older records have the last announced phase in `phase`
-            let phase = describe_phase(failed_phase(error).or(phase.as_deref()));
-            StyledLine::bad(format!("  {node}: kubeadm failed {phase}: {error}"))
+            // Prefer the phase that kubeadm's error names: in old records, `phase` is only the last
+            // one that kubeadm announced.
+            let in_phase = describe_phase(failed_phase(error).or(phase.as_deref()));
+            StyledLine::bad(format!("  {node}: kubeadm failed {in_phase}: {error}"))
         }
         Event::MemberMilestone {
             id,
             name,
-            milestone: moment,
+            milestone,
             ..
         } => {
-            let name = surround_nonempty(" (", name, ")");
-            let milestone = describe_milestone(*moment);
-            StyledLine::plain(format!("  etcd: member {id}{name} {milestone}"))
+            let in_brackets = surround_nonempty(" (", name, ")");
+            let change = describe_milestone(*milestone);
+            StyledLine::plain(format!("  etcd: member {id}{in_brackets} {change}"))
         }
         Event::FaultChanged {
             id,
             node,
-            description: what,
-            status: moment,
+            description,
+            status,
             ..
         } => {
             let on_node = surround_nonempty(" on ", node, "");
-            let change = fault_change_line(what, moment);
+            let change = fault_change_line(description, status);
             StyledLine::new(
                 change.tone,
                 format!("  fault {id}{on_node}: {}", change.text),
             )
         }
-        // long lists of invariants are printed by the summary
+        // Verdicts on invariants have the task index 0. The many that show no problem are left to
+        // the summary.
         Event::Judged {
             task_index: 0,
-            task_name: task,
+            task_name,
             judgement,
-        } if task == INVARIANTS_TASK && judgement.verdict < Verdict::Inconclusive && !verbose => {
+        } if task_name == INVARIANTS_TASK && !is_problem(judgement.verdict) && !verbose => {
             return None;
         }
         Event::Judged { judgement, .. } => verdict_line(judgement, verbose),
-        Event::Cleaned {
-            removed,
-            leftovers: left,
-        } => cleanup_line(removed.len(), left),
+        Event::Cleaned { removed, leftovers } => cleanup_line(removed.len(), leftovers),
         Event::Note { text } => StyledLine::faint(format!("  {text}")),
         Event::Warning { text } => StyledLine::warning(format!("  warning: {text}")),
         _ => return None,
@@ -104,21 +106,19 @@ pub(super) fn event_line(entry: &EventRecord, verbose: bool) -> Option<StyledLin
     Some(line)
 }
 
-/// The events that only have a line in verbose output.
+/// The text for an event that is only shown in verbose output; `None` for all other events.
 fn describe_detail(entry: &EventRecord) -> Option<String> {
     let text = match &entry.event {
         Event::OperationFinished {
-            operation: Operation::CreateNode,
-            target: on,
-            duration: took,
+            operation: operation @ (Operation::CreateNode | Operation::Boot),
+            target,
+            duration,
             ..
-        } => format!("  {on}: CreateNode in {}", human_duration(*took)),
-        Event::OperationFinished {
-            operation: Operation::Boot,
-            target: on,
-            duration: took,
-            ..
-        } => format!("  {on}: Boot in {}", human_duration(*took)),
+        } => format!(
+            "  {target}: {} in {}",
+            operation.as_str(),
+            human_duration(*duration)
+        ),
         Event::Inspected { node, began, .. } => {
             format!(
                 "  {node}: inspected in {}",
@@ -137,12 +137,14 @@ fn describe_detail(entry: &EventRecord) -> Option<String> {
     Some(text)
 }
 
+/// The heading of a case: its file, its summary, and the versions that it runs with. `None` if the
+/// event is not the start of a case.
 fn describe_case_start(event: &Event) -> Option<String> {
     let Event::CaseStarted {
         index,
-        case_count: total,
+        case_count,
         case,
-        matrix_values: choice,
+        matrix_values,
         file,
         summary,
         image,
@@ -155,10 +157,10 @@ fn describe_case_start(event: &Event) -> Option<String> {
     };
 
     let mut title = file.clone();
-    if *total > 1 {
-        title = format!("case {index} of {total}: {title}");
+    if *case_count > 1 {
+        title = format!("case {index} of {case_count}: {title}");
     }
-    if !choice.is_empty() {
+    if !matrix_values.is_empty() {
         title = format!("{title} ({case})");
     }
 
@@ -179,16 +181,17 @@ fn describe_case_start(event: &Event) -> Option<String> {
     Some(lines.join(LINE_BREAK))
 }
 
-/// `subject` is a node or a cluster.
-fn describe_work(work: Operation, subject: &str, took: Duration) -> Option<String> {
-    let took = human_duration(took);
-    match work {
-        Operation::CreateNodes => Some(format!("  nodes of {subject} up in {took}")),
-        Operation::Init => Some(format!("  {subject}: init in {took}")),
-        Operation::Join => Some(format!("  {subject}: kubeadm join in {took}")),
-        Operation::Ready => Some(format!("  all nodes of {subject} Ready after {took}")),
-        Operation::Backup => Some(format!("  etcd's data saved in {took}")),
-        Operation::CreateNode | Operation::Boot | Operation::Joins | Operation::Delete => None,
+/// The line for an operation that has finished on `subject`, a node or a cluster. `None` for the
+/// operations that normal output does not show.
+fn describe_operation(operation: Operation, subject: &str, duration: Duration) -> Option<String> {
+    let duration = human_duration(duration);
+    match operation {
+        Operation::CreateNodes => Some(format!("  nodes of {subject} up in {duration}")),
+        Operation::Init => Some(format!("  {subject}: init in {duration}")),
+        Operation::Join => Some(format!("  {subject}: kubeadm join in {duration}")),
+        Operation::WaitForReady => Some(format!("  all nodes of {subject} Ready after {duration}")),
+        Operation::Backup => Some(format!("  etcd's data saved in {duration}")),
+        Operation::CreateNode | Operation::Boot | Operation::AllJoins | Operation::Delete => None,
     }
 }
 
@@ -205,27 +208,36 @@ fn describe_milestone(milestone: MemberMilestone) -> &'static str {
     }
 }
 
-fn task_end_line(name: &str, outcome: &Outcome, fails_case: bool, took: Duration) -> StyledLine {
-    let took = human_duration(took);
+/// The line for a task that has ended. `fails_case` can differ from the step's outcome: an error
+/// may be ignored, and a step that passed may miss an expectation.
+fn task_end_line(
+    name: &str,
+    outcome: &Outcome,
+    fails_case: bool,
+    duration: Duration,
+) -> StyledLine {
+    let duration = human_duration(duration);
     let ignored = if fails_case { "" } else { " (ignored)" };
 
     match outcome {
         Outcome::Passed if fails_case => StyledLine::bad(format!(
-            "✘ {name}: done in {took}, but an expectation failed"
+            "✘ {name}: done in {duration}, but an expectation failed"
         )),
-        Outcome::Passed => StyledLine::good(format!("✔ {name} {took}")),
+        Outcome::Passed => StyledLine::good(format!("✔ {name} {duration}")),
         Outcome::Failed { reason } => {
             let reason = reason.replace('\n', LINE_BREAK);
-            StyledLine::bad(format!("✘ {name} failed after {took}{ignored}: {reason}"))
+            StyledLine::bad(format!(
+                "✘ {name} failed after {duration}{ignored}: {reason}"
+            ))
         }
         Outcome::NotStarted { reason } => {
             StyledLine::bad(format!("✘ {name} could not be started{ignored}: {reason}"))
         }
-        Outcome::TimedOut { timeout: limit } => StyledLine::bad(format!(
+        Outcome::TimedOut { timeout } => StyledLine::bad(format!(
             "✘ {name} timed out after {}{ignored}",
-            human_duration(*limit)
+            human_duration(*timeout)
         )),
-        Outcome::Stopped => StyledLine::warning(format!("◼ {name} stopped after {took}")),
+        Outcome::Stopped => StyledLine::warning(format!("◼ {name} stopped after {duration}")),
         Outcome::Skipped { reason } => StyledLine::faint(format!("- {name} skipped: {reason}")),
     }
 }
@@ -271,7 +283,7 @@ pub(in crate::report) fn fault_change_line(description: &str, change: &FaultStat
     }
 }
 
-/// How a case ended, printed if a run has several.
+/// The line that says how a case ended. It is only printed if the run has several cases.
 pub(super) fn case_end_line(case: &Case) -> StyledLine {
     let (tone, result) = match case.status() {
         CaseStatus::Failed => (Tone::Bad, "failed"),
@@ -280,11 +292,11 @@ pub(super) fn case_end_line(case: &Case) -> StyledLine {
         CaseStatus::PassedWithLeftovers => (Tone::Bad, "passed, but not cleaned up"),
         CaseStatus::Passed => (Tone::Good, "passed"),
     };
-    let took = human_duration(case.duration.unwrap_or_default());
+    let duration = human_duration(case.duration.unwrap_or_default());
     let failed_tasks = surround_nonempty(": ", &join_task_names(case, TaskRecord::failed), "");
 
     let text = format!(
-        "case {} of {}, {}: {result} in {took}{failed_tasks}",
+        "case {} of {}, {}: {result} in {duration}{failed_tasks}",
         case.index, case.case_count, case.name
     );
     StyledLine::new(tone, text)

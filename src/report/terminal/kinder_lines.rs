@@ -12,9 +12,10 @@ pub struct KinderLines {
 }
 
 impl KinderLines {
-    /// The lines for an event, with line ends; usually none.
+    /// Takes the next event, and returns what kinder would print for it, with line ends. That is
+    /// empty except at the start and the end of a task in a workflow of kinder's.
     pub fn apply(&mut self, event: &Event) -> String {
-        let lines = match event {
+        match event {
             Event::CaseStarted {
                 language, tasks, ..
             } => {
@@ -23,23 +24,27 @@ impl KinderLines {
                 } else {
                     Vec::new()
                 };
-                None
+                String::new()
             }
-            Event::TaskStarted { index, .. } => self.find_task(*index).map(Self::task_header),
+            Event::TaskStarted { index, .. } => match self.find_task(*index) {
+                Some(task) => Self::task_header(task),
+                None => String::new(),
+            },
             Event::TaskFinished {
                 index,
                 outcome,
-                counts_as_failure: counts,
+                counts_as_failure,
                 ..
-            } => self
-                .find_task(*index)
-                .map(|task| Self::task_end(task, outcome, *counts)),
-            _ => None,
-        };
-        lines.unwrap_or_default()
+            } => match self.find_task(*index) {
+                Some(task) => Self::task_end(task, outcome, *counts_as_failure),
+                None => String::new(),
+            },
+            _ => String::new(),
+        }
     }
 
-    /// Printed before a task, and all that a dry run prints.
+    /// The task's name and command, as kinder prints them before it runs the task, and in a dry
+    /// run.
     pub fn task_header(task: &TaskPlan) -> String {
         format!(
             "# {}\n{}\n\n",
@@ -48,6 +53,7 @@ impl KinderLines {
         )
     }
 
+    /// What kinder prints when a task has ended: `completed!`, or why it failed or was skipped.
     fn task_end(task: &TaskPlan, outcome: &Outcome, fails_case: bool) -> String {
         // a skipped task never started, so its header is still missing
         let header = match outcome {
@@ -74,13 +80,13 @@ mod tests {
     use crate::report::task_logs::{LogFormat, render_header};
     use crate::state::fixture::{RunFixture, final_state};
 
-    fn in_kinder_language(mut script: RunFixture) -> RunFixture {
-        for entry in &mut script.entries {
+    fn in_kinder_language(mut fixture: RunFixture) -> RunFixture {
+        for entry in &mut fixture.entries {
             if let Event::CaseStarted { language, .. } = &mut entry.event {
                 *language = KINDER_LANGUAGE;
             }
         }
-        script
+        fixture
     }
 
     fn failed(reason: &str) -> Outcome {
@@ -95,9 +101,9 @@ mod tests {
         }
     }
 
-    fn printed(script: &RunFixture) -> String {
+    fn printed(fixture: &RunFixture) -> String {
         let mut lines = KinderLines::default();
-        script
+        fixture
             .entries
             .iter()
             .map(|entry| lines.apply(&entry.event))
@@ -107,8 +113,8 @@ mod tests {
     #[test]
     fn the_junit_file_has_kinders_shape_and_nothing_else() {
         let limit = Duration::from_mins(5);
-        let mut script = RunFixture::new();
-        script.start_case(&[
+        let mut fixture = RunFixture::new();
+        fixture.start_case(&[
             ("pass", 300),
             ("fail", 300),
             ("late", 300),
@@ -116,34 +122,34 @@ mod tests {
             ("task-05", 300),
             ("skipped", 300),
         ]);
-        script.start_task(1, "pass");
-        script.finish_task(1, "pass", Outcome::Passed, false);
-        script.finish_task(2, "fail", failed("exit status 3"), true);
-        script.finish_task(3, "late", Outcome::TimedOut { timeout: limit }, true);
-        script.finish_task(4, "ignored", failed("exit status 4"), false);
-        script.finish_task(5, "task-05", Outcome::Stopped, true);
-        script.finish_task(6, "skipped", skipped(), false);
-        let script = in_kinder_language(script);
+        fixture.start_task(1, "pass");
+        fixture.finish_task(1, "pass", Outcome::Passed, false);
+        fixture.finish_task(2, "fail", failed("exit status 3"), true);
+        fixture.finish_task(3, "late", Outcome::TimedOut { timeout: limit }, true);
+        fixture.finish_task(4, "ignored", failed("exit status 4"), false);
+        fixture.finish_task(5, "task-05", Outcome::Stopped, true);
+        fixture.finish_task(6, "skipped", skipped(), false);
+        let fixture = in_kinder_language(fixture);
 
-        let run = final_state(&script);
+        let run = final_state(&fixture);
         let case = run.cases().next().expect("a case");
-        let xml = junit::render_case(case, script.now()).expect("written");
+        let xml = junit::render_case(case, fixture.now()).expect("written");
 
         insta::assert_snapshot!("kinders_junit", String::from_utf8(xml).expect("UTF-8"));
     }
 
     #[test]
     fn lines_are_kinders() {
-        let mut script = RunFixture::new();
-        script.start_case(&[("pass", 300), ("fail", 300), ("skipped", 300)]);
-        script.start_task(1, "pass");
-        script.finish_task(1, "pass", Outcome::Passed, false);
-        script.start_task(2, "fail");
-        script.finish_task(2, "fail", failed("exit status 3"), true);
-        script.finish_task(3, "skipped", skipped(), false);
+        let mut fixture = RunFixture::new();
+        fixture.start_case(&[("pass", 300), ("fail", 300), ("skipped", 300)]);
+        fixture.start_task(1, "pass");
+        fixture.finish_task(1, "pass", Outcome::Passed, false);
+        fixture.start_task(2, "fail");
+        fixture.finish_task(2, "fail", failed("exit status 3"), true);
+        fixture.finish_task(3, "skipped", skipped(), false);
 
-        assert_eq!(printed(&script), "", "of version 2 kinder says nothing");
-        insta::assert_snapshot!("kinders_lines", printed(&in_kinder_language(script)));
+        assert_eq!(printed(&fixture), "", "of version 2 kinder says nothing");
+        insta::assert_snapshot!("kinders_lines", printed(&in_kinder_language(fixture)));
     }
 
     #[test]

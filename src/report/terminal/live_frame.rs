@@ -19,6 +19,8 @@ const SPACING_WIDTH: usize = 6;
 const MIN_ACTIVITY_WIDTH: usize = 14;
 const MAX_ACTIVITY_WIDTH: usize = 36;
 
+/// The lines of the live view at `now`: the current case's nodes, its running tasks, and a line of
+/// totals. Each is cut to the terminal's width.
 pub(in crate::report) fn render_frame(
     run: &RunState,
     now: Stamp,
@@ -32,11 +34,13 @@ pub(in crate::report) fn render_frame(
             .filter_map(|task| running_task_line(task, now))
             .collect();
 
-        // A third of the terminal stays for earlier output.
-        let lines_below_nodes = task_lines.len() + 1;
+        // The view uses two thirds of the terminal, so that earlier output stays visible.
+        let view_rows = size.rows * 2 / 3;
+        let totals_rows = 1;
+        let rows_below_nodes = task_lines.len() + totals_rows;
         let node_area = TerminalSize {
             columns: size.columns,
-            rows: (size.rows * 2 / 3).saturating_sub(lines_below_nodes).max(1),
+            rows: view_rows.saturating_sub(rows_below_nodes).max(1),
         };
         lines.extend(node_lines(&run.cluster, case, now, node_area));
         lines.extend(task_lines);
@@ -66,6 +70,7 @@ struct ColumnWidths {
     activity: usize,
 }
 
+/// One line for each node that fits into `area`, and a last one that counts those that do not.
 fn node_lines(
     cluster: &ClusterState,
     case: &Case,
@@ -87,6 +92,7 @@ fn node_lines(
     lines
 }
 
+/// What each existing node is doing, and since when.
 fn node_rows<'a>(cluster: &'a ClusterState, case: &Case) -> Vec<NodeRow<'a>> {
     let mut rows = Vec::new();
     for (name, node) in cluster.sorted_nodes() {
@@ -104,6 +110,8 @@ fn node_rows<'a>(cluster: &'a ClusterState, case: &Case) -> Vec<NodeRow<'a>> {
     rows
 }
 
+/// A word for the state of the node's etcd member, or `-` if it has no member. A member that
+/// founded the cluster is a voter without a promotion.
 fn member_state(cluster: &ClusterState, node: &str) -> &'static str {
     let Some(milestones) = cluster.milestones_on_node(node) else {
         return "-";
@@ -122,7 +130,8 @@ fn member_state(cluster: &ClusterState, node: &str) -> &'static str {
     }
 }
 
-/// If not all nodes fit, busy and recently changed ones are chosen, and one row stays free to count the others. Their order stays.
+/// Chooses the nodes to show in `max_rows` rows, in their original order. If not all fit, busy
+/// nodes are preferred, then those that changed last, and one row is left for counting the others.
 fn choose_visible<'a, 'b>(nodes: &'b [NodeRow<'a>], max_rows: usize) -> Vec<&'b NodeRow<'a>> {
     if nodes.len() <= max_rows {
         return nodes.iter().collect();
@@ -137,6 +146,8 @@ fn choose_visible<'a, 'b>(nodes: &'b [NodeRow<'a>], max_rows: usize) -> Vec<&'b 
 }
 
 impl ColumnWidths {
+    /// Divides the terminal's width between the nodes' names and their activities. Names are shown
+    /// in full if that leaves enough for the activities; otherwise they get at most half.
     fn fitting(nodes: &[NodeRow<'_>], columns: usize) -> Self {
         let available = columns.saturating_sub(MEMBER_WIDTH + TIME_WIDTH + SPACING_WIDTH);
         let longest_name = nodes
@@ -145,14 +156,14 @@ impl ColumnWidths {
             .max()
             .unwrap_or_default();
 
-        let name = if available.saturating_sub(longest_name) >= MIN_ACTIVITY_WIDTH {
+        let name_width = if available.saturating_sub(longest_name) >= MIN_ACTIVITY_WIDTH {
             longest_name
         } else {
             longest_name.min(available / 2)
         };
         Self {
-            name,
-            activity: available.saturating_sub(name).min(MAX_ACTIVITY_WIDTH),
+            name: name_width,
+            activity: available.saturating_sub(name_width).min(MAX_ACTIVITY_WIDTH),
         }
     }
 }
@@ -175,7 +186,8 @@ impl NodeRow<'_> {
     }
 }
 
-/// Cuts off the start of a long name, because its end distinguishes nodes.
+/// Pads or shortens a name to exactly `columns` columns. A long name loses its start, because nodes
+/// differ in the ends of their names.
 fn fit_keeping_end(name: &str, columns: usize) -> String {
     if display_width(name) <= columns {
         return fit_to_width(name, columns);
@@ -192,6 +204,8 @@ fn fit_keeping_end(name: &str, columns: usize) -> String {
     fit_to_width(&format!("…{end}"), columns)
 }
 
+/// The line for a running task, with its elapsed time and its timeout; `None` if the task does not
+/// run.
 fn running_task_line(task: &TaskRecord, now: Stamp) -> Option<StyledLine> {
     let TaskState::Running { began } = task.state else {
         return None;
@@ -223,6 +237,8 @@ fn describe_totals(run: &RunState, now: Stamp) -> String {
     parts.join(" · ")
 }
 
+/// The parts of the totals line that are about the running case: its number, how many tasks have
+/// ended, and its verdicts so far.
 fn describe_case_progress(case: &Case, now: Stamp) -> Vec<String> {
     let mut parts = Vec::new();
     if is_one_of_several(case) {
@@ -263,10 +279,10 @@ mod tests {
     use crate::event::Outcome;
     use crate::state::fixture::{RunFixture, final_state, node_name};
 
-    fn frame_text(script: &RunFixture, columns: usize, rows: usize) -> String {
+    fn frame_text(fixture: &RunFixture, columns: usize, rows: usize) -> String {
         let lines = render_frame(
-            &final_state(script),
-            script.now(),
+            &final_state(fixture),
+            fixture.now(),
             TerminalSize { columns, rows },
         );
         assert!(
@@ -292,11 +308,11 @@ mod tests {
 
     #[test]
     fn of_a_hundred_nodes_the_busy_ones_are_shown() {
-        let mut script = RunFixture::after_init(99);
+        let mut fixture = RunFixture::after_init(99);
         for number in [7, 64, 100] {
-            script.start_kubeadm(&node_name(number), "join");
+            fixture.start_kubeadm(&node_name(number), "join");
         }
-        let text = frame_text(&script, 80, 24);
+        let text = frame_text(&fixture, 80, 24);
         insta::assert_snapshot!("live_100_nodes", text);
         for number in [7, 64, 100] {
             assert!(
@@ -308,14 +324,14 @@ mod tests {
 
     #[test]
     fn a_run_of_many_cases_shows_both_totals() {
-        let mut script = RunFixture::new();
-        script.start_matrix_case((1, 3), "a", &[], &[("init", 300)]);
-        script.start_task(1, "init");
-        script.finish_task(1, "init", Outcome::Passed, false);
-        script.finish_case(1, None);
-        script.start_matrix_case((2, 3), "b", &[], &[("init", 300)]);
-        script.start_task(1, "init");
-        insta::assert_snapshot!("live_many_cases", frame_text(&script, 100, 24));
+        let mut fixture = RunFixture::new();
+        fixture.start_matrix_case((1, 3), "a", &[], &[("init", 300)]);
+        fixture.start_task(1, "init");
+        fixture.finish_task(1, "init", Outcome::Passed, false);
+        fixture.finish_case(1, None);
+        fixture.start_matrix_case((2, 3), "b", &[], &[("init", 300)]);
+        fixture.start_task(1, "init");
+        insta::assert_snapshot!("live_many_cases", frame_text(&fixture, 100, 24));
     }
 
     #[test]
@@ -331,10 +347,10 @@ mod tests {
 
     #[test]
     fn the_smallest_terminals_and_hostile_names_break_nothing() {
-        let mut script = RunFixture::hostile();
-        script.entries.truncate(5);
+        let mut fixture = RunFixture::hostile();
+        fixture.entries.truncate(5);
         for (columns, rows) in [(1, 4), (2, 5), (20, 5), (80, 24)] {
-            let text = frame_text(&script, columns, rows);
+            let text = frame_text(&fixture, columns, rows);
             assert!(!text.contains('\x1b') && !text.contains('\0'), "{text:?}");
         }
         frame_text(&RunFixture::joining(), 1, 4);

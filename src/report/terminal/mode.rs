@@ -57,8 +57,8 @@ impl OutputMode {
         Self::choose(&environment, verbose)
     }
 
-    /// The live view needs a terminal that can move its cursor, and no CI job; colours only need the terminal.
-    /// `NO_COLOR` only turns off colours.
+    /// Chooses how events are shown. The live view needs a terminal that can move its cursor,
+    /// outside of a CI job. Colours only need such a terminal, and `NO_COLOR` turns them off.
     fn choose(environment: &Environment, verbose: bool) -> Self {
         let is_capable_terminal =
             environment.is_stderr_terminal && environment.terminal_type.as_deref() != Some("dumb");
@@ -108,7 +108,9 @@ pub fn escape_ci_commands(text: &str) -> String {
     LogReader::detect().escape_commands(text)
 }
 
-/// JSON in which GitHub finds no command, with the same values. `##[` can only be in a string, and no line begins with `::`.
+/// Changes JSON so that GitHub Actions finds no command in it, without changing its values. `##[`
+/// can only occur in a string, where the bracket can be escaped, and no line of JSON begins with
+/// `::`.
 pub fn escape_ci_commands_in_json(json: &str) -> String {
     json.replace("##[", r"##\u005b")
 }

@@ -24,8 +24,14 @@ struct TaskId {
 }
 
 impl SlowTasks {
-    /// Tasks that have become slow since the last call, with the current work of the nodes.
-    pub(in crate::report) fn new_notices(&mut self, run: &RunState, now: Stamp) -> Vec<String> {
+    /// Returns a notice for each running task that has become slow, and remembers those tasks, so
+    /// that each is reported only once. A task is slow after half of its timeout, or after a minute
+    /// if that is sooner.
+    pub(in crate::report) fn take_new_notices(
+        &mut self,
+        run: &RunState,
+        now: Stamp,
+    ) -> Vec<String> {
         let Some(case) = &run.current_case else {
             return Vec::new();
         };
@@ -46,7 +52,8 @@ impl SlowTasks {
                 case_index: case.index,
                 task_index: task.plan.index,
             };
-            if self.reported.insert(id) {
+            let is_first_notice = self.reported.insert(id);
+            if is_first_notice {
                 let busy_nodes = describe_busy_nodes(&run.cluster, case, now);
                 notices.push(format!(
                     "slow: {} has been running for {} (limit {}){}",
@@ -61,6 +68,7 @@ impl SlowTasks {
     }
 }
 
+/// Says what the first few busy nodes are doing and for how long, and counts the others.
 fn describe_busy_nodes(cluster: &ClusterState, case: &Case, now: Stamp) -> String {
     let mut nodes = Vec::new();
     for (name, node) in cluster.sorted_nodes() {
@@ -93,34 +101,37 @@ mod tests {
     #[test]
     fn a_slow_task_is_reported_once_at_half_its_limit_or_a_minute() {
         for (limit, slow_at) in [(20_u64, 10_u64), (300, 60)] {
-            let mut script = RunFixture::new();
-            script.start_case(&[("join", limit)]);
-            let started = script.start_task(1, "join");
-            script.start_kubeadm("joinder-control-plane-2", "join");
-            let run = final_state(&script);
+            let mut fixture = RunFixture::new();
+            fixture.start_case(&[("join", limit)]);
+            let started = fixture.start_task(1, "join");
+            fixture.start_kubeadm("joinder-control-plane-2", "join");
+            let run = final_state(&fixture);
             let mut slow_tasks = SlowTasks::default();
             let [just_before, when_slow, just_after] = [slow_at - 1, slow_at, slow_at + 1]
                 .map(|seconds| started.time.after(Duration::from_secs(seconds)));
 
-            assert!(slow_tasks.new_notices(&run, just_before).is_empty());
+            assert!(slow_tasks.take_new_notices(&run, just_before).is_empty());
 
-            let notices = slow_tasks.new_notices(&run, when_slow);
+            let notices = slow_tasks.take_new_notices(&run, when_slow);
             assert_eq!(notices.len(), 1);
             assert!(
                 notices[0].contains("joinder-control-plane-2 in join begins"),
                 "{notices:?}"
             );
 
-            assert!(slow_tasks.new_notices(&run, just_after).is_empty(), "twice");
+            assert!(
+                slow_tasks.take_new_notices(&run, just_after).is_empty(),
+                "twice"
+            );
         }
     }
 
     #[test]
     fn a_group_leaves_it_to_its_tasks_to_be_slow() {
-        let mut script = RunFixture::grouped();
-        script.finish_task(3, "exec in all", Outcome::Passed, false);
+        let mut fixture = RunFixture::grouped();
+        fixture.finish_task(3, "exec in all", Outcome::Passed, false);
         let notices =
-            SlowTasks::default().new_notices(&final_state(&script), fixture_time(120_000));
+            SlowTasks::default().take_new_notices(&final_state(&fixture), fixture_time(120_000));
         assert_eq!(notices.len(), 1, "{notices:?}");
         assert!(
             notices[0].starts_with("slow: join others has been running for"),

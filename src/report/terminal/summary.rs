@@ -1,17 +1,17 @@
 //! The result of a run, printed at its end: where the time went, the verdicts with failures first, and how to run a case again. Pure.
 
 use std::path::PathBuf;
-use std::time::Duration;
 
 use super::event_text::case_end_line;
 use crate::event::{Outcome, Verdict};
 use crate::ledger::statistics;
+use crate::report::artifacts::ArtifactsError;
 use crate::report::case_queries::{
     describe_case_counts, expected_and_actual, is_one_of_several, task_verdicts,
 };
 use crate::report::node_times::NodeTimes;
 use crate::state::{
-    Case, CaseStatus, ClusterState, ExplainedVerdict, RunState, TaskRecord, TaskState,
+    Case, CaseStatus, ClusterState, ExplainedVerdict, RunEnd, RunState, TaskRecord, TaskState,
 };
 use crate::sys::clock::human_duration;
 use crate::text::style::{
@@ -24,13 +24,18 @@ const LABEL_WIDTH: usize = 12;
 /// If more invariants are not applicable, there was no cluster to observe, and their names are enough. The page has all reasons.
 const MAX_LISTED_REASONS: usize = 4;
 
-/// The closing lines; empty if the run has not ended.
+/// The exit codes after a signal, as in docs/reference/exit-codes.md.
+const EXIT_SIGINT: u8 = 130;
+const EXIT_SIGTERM: u8 = 143;
+
+/// The summary that is printed at the end of a run; empty if the run has not ended. `artifacts` is
+/// the folder of the run's files or why they are incomplete, if it writes any.
 pub(in crate::report) fn render_summary(
     run: &RunState,
-    artifacts: Option<&Result<PathBuf, String>>,
+    artifacts: Option<&Result<PathBuf, ArtifactsError>>,
     use_colour: bool,
 ) -> String {
-    let Some((exit_code, took)) = run.finished else {
+    let Some(run_end) = run.finished else {
         return String::new();
     };
     let mut summary = Summary {
@@ -45,14 +50,15 @@ pub(in crate::report) fn render_summary(
         summary.add_artifacts(artifacts);
     }
     summary.add_statistics();
-    summary.add_result(exit_code, took, artifacts.is_some_and(Result::is_err));
+    let is_record_incomplete = artifacts.is_some_and(Result::is_err);
+    summary.add_result(run_end, is_record_incomplete);
 
     format!("\n{}\n", paint_lines(&summary.lines, use_colour))
 }
 
 struct Summary<'a> {
     run: &'a RunState,
-    /// Then only problems are listed, because there may be hundreds of cases.
+    /// With several cases only problems are listed, because there may be hundreds of cases.
     has_several_cases: bool,
     lines: Vec<StyledLine>,
 }
@@ -65,6 +71,7 @@ impl Summary<'_> {
         ));
     }
 
+    /// Adds the table of how long each node took. A run with several cases gets none.
     fn add_node_times(&mut self) {
         if self.has_several_cases {
             return;
@@ -80,7 +87,8 @@ impl Summary<'_> {
         }
     }
 
-    /// The worst first.
+    /// Adds the results of all cases, the worst first. A run's only case also gets lines for what
+    /// has passed.
     fn add_cases(&mut self) {
         let mut cases: Vec<&Case> = self.run.finished_cases.iter().collect();
         cases.sort_by_key(|case| case.status());
@@ -103,6 +111,8 @@ impl Summary<'_> {
         }
     }
 
+    /// Adds a case's failed steps, its failed and inconclusive checks, the command that runs it
+    /// again, and its known failures.
     fn add_problems(&mut self, case: &Case) {
         for task in &case.tasks {
             self.add_unsuccessful_step(task);
@@ -126,14 +136,14 @@ impl Summary<'_> {
         let name = &task.plan.name;
         if let TaskState::Ended {
             outcome: Outcome::Stopped,
-            duration: took,
+            duration,
             ..
         } = task.state
         {
             self.add_line(
                 Tone::Bad,
                 "STOPPED",
-                &format!("{name}: after {}", human_duration(took)),
+                &format!("{name}: after {}", human_duration(duration)),
             );
             return;
         }
@@ -141,6 +151,7 @@ impl Summary<'_> {
             return;
         };
 
+        // Further lines of the reason are indented past the column of labels.
         let line_break = format!("\n{:LABEL_WIDTH$} ", "");
         let text = format!("{name}: {}", reason.replace('\n', &line_break));
         if task.failed() {
@@ -150,6 +161,8 @@ impl Summary<'_> {
         }
     }
 
+    /// Adds a line for each expectation with this verdict. Unless it has passed, the samples that
+    /// the verdict is based on follow.
     fn add_expectations(&mut self, case: &Case, verdict: Verdict) {
         for (task, check) in task_verdicts(case) {
             if check.judgement.verdict != verdict {
@@ -169,6 +182,8 @@ impl Summary<'_> {
         }
     }
 
+    /// Adds a line for each invariant with this verdict, followed by the samples that the verdict
+    /// is based on.
     fn add_invariants(&mut self, case: &Case, verdict: Verdict) {
         for check in case.invariants_with(verdict) {
             self.add_line(
@@ -186,7 +201,8 @@ impl Summary<'_> {
         }
     }
 
-    /// One line for all invariants with this verdict.
+    /// Adds one line that names all invariants with this verdict. If only a few are not applicable,
+    /// each gets its reason.
     fn add_invariant_names(&mut self, case: &Case, verdict: Verdict, label: &str) {
         let with_reasons = verdict == Verdict::NotApplicable
             && case.invariants_with(verdict).count() <= MAX_LISTED_REASONS;
@@ -196,7 +212,7 @@ impl Summary<'_> {
             if with_reasons {
                 names.push(format!("{} ({})", judgement.name, judgement.actual));
             } else {
-                names.push(judgement.name.clone());
+                names.push(judgement.name.to_string());
             }
         }
 
@@ -205,22 +221,27 @@ impl Summary<'_> {
         }
     }
 
+    /// Adds the longest time without an acknowledged write to etcd, and that for writes through the
+    /// API server.
     fn add_write_gaps(&mut self, cluster: &ClusterState) {
-        let Some((start, end)) = cluster.etcd_write_gap.longest else {
+        let Some(etcd_gap) = cluster.etcd_write_gap.longest else {
             return;
         };
 
-        let mut gaps = vec![format!("longest gap {}", human_duration(end.since(start)))];
-        if let Some((start, end)) = cluster.api_write_gap.longest {
+        let mut gaps = vec![format!(
+            "longest gap {}",
+            human_duration(etcd_gap.duration())
+        )];
+        if let Some(api_gap) = cluster.api_write_gap.longest {
             gaps.push(format!(
                 "through the API server {}",
-                human_duration(end.since(start))
+                human_duration(api_gap.duration())
             ));
         }
         self.add_line(Tone::Faint, "writes", &gaps.join(", "));
     }
 
-    fn add_artifacts(&mut self, artifacts: &Result<PathBuf, String>) {
+    fn add_artifacts(&mut self, artifacts: &Result<PathBuf, ArtifactsError>) {
         match artifacts {
             Ok(path) => self.add_line(Tone::Plain, "artifacts", &path.display().to_string()),
             Err(error) => self.add_line(Tone::Bad, "artifacts", &format!("incomplete: {error}")),
@@ -236,7 +257,12 @@ impl Summary<'_> {
         }
     }
 
-    fn add_result(&mut self, exit_code: u8, took: Duration, is_record_incomplete: bool) {
+    /// Adds the last line: the counts of tasks and verdicts, the run's duration, and its exit code.
+    fn add_result(&mut self, run_end: RunEnd, is_record_incomplete: bool) {
+        let RunEnd {
+            exit_code,
+            duration,
+        } = run_end;
         let tasks = surround_nonempty("tasks ", &describe_task_counts(self.run), "; ");
         let verdicts = surround_nonempty("verdicts ", &describe_verdict_counts(self.run), "; ");
         let exit = match exit_code {
@@ -245,9 +271,8 @@ impl Summary<'_> {
             0 if count_verdicts(self.run, Verdict::KnownFailure) > 0 => {
                 "exit code 0: only known failures".into()
             }
-            // docs/reference/exit-codes.md
-            130 => "stopped by SIGINT, exit code 130".into(),
-            143 => "stopped by SIGTERM, exit code 143".into(),
+            EXIT_SIGINT => format!("stopped by SIGINT, exit code {exit_code}"),
+            EXIT_SIGTERM => format!("stopped by SIGTERM, exit code {exit_code}"),
             _ => format!("exit code {exit_code}"),
         };
 
@@ -259,12 +284,13 @@ impl Summary<'_> {
         self.add_line(
             tone,
             "result",
-            &format!("{tasks}{verdicts}{}, {exit}", human_duration(took)),
+            &format!("{tasks}{verdicts}{}, {exit}", human_duration(duration)),
         );
     }
 }
 
-/// A check that passed only gets the numbers of its samples.
+/// A check's name with what it expected and saw. If it has passed, the sequence numbers of the
+/// events that show it are appended, because its samples are not printed.
 fn describe_check(check: &ExplainedVerdict) -> String {
     let judgement = &check.judgement;
     let text = format!("{}: {}", judgement.name, expected_and_actual(check));
@@ -285,21 +311,21 @@ struct TaskCounts {
     stopped: usize,
 }
 
+/// How many tasks of all ended cases have each result, such as `3 passed, 1 failed`.
 fn describe_task_counts(run: &RunState) -> String {
     let mut counts = TaskCounts::default();
     for task in run.finished_cases.iter().flat_map(|case| &case.tasks) {
-        match &task.state {
-            _ if task.failed() => counts.failed += 1,
-            _ if task.is_unfinished() => counts.stopped += 1,
-            TaskState::Ended {
-                outcome: Outcome::Skipped { .. },
-                ..
-            } => counts.skipped += 1,
-            TaskState::Ended {
-                outcome: Outcome::Passed,
-                ..
-            } => counts.passed += 1,
-            _ => counts.ignored += 1,
+        if task.failed() {
+            counts.failed += 1;
+        } else if task.is_unfinished() {
+            counts.stopped += 1;
+        } else if let TaskState::Ended { outcome, .. } = &task.state {
+            match outcome {
+                Outcome::Passed => counts.passed += 1,
+                Outcome::Skipped { .. } => counts.skipped += 1,
+                // The step has failed without failing the case.
+                _ => counts.ignored += 1,
+            }
         }
     }
 
@@ -321,17 +347,21 @@ fn describe_verdict_counts(run: &RunState) -> String {
     ])
 }
 
-/// Ignored failures are not counted.
+/// How many expectations of all ended cases have this verdict. Failures that their task ignores are
+/// not counted.
 fn count_verdicts(run: &RunState, verdict: Verdict) -> usize {
-    run.finished_cases
-        .iter()
-        .flat_map(task_verdicts)
-        .filter(|(_, check)| check.judgement.verdict == verdict)
-        .filter(|(task, _)| verdict != Verdict::Fail || !task.ignores_failures())
-        .count()
+    let mut count = 0;
+    for (task, check) in run.finished_cases.iter().flat_map(task_verdicts) {
+        let is_ignored = verdict == Verdict::Fail && task.ignores_failures();
+        if check.judgement.verdict == verdict && !is_ignored {
+            count += 1;
+        }
+    }
+    count
 }
 
-/// Aligns the first column, which has names, to the left, and the times to the right.
+/// Turns a table into lines of text. The first column, which has names, is aligned to the left, and
+/// the other ones, which have times, to the right.
 fn align_table(table: &[Vec<String>]) -> Vec<String> {
     let column_count = table.first().map_or(0, Vec::len);
     let widths: Vec<usize> = (0..column_count)
@@ -359,12 +389,16 @@ fn column_width(table: &[Vec<String>], column: usize) -> usize {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-    use crate::state::fixture::{RunFixture, final_state, fixture_time};
+    use std::io;
 
-    fn summary_of(script: &RunFixture) -> String {
+    use super::*;
+    use crate::record::FinishError;
+    use crate::state::fixture::{RunFixture, final_state, fixture_time};
+    use crate::sys::time_range::TimeRange;
+
+    fn summary_of(fixture: &RunFixture) -> String {
         render_summary(
-            &final_state(script),
+            &final_state(fixture),
             Some(&Ok("_artifacts/k3v9x2ab".into())),
             false,
         )
@@ -379,8 +413,10 @@ mod tests {
     #[test]
     fn the_longest_times_without_a_write_are_named() {
         let mut run = final_state(&RunFixture::passing());
-        run.cluster.etcd_write_gap.longest = Some((fixture_time(0), fixture_time(1_500)));
-        run.cluster.api_write_gap.longest = Some((fixture_time(0), fixture_time(3_000)));
+        run.cluster.etcd_write_gap.longest =
+            Some(TimeRange::new(fixture_time(0), fixture_time(1_500)));
+        run.cluster.api_write_gap.longest =
+            Some(TimeRange::new(fixture_time(0), fixture_time(3_000)));
         assert!(
             render_summary(&run, None, false)
                 .contains("\nwrites       longest gap 1.5s, through the API server 3.0s\n")
@@ -412,9 +448,10 @@ mod tests {
                 .contains("\nLEFT         network joinder: it has endpoints\n")
         );
 
+        let disk_full = FinishError::from(io::Error::other("disk full"));
         let hostile = render_summary(
             &final_state(&RunFixture::hostile()),
-            Some(&Err("disk full".into())),
+            Some(&Err(disk_full.into())),
             false,
         );
         assert!(

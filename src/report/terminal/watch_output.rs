@@ -33,9 +33,11 @@ enum Format {
 }
 
 impl WatchDisplay {
-    /// With `json` or `once`, nothing is updated in place.
+    /// Chooses how snapshots are shown: as lines of JSON if `json`, as a table that is updated in
+    /// place on a terminal unless `once`, and else as one table after another.
     pub fn detect(json: bool, once: bool) -> Self {
-        let mode = OutputMode::detect(false);
+        let verbose = false;
+        let mode = OutputMode::detect(verbose);
         let is_stdout_terminal = io::stdout().is_terminal();
 
         let format = if json {
@@ -51,7 +53,8 @@ impl WatchDisplay {
         }
     }
 
-    /// Shows the state; as a block only if it has changed.
+    /// Shows a snapshot. Where tables are printed one after another, it is skipped unless the
+    /// cluster's status has changed.
     ///
     /// # Errors
     /// If standard output fails, for example because its reader is gone.
@@ -65,10 +68,12 @@ impl WatchDisplay {
                 let line = serde_json::to_string(snapshot)?;
                 write_stdout(&format!("{}\n", escape_ci_commands_in_json(&line)))?;
             }
-            Format::Blocks {
-                last_printed: Some(last),
-            } if last.has_same_status(snapshot) => {}
             Format::Blocks { last_printed } => {
+                if let Some(last) = last_printed
+                    && last.has_same_status(snapshot)
+                {
+                    return Ok(());
+                }
                 let separator = if last_printed.is_some() { "\n" } else { "" };
                 let table = paint_lines(&render_table(snapshot, BLOCK_SIZE), self.use_colour);
                 write_stdout(&format!("{separator}{}\n", escape_ci_commands(&table)))?;
@@ -91,8 +96,11 @@ pub async fn wait_for_closed_stdout() {
     wait_for_closed_pipe(io::stdout()).await;
 }
 
+/// Returns when the reader of the pipe that `writer` writes to has closed it. Never returns if
+/// `writer` is something else, such as a file.
 async fn wait_for_closed_pipe(writer: impl AsFd) {
-    // only used to detect that; output is written elsewhere, and may block
+    // A pipe without a reader reports an error to its writers. This copy of the descriptor is only
+    // polled for that, so it need not be non-blocking.
     let pipe = writer
         .as_fd()
         .try_clone_to_owned()

@@ -51,6 +51,9 @@ const COMPONENTS: &[Component] = &[
     },
 ];
 
+/// The lines that `joinder watch` shows: a heading, a table of the nodes, the learner slot (etcd
+/// admits only a limited number of learners), alarms, and errors. Each is cut to the terminal's
+/// width.
 pub(super) fn render_table(snapshot: &ClusterSnapshot, size: TerminalSize) -> Vec<StyledLine> {
     let mut lines = vec![StyledLine::plain(describe_cluster(snapshot))];
     lines.extend(node_lines(snapshot, size));
@@ -79,6 +82,7 @@ pub(super) fn render_table(snapshot: &ClusterSnapshot, size: TerminalSize) -> Ve
     lines
 }
 
+/// The heading of the table: the cluster's name and version, its members, its leader, and the time.
 fn describe_cluster(snapshot: &ClusterSnapshot) -> String {
     let kubernetes = surround_nonempty(" · Kubernetes ", &snapshot.kubernetes, "");
     let voters = pluralize(snapshot.voters, "voter");
@@ -142,6 +146,8 @@ struct Cells<'a> {
 }
 
 impl Layout {
+    /// Chooses the width of the name column, and as many columns of resource use as fit into the
+    /// terminal after the fixed columns.
     fn fitting(snapshot: &ClusterSnapshot, size: TerminalSize) -> Self {
         let longest_name = snapshot
             .nodes
@@ -221,7 +227,7 @@ impl Layout {
 /// The state of the node's member, or of the node itself if it does not run.
 fn node_state(node: &NodeSnapshot) -> StyledLine {
     if !node.is_running() {
-        return StyledLine::bad(&node.state);
+        return StyledLine::bad(node.state.to_string());
     }
     let Some(member) = &node.member else {
         return StyledLine::faint(NO_VALUE);
@@ -258,6 +264,8 @@ fn member_without_node_line(member: &MemberSnapshot) -> StyledLine {
     ))
 }
 
+/// Says which member holds the learner slot. By default etcd admits one learner at a time, so other
+/// joins wait for it.
 fn learner_slot_line(snapshot: &ClusterSnapshot) -> StyledLine {
     match &snapshot.learner_slot {
         Some(slot) => {
@@ -305,6 +313,8 @@ fn format_optional<T>(value: Option<T>, format: impl FnOnce(T) -> String) -> Str
     value.map_or_else(|| NO_VALUE.to_owned(), format)
 }
 
+/// The cores and the memory that a component uses. Memory is the working set, or resident memory if
+/// the kernel does not report that.
 fn format_usage(usage: &ComponentUsage) -> String {
     let cores = format_optional(usage.cores, |cores| format!("{cores:.2}"));
     let memory = if usage.working_set > 0 {
@@ -315,7 +325,7 @@ fn format_usage(usage: &ComponentUsage) -> String {
     format!("{cores:>5} {}", format_bytes(memory))
 }
 
-/// In the largest unit that fits.
+/// Formats a size in the largest unit that fits, rounded down. 0 means that it is unknown.
 fn format_bytes(bytes: u64) -> String {
     const KIB: u64 = 1 << 10;
     const MIB: u64 = 1 << 20;
@@ -327,7 +337,8 @@ fn format_bytes(bytes: u64) -> String {
         KIB..MIB => format!("{}KiB", bytes / KIB),
         MIB..GIB => format!("{}MiB", bytes / MIB),
         _ => {
-            let tenths = bytes % GIB / MIB * 10 / 1_024;
+            let remaining_mib = (bytes % GIB) / MIB;
+            let tenths = remaining_mib * 10 / 1_024;
             format!("{}.{tenths}GiB", bytes / GIB)
         }
     }
@@ -338,7 +349,7 @@ mod tests {
     use serde_json::Value;
 
     use super::*;
-    use crate::report::terminal::cluster_snapshot::SlotSnapshot;
+    use crate::report::terminal::cluster_snapshot::{NodeStatus, SlotSnapshot};
 
     fn member(id: &str, name: &str, learner: bool, index: u64) -> MemberSnapshot {
         MemberSnapshot {
@@ -372,7 +383,7 @@ mod tests {
         NodeSnapshot {
             name: node_name(number),
             role: "control-plane".into(),
-            state: "running".into(),
+            state: NodeStatus::Running,
             error: None,
             member,
             usage: [
@@ -399,7 +410,7 @@ mod tests {
             ..node(3, Some(silent_member))
         };
         let agent_lost = NodeSnapshot {
-            state: "not answering".into(),
+            state: NodeStatus::NotAnswering,
             error: Some("lost the agent in demo-control-plane-5".into()),
             usage: [].into(),
             ..node(5, None)
@@ -527,7 +538,7 @@ mod tests {
 
         assert!(is_change(|snapshot| member_mut(snapshot, 3).learner = false));
         assert!(is_change(
-            |snapshot| snapshot.nodes[0].state = "exited".into()
+            |snapshot| snapshot.nodes[0].state = NodeStatus::ContainerNotRunning("exited".into())
         ));
         assert!(is_change(|snapshot| snapshot.term = Some(3)));
         assert!(is_change(|snapshot| snapshot.alarms.push("x".into())));

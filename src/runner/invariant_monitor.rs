@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex};
 
 use tokio_util::sync::CancellationToken;
 
-use super::facts::CaseFacts;
+use super::case_facts::CaseFacts;
 use crate::event::{Event, EventRecord, INVARIANTS_TASK, Judgement};
 use crate::invariant::{InvariantChecker, InvariantVerdict};
 use crate::plan::Plan;
@@ -23,41 +23,43 @@ pub(super) fn invariant_event(judgement: Judgement) -> Event {
     }
 }
 
-/// Judges while a case runs.
+/// Checks the invariants against each event while a case runs.
 pub(super) struct InvariantMonitor {
     events: Bus,
-    judge: Arc<Mutex<Judge>>,
+    shared: Arc<Mutex<MonitorState>>,
 }
 
-struct Judge {
+/// What the monitor shares with its callback on the event bus.
+struct MonitorState {
     /// The invariants that still hold; `None` once the case has ended.
     checker: Option<InvariantChecker>,
     /// Cancelled by a signal. A violation after that is reported, but may be caused by the signal.
     signal: CancellationToken,
-    /// Ends the case's ordinary tasks; `None` without `failFast`.
-    ordinary_tasks: Option<CancellationToken>,
+    /// Ends the case's tasks, except those with `force: true`; `None` without `failFast`.
+    stop_tasks: Option<CancellationToken>,
     /// Does the workflow list known failures?
     has_known_failures: bool,
     /// The first invariant that was reported as violated before any signal.
     first_violation: Option<String>,
-    /// The violated invariant that ended the ordinary tasks.
+    /// The invariant whose violation has stopped the tasks.
     fatal_violation: Option<String>,
     /// Violations that a known failure may explain; their verdicts are published when the case ends.
     postponed: Vec<InvariantVerdict>,
 }
 
 impl InvariantMonitor {
-    /// Judges from now on. With `failFast`, a violation requests `ordinary_stop`.
-    pub(super) fn start(plan: &Plan, events: &Bus, stop: &Stop, ordinary_stop: &Stop) -> Self {
-        let ordinary_tasks = if plan.invariants.fail_fast {
-            Some(ordinary_stop.soft.clone())
+    /// Starts to check the plan's invariants against every event. If the workflow has `failFast`, a
+    /// violation cancels `tasks_stop`. `run_stop` is only read, to notice a signal.
+    pub(super) fn start(plan: &Plan, events: &Bus, run_stop: &Stop, tasks_stop: &Stop) -> Self {
+        let stop_tasks = if plan.invariants.fail_fast {
+            Some(tasks_stop.soft.clone())
         } else {
             None
         };
-        let judge = Arc::new(Mutex::new(Judge {
+        let shared = Arc::new(Mutex::new(MonitorState {
             checker: Some(InvariantChecker::new(&plan.invariants, plan.case_setup())),
-            signal: stop.soft.clone(),
-            ordinary_tasks,
+            signal: run_stop.soft.clone(),
+            stop_tasks,
             has_known_failures: !plan.known_bad.is_empty(),
             first_violation: None,
             fatal_violation: None,
@@ -66,30 +68,32 @@ impl InvariantMonitor {
 
         let has_invariants = plan.invariants.enabled().next().is_some();
         if has_invariants {
-            let judge = judge.clone();
+            let shared = shared.clone();
             events.add_watcher(Box::new(move |entry, state| {
-                lock(&judge).apply(entry, state)
+                lock(&shared).apply(entry, state)
             }));
         }
         Self {
             events: events.clone(),
-            judge,
+            shared,
         }
     }
 
-    /// The name of the invariant whose violation has ended the ordinary tasks.
+    /// The name of the invariant whose violation has stopped the case's tasks, if any.
     pub(super) fn fatal_violation(&self) -> Option<String> {
-        lock(&self.judge).fatal_violation.clone()
+        lock(&self.shared).fatal_violation.clone()
     }
 
-    /// Ends the judging, and adds its results to the facts of the case.
+    /// Stops checking events, and gives the final verdict on each invariant that has not been
+    /// reported yet. The verdicts and the first violation are written into `facts`.
     pub(super) fn finish(self, facts: &mut CaseFacts) {
-        let mut judge = lock(&self.judge);
-        let checker = judge.checker.take();
-        facts.first_violation = judge.first_violation.take();
-        facts.invariants = std::mem::take(&mut judge.postponed);
-        // the bus locks the judge while it is locked itself
-        drop(judge);
+        let mut shared = lock(&self.shared);
+        let checker = shared.checker.take();
+        facts.first_violation = shared.first_violation.take();
+        facts.invariants = std::mem::take(&mut shared.postponed);
+        // Unlock before using the bus: it takes this lock while it holds its own, which could
+        // deadlock.
+        drop(shared);
 
         if let Some(checker) = checker {
             let verdicts = self
@@ -100,14 +104,19 @@ impl InvariantMonitor {
     }
 }
 
-impl Judge {
-    /// The events that report new violations; `None` once the case has ended.
+impl MonitorState {
+    /// Checks the invariants against one event, and returns the events that report new violations.
+    /// Returns `None` once the case has ended, which makes the bus drop this callback.
     fn apply(&mut self, entry: &EventRecord, state: &RunState) -> Option<Vec<Event>> {
-        let violations = self.checker.as_mut()?.apply(entry, &state.cluster);
+        let checker = self.checker.as_mut()?;
+        let violations = checker.apply(entry, &state.cluster);
 
         let mut events = Vec::new();
         for violation in violations {
-            if self.has_known_failures && violation.invariant.info().excused_by_known_join_failure {
+            // Whether a known bug explains a violation can only be decided at the end of the case.
+            let may_be_known_bug =
+                self.has_known_failures && violation.invariant.info().excused_by_known_join_failure;
+            if may_be_known_bug {
                 self.postponed.push(violation);
             } else {
                 self.record_violation(&violation);
@@ -117,19 +126,23 @@ impl Judge {
         Some(events)
     }
 
+    /// Remembers the first violation of the case, and stops the tasks if the workflow has
+    /// `failFast` and the invariant is one that ends them.
     fn record_violation(&mut self, violation: &InvariantVerdict) {
         let name = &violation.judgement.name;
+        // A violation after a signal such as Ctrl-C may be caused by it, and must not fail the
+        // case.
         if !self.signal.is_cancelled() {
-            self.first_violation.get_or_insert_with(|| name.clone());
+            self.first_violation.get_or_insert_with(|| name.to_string());
         }
 
-        if let Some(ordinary_tasks) = &self.ordinary_tasks
-            && !ordinary_tasks.is_cancelled()
+        if let Some(stop_tasks) = &self.stop_tasks
+            && !stop_tasks.is_cancelled()
             && violation.invariant.info().ends_tasks
         {
-            // set before the cancellation, so that the next task can give the reason
-            self.fatal_violation.get_or_insert_with(|| name.clone());
-            ordinary_tasks.cancel();
+            // Store the name before cancelling, so that skipped tasks can give it as their reason.
+            self.fatal_violation.get_or_insert_with(|| name.to_string());
+            stop_tasks.cancel();
         }
     }
 }

@@ -38,6 +38,7 @@ impl CaseOutcome {
     }
 }
 
+/// The sentence below the title of a case's page, which sums up its result.
 fn describe_result(case: &Case) -> String {
     let total = count_applicable_expectations(case);
     match case.status() {
@@ -60,17 +61,19 @@ fn describe_result(case: &Case) -> String {
     }
 }
 
+/// Sums up a failed case: which steps failed, then which expectations, then which invariants.
 fn describe_failure(case: &Case) -> String {
     let steps = describe_steps(case);
 
     let total = count_applicable_expectations(case);
-    let expectations = match case.count_verdicts(Verdict::Fail) {
-        _ if total == 0 => String::new(),
-        0 => "; no expectation failed".to_owned(),
-        failed => format!(
-            "; {failed} of {total} expectations failed: {}",
-            name_failed_expectations(case)
-        ),
+    let failed = case.count_verdicts(Verdict::Fail);
+    let expectations = if total == 0 {
+        String::new()
+    } else if failed == 0 {
+        "; no expectation failed".to_owned()
+    } else {
+        let names = name_failed_expectations(case);
+        format!("; {failed} of {total} expectations failed: {names}")
     };
 
     let broken = invariant_names(case, Verdict::Fail).join(", ");
@@ -78,6 +81,8 @@ fn describe_failure(case: &Case) -> String {
     format!("{steps}{expectations}.{invariants}")
 }
 
+/// Names the tasks whose steps have failed, or else those that were stopped. A group is not named
+/// if one of its own tasks has failed.
 fn describe_steps(case: &Case) -> String {
     let failed = join_task_names(case, |task| {
         task.failed() && task.step_error().is_some() && !has_failed_subtask(case, task)
@@ -94,10 +99,12 @@ fn describe_steps(case: &Case) -> String {
     "All steps succeeded".to_owned()
 }
 
+/// Sums up a case in which nothing has failed, but some checks are inconclusive. Invariants are
+/// only named if no expectation is inconclusive.
 fn describe_inconclusive(case: &Case) -> String {
-    let inconclusive = case.count_verdicts(Verdict::Inconclusive);
+    let inconclusive_expectations = case.count_verdicts(Verdict::Inconclusive);
     let invariants = invariant_names(case, Verdict::Inconclusive);
-    if inconclusive == 0 && !invariants.is_empty() {
+    if inconclusive_expectations == 0 && !invariants.is_empty() {
         return format!(
             "Nothing failed, but invariants are inconclusive: {}.",
             invariants.join(", ")
@@ -105,9 +112,12 @@ fn describe_inconclusive(case: &Case) -> String {
     }
 
     let total = count_applicable_expectations(case);
-    format!("Nothing failed, but {inconclusive} of {total} expectations are inconclusive.")
+    format!(
+        "Nothing failed, but {inconclusive_expectations} of {total} expectations are inconclusive."
+    )
 }
 
+/// Names the first few failed expectations as `TASK / CHECK`, and counts the others.
 fn name_failed_expectations(case: &Case) -> String {
     let mut names: Vec<String> = task_verdicts(case)
         .filter(|(_, check)| check.judgement.verdict == Verdict::Fail)
@@ -122,9 +132,9 @@ fn name_failed_expectations(case: &Case) -> String {
     names.join(", ")
 }
 
-fn invariant_names(case: &Case, verdict: Verdict) -> Vec<&str> {
+fn invariant_names(case: &Case, verdict: Verdict) -> Vec<String> {
     case.invariants_with(verdict)
-        .map(|check| check.judgement.name.as_str())
+        .map(|check| check.judgement.name.to_string())
         .collect()
 }
 

@@ -2,7 +2,7 @@
 
 use tokio::sync::mpsc::UnboundedReceiver;
 
-use super::facts::StepResult;
+use super::case_facts::StepResult;
 use crate::event::{Event, EventRecord, FaultStatus, Judgement, Outcome};
 use crate::fault::{ArmedFaults, Fault, FaultManager, TriggerCause};
 use crate::plan::{Step, Task};
@@ -24,7 +24,8 @@ impl From<StepResult> for StepWithFaults {
     }
 }
 
-/// Arms a task's faults; `None` if it has no faults, and kubeadm's calls are not watched.
+/// Sets up a task's faults so that each waits for its trigger, and the proxy that records kubeadm's
+/// calls to etcd if a `join` step asks for it. Returns `None` if the task needs neither.
 pub(super) async fn arm_faults(
     task: &Task,
     context: &CaseContext,
@@ -50,7 +51,11 @@ pub(super) async fn arm_faults(
     Ok(Some(armed))
 }
 
-/// Runs the step while its faults are active, and heals them. A fault that breaks stops the step, and makes it fail.
+/// Runs a step while its faults are armed, then heals them and returns their verdicts with the
+/// step's result.
+///
+/// Some faults are injected by a proxy between kubeadm and etcd. If such a proxy fails, the step is
+/// stopped and counts as failed.
 pub(super) async fn run_with_faults(
     armed: Option<ArmedFaults>,
     faults: &FaultManager,
@@ -62,13 +67,14 @@ pub(super) async fn run_with_faults(
     };
 
     let step_stop = stop.child();
-    let step = {
+    let step_result = {
         let running_step = run_step(&step_stop);
         tokio::pin!(running_step);
         tokio::select! {
             biased;
-            step = &mut running_step => step,
+            result = &mut running_step => result,
             reason = armed.wait_for_proxy_failure() => {
+                // Let the step wind down; its own result no longer matters.
                 step_stop.soft.cancel();
                 running_step.await;
                 Outcome::Failed { reason }.into()
@@ -78,27 +84,33 @@ pub(super) async fn run_with_faults(
 
     let fault_verdicts = armed.heal(faults).await;
     StepWithFaults {
-        step,
+        step: step_result,
         fault_verdicts,
     }
 }
 
-/// The step `fault`: injects a fault that lasts until it is healed. One that is triggered by a time is injected when this returns.
-pub(super) async fn inject_standing_fault(
+/// Runs the step `fault`: arms a fault that outlives its task, until a `heal` step or the end of
+/// the case.
+///
+/// If the fault has no trigger, or only a delay, this waits until it is injected, and fails if that
+/// does not work. Any other fault is left waiting for its trigger.
+pub(super) async fn inject_lasting_fault(
     task: &Task,
     fault: &Fault,
     context: &CaseContext,
     stop: &Stop,
 ) -> Result<(), StepError> {
+    // Subscribe before arming, so that the event of the injection cannot be missed.
     let mut events = context.events.subscribe();
     let cluster = context.cluster()?;
     let faults = std::slice::from_ref(fault);
+    let watches_calls = false;
     let armed = context
         .faults
         .arm(
             task.index,
             faults,
-            false,
+            watches_calls,
             &cluster,
             &context.events,
             &stop.hard,
@@ -119,7 +131,7 @@ pub(super) async fn inject_standing_fault(
         () = stop.soft.cancelled() => None,
     };
     if let Some(FaultStatus::Failed { reason }) = injection {
-        // its verdict is this task's failure
+        // Remove the fault and drop its verdict: the error below already reports the failure.
         context.faults.heal(&fault.id).await;
         return Err(StepError::Failed(format!(
             "fault {:?} could not be injected: {reason}",
@@ -129,26 +141,27 @@ pub(super) async fn inject_standing_fault(
     Ok(())
 }
 
-/// The first thing that happens to a fault after it is armed; `None` if the events end before that.
+/// Waits for the fault's first status after `Armed`, and returns it; `None` if the events end
+/// before that.
 async fn wait_for_injection(
     fault: &Fault,
     events: &mut UnboundedReceiver<EventRecord>,
 ) -> Option<FaultStatus> {
     while let Some(entry) = events.recv().await {
-        if let Event::FaultChanged {
-            id, status: moment, ..
-        } = entry.event
+        if let Event::FaultChanged { id, status, .. } = entry.event
             && id == fault.id
-            && !matches!(moment, FaultStatus::Armed)
+            && !matches!(status, FaultStatus::Armed)
         {
-            return Some(moment);
+            return Some(status);
         }
     }
     None
 }
 
-/// The step `heal`: heals the fault with this ID, and adds its verdict. If there is no such fault, the step counts as skipped.
-pub(super) async fn heal_standing_fault(
+/// Runs the step `heal`: heals the fault that an earlier `fault` step has injected under this ID,
+/// and adds its verdicts to `result`. If no such fault is active, a step that has passed is changed
+/// to skipped.
+pub(super) async fn heal_lasting_fault(
     id: &str,
     context: &CaseContext,
     result: &mut StepWithFaults,

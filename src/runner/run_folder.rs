@@ -30,11 +30,14 @@ impl RunFolder {
         }
     }
 
-    /// The requested folder, else `$ARTIFACTS`, else the default.
+    /// Uses the requested folder, else `$ARTIFACTS`, else `_artifacts/RUN_ID`.
     pub(crate) fn choose(requested: Option<&Path>, run_id: &str) -> Self {
-        let path = match requested {
-            Some(path) => path.to_owned(),
-            None => env::var("ARTIFACTS").map_or_else(|| Self::default_path(run_id), PathBuf::from),
+        let path = if let Some(requested) = requested {
+            requested.to_owned()
+        } else if let Some(from_environment) = env::var("ARTIFACTS") {
+            PathBuf::from(from_environment)
+        } else {
+            Self::default_path(run_id)
         };
         Self::new(path, run_id)
     }
@@ -51,7 +54,7 @@ impl RunFolder {
         self.path == Self::default_path(&self.run_id)
     }
 
-    /// Creates [`ARTIFACTS_ROOT`] if this folder is in it by default.
+    /// Creates `_artifacts` if the run uses its default folder, which is inside it.
     pub(crate) fn create_root(&self) -> Result<(), CreateRootError> {
         if self.is_default() {
             std::fs::create_dir_all(ARTIFACTS_ROOT).map_err(CreateRootError)?;
@@ -59,7 +62,8 @@ impl RunFolder {
         Ok(())
     }
 
-    /// Makes this run the latest one, if its folder is next to those of other runs.
+    /// Points `_artifacts/latest` at this run, if the run uses its default folder. The link is only
+    /// a convenience, so errors are ignored.
     pub(crate) fn update_latest_link(&self) {
         if self.is_default() {
             let _ = std::fs::remove_file(LATEST_LINK);
@@ -67,8 +71,9 @@ impl RunFolder {
         }
     }
 
-    /// The file that records the result of each round; `None` if there is only one round and no file was named.
-    pub(super) fn ledger(&self, rounds: &RoundOptions) -> Option<PathBuf> {
+    /// The path of the ledger, the file that gets one line for each round's result. `None` if the
+    /// run has only one round, and the user has not asked for a ledger.
+    pub(super) fn ledger_path(&self, rounds: &RoundOptions) -> Option<PathBuf> {
         if rounds.ledger.is_some() {
             return rounds.ledger.clone();
         }
@@ -76,7 +81,7 @@ impl RunFolder {
             return None;
         }
 
-        // runs share a ledger, so it is not in a folder that is named after one of them
+        // Several runs append to one ledger. If the folder is named after this run, use its parent.
         let folder = match self.path.parent() {
             Some(parent) if self.path.ends_with(&self.run_id) => parent,
             _ => &self.path,

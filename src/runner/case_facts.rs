@@ -10,7 +10,7 @@ use crate::sys::stop::Stop;
 pub(super) struct CaseFacts {
     /// The tasks that ran, in the order of their ends. Those of a group come before the group.
     pub(super) tasks: Vec<TaskFacts>,
-    pub(super) standing_faults: Vec<StandingFault>,
+    pub(super) lasting_faults: Vec<LastingFault>,
     /// The first invariant that was reported as violated while the tasks ran.
     pub(super) first_violation: Option<String>,
     /// The verdicts on invariants that have waited for the end of the case.
@@ -22,17 +22,18 @@ pub(super) struct CaseFacts {
 }
 
 impl CaseFacts {
-    /// Remembers how far the case had come, the first time that `stop` is seen to be requested.
-    pub(super) fn note_signal(&mut self, stop: &Stop) {
+    /// If a signal such as Ctrl-C has requested a stop, records how many tasks have ended by now.
+    /// Only the first such count is kept.
+    pub(super) fn record_signal_if_any(&mut self, stop: &Stop) {
         if stop.soft.is_cancelled() {
             self.tasks_before_signal.get_or_insert(self.tasks.len());
         }
     }
 }
 
-/// A fault that no task has healed.
+/// The verdict on a fault that a `fault` step has injected and no `heal` step has removed.
 #[derive(Clone, Debug)]
-pub(super) struct StandingFault {
+pub(super) struct LastingFault {
     /// The task that injected it.
     pub(super) task_index: usize,
     pub(super) judgement: Judgement,
@@ -50,7 +51,8 @@ pub(super) struct TaskFacts {
 }
 
 impl TaskFacts {
-    /// The verdicts on its expectations and faults. A task that was stopped has none.
+    /// The verdicts on the task's expectations and faults. A task that was stopped before its
+    /// expectations were judged has no verdicts at all.
     pub(super) fn judgements(&self) -> impl Iterator<Item = &Judgement> {
         self.assessment
             .iter()
@@ -61,7 +63,7 @@ impl TaskFacts {
 #[derive(Clone, Debug)]
 pub(super) struct StepResult {
     pub(super) outcome: Outcome,
-    /// What the reason of the outcome consists of.
+    /// The single failures behind the outcome, such as one for each node that failed to join.
     pub(super) failures: Vec<StepFailure>,
     /// How many nodes failed to join, if that is the only reason why the step failed.
     pub(super) failed_joins: Option<usize>,
@@ -81,25 +83,28 @@ impl From<Outcome> for StepResult {
     }
 }
 
-/// Which programs are the user's own, and not those of a release.
+/// Which programs in the nodes are the user's own builds, and not those of a release.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct OwnPrograms {
+pub(super) struct CustomPrograms {
     pub(super) kubeadm: bool,
     pub(super) etcd: bool,
 }
 
-impl OwnPrograms {
-    /// The builds in nodes that have these versions.
+impl CustomPrograms {
+    /// Identifies the builds of kubeadm and etcd in nodes that report these versions. Known bugs
+    /// are matched against the result.
     pub(super) fn builds(self, kubernetes: Option<&str>, etcd: Option<&str>) -> Builds {
+        // A cluster without Kubernetes has no kubeadm, even if its image is a custom one.
+        let has_custom_kubeadm = self.kubeadm && kubernetes.is_some();
         Builds {
-            kubeadm: identify_build(self.kubeadm && kubernetes.is_some(), kubernetes),
+            kubeadm: identify_build(has_custom_kubeadm, kubernetes),
             etcd: identify_build(self.etcd, etcd),
         }
     }
 }
 
-fn identify_build(is_own_build: bool, version: Option<&str>) -> Build {
-    if is_own_build {
+fn identify_build(is_custom: bool, version: Option<&str>) -> Build {
+    if is_custom {
         return Build::Custom;
     }
     match version {

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use thiserror::Error;
 
-use super::html::{COMPARISON_FILE, CaseState, render_comparison};
+use super::html::{COMPARISON_FILE, CaseWithRun, render_comparison};
 use crate::record::{RecordError, read_events};
 use crate::state::RunState;
 use crate::sys::file::write_atomic;
@@ -34,20 +34,20 @@ pub enum CompareError {
 pub fn compare_runs(dir: &Path, other_dir: &Path) -> Result<RunComparison, CompareError> {
     let run = RecordedRun::read(dir)?;
     let other_run = RecordedRun::read(other_dir)?;
-    let is_one_pair = run.cases.len() == 1 && other_run.cases.len() == 1;
+    let ignores_names = run.cases.len() == 1 && other_run.cases.len() == 1;
 
     let mut first_page = None;
-    for state in &run.cases {
+    for recorded in &run.cases {
         let counterpart = other_run
             .cases
             .iter()
-            .find(|other| is_one_pair || other.case.name == state.case.name);
+            .find(|other| ignores_names || other.case.name == recorded.case.name);
         let Some(counterpart) = counterpart else {
             continue;
         };
 
-        let path = dir.join(&state.case.folder).join(COMPARISON_FILE);
-        render_comparison(state, counterpart)
+        let path = dir.join(&recorded.case.folder).join(COMPARISON_FILE);
+        render_comparison(recorded, counterpart)
             .and_then(|page| write_atomic(&path, &page, 0o644))
             .map_err(|error| CompareError::Write(path.clone(), error))?;
         first_page.get_or_insert(path);
@@ -68,25 +68,28 @@ pub fn compare_runs(dir: &Path, other_dir: &Path) -> Result<RunComparison, Compa
 }
 
 struct RecordedRun {
-    cases: Vec<CaseState>,
+    cases: Vec<CaseWithRun>,
     warnings: Vec<String>,
 }
 
 impl RecordedRun {
+    /// Reads the run in `dir`, and keeps each case with the state that the run had at the case's
+    /// end.
     fn read(dir: &Path) -> Result<Self, RecordError> {
         let mut state = RunState::default();
         let mut cases = Vec::new();
         let warnings = read_events(dir, |entry| {
             state.apply(entry);
             if let Some(case) = state.just_ended() {
-                cases.push(CaseState::new(&state, case));
+                cases.push(CaseWithRun::new(&state, case));
             }
         })?;
 
         // the case of a run that was killed has no end
         if let Some(case) = &state.current_case {
-            cases.push(CaseState::new(&state, case));
+            cases.push(CaseWithRun::new(&state, case));
         }
+        // The pages show the run's exit code, which was not known yet when the cases ended.
         for case in &mut cases {
             case.run.finished = state.finished;
         }
@@ -106,8 +109,8 @@ mod tests {
     use crate::record::fixture::{json_lines, run_folder};
     use crate::state::fixture::RunFixture;
 
-    fn record(script: &RunFixture) -> tempfile::TempDir {
-        run_folder(&json_lines(&script.entries).join("\n"))
+    fn record(fixture: &RunFixture) -> tempfile::TempDir {
+        run_folder(&json_lines(&fixture.entries).join("\n"))
     }
 
     fn comparison_page(dir: &Path, other_dir: &Path) -> String {

@@ -5,10 +5,10 @@ use std::io;
 use serde::Serialize;
 
 use super::PAGE_FILE;
-use super::outcome::CaseOutcome;
-use super::render::render_template;
+use super::case_outcome::CaseOutcome;
+use super::templates::render_template;
 use crate::event::Verdict;
-use crate::state::{Case, RunState};
+use crate::state::{Case, RunEnd, RunState};
 use crate::sys::clock::human_duration;
 
 #[derive(Serialize)]
@@ -30,14 +30,18 @@ struct CaseRow<'a> {
     took: String,
 }
 
+/// Renders the page that lists all cases of a run, the worst first.
 pub(in crate::report) fn render_index(run: &RunState) -> io::Result<Vec<u8>> {
     let mut cases: Vec<&Case> = run.cases().collect();
     cases.sort_by_key(|case| (case.status(), case.index));
 
-    let run_id = run.info.as_ref().map_or("", |(id, ..)| id);
+    let run_id = run.info.as_ref().map_or("", |info| &info.id);
     let planned = cases.first().map_or(0, |case| case.case_count);
     let end = match run.finished {
-        Some((exit_code, took)) => format!("exit code {exit_code} after {}", human_duration(took)),
+        Some(RunEnd {
+            exit_code,
+            duration,
+        }) => format!("exit code {exit_code} after {}", human_duration(duration)),
         None => "not finished".to_owned(),
     };
 

@@ -14,7 +14,8 @@ pub(super) struct FinishedStep {
     pub(super) evidence_before: Vec<Evidence>,
 }
 
-/// Collects and publishes what the expectations need to know before the step runs.
+/// Lets each of the task's expectations record the state that it will later compare with. The
+/// evidence is published as events, and returned.
 pub(super) async fn collect_evidence_before_step(
     task: &Task,
     context: &CaseContext,
@@ -33,7 +34,10 @@ pub(super) async fn collect_evidence_before_step(
     collected
 }
 
-/// Waits for the cluster to reach the expected state, and judges it. `None` if the stop ended a wait early.
+/// Judges a task's expectations after its step. Each expectation first gathers its evidence, for
+/// which it may wait until the cluster reaches the expected state.
+///
+/// Returns `None` if `stop` has ended such a wait early.
 pub(super) async fn judge_expectations(
     task: &Task,
     context: &CaseContext,
@@ -43,12 +47,13 @@ pub(super) async fn judge_expectations(
     let gathering = GatherContext::new(
         context,
         task.index,
-        (step.time.start, step.time.end),
+        step.time,
         step.failed_unexpectedly,
         stop,
         step.evidence_before,
     );
 
+    // Even without expectations, what failed joins have left in etcd (residues) must be queried.
     let has_nothing_to_gather =
         task.expect.is_empty() && gathering.read_current(|facts| facts.residues().is_empty());
     if has_nothing_to_gather {
@@ -56,9 +61,8 @@ pub(super) async fn judge_expectations(
     }
 
     for (key, expectation) in task.expect.by_key() {
-        let unmet_condition =
-            gathering.read_current(|facts| facts.reason_to_skip(expectation.when()));
-        match unmet_condition {
+        let skip_reason = gathering.read_current(|facts| facts.reason_to_skip(expectation.when()));
+        match skip_reason {
             Some(reason) => {
                 context
                     .events

@@ -10,13 +10,14 @@ use crate::state::{Case, RunState, TaskRecord};
 use crate::sys::clock::Stamp;
 use crate::text::style::{StyledLine, make_printable, paint};
 
-/// The output for an event that `run` already includes.
+/// The text to print for an event, which must already be applied to `run`. Besides the event's own
+/// line, it can have the result of a case that has just ended, commands for a CI system, and the
+/// last output of a task that has just failed.
 pub(in crate::report) fn render_event(
     entry: &EventRecord,
     run: &RunState,
     mode: OutputMode,
 ) -> String {
-    let verbose = mode.view == View::Verbose;
     let time = time_prefix(entry.time, run);
     let mut text = String::new();
 
@@ -30,12 +31,14 @@ pub(in crate::report) fn render_event(
     if let Some(command) = ci_command(entry, run, mode.reader) {
         text += &command;
     }
-    if let Some(line) = event_line(entry, verbose) {
+    if let Some(line) = event_line(entry, mode.view) {
         text += &render_line(&time, &line, mode);
     }
 
     // Verbose output has already shown these lines.
-    if !verbose && let Some(task) = task_that_just_failed(entry, run) {
+    if mode.view != View::Verbose
+        && let Some(task) = task_that_just_failed(entry, run)
+    {
         let indent = " ".repeat(time.len());
         for output in &task.last_lines {
             let line = StyledLine::faint(format!("    | {}", output.replace('\n', " ")));
@@ -64,7 +67,8 @@ fn ci_case_end(case: &Case, time: Stamp, reader: LogReader) -> String {
     }
 }
 
-/// What a CI system gets before the event's line.
+/// The command that a CI system gets before an event's line, such as the start of a foldable
+/// section; `None` for most events.
 fn ci_command(entry: &EventRecord, run: &RunState, reader: LogReader) -> Option<String> {
     match reader {
         LogReader::Person => None,
@@ -76,21 +80,23 @@ fn ci_command(entry: &EventRecord, run: &RunState, reader: LogReader) -> Option<
 fn github_command(event: &Event, run: &RunState) -> Option<String> {
     match event {
         Event::CaseStarted { .. } => run.current_case.as_ref().map(github::start_group),
-        Event::RunFinished {
-            exit_code: exit, ..
-        } if run.finished_cases.is_empty() => Some(github::annotate_run_without_case(*exit)),
+        Event::RunFinished { exit_code, .. } if run.finished_cases.is_empty() => {
+            Some(github::annotate_run_without_case(*exit_code))
+        }
         _ => None,
     }
 }
 
+/// The marker that opens or closes a foldable section of a GitLab job log at this event, if any.
 fn gitlab_command(entry: &EventRecord, case: &Case) -> Option<String> {
+    let has_section = |index| find_task(case, index).is_some_and(has_gitlab_section);
     match entry.event {
         Event::CaseStarted { .. } => Some(Section::Case.start(case, entry.time)),
-        Event::TaskStarted { index, .. } if has_gitlab_section(find_task(case, index)?) => {
+        Event::TaskStarted { index, .. } if has_section(index) => {
             Some(Section::Task { index }.start(case, entry.time))
         }
-        // The result is printed after the section, where it is not folded.
-        Event::TaskFinished { index, .. } if has_gitlab_section(find_task(case, index)?) => {
+        // The section ends before the task's result is printed, so that this is not folded away.
+        Event::TaskFinished { index, .. } if has_section(index) => {
             Some(Section::Task { index }.end(case, entry.time))
         }
         _ => None,
@@ -102,6 +108,7 @@ fn has_gitlab_section(task: &TaskRecord) -> bool {
     task.run_time.is_some() && task.plan.group.is_none()
 }
 
+/// The task that this event ends, if its step has failed.
 fn task_that_just_failed<'a>(entry: &EventRecord, run: &'a RunState) -> Option<&'a TaskRecord> {
     let Event::TaskFinished { index, .. } = entry.event else {
         return None;
@@ -124,10 +131,10 @@ mod tests {
     use super::*;
     use crate::state::fixture::{RunFixture, final_state, fixture_time};
 
-    fn printed(script: &RunFixture, mode: OutputMode) -> String {
+    fn printed(fixture: &RunFixture, mode: OutputMode) -> String {
         let mut run = RunState::default();
         let mut text = String::new();
-        for entry in &script.entries {
+        for entry in &fixture.entries {
             run.apply(entry);
             text += &render_event(entry, &run, mode);
         }
@@ -239,13 +246,13 @@ mod tests {
             "gitlab_failing",
             text.replace('\r', "\\r").replace('\x1b', "\\e")
         );
-        for script in [
+        for fixture in [
             RunFixture::failing(),
             RunFixture::matrix(),
             RunFixture::hostile(),
             RunFixture::stopped(),
         ] {
-            assert_sections_are_nested(&printed(&script, mode(View::Verbose, LogReader::GitLab)));
+            assert_sections_are_nested(&printed(&fixture, mode(View::Verbose, LogReader::GitLab)));
         }
     }
 

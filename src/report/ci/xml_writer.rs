@@ -48,6 +48,8 @@ impl TestSuite<'_> {
         Ok(bytes)
     }
 
+    /// The attributes of `<testsuite>`. kinder's files have no counts of errors and skipped
+    /// testcases.
     fn attributes(&self) -> Vec<(&'static str, String)> {
         let failures = self.count(|result| matches!(result, TestResult::Failure(_)));
         let errors = self.count(|result| matches!(result, TestResult::Error(_)));
@@ -101,7 +103,10 @@ impl TestSuite<'_> {
             .with_attribute(("time", format_seconds(testcase.duration).as_str()));
 
         let (tag, message) = match &testcase.result {
-            TestResult::Passed => return element.write_empty().map(drop),
+            TestResult::Passed => {
+                element.write_empty()?;
+                return Ok(());
+            }
             TestResult::PassedWithNote(message) => ("system-out", message),
             TestResult::Failure(message) => ("failure", message),
             TestResult::Error(message) => ("error", message),

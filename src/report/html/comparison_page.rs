@@ -5,9 +5,9 @@ use std::io;
 use serde::Serialize;
 
 use super::badge::Badge;
-use super::render::render_template;
+use super::case_page::PageView;
 use super::scale::Scale;
-use super::view::PageView;
+use super::templates::render_template;
 use crate::report::node_times::NodeTimes;
 use crate::state::{Case, RunState};
 use crate::sys::clock::human_duration;
@@ -15,12 +15,12 @@ use crate::sys::clock::human_duration;
 pub(in crate::report) const COMPARISON_FILE: &str = "compare.html";
 
 /// A case with the state of its run at the case's end.
-pub(in crate::report) struct CaseState {
+pub(in crate::report) struct CaseWithRun {
     pub(in crate::report) run: RunState,
     pub(in crate::report) case: Case,
 }
 
-impl CaseState {
+impl CaseWithRun {
     pub(in crate::report) fn new(run: &RunState, case: &Case) -> Self {
         let mut run = run.clone();
         // otherwise each case would hold a copy of all cases before it
@@ -64,7 +64,12 @@ struct Cell {
     text: String,
 }
 
-pub(in crate::report) fn render_comparison(a: &CaseState, b: &CaseState) -> io::Result<Vec<u8>> {
+/// Renders the page that shows two cases side by side. Their timelines get axes of the same length,
+/// so that bars can be compared.
+pub(in crate::report) fn render_comparison(
+    a: &CaseWithRun,
+    b: &CaseWithRun,
+) -> io::Result<Vec<u8>> {
     let scale_a = Scale::for_case(&a.run, &a.case);
     let scale_b = Scale::for_case(&b.run, &b.case);
     let view_a = PageView::new(&a.run, &a.case, scale_a.extended_to(scale_b));
@@ -91,7 +96,8 @@ pub(in crate::report) fn render_comparison(a: &CaseState, b: &CaseState) -> io::
     render_template("compare.html", &comparison)
 }
 
-/// The rows of the first column, then those that only the second has.
+/// Joins the cells of two cases into table rows, by their row names. The rows of A come first, then
+/// those that only B has. A row differs if its verdict badges do, or if one side lacks it.
 fn pair_by_name(column_a: &[Cell], column_b: &[Cell]) -> Vec<Row> {
     let mut rows: Vec<Row> = Vec::new();
     for Cell { row_name, .. } in column_a.iter().chain(column_b) {
@@ -115,10 +121,11 @@ fn find_cell<'a>(column: &'a [Cell], row_name: &str) -> Option<&'a Cell> {
     column.iter().find(|cell| cell.row_name == row_name)
 }
 
+/// One cell of the comparison for each verdict and failed step of a case.
 fn verdict_cells(view: &PageView<'_>, case: &Case) -> Vec<Cell> {
     view.all_findings()
         .map(|finding| Cell {
-            // the clusters of the two runs may have different names
+            // Leave out the cluster's name, which may differ between the two runs.
             row_name: format!(
                 "{} / {}",
                 finding.task,
@@ -141,8 +148,8 @@ fn task_time_cells(view: &PageView<'_>) -> Vec<Cell> {
         .collect()
 }
 
-fn node_time_cells(state: &CaseState) -> Vec<Cell> {
-    NodeTimes::new(&state.run.cluster, &state.case)
+fn node_time_cells(recorded: &CaseWithRun) -> Vec<Cell> {
+    NodeTimes::new(&recorded.run.cluster, &recorded.case)
         .measurements()
         .iter()
         .map(|measurement| Cell {

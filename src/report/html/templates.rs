@@ -18,7 +18,8 @@ const TEMPLATES: [(&str, &str); 7] = [
     ("style.css", include_str!("style.css")),
 ];
 
-/// Fails if the template does not match its data, which is a bug in joinder.
+/// Fills in the template of this name with `data`. It only fails if the two do not match, which is
+/// a bug in joinder.
 pub(super) fn render_template(name: &str, data: &impl Serialize) -> io::Result<Vec<u8>> {
     let html = template_environment().and_then(|environment| {
         environment
@@ -32,6 +33,8 @@ pub(super) fn render_template(name: &str, data: &impl Serialize) -> io::Result<V
     }
 }
 
+/// Sets up the template engine with all templates. An undefined variable is an error, and values
+/// are escaped for HTML everywhere except in the style sheet.
 fn template_environment() -> Result<Environment<'static>, minijinja::Error> {
     let mut environment = Environment::empty();
     environment.set_undefined_behavior(UndefinedBehavior::Strict);

@@ -5,15 +5,15 @@ use std::io;
 use serde::Serialize;
 
 use super::badge::StatusClass;
+use super::case_outcome::CaseOutcome;
 use super::findings::{self, Finding};
 use super::highlights::highlights;
-use super::outcome::CaseOutcome;
 use super::plots::{Plot, plots};
-use super::render::render_template;
 use super::scale::Scale;
+use super::templates::render_template;
 use super::timeline::{Timeline, task_bands};
 use crate::event::{Outcome, Verdict};
-use crate::report::case_queries::{is_one_of_several, task_timeout};
+use crate::report::case_queries::{is_one_of_several, is_problem, task_timeout};
 use crate::report::node_times::NodeTimes;
 use crate::state::{Case, ClusterState, ProxiedCallStats, RunState, TaskRecord, TaskState};
 use crate::sys::clock::human_duration;
@@ -61,7 +61,7 @@ pub(super) struct PageView<'a> {
     invariants: Vec<Finding>,
     #[serde(rename = "invariants_sum")]
     invariant_counts: String,
-    /// Then their table is folded.
+    /// No invariant has a problem, so their table is folded.
     invariants_held: bool,
 
     timeline: Timeline,
@@ -85,16 +85,18 @@ pub(super) struct PageView<'a> {
 }
 
 impl<'a> PageView<'a> {
+    /// Gathers all that the page of a case shows. `scale` is the time axis of its timeline and
+    /// plots.
     pub(super) fn new(run: &'a RunState, case: &'a Case, scale: Scale) -> Self {
         let mut warnings = Vec::new();
         let mut notes = Vec::new();
-        for (time, is_warning, text) in &run.notes {
-            let list = if *is_warning {
-                &mut warnings
+        for note in &run.notes {
+            let time_and_text = (scale.format_time(note.time), note.text.as_str());
+            if note.is_warning {
+                warnings.push(time_and_text);
             } else {
-                &mut notes
-            };
-            list.push((scale.format_time(*time), text.as_str()));
+                notes.push(time_and_text);
+            }
         }
 
         Self {
@@ -114,7 +116,7 @@ impl<'a> PageView<'a> {
             invariants_held: case
                 .invariants
                 .iter()
-                .all(|check| check.judgement.verdict < Verdict::Inconclusive),
+                .all(|check| !is_problem(check.judgement.verdict)),
 
             timeline: Timeline::new(run, case, scale),
             bands: task_bands(case, scale),
@@ -139,9 +141,10 @@ impl<'a> PageView<'a> {
     }
 }
 
-/// What is not known is left out.
+/// The labelled facts in the header of a case's page, such as its versions and its seed. Those
+/// without a value are left out.
 fn facts(run: &RunState, case: &Case) -> Vec<(&'static str, String)> {
-    let (run_id, joinder_version, engine) = run.info.clone().unwrap_or_default();
+    let info = run.info.clone().unwrap_or_default();
     let position = if is_one_of_several(case) {
         format!("{} of {}", case.index, case.case_count)
     } else {
@@ -152,11 +155,13 @@ fn facts(run: &RunState, case: &Case) -> Vec<(&'static str, String)> {
         .iter()
         .map(|(name, value)| format!("{name}={value}"))
         .collect();
+    // `2026-12-01T15:03:21Z` becomes `2026-12-01 15:03:21 UTC`.
     let start = format!("{:.0}", case.began.wall)
         .replace('T', " ")
         .replace('Z', " UTC");
+    // The exit code belongs to the run, so it is only shown for a run's only case.
     let exit_code = match run.finished {
-        Some((code, _)) if case.case_count == 1 => code.to_string(),
+        Some(end) if case.case_count == 1 => end.exit_code.to_string(),
         _ => String::new(),
     };
 
@@ -167,9 +172,9 @@ fn facts(run: &RunState, case: &Case) -> Vec<(&'static str, String)> {
         ("Kubernetes", case.kubernetes.clone()),
         ("etcd", case.etcd.clone()),
         ("node image", case.image.clone()),
-        ("engine", engine),
-        ("joinder", joinder_version),
-        ("run", run_id),
+        ("engine", info.engine),
+        ("joinder", info.joinder_version),
+        ("run", info.id),
         ("seed", case.seed.to_string()),
         ("began", start),
         (
@@ -182,7 +187,7 @@ fn facts(run: &RunState, case: &Case) -> Vec<(&'static str, String)> {
     facts
 }
 
-/// `12 held, 1 broken, 2 inconclusive, 1 not applicable`.
+/// How many invariants have each verdict, such as `12 held, 1 broken, 1 not applicable`.
 fn describe_invariant_counts(case: &Case) -> String {
     join_counts(&[
         (case.invariants_with(Verdict::Pass).count(), "held"),
@@ -199,7 +204,8 @@ fn describe_invariant_counts(case: &Case) -> String {
     ])
 }
 
-/// kubeadm's calls to etcd, as far as a proxy has recorded them: a row for each node and method.
+/// The table of kubeadm's calls to etcd that joinder's proxy has recorded, with a row for each node
+/// and gRPC method. Empty if no call was recorded.
 fn etcd_calls_table(cluster: &ClusterState, case: &Case) -> Table {
     if cluster.faults.call_stats.is_empty() {
         return Table::new();
@@ -229,6 +235,7 @@ fn format_call_count(count: u64) -> String {
     }
 }
 
+/// How often etcd refused these calls, by gRPC status code.
 fn describe_refusals(calls: &ProxiedCallStats) -> String {
     if calls.refused.is_empty() {
         return NO_CALLS.to_owned();
@@ -259,16 +266,22 @@ pub(super) struct TaskRow<'a> {
 
 impl<'a> TaskRow<'a> {
     fn new(task: &'a TaskRecord) -> Self {
-        let class = match &task.state {
-            _ if task.failed() => StatusClass::Fail,
+        let has_step_passed = matches!(
+            task.state,
             TaskState::Ended {
                 outcome: Outcome::Passed,
                 ..
-            } => StatusClass::Pass,
-            _ => StatusClass::Inconclusive,
+            }
+        );
+        let class = if task.failed() {
+            StatusClass::Fail
+        } else if has_step_passed {
+            StatusClass::Pass
+        } else {
+            StatusClass::Inconclusive
         };
         let took = match task.state {
-            TaskState::Ended { duration: took, .. } => human_duration(took),
+            TaskState::Ended { duration, .. } => human_duration(duration),
             TaskState::Waiting | TaskState::Running { .. } => String::new(),
         };
 

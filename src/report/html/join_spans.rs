@@ -12,6 +12,7 @@ use crate::sys::clock::human_duration;
 const MAX_NORMAL_PUBLISH_TIME: Duration = Duration::from_secs(5);
 const MAX_NAMED_SPANS: usize = 3;
 
+/// Explains a timed part of a join (a span), for its tooltip.
 pub(super) fn describe_span_kind(kind: SpanKind) -> &'static str {
     match kind {
         SpanKind::Join => "from kubeadm's start to Ready",
@@ -41,14 +42,15 @@ pub(super) fn is_publish_timeout(span: &JoinSpan) -> bool {
     span.kind == SpanKind::EtcdPublish && span.duration >= MAX_NORMAL_PUBLISH_TIME
 }
 
-/// Who was Ready last, and where the time of its join went, longest part first.
+/// A sentence about the node that became Ready last, with the longest parts of its join. `None` if
+/// no join was timed in parts, or if a join on that node has failed.
 pub(super) fn describe_last_join(cluster: &ClusterState, case: &Case) -> Option<String> {
     let (name, node, join) = cluster
         .nodes
         .iter()
         .filter_map(|(name, node)| Some((name, node, latest_join(node)?)))
         .max_by_key(|(_, _, join)| span_range(join).end)?;
-    // failed joins are explained elsewhere
+    // A failed join is listed among the page's problems instead.
     if has_failed_join(node) {
         return None;
     }
@@ -79,6 +81,7 @@ fn has_failed_join(node: &NodeState) -> bool {
         .any(|run| run.join_ended().is_some() && !run.passed())
 }
 
+/// The longest few timed parts of one of the node's joins, longest first.
 fn longest_parts<'a>(node: &'a NodeState, join: &JoinSpan) -> Vec<&'a JoinSpan> {
     let mut parts: Vec<&JoinSpan> = join_spans(node)
         .filter(|span| span.kind != SpanKind::Join && span_range(join).contains(span.began))
@@ -94,23 +97,23 @@ mod tests {
     use crate::event::Event;
     use crate::state::fixture::{RunFixture, final_state, fixture_time};
 
-    fn span_event(node: &str, span: SpanKind, start_ms: u64, duration_ms: u64) -> Event {
+    fn span_event(node: &str, kind: SpanKind, start_ms: u64, duration_ms: u64) -> Event {
         Event::JoinSpan {
             node: node.into(),
-            kind: span,
+            kind,
             began: fixture_time(start_ms),
             duration: Duration::from_millis(duration_ms),
         }
     }
 
-    fn publish_join(script: &mut RunFixture, node: &str, start_ms: u64, parts_ms: [u64; 3]) {
+    fn publish_join(fixture: &mut RunFixture, node: &str, start_ms: u64, parts_ms: [u64; 3]) {
         let kinds = [SpanKind::Prepare, SpanKind::SlotWait, SpanKind::Rest];
         let mut now_ms = start_ms;
         for (kind, duration_ms) in kinds.into_iter().zip(parts_ms) {
-            script.publish(span_event(node, kind, now_ms, duration_ms));
+            fixture.publish(span_event(node, kind, now_ms, duration_ms));
             now_ms += duration_ms;
         }
-        script.publish(span_event(
+        fixture.publish(span_event(
             node,
             SpanKind::Join,
             start_ms,
@@ -120,11 +123,11 @@ mod tests {
 
     #[test]
     fn the_last_join_is_explained_by_its_longest_parts() {
-        let mut script = RunFixture::new();
-        script.start_case(&[("join", 300)]);
-        publish_join(&mut script, "cp-2", 0, [9_000, 1, 2]);
-        publish_join(&mut script, "cp-3", 100, [1_000, 7_500, 2_000]);
-        let run = final_state(&script);
+        let mut fixture = RunFixture::new();
+        fixture.start_case(&[("join", 300)]);
+        publish_join(&mut fixture, "cp-2", 0, [9_000, 1, 2]);
+        publish_join(&mut fixture, "cp-3", 100, [1_000, 7_500, 2_000]);
+        let run = final_state(&fixture);
 
         let sentence = describe_last_join(&run.cluster, run.current_case.as_ref().expect("a case"));
 
