@@ -3,8 +3,7 @@
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
-use futures_util::future::OptionFuture;
-
+use super::create_error::CreateError;
 use super::create_options::CreateOptions;
 use super::host_port::free_ports;
 use super::load_balancer::LoadBalancer;
@@ -12,7 +11,7 @@ use super::name_clash::check_names_are_free;
 use super::node::{self, Node, NodeError, path};
 use super::pod_subnet::PodRanges;
 use super::provision::{Provisioner, join_nodes};
-use super::running::{Cluster, CreateError, Secrets, etcd_tag};
+use super::running::{Cluster, Secrets, etcd_tag};
 use super::topology::Topology;
 use super::{etcd_only, network, skew};
 use crate::agent::pki::{Authority, PkiError};
@@ -29,7 +28,7 @@ pub async fn create(options: &CreateOptions<'_>) -> Result<Cluster, CreateError>
     let topology = options.topology;
     let began = Stamp::now();
 
-    check_names_are_free(topology, options.runtime.as_ref()).await?;
+    check_names_are_free(topology, options.engine.as_ref()).await?;
     check_linking(options).await?;
 
     let secrets = Secrets::random()?;
@@ -63,14 +62,16 @@ pub async fn create(options: &CreateOptions<'_>) -> Result<Cluster, CreateError>
     })
 }
 
-/// Aborts the command if the running program cannot be the agent of the nodes.
+/// Checks that this program can run as the agent in the node image, and aborts the whole command if it cannot.
+///
+/// Only a dynamically linked program can fail in this way, so nothing is tried for a static one, or if the user gives another program.
 async fn check_linking(options: &CreateOptions<'_>) -> Result<(), NodeError> {
     if node::IS_STATIC || options.overrides.joinder.is_some() {
         return Ok(());
     }
 
     let result = node::check_agent_starts(
-        options.runtime.as_ref(),
+        options.engine.as_ref(),
         &options.images.node,
         options.overrides,
         options.labels(),
@@ -83,11 +84,12 @@ async fn check_linking(options: &CreateOptions<'_>) -> Result<(), NodeError> {
     result
 }
 
+/// Creates the cluster's own network in the engine, and returns its subnet.
 async fn create_network(options: &CreateOptions<'_>) -> Result<Subnet, EngineError> {
     let topology = options.topology;
     let labels = label::with_role(options.labels(), "network");
     network::create(
-        options.runtime.as_ref(),
+        options.engine.as_ref(),
         &topology.name,
         topology.subnet,
         labels,
@@ -95,12 +97,13 @@ async fn create_network(options: &CreateOptions<'_>) -> Result<Subnet, EngineErr
     .await
 }
 
-/// Only a cluster without Kubernetes needs one: in others, kubeadm makes etcd's certificates.
+/// Creates the CA for a cluster of etcd without Kubernetes. Returns `None` for other clusters, where kubeadm makes etcd's certificates.
 fn create_etcd_authority(topology: &Topology) -> Result<Option<Authority>, PkiError> {
     if topology.etcd_only.is_none() {
         return Ok(None);
     }
-    etcd_only::create_authority(&topology.name).map(Some)
+    let authority = etcd_only::create_authority(&topology.name)?;
+    Ok(Some(authority))
 }
 
 /// The running containers of a new cluster.
@@ -118,32 +121,25 @@ struct ApiEndpoint {
     host_port: u16,
 }
 
-/// Creates the nodes, the load balancer and the external etcd in parallel.
+/// Creates the nodes and, if the topology has them, the load balancer and the external etcd, all in parallel.
 async fn create_containers(
     topology: &Topology,
     provisioner: &Provisioner<'_>,
 ) -> Result<Containers, CreateError> {
-    let ports = free_ports(topology.nodes.len() + 1).await?;
-    let (node_ports, spare_ports) = ports.split_at(topology.nodes.len());
+    let node_count = topology.nodes.len();
+    let host_ports = free_ports(node_count + 1).await?;
+    let node_ports = &host_ports[..node_count];
+    let load_balancer_port = host_ports[node_count];
 
     let node_tasks = provisioner.spawn_nodes(&topology.nodes, node_ports)?;
-    let load_balancer = topology
-        .has_load_balancer
-        .then(|| provisioner.create_load_balancer(spare_ports[0]));
-    let external_etcd = topology
-        .kinder
-        .external_etcd_image
-        .as_ref()
-        .map(|image| provisioner.create_external_etcd(image));
-    let (load_balancer, external_etcd, nodes) = tokio::join!(
-        OptionFuture::from(load_balancer),
-        OptionFuture::from(external_etcd),
+    let (load_balancer_result, external_etcd_result, nodes_result) = tokio::join!(
+        provisioner.create_load_balancer_if_planned(load_balancer_port),
+        provisioner.create_external_etcd_if_planned(),
         join_nodes(node_tasks)
     );
-
-    let nodes = nodes?;
-    let load_balancer = load_balancer.transpose()?;
-    let external_etcd_url = external_etcd.transpose()?;
+    let nodes = nodes_result?;
+    let load_balancer = load_balancer_result?;
+    let external_etcd_url = external_etcd_result?;
 
     let first = nodes.first().ok_or(CreateError::Stopped)?;
     let endpoint = match &load_balancer {
@@ -165,7 +161,8 @@ async fn create_containers(
     })
 }
 
-/// From the image's label, or else from a node. Empty if the cluster has no Kubernetes.
+/// The Kubernetes version in the node image's label or, without a label, in the first node's version file. It is empty for a cluster of
+/// etcd without Kubernetes.
 async fn find_kubernetes_version(
     options: &CreateOptions<'_>,
     first_node: &Node,

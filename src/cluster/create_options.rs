@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use super::images::ClusterImages;
+use super::cluster_images::ClusterImages;
 use super::node::FileOverrides;
 use super::topology::Topology;
 use crate::engine::ContainerEngine;
@@ -22,14 +22,15 @@ pub struct CreateOptions<'a> {
     pub lifetime: Lifetime,
     /// The file for its kubeconfig, which is removed with the cluster.
     pub kubeconfig: Option<&'a Path>,
-    pub runtime: &'a Arc<dyn ContainerEngine>,
+    pub engine: &'a Arc<dyn ContainerEngine>,
     pub events: &'a Bus,
     /// A soft stop ends the creation early.
     pub stop: &'a Stop,
 }
 
 impl CreateOptions<'_> {
-    /// The labels that all objects of the cluster have.
+    /// The labels that all containers, volumes and networks of the cluster get. They include the path of the kubeconfig, so that whoever
+    /// removes the cluster can remove that file too.
     pub(super) fn labels(&self) -> Labels {
         let mut labels = label::for_cluster(self.run_id, &self.topology.name, self.lifetime);
         if let Some(file) = self.kubeconfig

@@ -14,26 +14,31 @@ const MAX_LEARNERS_FLAGS: [&str; 2] = ["max-learners", "experimental-max-learner
 const RAFT_TIMING_DEFAULTS: [(&str, u32); 2] =
     [("heartbeat-interval", 100), ("election-timeout", 1000)];
 
-/// The workflow's flags for etcd, and those that a slow machine needs.
-pub(super) fn from_spec(spec: &ClusterSpec, patience: u32) -> Vec<Flag> {
+/// The flags for etcd that the workflow gives.
+///
+/// On a slow machine (`timeout_factor` above 1), etcd's heartbeat interval and election timeout are multiplied too, so that late
+/// heartbeats cause no elections. A value in the workflow takes precedence.
+pub(super) fn from_spec(spec: &ClusterSpec, timeout_factor: u32) -> Vec<Flag> {
     let mut flags = Vec::new();
     for (name, value) in &spec.etcd.args.0 {
-        // flags are often copied with their dashes
+        // users often copy flags with their dashes
         flags.push((name.trim_start_matches('-').to_owned(), value.0.clone()));
     }
 
-    // on a slow machine, late heartbeats must not cause elections
-    for (name, default_ms) in RAFT_TIMING_DEFAULTS {
-        let is_given = flags.iter().any(|(given, _)| given == name);
-        if patience > 1 && !is_given {
-            flags.push((name.to_owned(), (default_ms * patience).to_string()));
+    if timeout_factor > 1 {
+        for (name, default_ms) in RAFT_TIMING_DEFAULTS {
+            let is_given = flags.iter().any(|(given_name, _)| given_name == name);
+            if !is_given {
+                flags.push((name.to_owned(), (default_ms * timeout_factor).to_string()));
+            }
         }
     }
     flags
 }
 
-/// How many learners members with these flags and environment accept at a time. Default: etcd's, from 3.4, which has no such flag,
-/// to 3.7.
+/// How many learners etcd accepts at a time when it runs with these flags and this environment.
+///
+/// As in etcd, the last flag counts, and a flag takes precedence over the environment. Without a valid value, this is etcd's default.
 pub(super) fn max_learners(flags: &[Flag], env: &BTreeMap<String, String>) -> usize {
     let last_flag = flags
         .iter()

@@ -14,9 +14,8 @@ use crate::agent::pki::{Authority, CertificateSpec, KeyUsage, PkiError};
 const CERTIFICATE_VALIDITY: Duration = Duration::from_hours(24 * 364);
 
 /// Makes a CA for the members and clients of one cluster.
-pub(super) fn create_authority(cluster: &str) -> Result<Authority, PkiError> {
-    let (authority, _) = Authority::generate(&format!("joinder {cluster}"))?;
-    Ok(authority)
+pub(super) fn create_authority(cluster_name: &str) -> Result<Authority, PkiError> {
+    Authority::generate(&format!("joinder {cluster_name}"))
 }
 
 /// The certificates and keys of one node: for its member, and for joinder as a client.
@@ -25,15 +24,15 @@ pub(super) fn issue_certificates(
     node: &str,
     address: Ipv4Addr,
 ) -> Result<Vec<NodeFile>, PkiError> {
-    let until = Timestamp::now() + CERTIFICATE_VALIDITY;
+    let expiry = Timestamp::now() + CERTIFICATE_VALIDITY;
     let server = authority.issue(&CertificateSpec {
         dns_names: vec![node.to_owned(), "localhost".to_owned()],
         addresses: [address, Ipv4Addr::LOCALHOST].map(IpAddr::from).into(),
-        not_after: until,
+        not_after: expiry,
         ..CertificateSpec::new(node, KeyUsage::ServerAndClient)
     })?;
     let client = authority.issue(&CertificateSpec {
-        not_after: until,
+        not_after: expiry,
         ..CertificateSpec::new("joinder", KeyUsage::Client)
     })?;
 
@@ -52,21 +51,20 @@ pub fn peer_url(address: Ipv4Addr) -> String {
 }
 
 impl EtcdOnlyOptions {
-    /// The command line of the etcd of the node with this name and address.
+    /// The command line that starts etcd on the node with this name and address, in a cluster without Kubernetes.
     pub fn command_line(&self, name: &str, address: Ipv4Addr, start: &EtcdStart) -> Vec<String> {
         let client_url = format!("https://{address}:{}", path::ETCD_CLIENT_PORT);
         let peer_url = peer_url(address);
         let cluster_state = if start.is_founder { "new" } else { "existing" };
 
+        // each time that the node becomes a member it gets a new data folder, so that old data cannot interfere
+        let data_dir = format!("{}/{}", path::ETCD_DATA, start.earlier_memberships + 1);
+
         let mut argv = vec![
             path::ETCD_PROGRAM.to_owned(),
             format!("--name={name}"),
-            format!(
-                "--data-dir={}/{}",
-                path::ETCD_DATA,
-                start.earlier_memberships + 1
-            ),
-            // the default of 3.4 is a log that is not JSON
+            format!("--data-dir={data_dir}"),
+            // etcd 3.4 does not log JSON by default
             "--logger=zap".into(),
             format!(
                 "--listen-client-urls=https://{},{client_url}",
@@ -85,15 +83,15 @@ impl EtcdOnlyOptions {
         argv.extend(tls_flags(""));
         argv.extend(tls_flags("peer-"));
 
-        // if a flag is given twice, the last one counts
-        for (name, value) in &self.args {
-            argv.push(format!("--{name}={value}"));
+        // the workflow's flags come last, because etcd uses the last value of a repeated flag
+        for (flag, value) in &self.args {
+            argv.push(format!("--{flag}={value}"));
         }
         argv
     }
 }
 
-/// The flags for connections from clients have no prefix, those for peers `peer-`.
+/// etcd's flags for mutual TLS. `prefix` is empty for connections from clients, and `peer-` for those between members.
 fn tls_flags(prefix: &str) -> [String; 4] {
     let files = path::ETCD_ONLY_SERVER;
     [

@@ -15,8 +15,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use thiserror::Error;
 
+use super::api_queries::ApiError;
+use super::cluster_images::ClusterImages;
 use super::fork_readiness::RestartedCluster;
-use super::images::ClusterImages;
 use super::node::{Node, NodeError, Role, copy_from_container, path, saved_file};
 use super::running::{AbsentNode, Cluster};
 use super::topology::{PlannedNode, Topology};
@@ -69,23 +70,21 @@ struct SavedNode {
 }
 
 impl SavedNode {
-    /// The index decides the address.
+    /// Whether the cluster's subnet has an address for the node's index.
     fn has_valid_index(&self) -> bool {
         (1..=Topology::max_index()).contains(&self.index)
     }
 
+    /// Checks that the node's archive in `dir` still has the size that it had when it was saved.
     fn check_file_size(&self, dir: &Path) -> Result<()> {
         let file = saved_file(dir, self.index);
-        let bytes = file_size(&file)?;
-        if bytes == self.bytes {
+        let actual_bytes = file_size(&file)?;
+        if actual_bytes == self.bytes {
             return Ok(());
         }
 
-        let error = io::Error::other(format!(
-            "it has {bytes} bytes, but {} were saved",
-            self.bytes
-        ));
-        Err(ForkError::File(file, error))
+        let message = format!("it has {actual_bytes} bytes, but {} were saved", self.bytes);
+        Err(ForkError::File(file, io::Error::other(message)))
     }
 
     fn to_planned_node(&self) -> PlannedNode {
@@ -96,6 +95,13 @@ impl SavedNode {
             version: None,
         }
     }
+}
+
+/// What is needed to create the containers of a fork.
+#[derive(Debug)]
+pub struct ForkPlan {
+    pub topology: Topology,
+    pub images: ClusterImages,
 }
 
 /// Why a cluster cannot be saved or forked.
@@ -151,7 +157,7 @@ pub enum SaveRefusal {
     #[error("{0}; start it first")]
     NodeAbsent(AbsentNode),
     #[error("no API server answers: {0}")]
-    NoApiServer(String),
+    NoApiServer(ApiError),
     #[error("its node image was removed")]
     ImageRemoved,
 }
@@ -168,22 +174,20 @@ impl ForkError {
 type Result<T, E = ForkError> = std::result::Result<T, E>;
 
 impl SavedCluster {
-    /// Describes a running cluster, and changes nothing.
+    /// Collects the description of a running cluster, as the first part of saving it. The cluster is not changed.
     ///
     /// # Errors
-    /// [`ForkError::CannotSave`] if no fork of it could work.
-    pub async fn describe(cluster: &Cluster, runtime: &dyn ContainerEngine) -> Result<Self> {
-        let first_container = runtime
-            .inspect_container(&cluster.first_node().name)
-            .await?;
+    /// [`ForkError::CannotSave`] if a cluster that is started from the saved files could not work.
+    pub async fn describe(cluster: &Cluster, engine: &dyn ContainerEngine) -> Result<Self> {
+        let first_container = engine.inspect_container(&cluster.first_node().name).await?;
         check_can_be_saved(cluster, &first_container)
             .map_err(|reason| ForkError::cannot_save(cluster, reason))?;
 
-        let (ready_nodes, _) = cluster
+        let readiness = cluster
             .node_readiness()
             .await
             .map_err(|error| ForkError::cannot_save(cluster, SaveRefusal::NoApiServer(error)))?;
-        let Some(image) = find_image(runtime, first_container).await? else {
+        let Some(image) = find_image(engine, first_container).await? else {
             return Err(ForkError::cannot_save(cluster, SaveRefusal::ImageRemoved));
         };
 
@@ -193,7 +197,8 @@ impl SavedCluster {
                 name: node.name.clone(),
                 role: node.role,
                 index: node.index,
-                ready: ready_nodes.contains(&node.name),
+                ready: readiness.ready.contains(&node.name),
+                // set by `write`, once the node's archive exists
                 bytes: 0,
             });
         }
@@ -211,38 +216,42 @@ impl SavedCluster {
         })
     }
 
-    /// Restarts all nodes, and writes their files and the description to an empty folder. The nodes are started again also after an
-    /// error.
+    /// Saves the cluster to the empty folder `dir`: an archive of each node's files, then this description.
+    ///
+    /// The nodes are restarted to pack their files. The archives are removed from the nodes afterwards, even if saving failed.
     pub async fn write(
         mut self,
         cluster: &Cluster,
-        runtime: &dyn ContainerEngine,
+        engine: &dyn ContainerEngine,
         dir: &Path,
         stop: &Stop,
     ) -> Result<()> {
-        let saved = self.save_node_files(cluster, runtime, dir, stop).await;
-        let cleaned_up = remove_packed_files(cluster).await;
-        saved.and(cleaned_up)?;
+        let save_result = self.save_node_files(cluster, engine, dir, stop).await;
+        let cleanup_result = remove_packed_files(cluster).await;
+        save_result?;
+        cleanup_result?;
 
         let file = dir.join(DESCRIPTION_FILE);
         self.write_description(&file)
             .map_err(|error| ForkError::File(file, error))
     }
 
+    /// Restarts the nodes so that they pack their files, waits until the cluster works again, copies each node's archive to `dir`, and
+    /// records its size.
     async fn save_node_files(
         &mut self,
         cluster: &Cluster,
-        runtime: &dyn ContainerEngine,
+        engine: &dyn ContainerEngine,
         dir: &Path,
         stop: &Stop,
     ) -> Result<()> {
         pack_node_files(cluster, stop).await?;
         self.wait_until_ready(cluster, stop).await?;
 
-        let packed = format!("{}/node.tar", path::SAVE_DIR);
+        let archive_in_node = format!("{}/node.tar", path::SAVE_DIR);
         for node in &mut self.nodes {
             let file = saved_file(dir, node.index);
-            copy_from_container(runtime, &node.name, &packed, &file).await?;
+            copy_from_container(engine, &node.name, &archive_in_node, &file).await?;
             node.bytes = file_size(&file)?;
         }
         Ok(())
@@ -264,9 +273,12 @@ impl SavedCluster {
         Ok(saved)
     }
 
+    /// Reads and validates `cluster.json`. The format is checked first, because a newer format may not deserialize.
     fn read_description(file: &Path) -> io::Result<Self> {
         let json: Value = serde_json::from_reader(input::open(file)?)?;
-        if json["format"].as_u64() > Some(FORMAT_VERSION.into()) {
+        if let Some(format) = json["format"].as_u64()
+            && format > u64::from(FORMAT_VERSION)
+        {
             return Err(io::Error::other("a newer joinder wrote it"));
         }
 
@@ -277,18 +289,16 @@ impl SavedCluster {
         Ok(saved)
     }
 
-    /// The nodes and the image of a fork.
+    /// Plans a fork: a new cluster that starts from the saved files. Its certificates and etcd's member list contain names and addresses,
+    /// so it needs the same ones as the saved cluster, and the same node image.
     ///
     /// # Errors
-    /// If its name or its addresses are taken, or its image is missing.
-    pub async fn plan_fork(
-        &self,
-        runtime: &dyn ContainerEngine,
-    ) -> Result<(Topology, ClusterImages)> {
+    /// If the name or the subnet is taken, or the image is missing.
+    pub async fn plan_fork(&self, engine: &dyn ContainerEngine) -> Result<ForkPlan> {
         let subnet = Subnet::containing(self.network);
-        self.check_name_is_free(runtime).await?;
-        self.check_network_is_free(subnet, runtime).await?;
-        let Some(image) = runtime.inspect_image(&self.image_id).await? else {
+        self.check_name_is_free(engine).await?;
+        self.check_network_is_free(subnet, engine).await?;
+        let Some(image) = engine.inspect_image(&self.image_id).await? else {
             return Err(ForkError::ImageMissing {
                 image: self.image.clone(),
                 id: self.image_id.clone(),
@@ -306,11 +316,11 @@ impl SavedCluster {
             node: local_images::image_reference(&image).to_owned(),
             ..ClusterImages::default()
         };
-        Ok((topology, images))
+        Ok(ForkPlan { topology, images })
     }
 
-    async fn check_name_is_free(&self, runtime: &dyn ContainerEngine) -> Result<()> {
-        let clusters = inventory::list_clusters(runtime).await?;
+    async fn check_name_is_free(&self, engine: &dyn ContainerEngine) -> Result<()> {
+        let clusters = inventory::list_clusters(engine).await?;
         if clusters.iter().any(|cluster| cluster.name == self.name) {
             return Err(ForkError::NameTaken {
                 name: self.name.clone(),
@@ -319,12 +329,13 @@ impl SavedCluster {
         Ok(())
     }
 
+    /// Checks that no network of the engine has the saved cluster's name, or addresses in its subnet.
     async fn check_network_is_free(
         &self,
         subnet: Subnet,
-        runtime: &dyn ContainerEngine,
+        engine: &dyn ContainerEngine,
     ) -> Result<()> {
-        for other in runtime.list_networks(&[]).await? {
+        for other in engine.list_networks(&[]).await? {
             if other.name == self.name || network::overlaps(&other, subnet) {
                 return Err(ForkError::NetworkTaken {
                     name: self.name.clone(),
@@ -336,17 +347,20 @@ impl SavedCluster {
         Ok(())
     }
 
-    /// Waits until a cluster whose nodes have just started can run pods. Returns when an API server was first ready.
+    /// Waits until a cluster whose nodes have just started can run pods. Only nodes that were Ready when it was saved are waited for.
+    /// Returns the earlier time at which the first API server was ready.
     pub async fn wait_until_ready(&self, cluster: &Cluster, stop: &Stop) -> Result<Stamp> {
+        let expected_nodes = self
+            .nodes
+            .iter()
+            .filter(|node| node.ready)
+            .map(|node| node.name.as_str())
+            .collect();
+
         let restarted = RestartedCluster {
             cluster,
             name: &self.name,
-            expected_nodes: self
-                .nodes
-                .iter()
-                .filter(|node| node.ready)
-                .map(|node| node.name.as_str())
-                .collect(),
+            expected_nodes,
             saved_at: self.time,
             restarted_at: read_node_time(cluster).await?,
         };
@@ -354,6 +368,7 @@ impl SavedCluster {
     }
 }
 
+/// Checks that the cluster has stacked etcd, does not belong to a `joinder run`, and that all of its nodes run.
 fn check_can_be_saved(cluster: &Cluster, first_container: &Container) -> Result<(), SaveRefusal> {
     if cluster.is_etcd_only() || cluster.external_etcd.is_some() {
         return Err(SaveRefusal::NoStackedEtcd);
@@ -368,18 +383,20 @@ fn check_can_be_saved(cluster: &Cluster, first_container: &Container) -> Result<
 }
 
 /// The image that a container was made from; `None` if it was removed.
-async fn find_image(runtime: &dyn ContainerEngine, container: Container) -> Result<Option<Image>> {
-    // the list has the image's id if its name was given to another image since
-    let containers = runtime.list_containers(&[]).await?;
-    let listed = containers
+async fn find_image(engine: &dyn ContainerEngine, inspected: Container) -> Result<Option<Image>> {
+    // An inspected container names its image by a tag, which may have moved to another image since. In that case the engine's list of
+    // containers has the id of the original image.
+    let containers = engine.list_containers(&[]).await?;
+    let container = containers
         .into_iter()
-        .find(|listed| listed.id == container.id)
-        .unwrap_or(container);
+        .find(|listed| listed.id == inspected.id)
+        .unwrap_or(inspected);
 
-    Ok(runtime.inspect_image(&listed.image).await?)
+    Ok(engine.inspect_image(&container.image).await?)
 }
 
-/// Lets each node pack its files while it starts. All are stopped first, so that the etcd members' data fits together.
+/// Installs a script in each node that packs the node's files during its next boot, restarts the nodes, and checks that each has an
+/// archive. All nodes are stopped before any is started, so that the data of the etcd members is from the same moment.
 async fn pack_node_files(cluster: &Cluster, stop: &Stop) -> Result<()> {
     let script_path = format!("{}/pack", path::SAVE_DIR);
     let script = include_bytes!("../../images/node/pack");
@@ -388,13 +405,13 @@ async fn pack_node_files(cluster: &Cluster, stop: &Stop) -> Result<()> {
     })
     .await?;
 
-    // the first Ctrl-C must not leave the cluster stopped
-    let stopped = on_each_node(cluster, async |node| {
-        node.stop_container(None, &stop.hard).await
-    })
-    .await;
-    let started = on_each_node(cluster, async |node| node.start_container(&stop.hard).await).await;
-    stopped.and(started)?;
+    // The cluster must not be left stopped: the nodes are started even after an error, and only a second Ctrl-C (`stop.hard`) interrupts.
+    let stop_result =
+        on_each_node(cluster, async |node| node.kill_container(&stop.hard).await).await;
+    let start_result =
+        on_each_node(cluster, async |node| node.start_container(&stop.hard).await).await;
+    stop_result?;
+    start_result?;
 
     on_each_node(cluster, async |node| {
         node.run_script(CHECK_PACKED_SCRIPT, &[path::SAVE_DIR], COMMAND_TIMEOUT)
@@ -419,7 +436,7 @@ async fn on_each_node<T, E: Into<ForkError>>(
     Ok(())
 }
 
-/// The time in the nodes: the engine may run in a virtual machine with another clock.
+/// Reads the current time in the first node. The host's time may differ, because the engine may run in a virtual machine.
 async fn read_node_time(cluster: &Cluster) -> Result<Timestamp> {
     let output = cluster
         .first_node()

@@ -7,7 +7,9 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use serde_json::Value;
+use thiserror::Error;
 
+use super::api_queries::{ApiError, ReadyzError};
 use super::node::{Node, path};
 use super::running::Cluster;
 use crate::sys::clock::Stamp;
@@ -22,6 +24,21 @@ const KUBECTL_TIMEOUT: Duration = Duration::from_secs(30);
 const LEADER_LEASES: [&str; 2] = ["kube-controller-manager", "kube-scheduler"];
 const DNS_PODS_PATH: &str = "/api/v1/namespaces/kube-system/pods?labelSelector=k8s-app%3Dkube-dns&fieldSelector=status.phase%3DRunning";
 
+/// Why a restarted cluster cannot run pods yet.
+#[derive(Debug, Error)]
+enum NotReady {
+    #[error(transparent)]
+    Api(#[from] ApiError),
+    #[error("{holder} has not renewed its lease")]
+    Lease { holder: String },
+    #[error("the API server of {node}: {source}")]
+    ApiServer { node: String, source: ReadyzError },
+    #[error("CoreDNS is not ready")]
+    Dns,
+    #[error("{name} is not Ready")]
+    Node { name: String },
+}
+
 /// A cluster whose nodes have just started. Times are those of the nodes' clock.
 pub(super) struct RestartedCluster<'a> {
     pub(super) cluster: &'a Cluster,
@@ -33,114 +50,133 @@ pub(super) struct RestartedCluster<'a> {
 }
 
 impl RestartedCluster<'_> {
-    /// Waits until it can run pods. Returns when an API server was first ready.
+    /// Waits until the cluster can run pods again. Returns the earlier time at which the first API server was ready.
     pub(super) async fn wait_until_ready(&self, stop: &Stop) -> Result<Stamp, WaitError> {
-        let patience = WaitOptions {
+        let wait_options = WaitOptions {
             limit: READY_TIMEOUT,
             interval: POLL_INTERVAL,
             stop: stop.soft.clone(),
         };
 
-        let control_plane = wait("an API server", &patience, || async {
-            to_attempt(self.cluster.first_ready_control_plane().await)
+        let control_plane = wait("an API server", &wait_options, || async {
+            retry_on_error(self.cluster.first_ready_control_plane().await)
         })
         .await?;
         let api_ready_at = Stamp::now();
 
         delete_leader_leases(control_plane).await;
-        wait(format!("cluster {}", self.name), &patience, || async {
-            to_attempt(self.check_ready().await)
+        wait(format!("cluster {}", self.name), &wait_options, || async {
+            retry_on_error(self.check_ready().await)
         })
         .await?;
         Ok(api_ready_at)
     }
 
-    async fn check_ready(&self) -> Result<(), String> {
-        let node_objects = self.expected_node_objects().await?;
+    /// Checks that the kubelets, the control plane's components and CoreDNS all work again.
+    ///
+    /// The API servers still show the statuses from before the restart, so only a renewed lease proves that its holder runs.
+    async fn check_ready(&self) -> Result<(), NotReady> {
+        let node_names = self.expected_node_object_names().await?;
 
-        for name in &node_objects {
-            self.check_lease_renewed("kube-node-lease", name).await?;
+        for node_name in &node_names {
+            self.check_lease_renewed("kube-node-lease", node_name)
+                .await?;
         }
-        for name in LEADER_LEASES {
-            self.check_lease_renewed("kube-system", name).await?;
+        for component in LEADER_LEASES {
+            self.check_lease_renewed("kube-system", component).await?;
         }
 
         self.check_api_servers().await?;
-        self.check_dns_pods(&node_objects).await?;
+        self.check_dns_pods(&node_names).await?;
         self.check_nodes_ready().await
     }
 
-    fn expects(&self, node: &Node) -> bool {
+    fn was_ready_when_saved(&self, node: &Node) -> bool {
         self.expected_nodes.contains(&node.name.as_str())
     }
 
-    /// The names that the expected nodes have in Kubernetes.
-    async fn expected_node_objects(&self) -> Result<Vec<String>, String> {
+    /// The names in Kubernetes of those nodes that were Ready when the cluster was saved.
+    async fn expected_node_object_names(&self) -> Result<Vec<String>, ApiError> {
         let mut names = Vec::new();
         for node in &self.cluster.nodes {
-            if self.expects(node) {
+            if self.was_ready_when_saved(node) {
                 names.push(self.cluster.node_object_name(node).await?);
             }
         }
         Ok(names)
     }
 
-    async fn check_lease_renewed(&self, namespace: &str, name: &str) -> Result<(), String> {
+    /// Checks that the Lease object with this name has been renewed since the restart.
+    async fn check_lease_renewed(&self, namespace: &str, name: &str) -> Result<(), NotReady> {
         let lease_path =
             format!("/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases/{name}");
         let lease = self.cluster.get_from_api(&lease_path).await?;
 
-        if renew_time(&lease).is_none_or(|renewed_at| renewed_at < self.restarted_at) {
-            return Err(format!("{name} has not renewed its lease"));
+        match renew_time(&lease) {
+            Some(renewed_at) if renewed_at >= self.restarted_at => Ok(()),
+            _ => Err(NotReady::Lease {
+                holder: name.to_owned(),
+            }),
         }
-        Ok(())
     }
 
-    async fn check_api_servers(&self) -> Result<(), String> {
+    /// Checks the API server of each control plane that was Ready when the cluster was saved.
+    async fn check_api_servers(&self) -> Result<(), NotReady> {
         for node in self.cluster.control_planes() {
-            if self.expects(node)
-                && let Err(error) = self.cluster.check_api_server(node).await
+            if self.was_ready_when_saved(node)
+                && let Err(source) = self.cluster.check_api_server(node).await
             {
-                return Err(format!("the API server of {}: {error}", node.name));
+                return Err(NotReady::ApiServer {
+                    node: node.name.clone(),
+                    source,
+                });
             }
         }
         Ok(())
     }
 
-    async fn check_dns_pods(&self, node_objects: &[String]) -> Result<(), String> {
-        let pods = self.cluster.get_json(DNS_PODS_PATH).await?;
+    /// Checks that each CoreDNS pod on the nodes with these names has started again and is ready.
+    async fn check_dns_pods(&self, node_names: &[String]) -> Result<(), NotReady> {
+        let list = self.cluster.get_json(DNS_PODS_PATH).await?;
+        let Some(pods) = list["items"].as_array() else {
+            return Ok(());
+        };
 
-        for pod in pods["items"].as_array().into_iter().flatten() {
-            let is_on_expected_node = node_objects
+        for pod in pods {
+            let is_on_expected_node = node_names
                 .iter()
                 .any(|name| pod["spec"]["nodeName"] == *name);
             if is_on_expected_node && !is_ready_again(pod, self.saved_at) {
-                return Err("CoreDNS is not ready".into());
+                return Err(NotReady::Dns);
             }
         }
         Ok(())
     }
 
-    async fn check_nodes_ready(&self) -> Result<(), String> {
-        let (ready_nodes, _) = self.cluster.node_readiness().await?;
+    /// Checks that each node that was Ready when the cluster was saved is Ready now.
+    async fn check_nodes_ready(&self) -> Result<(), NotReady> {
+        let ready_nodes = self.cluster.node_readiness().await?.ready;
 
-        for name in &self.expected_nodes {
+        for &name in &self.expected_nodes {
             if !ready_nodes.iter().any(|ready| ready == name) {
-                return Err(format!("{name} is not Ready"));
+                return Err(NotReady::Node {
+                    name: name.to_owned(),
+                });
             }
         }
         Ok(())
     }
 }
 
-fn to_attempt<T>(check: Result<T, String>) -> Attempt<T> {
-    match check {
+fn retry_on_error<T>(result: Result<T, impl std::error::Error>) -> Attempt<T> {
+    match result {
         Ok(value) => Attempt::Done(value),
-        Err(missing) => Attempt::NotYet(missing),
+        Err(error) => Attempt::NotYet(error.to_string()),
     }
 }
 
-/// Their holders are gone. If this fails, new leaders only wait 15 s for the leases to expire.
+/// Deletes the leases of the controller manager and the scheduler, whose holders ended with the restart, so that new leaders are elected
+/// at once. A failure is ignored: the election then waits 15 s for the leases to expire.
 async fn delete_leader_leases(control_plane: &Node) {
     let mut argv = vec![
         "kubectl",
@@ -156,7 +192,8 @@ async fn delete_leader_leases(control_plane: &Node) {
     let _ = control_plane.run(&argv, KUBECTL_TIMEOUT).await;
 }
 
-/// Is the pod's container ready, and is that not just its saved status?
+/// Whether the pod's container is ready and has started after the cluster was saved. An earlier start shows that this is only the saved
+/// status.
 fn is_ready_again(pod: &Value, saved_at: Timestamp) -> bool {
     let container = &pod["status"]["containerStatuses"][0];
     let started_at = parse_time(&container["state"]["running"]["startedAt"]);

@@ -34,19 +34,20 @@ pub struct UncertainRun {
     pub reason: Uncertainty,
 }
 
-/// Removes what was made by processes that have certainly ended. Objects without an owner are kept.
+/// Removes the containers, volumes and networks of each run whose joinder process has certainly ended. Runs whose process cannot be seen
+/// from here are only reported. Objects without an owner label, which are meant to outlive their process, are kept.
 ///
 /// # Errors
 /// If the engine cannot list the objects.
 pub async fn collect_garbage(
-    runtime: &dyn ContainerEngine,
+    engine: &dyn ContainerEngine,
     limit: Duration,
     hard_stop: &CancellationToken,
 ) -> Result<GarbageReport, EngineError> {
-    let has_owner = [label::OWNER.to_owned()];
-    let containers = runtime.list_containers(&has_owner).await?;
-    let volumes = runtime.list_volumes(&has_owner).await?;
-    let networks = runtime.list_networks(&has_owner).await?;
+    let owner_filter = [label::OWNER.to_owned()];
+    let containers = engine.list_containers(&owner_filter).await?;
+    let volumes = engine.list_volumes(&owner_filter).await?;
+    let networks = engine.list_networks(&owner_filter).await?;
 
     let mut object_labels: Vec<&Labels> = Vec::new();
     object_labels.extend(containers.iter().map(|container| &container.labels));
@@ -58,7 +59,7 @@ pub async fn collect_garbage(
         match owner_liveness(labels, &containers) {
             Some(Liveness::Ended) => {
                 let removal =
-                    remove_by_labels(runtime, &run.label_filters(), limit, hard_stop).await;
+                    remove_by_labels(engine, &run.label_filters(), limit, hard_stop).await;
                 report.removed.extend(removal.removed);
                 report.left.extend(removal.left);
             }
@@ -74,7 +75,7 @@ pub async fn collect_garbage(
     Ok(report)
 }
 
-/// The id of a run alone is not enough: builds are named after their process ids, which repeat on other machines.
+/// A run, and the process that owns its objects. The id alone is not unique: builds are named after their process ids, which repeat on other machines.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct OwnedRun<'a> {
     id: &'a str,
@@ -90,7 +91,7 @@ impl OwnedRun<'_> {
     }
 }
 
-/// Each run, with the labels of one of its objects.
+/// Finds the distinct runs that these objects belong to, each with the labels of one of its objects.
 fn group_by_run(object_labels: Vec<&Labels>) -> BTreeMap<OwnedRun<'_>, &Labels> {
     let mut runs = BTreeMap::new();
     for labels in object_labels {

@@ -5,8 +5,8 @@ use std::net::Ipv4Addr;
 
 use tokio::net::TcpListener;
 
+use super::create_error::CreateError;
 use super::node::NodeError;
-use super::running::CreateError;
 use crate::engine::{ContainerEngine, EngineErrorKind};
 
 const MAX_REPLACEMENTS: usize = 5;
@@ -25,22 +25,23 @@ impl HostPort {
         }
     }
 
-    /// If `error` says that this port is taken, removes the container that could not start and chooses another port.
+    /// Prepares another attempt to start a container after `error`: if the error says that this port is taken, removes the container and
+    /// chooses another port.
     ///
     /// # Errors
-    /// `error`, if it has another cause or too many ports were tried.
+    /// `error` itself if it has another cause, or if too many ports were tried.
     pub(super) async fn replace_if_taken(
         &mut self,
         error: CreateError,
         container: &str,
-        runtime: &dyn ContainerEngine,
+        engine: &dyn ContainerEngine,
     ) -> Result<(), CreateError> {
         if !is_port_taken(&error) || self.replacements >= MAX_REPLACEMENTS {
             return Err(error);
         }
 
         self.replacements += 1;
-        runtime.remove_container(container).await?;
+        engine.remove_container(container).await?;
         self.number = free_port().await?;
         Ok(())
     }
@@ -59,9 +60,10 @@ pub(super) async fn free_port() -> io::Result<u16> {
     Ok(free_ports(1).await?[0])
 }
 
-/// Finds free ports on 127.0.0.1. They are written into containers and survive restarts.
+/// Finds `count` different ports that are free on 127.0.0.1. The engine is not left to choose them, because it would choose others each
+/// time that a container restarts.
 pub(super) async fn free_ports(count: usize) -> io::Result<Vec<u16>> {
-    // all are held until the last one is found: a port that was released could be found twice
+    // all listeners stay open until the last port is found, because a released port could be found twice
     let mut listeners = Vec::new();
     for _ in 0..count {
         listeners.push(TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?);

@@ -9,7 +9,7 @@ use thiserror::Error;
 
 use super::load_balancer::LoadBalancer;
 use super::node::{Node, NodeError, NodeIdentity, Role, path};
-use super::running::{AbsentNode, Cluster, Secrets, etcd_tag};
+use super::running::{AbsentNode, Cluster, NodesByState, Secrets, etcd_tag};
 use super::topology::KubeadmSettings;
 use crate::engine::label::{self, Labels};
 use crate::engine::{Container, ContainerEngine, EngineError};
@@ -47,12 +47,17 @@ impl ExistingCluster {
         }
     }
 
+    /// Files a container under the role in its label. Helper containers with other roles are ignored.
     fn add_container(&mut self, container: Container) {
-        match label_or_empty(&container.labels, label::ROLE).as_str() {
-            role if Role::from_name(role).is_some() => self.nodes.push(container),
-            LOAD_BALANCER_ROLE => self.load_balancer = Some(container),
-            EXTERNAL_ETCD_ROLE => self.external_etcd = Some(container),
-            _ => {}
+        let role = label_or_empty(&container.labels, label::ROLE);
+        let is_node = Role::from_name(&role).is_some();
+
+        if is_node {
+            self.nodes.push(container);
+        } else if role == LOAD_BALANCER_ROLE {
+            self.load_balancer = Some(container);
+        } else if role == EXTERNAL_ETCD_ROLE {
+            self.external_etcd = Some(container);
         }
     }
 
@@ -65,17 +70,17 @@ impl ExistingCluster {
         states.join(", ")
     }
 
-    /// The container at the cluster's endpoint, with its address and ports: the load balancer if it has an address, or else the
-    /// first node.
+    /// Inspects the container through which clients reach an API server: the load balancer if it has an address, or else the first node.
+    /// Unlike a listed container, the result has its address and ports.
     async fn find_endpoint_container(
         &self,
         first_node: &Node,
-        runtime: &dyn ContainerEngine,
+        engine: &dyn ContainerEngine,
     ) -> Result<Container, EngineError> {
-        let node_container = runtime.inspect_container(&first_node.name).await?;
+        let node_container = engine.inspect_container(&first_node.name).await?;
 
         if let Some(listed) = &self.load_balancer {
-            let load_balancer = runtime.inspect_container(&listed.name).await?;
+            let load_balancer = engine.inspect_container(&listed.name).await?;
             if load_balancer.address.is_some() {
                 return Ok(load_balancer);
             }
@@ -83,27 +88,27 @@ impl ExistingCluster {
         Ok(node_container)
     }
 
+    /// The tag of etcd's image, from a label of the node image. Returns `None` if that image was removed or has no such label.
     async fn find_etcd_tag(
         &self,
-        runtime: &dyn ContainerEngine,
+        engine: &dyn ContainerEngine,
     ) -> Result<Option<String>, EngineError> {
-        let Some(image) = runtime.inspect_image(&self.nodes[0].image).await? else {
+        let Some(node_image) = engine.inspect_image(&self.nodes[0].image).await? else {
             return Ok(None);
         };
-        Ok(image
-            .labels
-            .get(label::ETCD)
-            .map(|version| etcd_tag(version)))
+        let etcd_version = node_image.labels.get(label::ETCD);
+        Ok(etcd_version.map(|version| etcd_tag(version)))
     }
 
+    /// The client URL of the cluster's external etcd. Returns `None` if there is no such container, or it has no address.
     async fn find_external_etcd_url(
         &self,
-        runtime: &dyn ContainerEngine,
+        engine: &dyn ContainerEngine,
     ) -> Result<Option<String>, EngineError> {
         let Some(listed) = &self.external_etcd else {
             return Ok(None);
         };
-        let address = runtime.inspect_container(&listed.name).await?.address;
+        let address = engine.inspect_container(&listed.name).await?.address;
         Ok(address.map(external_etcd_url))
     }
 }
@@ -137,38 +142,38 @@ fn describe_existing(clusters: &[String]) -> String {
     }
 }
 
-/// All clusters, sorted by name.
+/// Finds all clusters by the labels of their containers. They are sorted by name, and their nodes by index.
 pub async fn list_clusters(
-    runtime: &dyn ContainerEngine,
+    engine: &dyn ContainerEngine,
 ) -> Result<Vec<ExistingCluster>, EngineError> {
-    let mut by_name = BTreeMap::new();
-    for container in runtime
-        .list_containers(&[label::CLUSTER.to_owned()])
-        .await?
-    {
+    let cluster_filter = [label::CLUSTER.to_owned()];
+    let containers = engine.list_containers(&cluster_filter).await?;
+
+    let mut clusters_by_name = BTreeMap::new();
+    for container in containers {
         let name = label_or_empty(&container.labels, label::CLUSTER);
-        let cluster = by_name
+        let cluster = clusters_by_name
             .entry(name)
             .or_insert_with(|| ExistingCluster::from_labels(&container.labels));
         cluster.add_container(container);
     }
 
-    for cluster in by_name.values_mut() {
+    for cluster in clusters_by_name.values_mut() {
         cluster.nodes.sort_by_key(node_index);
     }
-    Ok(by_name.into_values().collect())
+    Ok(clusters_by_name.into_values().collect())
 }
 
 /// The cluster of this name.
 ///
 /// # Errors
-/// [`InventoryError::NoSuch`] with the names of the existing clusters.
+/// [`InventoryError::NoSuchCluster`] with the names of the existing clusters.
 pub async fn find_cluster(
-    runtime: &dyn ContainerEngine,
+    engine: &dyn ContainerEngine,
     name: &str,
 ) -> Result<ExistingCluster, InventoryError> {
     let mut others = Vec::new();
-    for cluster in list_clusters(runtime).await? {
+    for cluster in list_clusters(engine).await? {
         if cluster.name == name {
             return Ok(cluster);
         }
@@ -181,24 +186,31 @@ pub async fn find_cluster(
     })
 }
 
-/// Connects to the running nodes of an existing cluster; the others are listed in [`Cluster::absent`].
+/// Connects to the running nodes of an existing cluster, which another process may have created. The other nodes are listed in
+/// [`Cluster::absent`]. What the containers do not show, such as the cluster's secrets, stays empty. `limit` applies to each node.
+///
+/// # Errors
+/// [`InventoryError::Down`] if no control plane or etcd node runs.
 pub async fn attach(
-    runtime: &Arc<dyn ContainerEngine>,
+    engine: &Arc<dyn ContainerEngine>,
     name: &str,
     limit: Duration,
 ) -> Result<Cluster, InventoryError> {
-    let existing = find_cluster(runtime.as_ref(), name).await?;
+    let existing = find_cluster(engine.as_ref(), name).await?;
 
-    let AttachedNodes { nodes, absent } = attach_nodes(runtime, &existing.nodes, limit).await?;
-    let Some(first_node) = nodes.first().filter(|node| node.role.has_member()) else {
-        return Err(InventoryError::Down {
-            name: name.to_owned(),
-            states: existing.describe_node_states(),
-        });
+    let NodesByState { running, absent } = attach_nodes(engine, &existing.nodes, limit).await?;
+    let first_node = match running.first() {
+        Some(node) if node.role.has_member() => node,
+        _ => {
+            return Err(InventoryError::Down {
+                name: name.to_owned(),
+                states: existing.describe_node_states(),
+            });
+        }
     };
 
     let endpoint = existing
-        .find_endpoint_container(first_node, runtime.as_ref())
+        .find_endpoint_container(first_node, engine.as_ref())
         .await?;
     let endpoint_address = endpoint.address.unwrap_or(first_node.address);
     let kubernetes = match first_node.role {
@@ -208,22 +220,22 @@ pub async fn attach(
             .await
             .unwrap_or_default(),
     };
-    let etcd_tag = existing.find_etcd_tag(runtime.as_ref()).await?;
-    let external_etcd = existing.find_external_etcd_url(runtime.as_ref()).await?;
+    let etcd_tag = existing.find_etcd_tag(engine.as_ref()).await?;
+    let external_etcd = existing.find_external_etcd_url(engine.as_ref()).await?;
     let load_balancer = existing
         .load_balancer
-        .map(|container| Arc::new(LoadBalancer::existing(container.name, runtime.clone())));
+        .map(|container| Arc::new(LoadBalancer::existing(container.name, engine.clone())));
 
     Ok(Cluster {
         name: existing.name,
-        nodes,
+        nodes: running,
         endpoint: format!("{endpoint_address}:{}", path::API_PORT),
         host_port: endpoint.ports.get(&path::API_PORT).copied().unwrap_or(0),
         kubernetes,
         skew: BTreeMap::new(),
         etcd_tag,
         kubeadm_settings: KubeadmSettings::default(),
-        // they are not stored: a later join makes new ones with kubeadm
+        // secrets are not stored anywhere: a later join makes new ones with kubeadm
         secrets: Secrets::default(),
         etcd_starts: Arc::default(),
         absent,
@@ -233,43 +245,36 @@ pub async fn attach(
     })
 }
 
-#[derive(Default)]
-struct AttachedNodes {
-    nodes: Vec<Arc<Node>>,
-    absent: Vec<AbsentNode>,
-}
-
+/// Connects to the agent in each of these node containers. A container that does not run, or has no address, is listed as absent.
 async fn attach_nodes(
-    runtime: &Arc<dyn ContainerEngine>,
+    engine: &Arc<dyn ContainerEngine>,
     containers: &[Container],
     limit: Duration,
-) -> Result<AttachedNodes, InventoryError> {
-    let mut attached = AttachedNodes::default();
+) -> Result<NodesByState, InventoryError> {
+    let mut running = Vec::new();
+    let mut absent = Vec::new();
     for container in containers {
         if container.state != "running" {
-            attached
-                .absent
-                .push(absent_node(container, &container.state));
+            absent.push(absent_node(container, &container.state));
             continue;
         }
 
-        match attach_node(runtime, container, limit).await? {
-            Some(node) => attached.nodes.push(Arc::new(node)),
-            None => attached
-                .absent
-                .push(absent_node(container, "without an address")),
+        match attach_node(engine, container, limit).await? {
+            Some(node) => running.push(Arc::new(node)),
+            None => absent.push(absent_node(container, "without an address")),
         }
     }
-    Ok(attached)
+    Ok(NodesByState { running, absent })
 }
 
-/// Connects to a running node container; `None` if it has no address.
+/// Connects to the agent in a running node container. The container is inspected first, because the engine's list lacks its address.
+/// Returns `None` if it has no address.
 pub(super) async fn attach_node(
-    runtime: &Arc<dyn ContainerEngine>,
+    engine: &Arc<dyn ContainerEngine>,
     listed: &Container,
     limit: Duration,
 ) -> Result<Option<Node>, InventoryError> {
-    let inspected = runtime.inspect_container(&listed.name).await?;
+    let inspected = engine.inspect_container(&listed.name).await?;
     let Some(address) = inspected.address else {
         return Ok(None);
     };
@@ -280,7 +285,7 @@ pub(super) async fn attach_node(
         name: inspected.name,
         address,
     };
-    let node = Node::attach(identity, runtime, limit).await?;
+    let node = Node::attach(identity, engine, limit).await?;
     Ok(Some(node))
 }
 
@@ -293,7 +298,7 @@ fn absent_node(container: &Container, state: &str) -> AbsentNode {
     }
 }
 
-/// The role in its label; default: control plane.
+/// The role in a node container's label. A container without a valid one counts as a control plane.
 pub(super) fn node_role(container: &Container) -> Role {
     container
         .labels
@@ -302,7 +307,7 @@ pub(super) fn node_role(container: &Container) -> Role {
         .unwrap_or(Role::ControlPlane)
 }
 
-/// The index in its label; without one, it sorts last.
+/// The index in a node container's label. A container without a valid one gets the highest index, so that it sorts last.
 pub(super) fn node_index(container: &Container) -> u8 {
     container
         .labels

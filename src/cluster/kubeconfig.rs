@@ -26,10 +26,11 @@ pub enum KubeconfigError {
 }
 
 impl Cluster {
-    /// The administrator's kubeconfig; with the host's address, unless `internal`.
+    /// Reads the administrator's kubeconfig from the first node. With `internal`, its server is the cluster's endpoint in the container
+    /// network, as kubeadm wrote it. Otherwise the server is the port on the host's 127.0.0.1 that leads there.
     ///
     /// # Errors
-    /// The engine's, for example before `kubeadm init`.
+    /// If the cluster has no Kubernetes, or the file cannot be read, for example before `kubeadm init`.
     pub async fn kubeconfig(&self, internal: bool) -> Result<String, NodeError> {
         if self.is_etcd_only() {
             return Err(NodeError::Agent(AgentError::Refused {
@@ -53,10 +54,12 @@ impl Cluster {
         Ok(text.replace(&internal_url, &host_url))
     }
 
-    /// Writes the kubeconfig of the cluster that `run` made to `file`, for its owner only.
-    pub async fn write_kubeconfig(&self, run: &str, file: &Path) -> Result<(), KubeconfigError> {
-        let kubeconfig = self.kubeconfig(false).await?;
-        let text = format!("{}\n{kubeconfig}", marker_line(run));
+    /// Writes a kubeconfig for use on the host to `file`, readable only by its owner. Its first line names the run, so that the removal
+    /// of the cluster can recognize the file.
+    pub async fn write_kubeconfig(&self, run_id: &str, file: &Path) -> Result<(), KubeconfigError> {
+        let internal = false;
+        let kubeconfig = self.kubeconfig(internal).await?;
+        let text = format!("{}\n{kubeconfig}", marker_line(run_id));
 
         write_atomic(file, text.as_bytes(), 0o600).map_err(|source| KubeconfigError::Write {
             path: file.to_owned(),
@@ -65,6 +68,7 @@ impl Cluster {
     }
 }
 
+/// If the error says that `admin.conf` was not found, adds the likely cause to its message.
 fn explain_missing_file(mut error: NodeError) -> NodeError {
     if let NodeError::Engine(engine_error) = &mut error
         && engine_error.has_kind(EngineErrorKind::NotFound)
@@ -74,7 +78,7 @@ fn explain_missing_file(mut error: NodeError) -> NodeError {
     error
 }
 
-/// The first line of the file.
+/// The first line of a kubeconfig that this run has written.
 fn marker_line(run: &str) -> String {
     format!("# written by joinder, run {run}; removed with the cluster")
 }
@@ -98,7 +102,7 @@ impl KubeconfigFile {
         format!("file {}", self.path.display())
     }
 
-    /// Removes it; `false` if there is no file that this run wrote.
+    /// Removes the file if its run has written it. Returns whether it was removed.
     pub(super) fn remove(&self) -> io::Result<bool> {
         if !self.was_written_by_run()? {
             return Ok(false);
@@ -107,6 +111,7 @@ impl KubeconfigFile {
         Ok(true)
     }
 
+    /// Whether the file exists and begins with the line that names its run. Another run, or the user, may have replaced it.
     fn was_written_by_run(&self) -> io::Result<bool> {
         let file = match fs::File::open(&self.path) {
             Ok(file) => file,

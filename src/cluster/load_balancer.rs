@@ -23,17 +23,18 @@ pub(super) type Backends = BTreeMap<String, Ipv4Addr>;
 /// A running load balancer.
 pub(super) struct LoadBalancer {
     name: String,
-    runtime: Arc<dyn ContainerEngine>,
+    engine: Arc<dyn ContainerEngine>,
     /// `None` if other processes may change the backends.
     cached_backends: Mutex<Option<Backends>>,
 }
 
 impl LoadBalancer {
-    /// Creates and starts it, without backends.
+    /// Creates and starts the load balancer's container, in which joinder itself forwards connections to the API servers. It has no
+    /// backends yet.
     pub(super) async fn create(
         mut spec: ContainerSpec,
         overrides: &FileOverrides,
-        runtime: &Arc<dyn ContainerEngine>,
+        engine: &Arc<dyn ContainerEngine>,
     ) -> Result<Self, EngineError> {
         spec.entrypoint = vec![
             agent::PROGRAM_PATH.into(),
@@ -42,11 +43,11 @@ impl LoadBalancer {
             API_PORT.to_string(),
         ];
         spec.stop_signal = Some("SIGTERM".into());
-        runtime.create_container(&spec).await?;
+        engine.create_container(&spec).await?;
 
         let load_balancer = Self {
             name: spec.name.clone(),
-            runtime: runtime.clone(),
+            engine: engine.clone(),
             cached_backends: Mutex::new(Some(Backends::new())),
         };
         let backends_file = NodeFile::new(BACKENDS_FILE, 0o644, format_backends(&Backends::new()));
@@ -54,42 +55,54 @@ impl LoadBalancer {
             .put_files(archive_with_agent(overrides, &[backends_file]))
             .await?;
 
-        runtime.start_container(&spec.name).await?;
+        engine.start_container(&spec.name).await?;
         Ok(load_balancer)
     }
 
-    pub(super) fn existing(name: String, runtime: Arc<dyn ContainerEngine>) -> Self {
+    pub(super) fn existing(name: String, engine: Arc<dyn ContainerEngine>) -> Self {
         Self {
             name,
-            runtime,
+            engine,
             cached_backends: Mutex::new(None),
         }
     }
 
-    /// Changes the backends; open connections stay. A change that could not be written is not remembered, so that it can be tried again.
+    /// Applies `update` to the backends, and writes the result to the load balancer's file. Open connections are not affected.
+    ///
+    /// If this process created the load balancer, nobody else changes the file, and its contents are cached.
     pub(super) async fn update_backends(
         &self,
         update: impl Fn(&mut Backends),
     ) -> Result<(), EngineError> {
-        let mut cached = self.cached_backends.lock().await;
+        let mut cache = self.cached_backends.lock().await;
+        let Some(cached) = cache.as_mut() else {
+            return self.update_shared_backends(update).await;
+        };
 
+        let mut updated = cached.clone();
+        update(&mut updated);
+        if updated != *cached {
+            self.write_backends(&updated).await?;
+            // only after the write has succeeded, so that a failed change can be tried again
+            *cached = updated;
+        }
+        Ok(())
+    }
+
+    /// Applies `update` to backends that other processes change too. One of them may overwrite the change with what it had read before,
+    /// so the file is read again after each write, until `update` changes nothing.
+    async fn update_shared_backends(
+        &self,
+        update: impl Fn(&mut Backends),
+    ) -> Result<(), EngineError> {
         for _ in 0..MAX_ATTEMPTS {
-            let current = match &*cached {
-                Some(backends) => backends.clone(),
-                None => self.read_backends().await?,
-            };
+            let current = self.read_backends().await?;
             let mut updated = current.clone();
             update(&mut updated);
             if updated == current {
                 return Ok(());
             }
-
             self.write_backends(&updated).await?;
-            if cached.is_some() {
-                *cached = Some(updated);
-                return Ok(());
-            }
-            // another process may have overwritten this change with what it had read before: check it
         }
 
         Err(self.error(
@@ -98,9 +111,10 @@ impl LoadBalancer {
         ))
     }
 
+    /// Downloads the file of backends from the load balancer's container, and parses it.
     async fn read_backends(&self) -> Result<Backends, EngineError> {
         let mut tar = Vec::new();
-        self.runtime
+        self.engine
             .download_archive(&self.name, BACKENDS_FILE, &mut tar)
             .await?;
 
@@ -115,22 +129,25 @@ impl LoadBalancer {
             .await
     }
 
+    /// Uploads an archive to the container, or reports why the archive could not be built.
     async fn put_files(&self, archive: io::Result<Tar>) -> Result<(), EngineError> {
         let archive =
             archive.map_err(|error| self.error("prepare the files of", error.to_string()))?;
-        self.runtime.upload_archive(&self.name, archive).await
+        self.engine.upload_archive(&self.name, archive).await
     }
 
-    fn error(&self, operation: &'static str, message: String) -> EngineError {
+    fn error(&self, action: &'static str, message: String) -> EngineError {
         EngineError {
-            action: operation,
+            action,
             target: self.name.clone(),
             message,
             kind: EngineErrorKind::Other,
+            specific_hint: None,
         }
     }
 }
 
+/// The text of the load balancer's file: a comment, then a line `ADDRESS:PORT NODE` for each backend.
 fn format_backends(backends: &Backends) -> String {
     let mut text = "# API servers that get connections; joinder writes this file\n".to_owned();
     text.extend(
@@ -141,7 +158,7 @@ fn format_backends(backends: &Backends) -> String {
     text
 }
 
-/// Parses the output of [`format_backends`].
+/// Parses lines of the form `ADDRESS:PORT NODE`, and skips all others.
 fn parse_backends(text: &str) -> Backends {
     let mut backends = Backends::new();
     for line in text.lines() {

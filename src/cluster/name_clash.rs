@@ -1,21 +1,23 @@
 //! Checks that the names of a new cluster are free.
 
-use super::running::CreateError;
+use super::create_error::CreateError;
 use super::topology::Topology;
 use crate::engine::label::{self, Labels};
 use crate::engine::ownership::owner_liveness;
 use crate::engine::{Container, ContainerEngine};
 use crate::sys::owner::Liveness;
 
-/// Refuses names that are taken by an existing cluster, network or container. Docker before 25 would create a second network
-/// of the same name, and then refuse to use either.
+/// Checks that no existing cluster, network or container has a name that the new cluster needs.
+///
+/// The engine cannot be relied on for this: Docker before 25 would create a second network of the same name, and then refuse to use
+/// either.
 pub async fn check_names_are_free(
     topology: &Topology,
-    runtime: &dyn ContainerEngine,
+    engine: &dyn ContainerEngine,
 ) -> Result<(), CreateError> {
     let name = &topology.name;
 
-    let cluster_containers = runtime
+    let cluster_containers = engine
         .list_containers(&[format!("{}={name}", label::CLUSTER)])
         .await?;
     if let Some(container) = cluster_containers.first() {
@@ -25,7 +27,7 @@ pub async fn check_names_are_free(
         });
     }
 
-    for network in runtime.list_networks(&[]).await? {
+    for network in engine.list_networks(&[]).await? {
         if network.name == *name {
             return Err(CreateError::NetworkExists {
                 name: network.name,
@@ -35,7 +37,7 @@ pub async fn check_names_are_free(
     }
 
     let needed_names = topology.container_names();
-    for container in runtime.list_containers(&[]).await? {
+    for container in engine.list_containers(&[]).await? {
         if needed_names.contains(&container.name) {
             return Err(CreateError::ContainerExists {
                 name: container.name,
@@ -46,7 +48,8 @@ pub async fn check_names_are_free(
     Ok(())
 }
 
-/// Who made an object with these labels.
+/// Says which run made the container or network with these labels, and whether that run's process is still alive. `containers` are needed
+/// to decide that for a joinder that itself runs in a container.
 fn describe_creator(labels: &Labels, containers: &[Container]) -> String {
     let Some(run) = labels.get(label::RUN) else {
         return "not made by joinder".to_owned();

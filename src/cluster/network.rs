@@ -1,6 +1,7 @@
 //! The cluster's own network: the next free /24.
 
 use std::net::Ipv4Addr;
+use std::ops::RangeInclusive;
 
 use sha2::{Digest, Sha256};
 
@@ -12,12 +13,15 @@ use crate::engine::{ContainerEngine, EngineError, EngineErrorKind, Network, Netw
 /// (10.96/12) and joinder's pods (10.244/16).
 pub const NETWORK_RANGE: &str = "10.213.0.0/16";
 
-/// The subnet of [`RANGE`] with this third byte.
+/// Setting this bit makes a subnet's number at least 16.
+const AVOID_LOWEST_SUBNETS: u8 = 0x10;
+
+/// The subnet of [`NETWORK_RANGE`] with this third byte.
 fn nth_subnet(number: u8) -> Subnet {
     Subnet([10, 213, number])
 }
 
-/// How many subnets of [`RANGE`] are free, next to these networks.
+/// Counts the /24 subnets of [`NETWORK_RANGE`] that none of these networks overlaps.
 pub fn count_free_subnets(networks: &[Network]) -> usize {
     (0..=u8::MAX)
         .map(nth_subnet)
@@ -29,16 +33,18 @@ fn is_free(subnet: Subnet, networks: &[Network]) -> bool {
     !networks.iter().any(|network| overlaps(network, subnet))
 }
 
-/// Does the network have addresses of this subnet?
+/// Whether the network has any address in this subnet.
 pub(super) fn overlaps(network: &Network, subnet: Subnet) -> bool {
-    let Some((first, last)) = network.subnet.as_deref().and_then(parse_address_range) else {
+    let Some(network_range) = network.subnet.as_deref().and_then(parse_address_range) else {
         return false;
     };
-    first <= u32::from(subnet.address(u8::MAX)) && u32::from(subnet.address(0)) <= last
+    let subnet_start = u32::from(subnet.address(0));
+    let subnet_end = u32::from(subnet.address(u8::MAX));
+    *network_range.start() <= subnet_end && subnet_start <= *network_range.end()
 }
 
-/// First and last address of a range such as `10.213.0.0/16`; `None` if the text is not an IPv4 range.
-pub fn parse_address_range(cidr: &str) -> Option<(u32, u32)> {
+/// The addresses of a CIDR block such as `10.213.0.0/16`, as numbers; `None` if the text is not an IPv4 block.
+pub fn parse_address_range(cidr: &str) -> Option<RangeInclusive<u32>> {
     let (address, prefix_len) = cidr.trim().split_once('/')?;
     let address: Ipv4Addr = address.parse().ok()?;
     let prefix_len: u32 = prefix_len.parse().ok()?;
@@ -46,9 +52,11 @@ pub fn parse_address_range(cidr: &str) -> Option<(u32, u32)> {
         return None;
     }
 
+    // a /32 has no host bits, but a shift by 32 overflows
     let host_mask = u32::MAX.checked_shr(prefix_len).unwrap_or(0);
     let first = u32::from(address) & !host_mask;
-    Some((first, first | host_mask))
+    let last = first | host_mask;
+    Some(first..=last)
 }
 
 /// Creates the network, in the requested subnet or else in the next free one.
@@ -56,24 +64,26 @@ pub fn parse_address_range(cidr: &str) -> Option<(u32, u32)> {
 /// # Errors
 /// [`EngineErrorKind::SubnetTaken`] if the requested subnet is taken, naming the network that has it, or if no subnet is free.
 pub(super) async fn create(
-    runtime: &dyn ContainerEngine,
+    engine: &dyn ContainerEngine,
     name: &str,
     requested: Option<Subnet>,
     labels: Labels,
 ) -> Result<Subnet, EngineError> {
     match requested {
-        Some(subnet) => create_in_subnet(runtime, name, subnet, labels).await,
-        None => create_in_free_subnet(runtime, name, labels).await,
+        Some(subnet) => create_in_subnet(engine, name, subnet, labels).await,
+        None => create_in_free_subnet(engine, name, labels).await,
     }
 }
 
+/// Creates the network in a free /24 of [`NETWORK_RANGE`], and returns that subnet. All 256 are tried in turn until the engine accepts
+/// one.
 async fn create_in_free_subnet(
-    runtime: &dyn ContainerEngine,
+    engine: &dyn ContainerEngine,
     name: &str,
     labels: Labels,
 ) -> Result<Subnet, EngineError> {
-    let networks = runtime.list_networks(&[]).await?;
-    let taken: Vec<String> = networks
+    let networks = engine.list_networks(&[]).await?;
+    let taken_subnets: Vec<String> = networks
         .into_iter()
         .filter_map(|network| network.subnet)
         .collect();
@@ -82,25 +92,29 @@ async fn create_in_free_subnet(
     let mut last_error = None;
     for offset in 0..=u8::MAX {
         let subnet = nth_subnet(first_number.wrapping_add(offset));
-        if taken.contains(&subnet.to_string()) {
+        if taken_subnets.contains(&subnet.to_string()) {
             continue;
         }
 
-        match create_in_subnet(runtime, name, subnet, labels.clone()).await {
-            // another run took it after the list was read, or it overlaps with a larger network
+        match create_in_subnet(engine, name, subnet, labels.clone()).await {
+            Ok(created) => return Ok(created),
+            // another run took the subnet after the list was read, or it overlaps with a larger network
             Err(error) if error.has_kind(EngineErrorKind::SubnetTaken) => last_error = Some(error),
-            result => return result,
+            Err(error) => return Err(error),
         }
     }
     Err(last_error.unwrap_or_else(|| no_free_subnet_error(name)))
 }
 
-/// A cluster without an owner may be saved, and its forks need the same subnet: it avoids the first ones, which other clusters take.
+/// The third byte of the subnet at which the search for a free one begins.
+///
+/// A cluster with an owner label is removed when its process ends, and takes the lowest free subnet. Any other cluster may be saved and
+/// started again later, and then needs the same subnet, so it gets one that depends on its name and is unlikely to be taken.
 fn first_subnet_to_try(name: &str, labels: &Labels) -> u8 {
     if labels.contains_key(OWNER) {
         0
     } else {
-        Sha256::digest(name)[0] | 0x10
+        Sha256::digest(name)[0] | AVOID_LOWEST_SUBNETS
     }
 }
 
@@ -112,11 +126,13 @@ fn no_free_subnet_error(name: &str) -> EngineError {
             "all of {NETWORK_RANGE} is taken by other networks: remove some (`joinder gc`, `docker network prune`)"
         ),
         kind: EngineErrorKind::SubnetTaken,
+        specific_hint: None,
     }
 }
 
+/// Creates the network in exactly this subnet, and returns the subnet. If it is taken, the error also lists the subnets that are in use.
 async fn create_in_subnet(
-    runtime: &dyn ContainerEngine,
+    engine: &dyn ContainerEngine,
     name: &str,
     subnet: Subnet,
     labels: Labels,
@@ -126,12 +142,12 @@ async fn create_in_subnet(
         subnet,
         labels,
     };
-    let Err(mut error) = runtime.create_network(&spec).await else {
+    let Err(mut error) = engine.create_network(&spec).await else {
         return Ok(subnet);
     };
 
     if error.has_kind(EngineErrorKind::SubnetTaken) {
-        let in_use = describe_subnets_in_use(runtime).await;
+        let in_use = describe_subnets_in_use(engine).await;
         error.message = format!(
             "{} (wanted {subnet}; in use: {in_use}): choose another `subnet`, or leave it out",
             error.message
@@ -140,8 +156,8 @@ async fn create_in_subnet(
     Err(error)
 }
 
-async fn describe_subnets_in_use(runtime: &dyn ContainerEngine) -> String {
-    let networks = runtime.list_networks(&[]).await.unwrap_or_default();
+async fn describe_subnets_in_use(engine: &dyn ContainerEngine) -> String {
+    let networks = engine.list_networks(&[]).await.unwrap_or_default();
     let entries: Vec<String> = networks
         .into_iter()
         .filter_map(|network| Some(format!("{} {}", network.name, network.subnet?)))
@@ -179,7 +195,7 @@ mod tests {
         }
 
         assert_eq!(
-            parse_address_range(NETWORK_RANGE).map(|(first, _)| first),
+            parse_address_range(NETWORK_RANGE).map(|range| *range.start()),
             Some(u32::from(nth_subnet(0).address(0)))
         );
     }

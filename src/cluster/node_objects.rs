@@ -21,35 +21,42 @@ impl NodeObject {
         Some(items.iter().filter_map(Self::parse).collect())
     }
 
+    /// Reads the name, the Ready condition and the IPv4 addresses of a Node object. Returns `None` if it has no name.
     fn parse(object: &Value) -> Option<Self> {
-        let entries = object["status"]["addresses"]
-            .as_array()
-            .into_iter()
-            .flatten();
-        let addresses = entries
-            .filter_map(|entry| entry["address"].as_str()?.parse().ok())
-            .collect();
+        let name = object["metadata"]["name"].as_str()?;
+
+        let mut addresses = Vec::new();
+        if let Some(entries) = object["status"]["addresses"].as_array() {
+            for entry in entries {
+                // the list also has the host name, which does not parse
+                if let Some(text) = entry["address"].as_str()
+                    && let Ok(address) = text.parse()
+                {
+                    addresses.push(address);
+                }
+            }
+        }
 
         Some(Self {
-            name: object["metadata"]["name"].as_str()?.to_owned(),
+            name: name.to_owned(),
             is_ready: is_node_ready(object),
             addresses,
         })
     }
 
-    /// A container's object: by address, or by name while the kubelet has reported no address.
+    /// Finds the Node object of a container by its address, or by its name as long as the kubelet has not reported an address.
     pub(super) fn find_for_container<'a>(
         objects: &'a [Self],
-        container: &str,
+        container_name: &str,
         address: Ipv4Addr,
     ) -> Option<&'a Self> {
-        // an object from an earlier join may still have this address
+        // An object from an earlier join may have the same address: prefer one that is Ready, then one with the container's name.
         let by_address = objects
             .iter()
             .filter(|object| object.addresses.contains(&address))
-            .max_by_key(|object| (object.is_ready, object.name == container));
+            .max_by_key(|object| (object.is_ready, object.name == container_name));
 
-        by_address.or_else(|| objects.iter().find(|object| object.name == container))
+        by_address.or_else(|| objects.iter().find(|object| object.name == container_name))
     }
 }
 

@@ -8,25 +8,28 @@ use super::node::{NodeError, PodNetwork, PodRoute};
 use super::pod_subnet::{PodRanges, PodSubnet, PodSubnetError};
 use super::running::Cluster;
 
-/// The index and the address of each node.
-pub(super) type NodeAddresses = Vec<(u8, Ipv4Addr)>;
+/// The address of the node with this index.
+pub(super) struct NodeAddress {
+    pub(super) index: u8,
+    pub(super) address: Ipv4Addr,
+}
 
-/// The pods' network of the node with this index.
-pub(super) fn pod_network(index: u8, nodes: &NodeAddresses, ranges: &PodRanges) -> PodNetwork {
+/// The pod network as the node with `own_index` needs it: the range of its own pods, and a route to the pods of each other node.
+pub(super) fn pod_network(own_index: u8, nodes: &[NodeAddress], ranges: &PodRanges) -> PodNetwork {
     let mut routes = Vec::new();
-    for &(other_index, address) in nodes {
-        if other_index != index
-            && let Some(&range) = ranges.get(&other_index)
+    for node in nodes {
+        if node.index != own_index
+            && let Some(&range) = ranges.get(&node.index)
         {
             routes.push(PodRoute {
                 range,
-                via: address,
+                via: node.address,
             });
         }
     }
 
     PodNetwork {
-        range: ranges.get(&index).copied().unwrap_or_default(),
+        range: ranges.get(&own_index).copied().unwrap_or_default(),
         routes,
     }
 }
@@ -44,12 +47,15 @@ impl Cluster {
         subnet.assign(&indexes, Some(self.subnet()), &PodRanges::new())
     }
 
-    /// Sets the range and the routes on every node.
+    /// Configures each node, in parallel, with the address range of its own pods and with routes to the pods of the other nodes.
     pub async fn route_pods(&self, ranges: &PodRanges) -> Result<(), NodeError> {
-        let addresses: NodeAddresses = self
+        let addresses: Vec<NodeAddress> = self
             .nodes
             .iter()
-            .map(|node| (node.index, node.address))
+            .map(|node| NodeAddress {
+                index: node.index,
+                address: node.address,
+            })
             .collect();
 
         let mut updates = Vec::new();

@@ -106,57 +106,60 @@ pub enum PodSubnetError {
 }
 
 impl PodSubnet {
-    /// Gives a range to each node with one of these indexes. Nodes in `existing` keep theirs. `network`: the nodes' own, if it is known.
+    /// Divides the pod subnet into ranges, and gives one to each node with one of these indexes. Nodes in `existing` keep their ranges.
     ///
-    /// Node N gets the Nth range if it is free, so that an address shows its node. Like the controller manager, this skips ranges that
-    /// overlap with Services.
+    /// Node N gets range N, so that a pod's address shows its node, or else the next free range. A range is not free if it overlaps with
+    /// the Services or with `node_network`, the subnet of the node containers.
     ///
     /// # Errors
     /// If the subnet is unusable, or has too few ranges.
     pub fn assign(
         &self,
-        indexes: &[u8],
-        network: Option<Subnet>,
+        node_indexes: &[u8],
+        node_network: Option<Subnet>,
         existing: &PodRanges,
     ) -> Result<PodRanges, PodSubnetError> {
         self.validate()?;
 
-        let ranges: Vec<Ipv4Net> = self
-            .pods
-            .subnets(self.node_prefix)
-            .into_iter()
-            .flatten()
-            .collect();
-        if ranges.len() < indexes.len() {
+        let all_ranges = self.split_into_ranges();
+        if all_ranges.len() < node_indexes.len() {
             return Err(PodSubnetError::TooSmall {
                 subnet: *self,
-                ranges: ranges.len(),
-                nodes: indexes.len(),
+                ranges: all_ranges.len(),
+                nodes: node_indexes.len(),
             });
         }
 
         let mut assigned = existing.clone();
-        assigned.retain(|index, _| indexes.contains(index));
-        for &index in indexes {
+        assigned.retain(|index, _| node_indexes.contains(index));
+        for &index in node_indexes {
             if assigned.contains_key(&index) {
                 continue;
             }
 
-            let mut candidates = ranges
+            let (before, from_preferred) =
+                all_ranges.split_at(usize::from(index) % all_ranges.len());
+            let free_range = from_preferred
                 .iter()
-                .copied()
-                .cycle()
-                .skip(usize::from(index))
-                .take(ranges.len());
-            let Some(range) = candidates.find(|range| self.is_free(*range, network, &assigned))
-            else {
-                return Err(self.overlap_error(network));
+                .chain(before)
+                .find(|range| self.is_free(**range, node_network, &assigned));
+            match free_range {
+                Some(range) => assigned.insert(index, *range),
+                None => return Err(self.overlap_error(node_network)),
             };
-            assigned.insert(index, range);
         }
         Ok(assigned)
     }
 
+    /// All ranges of one node's size in the pod subnet. The list is empty if the subnet is smaller than one range.
+    fn split_into_ranges(&self) -> Vec<Ipv4Net> {
+        match self.pods.subnets(self.node_prefix) {
+            Ok(ranges) => ranges.collect(),
+            Err(_) => Vec::new(),
+        }
+    }
+
+    /// Checks that the pod subnet can be routed, and that kubeadm and the pods can work with the size of a node's range.
     fn validate(&self) -> Result<(), PodSubnetError> {
         for reserved in UNROUTABLE {
             if overlaps(reserved, self.pods) {
@@ -181,7 +184,8 @@ impl PodSubnet {
             && !assigned.values().any(|used| *used == range)
     }
 
-    /// Names the services' subnet, unless only the nodes' network overlaps with the pods' subnet.
+    /// The error for when all remaining ranges overlap with other addresses. It blames the network of the node containers if only that
+    /// overlaps with the pod subnet, and otherwise the Services.
     fn overlap_error(&self, network: Option<Subnet>) -> PodSubnetError {
         let (purpose, other) = match overlapping_network(network, self.pods) {
             Some(nodes) if !overlaps(self.services, self.pods) => ("the nodes' network", nodes),
@@ -195,10 +199,14 @@ impl PodSubnet {
     }
 }
 
-/// The nodes' network, if it is known and overlaps with this range.
-fn overlapping_network(network: Option<Subnet>, range: Ipv4Net) -> Option<Ipv4Net> {
-    let nodes = Ipv4Net::new_assert(network?.address(0), 24);
-    overlaps(nodes, range).then_some(nodes)
+/// Returns the /24 of the node containers if it is known and overlaps with this range.
+fn overlapping_network(node_network: Option<Subnet>, range: Ipv4Net) -> Option<Ipv4Net> {
+    let node_addresses = Ipv4Net::new_assert(node_network?.address(0), 24);
+    if overlaps(node_addresses, range) {
+        Some(node_addresses)
+    } else {
+        None
+    }
 }
 
 fn overlaps(a: Ipv4Net, b: Ipv4Net) -> bool {

@@ -5,25 +5,28 @@ use std::sync::Arc;
 
 use tokio::task::JoinSet;
 
+use super::create_error::CreateError;
 use super::create_options::CreateOptions;
 use super::etcd_only;
 use super::host_port::HostPort;
 use super::inventory::{EXTERNAL_ETCD_ROLE, LOAD_BALANCER_ROLE, external_etcd_url};
 use super::load_balancer::LoadBalancer;
 use super::node::{Node, NodeError, NodePlan, Role, path};
-use super::pod_routes::{NodeAddresses, pod_network};
+use super::pod_routes::{NodeAddress, pod_network};
 use super::pod_subnet::PodRanges;
-use super::running::CreateError;
 use super::skew::SkewedImage;
 use super::topology::{PlannedNode, Topology};
 use crate::agent::pki::Authority;
 use crate::engine::api::Subnet;
 use crate::engine::label::{self, Labels};
-use crate::engine::{ContainerEngine, ContainerSpec};
+use crate::engine::{ContainerEngine, ContainerSpec, NetworkAttachment};
 use crate::event::{Event, Operation};
 use crate::state::Bus;
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
+
+/// The last byte of the address that the engine gives to a network's gateway.
+const GATEWAY_HOST: u8 = 1;
 
 pub(super) struct StartedNode {
     pub(super) node: Arc<Node>,
@@ -101,18 +104,20 @@ impl<'a> Provisioner<'a> {
         self.node_job(node, host_port)?.run().await
     }
 
+    /// Prepares the creation of one node as a value that owns all that it needs, so that it can run as a task.
     fn node_job(&self, node: &PlannedNode, host_port: u16) -> Result<NodeJob, CreateError> {
         Ok(NodeJob {
             plan: self.plan_node(node)?,
             host_port: HostPort::new(host_port),
             skewed_image: SkewedImage::for_node(node, self.options.images),
             cluster_labels: self.labels.clone(),
-            runtime: self.options.runtime.clone(),
+            engine: self.options.engine.clone(),
             events: self.options.events.clone(),
             stop: self.options.stop.clone(),
         })
     }
 
+    /// Decides the address, the container and the files of one node. With a CA for etcd, the files include the node's certificates.
     fn plan_node(&self, node: &PlannedNode) -> Result<NodePlan, CreateError> {
         let address = node.address(self.subnet);
         let files = match &self.etcd_authority {
@@ -125,7 +130,7 @@ impl<'a> Provisioner<'a> {
             role: node.role,
             index: node.index,
             address,
-            gateway: self.subnet.address(1),
+            gateway: self.subnet.address(GATEWAY_HOST),
             pods: pod_network(node.index, &self.node_addresses(), self.pod_ranges),
             container: self.node_container(node),
             overrides: self.options.overrides.clone(),
@@ -133,31 +138,45 @@ impl<'a> Provisioner<'a> {
         })
     }
 
-    fn node_addresses(&self) -> NodeAddresses {
-        self.options
-            .topology
-            .nodes
+    fn node_addresses(&self) -> Vec<NodeAddress> {
+        let nodes = &self.options.topology.nodes;
+        nodes
             .iter()
-            .map(|node| (node.index, node.address(self.subnet)))
+            .map(|node| NodeAddress {
+                index: node.index,
+                address: node.address(self.subnet),
+            })
             .collect()
     }
 
+    /// Connects a container to the cluster's network, with a fixed address.
+    fn network_attachment(&self, address: Ipv4Addr) -> NetworkAttachment {
+        NetworkAttachment {
+            network: self.options.topology.name.clone(),
+            address,
+        }
+    }
+
+    /// The name, image, labels and network of a node's container. What depends on its role is added when it is created.
     fn node_container(&self, node: &PlannedNode) -> ContainerSpec {
         let topology = self.options.topology;
-        let mut labels = self.container_labels(self.role_label.unwrap_or(node.role.as_str()));
+        let role_label = self.role_label.unwrap_or(node.role.as_str());
+        let mut labels = self.container_labels(role_label);
         labels.insert(label::INDEX.into(), node.index.to_string());
 
         ContainerSpec {
             name: node.name.clone(),
             image: self.options.images.node.clone(),
             labels,
+            // tells systemd that it runs in a container
             env: vec!["container=docker".into()],
             binds: topology.kinder.binds.clone(),
-            network: Some((topology.name.clone(), node.address(self.subnet))),
+            network: Some(self.network_attachment(node.address(self.subnet))),
             ..ContainerSpec::default()
         }
     }
 
+    /// The labels of a container with this role. For kinder's commands they include kind's labels.
     fn container_labels(&self, role: &str) -> Labels {
         let topology = self.options.topology;
         let labels = label::with_role(self.labels.clone(), role);
@@ -168,16 +187,23 @@ impl<'a> Provisioner<'a> {
         }
     }
 
-    /// Creates one member without certificates, as kinder does; returns its URL.
-    pub(super) async fn create_external_etcd(&self, image: &str) -> Result<String, CreateError> {
+    /// Creates and starts an external etcd as kinder does: one member, without TLS. Returns its client URL, or `None` if the topology has
+    /// no external etcd.
+    pub(super) async fn create_external_etcd_if_planned(
+        &self,
+    ) -> Result<Option<String>, CreateError> {
         let topology = self.options.topology;
+        let Some(image) = &topology.kinder.external_etcd_image else {
+            return Ok(None);
+        };
+
         let name = topology.external_etcd_name();
         let address = Topology::external_etcd_address(self.subnet);
         let url = external_etcd_url(address);
 
         let spec = ContainerSpec {
             name: name.clone(),
-            image: image.to_owned(),
+            image: image.clone(),
             entrypoint: vec![path::ETCD_PROGRAM.into()],
             cmd: vec![
                 format!("--name={name}"),
@@ -190,52 +216,53 @@ impl<'a> Provisioner<'a> {
             ],
             labels: self.container_labels(EXTERNAL_ETCD_ROLE),
             volumes: vec![path::ETCD_DATA.into()],
-            network: Some((topology.name.clone(), address)),
+            network: Some(self.network_attachment(address)),
             stop_signal: Some("SIGTERM".into()),
             ..ContainerSpec::default()
         };
 
-        self.options.runtime.create_container(&spec).await?;
-        self.options.runtime.start_container(&name).await?;
-        Ok(url)
+        self.options.engine.create_container(&spec).await?;
+        self.options.engine.start_container(&name).await?;
+        Ok(Some(url))
     }
 
-    pub(super) async fn create_load_balancer(
+    /// Creates and starts the load balancer; returns `None` if the topology has no load balancer. If another program has taken the port on
+    /// the host in the meantime, other ports are tried.
+    pub(super) async fn create_load_balancer_if_planned(
         &self,
-        host_port: u16,
-    ) -> Result<StartedLoadBalancer, CreateError> {
-        let CreateOptions {
-            topology,
-            images,
-            overrides,
-            runtime,
-            ..
-        } = *self.options;
-        let name = topology.load_balancer_name();
+        preferred_port: u16,
+    ) -> Result<Option<StartedLoadBalancer>, CreateError> {
+        let options = self.options;
+        if !options.topology.has_load_balancer {
+            return Ok(None);
+        }
+
+        let name = options.topology.load_balancer_name();
         let address = Topology::load_balancer_address(self.subnet);
-        let mut host_port = HostPort::new(host_port);
+        let mut host_port = HostPort::new(preferred_port);
 
         loop {
             let spec = ContainerSpec {
                 name: name.clone(),
-                image: images.node.clone(),
+                image: options.images.node.clone(),
                 labels: self.container_labels(LOAD_BALANCER_ROLE),
-                network: Some((topology.name.clone(), address)),
+                network: Some(self.network_attachment(address)),
                 ports: [(path::API_PORT, host_port.number)].into(),
                 ..ContainerSpec::default()
             };
 
-            match LoadBalancer::create(spec, overrides, runtime).await {
+            match LoadBalancer::create(spec, options.overrides, options.engine).await {
                 Ok(load_balancer) => {
-                    return Ok(StartedLoadBalancer {
+                    return Ok(Some(StartedLoadBalancer {
                         load_balancer: Arc::new(load_balancer),
                         address,
                         host_port: host_port.number,
-                    });
+                    }));
                 }
+                // any other error than a taken port ends the loop
                 Err(error) => {
                     host_port
-                        .replace_if_taken(error.into(), &name, runtime.as_ref())
+                        .replace_if_taken(error.into(), &name, options.engine.as_ref())
                         .await?;
                 }
             }
@@ -258,18 +285,21 @@ struct NodeJob {
     host_port: HostPort,
     skewed_image: Option<SkewedImage>,
     cluster_labels: Labels,
-    runtime: Arc<dyn ContainerEngine>,
+    engine: Arc<dyn ContainerEngine>,
     events: Bus,
     stop: Stop,
 }
 
 impl NodeJob {
+    /// Creates and starts the node's container, waits until it has booted, and publishes how long both took.
     async fn run(mut self) -> Result<StartedNode, CreateError> {
         let began = Stamp::now();
+        // A node of another version gets kubeadm and the kubelet from that version's image. They are in this temporary folder, which
+        // must exist until they are copied into the container.
         let _programs_dir = match &self.skewed_image {
             Some(image) => Some(
                 image
-                    .add_programs(&mut self.plan, &self.cluster_labels, self.runtime.as_ref())
+                    .add_programs(&mut self.plan, &self.cluster_labels, self.engine.as_ref())
                     .await?,
             ),
             None => None,
@@ -294,28 +324,31 @@ impl NodeJob {
         })
     }
 
+    /// Creates and starts the container. If another program has taken its port on the host in the meantime, other ports are tried; any
+    /// other error is returned.
     async fn start_container(&mut self) -> Result<(), CreateError> {
         loop {
             if self.plan.role != Role::Etcd {
                 self.plan.container.ports = [(path::API_PORT, self.host_port.number)].into();
             }
-            // stop only between calls: the engine would finish a call that is dropped, and create the container
+            // A stop is only checked between calls: the engine would finish a dropped call, and create the container after all.
             if self.stop.soft.is_cancelled() {
                 return Err(CreateError::Stopped);
             }
 
-            let Err(error) = Node::create(&self.plan, &self.runtime).await else {
+            let Err(error) = Node::create(&self.plan, &self.engine).await else {
                 return Ok(());
             };
             self.host_port
-                .replace_if_taken(error.into(), &self.plan.name, self.runtime.as_ref())
+                .replace_if_taken(error.into(), &self.plan.name, self.engine.as_ref())
                 .await?;
         }
     }
 
-    /// Aborts the command if the node has another clock than this process.
+    /// Waits until the node has booted. If its clock differs from this process's, no measured time would be right, so the whole command is
+    /// aborted.
     async fn boot(&self) -> Result<Node, NodeError> {
-        let result = Node::boot(&self.plan, &self.runtime, &self.stop.soft).await;
+        let result = Node::boot(&self.plan, &self.engine, &self.stop.soft).await;
         if let Err(NodeError::Clock(mismatch)) = &result {
             self.stop.abort.request(mismatch);
         }

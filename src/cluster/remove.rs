@@ -36,23 +36,24 @@ pub struct RemovalReport {
 /// Why objects are left, by their kinds and names.
 type Leftovers = BTreeMap<String, String>;
 
-/// Removes containers (with their volumes), volumes and networks that have all these labels. Tries until two rounds in a row find
-/// nothing, or until `limit` passes. When `hard_stop` fires, it only lists what is left.
+/// Removes all containers, volumes and networks that have all of these labels, and then the kubeconfig files that their labels name.
+///
+/// It retries until nothing is left or `limit` has passed. When `hard_stop` fires, it stops removing and only lists what is left.
 pub async fn remove_by_labels(
-    runtime: &dyn ContainerEngine,
+    engine: &dyn ContainerEngine,
     labels: &[String],
     limit: Duration,
     hard_stop: &CancellationToken,
 ) -> RemovalReport {
     let mut removal = Removal {
-        runtime,
+        engine,
         labels,
         removed: BTreeSet::new(),
         kubeconfigs: BTreeSet::new(),
     };
 
     let mut leftovers = removal.remove_until_gone(limit, hard_stop).await;
-    // the labels of remaining objects name the kubeconfig, so a later removal will find it
+    // While objects are left, the kubeconfig stays too: their labels name it, so a later removal will find it.
     if leftovers.is_empty() {
         leftovers = removal.remove_kubeconfigs();
     }
@@ -66,24 +67,27 @@ pub async fn remove_by_labels(
     }
 }
 
-/// Removes one running node. A frozen process in it does not end, and after ten seconds the engine gives up.
+/// Removes the container of one running node, in several attempts.
+///
+/// A frozen process does not end when it is killed, which makes the engine give up. So the cgroups in the container are unfrozen before
+/// each attempt but the last.
 ///
 /// # Errors
-/// That of the last attempt.
-pub async fn remove_node(runtime: &dyn ContainerEngine, name: &str) -> Result<(), EngineError> {
+/// The error of the last attempt.
+pub async fn remove_node(engine: &dyn ContainerEngine, name: &str) -> Result<(), EngineError> {
     for _ in 1..NODE_REMOVAL_ATTEMPTS {
-        if let Ok(container) = runtime.inspect_container(name).await {
+        if let Ok(container) = engine.inspect_container(name).await {
             unfreeze(Path::new(CGROUP_ROOT), &container.id);
         }
-        if runtime.remove_container(name).await.is_ok() {
+        if engine.remove_container(name).await.is_ok() {
             return Ok(());
         }
     }
-    runtime.remove_container(name).await
+    engine.remove_container(name).await
 }
 
 struct Removal<'a> {
-    runtime: &'a dyn ContainerEngine,
+    engine: &'a dyn ContainerEngine,
     labels: &'a [String],
     removed: BTreeSet<String>,
     /// The files that the objects' labels have named.
@@ -105,32 +109,34 @@ enum CallError {
 }
 
 impl Removal<'_> {
+    /// Removes the objects in rounds, until the engine has listed nothing for a while, `limit` has passed, or `hard_stop` fires. Returns
+    /// what is left.
+    ///
+    /// One empty round is not enough, because a creation that was in progress may still add an object.
     async fn remove_until_gone(
         &mut self,
         limit: Duration,
         hard_stop: &CancellationToken,
     ) -> Leftovers {
         let deadline = Instant::now() + extend_by_patience(limit);
-        let mut empty_since = None;
+        let mut empty_since: Option<Instant> = None;
 
         loop {
-            let outcomes = tokio::select! {
-                biased;
-                () = hard_stop.cancelled() => return self.list_leftovers().await,
-                outcomes = self.run_round() => outcomes,
+            let Some(outcomes) = self.run_round_unless_stopped(hard_stop).await else {
+                return self.list_leftovers().await;
             };
 
             let now = Instant::now();
-            empty_since = if outcomes.is_empty() {
-                empty_since.or(Some(now))
-            } else {
-                None
-            };
+            if !outcomes.is_empty() {
+                empty_since = None;
+            } else if empty_since.is_none() {
+                empty_since = Some(now);
+            }
             let leftovers = self.record_outcomes(outcomes);
 
             let settle_time = self.settle_time();
-            let is_gone = empty_since.is_some_and(|since| now - since >= settle_time);
-            if is_gone || now >= deadline {
+            let is_all_gone = empty_since.is_some_and(|since| now - since >= settle_time);
+            if is_all_gone || now >= deadline {
                 return leftovers;
             }
 
@@ -141,9 +147,22 @@ impl Removal<'_> {
         }
     }
 
-    /// For how long the rounds must find nothing.
+    /// Returns `None` if `hard_stop` fires before the round has ended.
+    async fn run_round_unless_stopped(
+        &mut self,
+        hard_stop: &CancellationToken,
+    ) -> Option<Vec<Outcome>> {
+        tokio::select! {
+            biased;
+            () = hard_stop.cancelled() => None,
+            outcomes = self.run_round() => Some(outcomes),
+        }
+    }
+
+    /// For how long the engine must list nothing before the removal is complete. That is longer while it has not answered a request to
+    /// create something, which may still succeed.
     fn settle_time(&self) -> Duration {
-        if self.runtime.has_unanswered_creations() {
+        if self.engine.has_unanswered_creations() {
             OPEN_CALLS_SETTLE_TIME
         } else {
             ROUND_INTERVAL
@@ -152,15 +171,17 @@ impl Removal<'_> {
 
     /// Tries once to remove each object. The result is empty if the engine lists no object.
     async fn run_round(&mut self) -> Vec<Outcome> {
-        // containers first: what they use cannot be removed before them
+        // containers come first, because volumes and networks cannot be removed while they are in use
         let mut outcomes = self.remove_containers().await;
         outcomes.extend(self.remove_volumes().await);
         outcomes.extend(self.remove_networks().await);
         outcomes
     }
 
+    /// Tries once to remove each matching container, in parallel. Frozen processes in a container are unfrozen first, because they would
+    /// not end when they are killed.
     async fn remove_containers(&mut self) -> Vec<Outcome> {
-        let containers = match call_engine(self.runtime.list_containers(self.labels)).await {
+        let containers = match call_engine(self.engine.list_containers(self.labels)).await {
             Ok(containers) => containers,
             Err(error) => return vec![Outcome::failed_list("containers", error)],
         };
@@ -171,14 +192,15 @@ impl Removal<'_> {
             unfreeze(Path::new(CGROUP_ROOT), &container.id);
             removals.push(Outcome::of_call(
                 describe_container(container),
-                self.runtime.remove_container(&container.name),
+                self.engine.remove_container(&container.name),
             ));
         }
         join_all(removals).await
     }
 
+    /// Tries once to remove each matching volume, in parallel.
     async fn remove_volumes(&self) -> Vec<Outcome> {
-        let volumes = match call_engine(self.runtime.list_volumes(self.labels)).await {
+        let volumes = match call_engine(self.engine.list_volumes(self.labels)).await {
             Ok(volumes) => volumes,
             Err(error) => return vec![Outcome::failed_list("volumes", error)],
         };
@@ -187,14 +209,15 @@ impl Removal<'_> {
         for volume in &volumes {
             removals.push(Outcome::of_call(
                 describe_volume(volume),
-                self.runtime.remove_volume(&volume.name),
+                self.engine.remove_volume(&volume.name),
             ));
         }
         join_all(removals).await
     }
 
+    /// Tries once to remove each matching network, in parallel.
     async fn remove_networks(&mut self) -> Vec<Outcome> {
-        let networks = match call_engine(self.runtime.list_networks(self.labels)).await {
+        let networks = match call_engine(self.engine.list_networks(self.labels)).await {
             Ok(networks) => networks,
             Err(error) => return vec![Outcome::failed_list("networks", error)],
         };
@@ -204,7 +227,7 @@ impl Removal<'_> {
             self.remember_kubeconfig(&network.labels);
             removals.push(Outcome::of_call(
                 describe_network(network),
-                self.runtime.remove_network(&network.name),
+                self.engine.remove_network(&network.name),
             ));
         }
         join_all(removals).await
@@ -216,7 +239,7 @@ impl Removal<'_> {
         }
     }
 
-    /// Remembers what was removed, and returns what was not.
+    /// Adds the objects that were removed to `self.removed`, and returns the others with their errors.
     fn record_outcomes(&mut self, outcomes: Vec<Outcome>) -> Leftovers {
         let mut leftovers = Leftovers::new();
         for Outcome { subject, result } in outcomes {
@@ -229,14 +252,16 @@ impl Removal<'_> {
         leftovers
     }
 
+    /// Removes the kubeconfig files that the labels of the removed objects have named. Returns those that could not be removed.
     fn remove_kubeconfigs(&mut self) -> Leftovers {
         let mut leftovers = Leftovers::new();
         for file in &self.kubeconfigs {
             match file.remove() {
-                Ok(true) => {
-                    self.removed.insert(file.describe());
+                Ok(was_removed) => {
+                    if was_removed {
+                        self.removed.insert(file.describe());
+                    }
                 }
-                Ok(false) => {}
                 Err(error) => {
                     leftovers.insert(file.describe(), error.to_string());
                 }
@@ -245,7 +270,8 @@ impl Removal<'_> {
         leftovers
     }
 
-    /// Lists what exists, when there is no time to remove it.
+    /// Lists the objects that still exist after the removal was stopped. If the engine does not list them in time, the result is a single
+    /// entry that stands for all of them.
     async fn list_leftovers(&self) -> Leftovers {
         let reason = match timeout(FINAL_LIST_TIMEOUT, self.list_objects()).await {
             Ok(Ok(objects)) => {
@@ -262,11 +288,12 @@ impl Removal<'_> {
         Leftovers::from([(subject, reason)])
     }
 
+    /// The kind and name of each matching container, volume and network.
     async fn list_objects(&self) -> Result<Vec<String>, EngineError> {
         let (containers, volumes, networks) = tokio::try_join!(
-            self.runtime.list_containers(self.labels),
-            self.runtime.list_volumes(self.labels),
-            self.runtime.list_networks(self.labels)
+            self.engine.list_containers(self.labels),
+            self.engine.list_volumes(self.labels),
+            self.engine.list_networks(self.labels)
         )?;
 
         let mut objects: Vec<String> = containers.iter().map(describe_container).collect();
@@ -292,6 +319,7 @@ impl Outcome {
     }
 }
 
+/// Awaits a call to the engine for at most [`CALL_TIMEOUT`].
 async fn call_engine<T>(
     call: impl Future<Output = Result<T, EngineError>>,
 ) -> Result<T, CallError> {

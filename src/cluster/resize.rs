@@ -3,20 +3,22 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::create_error::CreateError;
 use super::create_options::CreateOptions;
 use super::host_port::{free_port, free_ports};
 use super::node::{Node, Role, path};
 use super::pod_subnet::{PodRanges, PodSubnet};
 use super::provision::{Provisioner, StartedNode, join_nodes};
-use super::running::{Cluster, CreateError, Secrets, etcd_tag};
+use super::running::{Cluster, Secrets, etcd_tag};
 use super::skew;
 use super::topology::{KubeadmSettings, PlannedNode, Topology};
 
 impl Cluster {
-    /// Creates these nodes of the options' topology in parallel; returns the cluster with them.
+    /// Creates the containers of `new_nodes` in parallel, and updates the routes to pods on all nodes. Returns a copy of the cluster that
+    /// includes them. `options.topology` must already list the new nodes.
     ///
     /// # Errors
-    /// The first error, after all other work has ended. Nodes that were made still exist, with the run's label.
+    /// The first error, after all other work has ended. Containers that were created still exist, with the run's label.
     pub async fn add_nodes(
         &self,
         options: &CreateOptions<'_>,
@@ -44,18 +46,22 @@ impl Cluster {
         Ok(cluster)
     }
 
-    /// Creates a cluster of one node in the same network. It is removed with this one, but is no part of it.
+    /// Creates a second cluster of one control plane in this cluster's network, such as Cluster API's management cluster.
+    ///
+    /// Its container has this cluster's labels, so it is removed with this cluster. But its role label is `role_label`, so it does not
+    /// count as one of the nodes.
     ///
     /// # Errors
-    /// As [`Cluster::grow`].
+    /// As [`Cluster::add_nodes`].
     pub async fn create_neighbour(
         &self,
         options: &CreateOptions<'_>,
-        role: &'static str,
+        role_label: &'static str,
     ) -> Result<Self, CreateError> {
         let planned = PlannedNode {
-            name: format!("{}-{role}", self.name),
+            name: format!("{}-{role_label}", self.name),
             role: Role::ControlPlane,
+            // the last address, which this cluster's own nodes are least likely to need
             index: Topology::max_index(),
             version: None,
         };
@@ -63,7 +69,8 @@ impl Cluster {
         let pod_ranges =
             PodSubnet::default().assign(&[planned.index], Some(subnet), &PodRanges::new())?;
 
-        let provisioner = Provisioner::new(options, subnet, &pod_ranges).with_role_label(role);
+        let provisioner =
+            Provisioner::new(options, subnet, &pod_ranges).with_role_label(role_label);
         let StartedNode { node, host_port } = provisioner
             .create_node(&planned, free_port().await?)
             .await?;
@@ -96,29 +103,30 @@ impl Cluster {
         cluster
     }
 
-    /// The cluster after these nodes have got kubeadm of this version, and kubeadm's configuration names these versions.
+    /// A copy of the cluster that records an upgrade to these versions. Nodes that are not in `upgraded_nodes` keep their version of
+    /// kubeadm, so they are recorded as skewed if it differs from the new one.
     #[must_use]
     pub fn after_upgrade(
         &self,
         upgraded_nodes: &[Arc<Node>],
-        kubernetes: &str,
-        etcd: Option<&str>,
+        new_kubernetes_version: &str,
+        new_etcd_version: Option<&str>,
     ) -> Self {
         let mut skew = BTreeMap::new();
         for node in &self.nodes {
             let is_upgraded = upgraded_nodes
                 .iter()
                 .any(|upgraded| upgraded.name == node.name);
-            let version = self.kubeadm_version_on(&node.name);
-            if !is_upgraded && version != kubernetes {
-                skew.insert(node.name.clone(), version.to_owned());
+            let old_version = self.kubeadm_version_on(&node.name);
+            if !is_upgraded && old_version != new_kubernetes_version {
+                skew.insert(node.name.clone(), old_version.to_owned());
             }
         }
 
         Self {
             skew,
-            kubernetes: kubernetes.to_owned(),
-            etcd_tag: etcd.map(etcd_tag),
+            kubernetes: new_kubernetes_version.to_owned(),
+            etcd_tag: new_etcd_version.map(etcd_tag),
             ..self.clone()
         }
     }

@@ -1,17 +1,13 @@
-//! A running cluster, and why one could not be created.
+//! A running cluster.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::{fmt, io};
 
-use thiserror::Error;
-
 use super::load_balancer::LoadBalancer;
-use super::node::{Node, NodeError, Role};
-use super::pod_subnet::{PodRanges, PodSubnetError};
+use super::node::{Node, Role};
+use super::pod_subnet::PodRanges;
 use super::topology::KubeadmSettings;
-use crate::agent::pki::PkiError;
-use crate::engine::EngineError;
 use crate::engine::api::Subnet;
 use crate::sys::{lock, random};
 
@@ -89,6 +85,12 @@ impl fmt::Display for AbsentNode {
     }
 }
 
+/// The nodes of a cluster, by whether their containers run.
+pub struct NodesByState {
+    pub running: Vec<Arc<Node>>,
+    pub absent: Vec<AbsentNode>,
+}
+
 impl Cluster {
     /// The first control plane, or the first node if the cluster is etcd alone.
     ///
@@ -118,25 +120,28 @@ impl Cluster {
         self.nodes.iter().filter(|node| node.role.has_member())
     }
 
-    /// The nodes whose containers run, and the nodes with a member whose containers do not.
-    pub async fn running_and_absent_nodes(&self) -> (Vec<Arc<Node>>, Vec<AbsentNode>) {
+    /// Asks the engine for the current state of each node's container.
+    ///
+    /// Of the connected nodes, only those with an etcd member can become absent. Workers, and nodes that the engine cannot inspect,
+    /// count as running.
+    pub async fn running_and_absent_nodes(&self) -> NodesByState {
         let mut running = Vec::new();
         let mut absent = self.absent.clone();
 
         for node in &self.nodes {
             match node.container_problem().await {
-                Ok(Some(state)) if node.role.has_member() => {
+                Ok(Some(problem)) if node.role.has_member() => {
                     absent.push(AbsentNode {
                         name: node.name.clone(),
                         role: node.role,
                         index: node.index,
-                        state,
+                        state: problem.to_string(),
                     });
                 }
                 _ => running.push(node.clone()),
             }
         }
-        (running, absent)
+        NodesByState { running, absent }
     }
 
     /// The control planes in the order of their indexes.
@@ -146,21 +151,23 @@ impl Cluster {
             .filter(|node| node.role == Role::ControlPlane)
     }
 
-    /// Sets the member list for the next start of the node's etcd, which also gets a new data folder.
+    /// Records how the node's etcd is to start from now on, in a cluster without Kubernetes.
+    ///
+    /// `initial_cluster` becomes etcd's `--initial-cluster`, and `is_founder` means `--initial-cluster-state=new`. The node's memberships
+    /// are counted, because each one gets a data folder of its own.
     pub fn begin_membership(&self, node: &str, initial_cluster: Vec<String>, is_founder: bool) {
         let mut starts = lock(&self.etcd_starts);
-        let earlier_memberships = starts
-            .get(node)
-            .map_or(0, |previous| previous.earlier_memberships + 1);
+        let earlier_memberships = match starts.get(node) {
+            Some(previous) => previous.earlier_memberships + 1,
+            None => 0,
+        };
 
-        starts.insert(
-            node.to_owned(),
-            EtcdStart {
-                initial_cluster,
-                is_founder,
-                earlier_memberships,
-            },
-        );
+        let start = EtcdStart {
+            initial_cluster,
+            is_founder,
+            earlier_memberships,
+        };
+        starts.insert(node.to_owned(), start);
     }
 
     /// How the node's etcd starts; `None` if the node was never a member.
@@ -172,32 +179,4 @@ impl Cluster {
 /// The tag of etcd's image, as kubeadm names it.
 pub(crate) fn etcd_tag(version: &str) -> String {
     format!("{version}-0")
-}
-
-/// Why a cluster could not be created. What was already made still exists: [`super::remove`] removes it by its run label.
-#[derive(Debug, Error)]
-pub enum CreateError {
-    #[error(
-        "cluster {name:?} already exists, {creator}: choose another --name, or `joinder delete cluster --name {name}`"
-    )]
-    ClusterExists { name: String, creator: String },
-    #[error("a network {name:?} already exists, {creator}: choose another --name")]
-    NetworkExists { name: String, creator: String },
-    #[error(
-        "container {name} already exists, made from {image} and not by joinder: choose another --name, or remove it"
-    )]
-    ContainerExists { name: String, image: String },
-    #[error(transparent)]
-    Engine(#[from] EngineError),
-    #[error(transparent)]
-    Node(#[from] NodeError),
-    #[error(transparent)]
-    PodSubnet(#[from] PodSubnetError),
-    #[error(transparent)]
-    Pki(#[from] PkiError),
-    /// Ids and secrets could not be made.
-    #[error("cannot read random bytes: {0}")]
-    Random(#[from] io::Error),
-    #[error("creating the cluster was stopped")]
-    Stopped,
 }

@@ -3,12 +3,15 @@
 use std::collections::BTreeSet;
 
 use super::node::Role;
-use super::selector_match::term_selects;
-use super::topology::{PlannedNode, Topology};
+use super::selector_term::{TermMatch, match_term};
+use super::topology::{NumberedNode, PlannedNode, Topology};
 use crate::workflow::{Findings, KeyPath, Selector, SelectorTerm};
 
 /// The first control plane, on which `init` starts the first member.
-pub(crate) const FIRST_CONTROL_PLANE: (Role, u8) = (Role::ControlPlane, 1);
+pub(crate) const FIRST_CONTROL_PLANE: NumberedNode = NumberedNode {
+    role: Role::ControlPlane,
+    number: 1,
+};
 
 impl Topology {
     /// Is it etcd without Kubernetes?
@@ -17,28 +20,26 @@ impl Topology {
     }
 
     /// All nodes, by role and number.
-    pub(crate) fn numbered_nodes(&self) -> BTreeSet<(Role, u8)> {
-        self.nodes
-            .iter()
-            .map(|node| (node.role, node.number()))
-            .collect()
+    pub(crate) fn numbered_nodes(&self) -> BTreeSet<NumberedNode> {
+        self.nodes.iter().map(PlannedNode::numbered).collect()
     }
 
     /// The selectors of all nodes, for help texts.
     pub(crate) fn describe_nodes(&self) -> String {
         let names: Vec<String> = self
             .numbered_nodes()
-            .into_iter()
-            .map(selector_name)
+            .iter()
+            .map(ToString::to_string)
             .collect();
         names.join(", ")
     }
 
+    /// Evaluates a selector before the cluster runs. Terms such as `leader` select no node yet; the result notes that there are some.
     pub(crate) fn select(&self, selector: &Selector) -> PlannedSelection {
         let mut nodes = BTreeSet::new();
         for node in &self.nodes {
             if selector.0.iter().any(|term| certainly_selects(term, node)) {
-                nodes.insert((node.role, node.number()));
+                nodes.insert(node.numbered());
             }
         }
 
@@ -49,16 +50,17 @@ impl Topology {
     }
 }
 
+/// Whether the term selects the node whatever etcd's members report later.
 fn certainly_selects(term: &SelectorTerm, node: &PlannedNode) -> bool {
     let is_first = node.number() == 1 && node.role.has_member();
-    term_selects(term, &node.name, node.role, is_first) == Some(true)
+    match_term(term, &node.name, node.role, is_first) == TermMatch::Selected
 }
 
 /// The nodes that a selector selects, by role and number.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct PlannedSelection {
-    pub(crate) nodes: BTreeSet<(Role, u8)>,
-    /// May it select others, which only etcd knows?
+    pub(crate) nodes: BTreeSet<NumberedNode>,
+    /// Whether the selector has a term such as `leader`, which may select more nodes once etcd runs.
     pub(crate) depends_on_etcd: bool,
 }
 
@@ -66,8 +68,17 @@ impl PlannedSelection {
     pub(crate) fn worker_count(&self) -> usize {
         self.nodes
             .iter()
-            .filter(|(role, _)| *role == Role::Worker)
+            .filter(|node| node.role == Role::Worker)
             .count()
+    }
+
+    /// The selected nodes; `None` if some are only known once etcd runs.
+    pub(crate) fn certain_nodes(self) -> Option<BTreeSet<NumberedNode>> {
+        if self.depends_on_etcd {
+            None
+        } else {
+            Some(self.nodes)
+        }
     }
 
     fn is_certainly_empty(&self) -> bool {
@@ -83,38 +94,31 @@ pub(crate) enum EmptySelection {
     Never,
 }
 
-/// A node's name in selectors.
-pub(crate) fn selector_name((role, number): (Role, u8)) -> String {
-    match role {
-        Role::ControlPlane => format!("cp{number}"),
-        Role::Worker => format!("worker{number}"),
-        Role::Etcd => format!("etcd{number}"),
-    }
-}
-
-/// The nodes that a selector selects. Reports each term that selects no node.
+/// Evaluates a workflow's selector before the run, and reports each of its terms that selects no node. Nothing is reported if the step
+/// has `allowEmpty: true`.
 pub(crate) fn check_selector(
     selector: &Selector,
     topology: &Topology,
-    empty: EmptySelection,
+    empty_selection: EmptySelection,
     path: &KeyPath,
     findings: &mut Findings<'_>,
 ) -> PlannedSelection {
     let selection = topology.select(selector);
-    let hint = match empty {
+    let allow_empty_hint = match empty_selection {
         EmptySelection::AllowedIf(true) => return selection,
         EmptySelection::AllowedIf(false) => "; set `allowEmpty: true` if selecting no node is fine",
         EmptySelection::Never => "",
     };
 
-    if selector.0.is_empty() {
+    let Selector(terms) = selector;
+    if terms.is_empty() {
         findings.report(path, "an empty list selects no node");
     }
-    for term in &selector.0 {
+    for term in terms {
         let only_this_term = Selector(vec![term.clone()]);
         if topology.select(&only_this_term).is_certainly_empty() {
             let help = format!(
-                "the cluster has {} at this point{hint}",
+                "the cluster has {} at this point{allow_empty_hint}",
                 topology.describe_nodes()
             );
             findings.report_with_help(path, format!("`{term}` selects no node"), help);

@@ -6,9 +6,9 @@ use std::path::Path;
 
 use tempfile::TempDir;
 
-use super::images::ClusterImages;
+use super::cluster_images::ClusterImages;
+use super::create_error::CreateError;
 use super::node::{NodeError, NodeFile, NodePlan, copy_from_container, path};
-use super::running::CreateError;
 use super::topology::PlannedNode;
 use crate::engine::label::{self, Labels};
 use crate::engine::{ContainerEngine, ContainerSpec};
@@ -36,17 +36,18 @@ impl SkewedImage {
         Some(Self { name, version })
     }
 
-    /// Adds its kubeadm and kubelet to a node's plan. The files exist as long as the returned folder.
+    /// Copies kubeadm and the kubelet out of this image into a temporary folder, and changes a node's plan so that they replace those of
+    /// the cluster's image. The caller must keep the returned folder until the node is created.
     pub(super) async fn add_programs(
         &self,
         plan: &mut NodePlan,
         labels: &Labels,
-        runtime: &dyn ContainerEngine,
+        engine: &dyn ContainerEngine,
     ) -> Result<TempDir, CreateError> {
         let dir = tempfile::tempdir().map_err(|source| NodeError::files(&plan.name, source))?;
-        self.extract_programs(dir.path(), labels, runtime).await?;
+        self.extract_programs(dir.path(), labels, engine).await?;
 
-        // custom binaries take precedence
+        // programs that the user has given take precedence
         plan.overrides
             .kubeadm
             .get_or_insert_with(|| dir.path().join("kubeadm"));
@@ -61,13 +62,14 @@ impl SkewedImage {
         Ok(dir)
     }
 
+    /// Copies kubeadm and the kubelet from the image to `dir`, through a temporary container that is never started.
     async fn extract_programs(
         &self,
         dir: &Path,
         labels: &Labels,
-        runtime: &dyn ContainerEngine,
+        engine: &dyn ContainerEngine,
     ) -> Result<(), CreateError> {
-        // never started; if it is not removed here, its label lets the normal removal find it
+        // with the cluster's labels, the container is removed with the cluster if its removal below fails
         let container = ContainerSpec {
             name: format!("joinder-programs-{}", random::word(8)?),
             image: self.name.clone(),
@@ -75,20 +77,20 @@ impl SkewedImage {
             ..ContainerSpec::default()
         };
 
-        runtime.create_container(&container).await?;
-        let copied = copy_programs(runtime, &container.name, dir).await;
-        runtime.remove_container(&container.name).await?;
-        Ok(copied?)
+        engine.create_container(&container).await?;
+        let copy_result = copy_programs(engine, &container.name, dir).await;
+        engine.remove_container(&container.name).await?;
+        Ok(copy_result?)
     }
 }
 
 async fn copy_programs(
-    runtime: &dyn ContainerEngine,
+    engine: &dyn ContainerEngine,
     container: &str,
     dir: &Path,
 ) -> Result<(), NodeError> {
     for program in [path::KUBEADM, path::KUBELET] {
-        copy_from_container(runtime, container, program, dir).await?;
+        copy_from_container(engine, container, program, dir).await?;
     }
     Ok(())
 }

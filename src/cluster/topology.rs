@@ -1,13 +1,14 @@
 //! Decides names, roles and addresses from what the user asked for. No I/O.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use super::etcd_flags::{self, Flag};
 use super::node::Role;
 use super::pod_subnet::{PodRanges, PodSubnet, PodSubnetError};
-use super::selector_match::term_selects;
+use super::selector_term::{TermMatch, match_term};
 use super::topology_error::{NameFlaw, NodeVersionProblem, TopologyError, TopologyProblem};
 use crate::engine::api::Subnet;
 use crate::sys::wait::patience_factor;
@@ -42,6 +43,14 @@ pub struct Topology {
     pub kubeadm_settings: KubeadmSettings,
     /// For the user.
     pub warnings: Vec<String>,
+}
+
+/// The result of [`Topology::resized`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ResizedTopology {
+    /// With the new nodes, and without the removed ones.
+    pub topology: Topology,
+    pub new_nodes: Vec<PlannedNode>,
 }
 
 /// Options that only kinder's commands have.
@@ -88,21 +97,40 @@ pub struct EtcdOnlyOptions {
 }
 
 impl EtcdOnlyOptions {
-    /// `None` for a cluster with Kubernetes.
+    /// Reads the workflow's settings for a cluster of etcd without Kubernetes. Returns `None` if the workflow does not ask for one, which
+    /// it does by `etcd.members`.
     fn from_spec(spec: &ClusterSpec) -> Option<Self> {
         let members = spec.etcd.members?;
-        let env = spec
-            .etcd
-            .env
-            .0
-            .iter()
-            .map(|(name, value)| (name.clone(), value.0.clone()));
+
+        let mut env = BTreeMap::new();
+        for (name, value) in &spec.etcd.env.0 {
+            env.insert(name.clone(), value.0.clone());
+        }
 
         Some(Self {
             members,
             args: etcd_flags::from_spec(spec, patience_factor()),
-            env: env.collect(),
+            env,
         })
+    }
+}
+
+/// A node as selectors name it, by its role and its number within that role: `cp2`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct NumberedNode {
+    pub(crate) role: Role,
+    /// Counted from 1.
+    pub(crate) number: u8,
+}
+
+impl fmt::Display for NumberedNode {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let prefix = match self.role {
+            Role::ControlPlane => "cp",
+            Role::Worker => "worker",
+            Role::Etcd => "etcd",
+        };
+        write!(f, "{prefix}{}", self.number)
     }
 }
 
@@ -134,10 +162,21 @@ impl PlannedNode {
         suffix.parse().unwrap_or(0)
     }
 
+    pub(crate) fn numbered(&self) -> NumberedNode {
+        NumberedNode {
+            role: self.role,
+            number: self.number(),
+        }
+    }
+
     pub fn address(&self, subnet: Subnet) -> Ipv4Addr {
         subnet.address(NODE_HOST_OFFSET + self.index)
     }
 
+    /// Gives the node its own version of kubeadm and the kubelet.
+    ///
+    /// # Errors
+    /// If it runs no Kubernetes, already has its own version, or is the first node, whose `kubeadm init` sets the cluster's version.
     fn set_version(&mut self, version: &str, is_first: bool) -> Result<(), NodeVersionProblem> {
         let node = self.name.clone();
         if self.role == Role::Etcd {
@@ -158,6 +197,10 @@ impl PlannedNode {
         Ok(())
     }
 
+    /// Whether any term of the selector selects this node.
+    ///
+    /// # Errors
+    /// For a term such as `leader`: versions are assigned before etcd runs.
     fn is_selected_by(
         &self,
         selector: &Selector,
@@ -165,9 +208,12 @@ impl PlannedNode {
     ) -> Result<bool, NodeVersionProblem> {
         let mut is_selected = false;
         for term in &selector.0 {
-            match term_selects(term, &self.name, self.role, is_first) {
-                Some(selects) => is_selected |= selects,
-                None => return Err(NodeVersionProblem::DependsOnEtcd(term.clone())),
+            match match_term(term, &self.name, self.role, is_first) {
+                TermMatch::Selected => is_selected = true,
+                TermMatch::NotSelected => {}
+                TermMatch::DependsOnEtcd => {
+                    return Err(NodeVersionProblem::DependsOnEtcd(term.clone()));
+                }
             }
         }
         Ok(is_selected)
@@ -183,18 +229,24 @@ impl Topology {
         u8::try_from(Self::MAX_NODES).unwrap_or(u8::MAX)
     }
 
-    /// Decides names and addresses, or returns all errors. `name` takes precedence over the one in `spec`.
-    pub fn from_spec(spec: &ClusterSpec, name: Option<&str>) -> Result<Self, Vec<TopologyError>> {
-        let name = name
+    /// Plans the nodes that a workflow's `cluster` asks for. `name_override` takes precedence over the name in `spec`.
+    ///
+    /// # Errors
+    /// Everything that is wrong with `spec`, not only the first problem.
+    pub fn from_spec(
+        spec: &ClusterSpec,
+        name_override: Option<&str>,
+    ) -> Result<Self, Vec<TopologyError>> {
+        let name = name_override
             .or(spec.name.as_deref())
             .unwrap_or(DEFAULT_CLUSTER_NAME);
-        let etcd = EtcdOnlyOptions::from_spec(spec);
+        let etcd_only = EtcdOnlyOptions::from_spec(spec);
         let counts = NodeCounts::from_spec(spec);
         let mut nodes = counts.plan_nodes(name);
 
         let mut problems = Vec::new();
-        problems.extend(counts.check_minimum(etcd.as_ref()).err());
-        problems.extend(counts.check_maximum(etcd.is_some()).err());
+        problems.extend(counts.check_minimum(etcd_only.as_ref()).err());
+        problems.extend(counts.check_maximum(etcd_only.is_some()).err());
         problems.extend(check_name(name).err());
 
         let mut subnet = None;
@@ -216,37 +268,39 @@ impl Topology {
             return Err(problems.into_iter().map(TopologyError::from).collect());
         }
 
+        let wants_load_balancer = spec.load_balancer.unwrap_or(counts.control_planes > 1);
         Ok(Self {
             name: name.to_owned(),
             nodes,
-            has_load_balancer: etcd.is_none()
-                && spec.load_balancer.unwrap_or(counts.control_planes > 1),
+            has_load_balancer: wants_load_balancer && etcd_only.is_none(),
             subnet,
             discovery: spec.discovery,
-            etcd_only: etcd,
+            etcd_only,
             kubeadm_settings: KubeadmSettings::from_spec(spec),
             warnings: collect_warnings(counts.control_planes),
             ..Self::default()
         })
     }
 
-    /// Scales to this many nodes of each role. New nodes get the next indexes, the highest numbers are removed. Returns the topology with
-    /// the new nodes and without the removed ones, then the new nodes.
+    /// Plans the same cluster with this many control planes and workers. If there are too many nodes of a role, those with the highest
+    /// numbers are removed; if there are too few, new ones are added.
     ///
     /// # Errors
-    /// No control plane, too many nodes, names that are too long, or too few ranges for pods.
+    /// No control plane, too many nodes, names that are too long, or too few address ranges for pods.
     pub fn resized(
         &self,
         control_planes: u8,
         workers: u8,
-    ) -> Result<(Self, Vec<PlannedNode>), TopologyError> {
+    ) -> Result<ResizedTopology, TopologyError> {
         let counts = NodeCounts {
             control_planes,
             workers,
             etcd_nodes: 0,
         };
-        counts.check_minimum(None)?;
-        counts.check_maximum(false)?;
+        // only clusters with Kubernetes are resized
+        let etcd_only: Option<&EtcdOnlyOptions> = None;
+        counts.check_minimum(etcd_only)?;
+        counts.check_maximum(etcd_only.is_some())?;
 
         let mut nodes = self.lowest_numbered(Role::ControlPlane, control_planes);
         nodes.extend(self.lowest_numbered(Role::Worker, workers));
@@ -256,17 +310,21 @@ impl Topology {
         nodes.extend(new_nodes.iter().cloned());
         nodes.sort_by_key(|node| node.index);
 
-        let resized = Self {
+        let topology = Self {
             nodes,
             ..self.clone()
         };
-        resized
+        // the ranges are assigned when the nodes are created; this only checks that there are enough
+        topology
             .pod_ranges(self.subnet, &PodRanges::new())
             .map_err(TopologyProblem::PodSubnet)?;
-        Ok((resized, new_nodes))
+        Ok(ResizedTopology {
+            topology,
+            new_nodes,
+        })
     }
 
-    /// At most `count` nodes of this role.
+    /// The `count` nodes of this role that have the lowest numbers, or all of them if there are fewer.
     fn lowest_numbered(&self, role: Role, count: u8) -> Vec<PlannedNode> {
         let mut nodes: Vec<PlannedNode> = self
             .nodes
@@ -279,25 +337,28 @@ impl Topology {
         nodes
     }
 
-    /// The nodes that must be added to the `remaining` ones to reach `counts`. Their numbers follow the highest of their role.
+    /// Plans the nodes that must be added to `kept_nodes` to reach `counts`.
+    ///
+    /// Each new node gets a number, which ends its name and follows the highest one of its role, and an index, which is unique in the
+    /// cluster and decides its address.
     fn plan_missing_nodes(
         &self,
-        remaining: &[PlannedNode],
+        kept_nodes: &[PlannedNode],
         counts: NodeCounts,
     ) -> Vec<PlannedNode> {
-        let mut free_indexes = self.free_indexes(remaining).into_iter();
+        let mut free_indexes = self.free_indexes(kept_nodes).into_iter();
 
         let mut new_nodes = Vec::new();
-        for (role, count) in counts.by_role() {
-            let numbers: Vec<u8> = remaining
+        for (role, wanted_count) in counts.by_role() {
+            let used_numbers: Vec<u8> = kept_nodes
                 .iter()
                 .filter(|node| node.role == role)
                 .map(PlannedNode::number)
                 .collect();
-            let missing = usize::from(count) - numbers.len();
+            let missing_count = usize::from(wanted_count) - used_numbers.len();
 
-            let mut number = numbers.into_iter().max().unwrap_or(0);
-            for index in free_indexes.by_ref().take(missing) {
+            let mut number = used_numbers.into_iter().max().unwrap_or(0);
+            for index in free_indexes.by_ref().take(missing_count) {
                 number += 1;
                 new_nodes.push(PlannedNode::new(&self.name, role, number, index));
             }
@@ -305,18 +366,22 @@ impl Topology {
         new_nodes
     }
 
-    /// An index decides an address: those above the highest come first, to avoid the addresses of removed nodes.
-    fn free_indexes(&self, remaining: &[PlannedNode]) -> Vec<u8> {
+    /// The node indexes that none of `kept_nodes` has, in the order in which new nodes get them.
+    ///
+    /// An index decides an address. Those above the highest current one come first, so that a new node does not get the address of a
+    /// node that was just removed.
+    fn free_indexes(&self, kept_nodes: &[PlannedNode]) -> Vec<u8> {
         let highest = self.nodes.iter().map(|node| node.index).max().unwrap_or(0);
         let above_highest = highest.saturating_add(1)..=Self::max_index();
 
         above_highest
             .chain(1..=highest)
-            .filter(|index| remaining.iter().all(|node| node.index != *index))
+            .filter(|index| kept_nodes.iter().all(|node| node.index != *index))
             .collect()
     }
 
-    /// The range of each node's pods. `network`: the nodes' own, if it is known. Nodes in `existing` keep their ranges.
+    /// Gives each node an address range for its pods. The ranges avoid `network`, the subnet of the node containers, if that is already
+    /// known. Nodes in `existing` keep their ranges.
     ///
     /// # Errors
     /// If the pods' subnet is unusable, or too small.
@@ -342,6 +407,7 @@ impl Topology {
         u8::try_from(count).unwrap_or(u8::MAX)
     }
 
+    /// The names of all containers of the cluster: nodes, load balancer and external etcd.
     pub(super) fn container_names(&self) -> Vec<String> {
         let mut names: Vec<String> = self.nodes.iter().map(|node| node.name.clone()).collect();
         if self.has_load_balancer {
@@ -379,6 +445,7 @@ struct NodeCounts {
 }
 
 impl NodeCounts {
+    /// A workflow with `etcd.members` asks for etcd nodes instead of control planes.
     fn from_spec(spec: &ClusterSpec) -> Self {
         match spec.etcd.members {
             Some(members) => Self {
@@ -403,29 +470,44 @@ impl NodeCounts {
         ]
     }
 
-    fn plan_nodes(self, cluster: &str) -> Vec<PlannedNode> {
-        let mut indexes = 1..=u8::MAX;
+    /// Plans all nodes. A node's number counts within its role, and its index across the whole cluster; both begin at 1.
+    fn plan_nodes(self, cluster_name: &str) -> Vec<PlannedNode> {
+        let mut unused_indexes = 1..=u8::MAX;
         let mut nodes = Vec::new();
         for (role, count) in self.by_role() {
-            for (number, index) in (1..=count).zip(indexes.by_ref()) {
-                nodes.push(PlannedNode::new(cluster, role, number, index));
+            for number in 1..=count {
+                // `check_maximum` reports a cluster with that many nodes
+                let Some(index) = unused_indexes.next() else {
+                    return nodes;
+                };
+                nodes.push(PlannedNode::new(cluster_name, role, number, index));
             }
         }
         nodes
     }
 
+    /// Checks that there are enough nodes: a control plane, or in a cluster of etcd without Kubernetes a node for each initial member.
     fn check_minimum(self, etcd_only: Option<&EtcdOnlyOptions>) -> Result<(), TopologyProblem> {
-        match etcd_only {
-            None if self.control_planes == 0 => Err(TopologyProblem::NoControlPlane),
-            Some(etcd) if etcd.members == 0 => Err(TopologyProblem::NoMember),
-            Some(etcd) if self.etcd_nodes < etcd.members => Err(TopologyProblem::TooFewEtcdNodes {
+        let Some(etcd) = etcd_only else {
+            if self.control_planes == 0 {
+                return Err(TopologyProblem::NoControlPlane);
+            }
+            return Ok(());
+        };
+
+        if etcd.members == 0 {
+            return Err(TopologyProblem::NoMember);
+        }
+        if self.etcd_nodes < etcd.members {
+            return Err(TopologyProblem::TooFewEtcdNodes {
                 members: etcd.members,
                 nodes: self.etcd_nodes,
-            }),
-            _ => Ok(()),
+            });
         }
+        Ok(())
     }
 
+    /// Checks that all nodes fit into the cluster's subnet. `is_etcd_only` decides which key of the workflow the error points to.
     fn check_maximum(self, is_etcd_only: bool) -> Result<(), TopologyProblem> {
         let count =
             u16::from(self.control_planes) + u16::from(self.workers) + u16::from(self.etcd_nodes);
@@ -440,18 +522,18 @@ impl NodeCounts {
     }
 }
 
-/// Applies one entry of a workflow's `versions`.
+/// Applies one entry of a workflow's `versions`: the nodes that it selects get its version of kubeadm and the kubelet.
 fn set_node_versions(
     nodes: &mut [PlannedNode],
     entry: &NodeVersion,
 ) -> Result<(), NodeVersionProblem> {
-    let numbers = entry.kubernetes.trim_start_matches('v');
-    if semver::Version::parse(numbers).is_err() {
+    let without_prefix = entry.kubernetes.trim_start_matches('v');
+    if semver::Version::parse(without_prefix).is_err() {
         return Err(NodeVersionProblem::IncompleteVersion(
             entry.kubernetes.clone(),
         ));
     }
-    let version = format!("v{numbers}");
+    let version = format!("v{without_prefix}");
     let first_index = nodes.iter().map(|node| node.index).min();
 
     let mut selects_any = false;
@@ -471,66 +553,81 @@ fn set_node_versions(
     Ok(())
 }
 
+/// Warnings for the user: that `--patience` multiplies all time limits, and that an even number of control planes gains nothing.
 fn collect_warnings(control_planes: u8) -> Vec<String> {
     let mut warnings = Vec::new();
-    if patience_factor() > 1 {
+
+    let factor = patience_factor();
+    if factor > 1 {
         warnings.push(format!(
-            "with --patience {0}, all time limits are {0} times as long as shown",
-            patience_factor()
+            "with --patience {factor}, all time limits are {factor} times as long as shown"
         ));
     }
 
-    // two are the smallest cluster in which a control plane joins
+    // two are not warned about: that is the smallest cluster in which a control plane joins
     if control_planes > 2 && control_planes.is_multiple_of(2) {
+        let one_fewer = control_planes - 1;
+        let tolerated_losses = one_fewer / 2;
         warnings.push(format!(
-                "{control_planes} control planes: etcd tolerates the loss of {} voters, the same as with {}; an odd number is better",
-                (control_planes - 1) / 2,
-                control_planes - 1
-            ));
+            "{control_planes} control planes: etcd tolerates the loss of {tolerated_losses} voters, the same as with {one_fewer}; an odd number is better"
+        ));
     }
     warnings
 }
 
+/// Checks that a cluster's name can be part of a host name.
 fn check_name(name: &str) -> Result<(), TopologyProblem> {
-    let flaw = if name.is_empty() {
-        NameFlaw::Empty
-    } else if let Some(character) = name
-        .chars()
-        .find(|character| !matches!(character, 'a'..='z' | '0'..='9' | '-'))
-    {
-        NameFlaw::InvalidCharacter(character)
-    } else if name.starts_with('-') || name.ends_with('-') {
-        NameFlaw::DashAtEnd
-    } else {
-        return Ok(());
-    };
-
-    Err(TopologyProblem::InvalidName {
-        name: name.to_owned(),
-        flaw,
-    })
-}
-
-/// Checks that the names of the nodes, which begin with the cluster's, can be host names.
-fn check_name_length(name: &str, nodes: &[PlannedNode]) -> Result<(), TopologyProblem> {
-    match nodes.iter().max_by_key(|node| node.name.len()) {
-        Some(longest) if longest.name.len() > MAX_HOST_NAME_LENGTH => {
-            Err(TopologyProblem::NameTooLong {
-                name: name.to_owned(),
-                max_length: (MAX_HOST_NAME_LENGTH + name.len()).saturating_sub(longest.name.len()),
-                node: longest.name.clone(),
-                max_host_name_length: MAX_HOST_NAME_LENGTH,
-            })
-        }
-        _ => Ok(()),
+    match find_name_flaw(name) {
+        None => Ok(()),
+        Some(flaw) => Err(TopologyProblem::InvalidName {
+            name: name.to_owned(),
+            flaw,
+        }),
     }
 }
 
-/// `None` unless it is a private /24.
+/// Why this text is not a DNS label, apart from its length; `None` if it is one.
+fn find_name_flaw(name: &str) -> Option<NameFlaw> {
+    if name.is_empty() {
+        return Some(NameFlaw::Empty);
+    }
+    for character in name.chars() {
+        if !matches!(character, 'a'..='z' | '0'..='9' | '-') {
+            return Some(NameFlaw::InvalidCharacter(character));
+        }
+    }
+    if name.starts_with('-') || name.ends_with('-') {
+        return Some(NameFlaw::DashAtEnd);
+    }
+    None
+}
+
+/// Checks that the names of the nodes, which begin with the cluster's name, are short enough for host names.
+fn check_name_length(cluster_name: &str, nodes: &[PlannedNode]) -> Result<(), TopologyProblem> {
+    let Some(longest) = nodes.iter().max_by_key(|node| node.name.len()) else {
+        return Ok(());
+    };
+    if longest.name.len() <= MAX_HOST_NAME_LENGTH {
+        return Ok(());
+    }
+
+    let excess = longest.name.len() - MAX_HOST_NAME_LENGTH;
+    Err(TopologyProblem::NameTooLong {
+        name: cluster_name.to_owned(),
+        max_length: cluster_name.len().saturating_sub(excess),
+        node: longest.name.clone(),
+        max_host_name_length: MAX_HOST_NAME_LENGTH,
+    })
+}
+
+/// Parses a subnet such as `10.213.7.0/24`. Returns `None` unless it is a private /24 whose address ends in 0.
 fn parse_subnet(text: &str) -> Option<Subnet> {
     let address: Ipv4Addr = text.strip_suffix("/24")?.parse().ok()?;
     let subnet = Subnet::containing(address);
-    (address == subnet.address(0) && address.is_private()).then_some(subnet)
+    if address != subnet.address(0) || !address.is_private() {
+        return None;
+    }
+    Some(subnet)
 }
 
 #[cfg(test)]
@@ -638,7 +735,10 @@ mod tests {
 
     #[test]
     fn names_go_on_counting_and_an_index_is_not_given_again_at_once() {
-        let (grown, new_nodes) = plan(&spec(1, 1), "x").resized(3, 1).expect("valid");
+        let ResizedTopology {
+            topology: grown,
+            new_nodes,
+        } = plan(&spec(1, 1), "x").resized(3, 1).expect("valid");
         assert_eq!(
             names_and_indexes(&new_nodes),
             "x-control-plane-2=3 x-control-plane-3=4"
@@ -647,17 +747,23 @@ mod tests {
             names_and_indexes(&grown.nodes),
             "x-control-plane-1=1 x-worker-1=2 x-control-plane-2=3 x-control-plane-3=4"
         );
-        assert_eq!(grown.resized(3, 1).expect("valid"), (grown.clone(), vec![]));
 
-        let (shrunk, new_nodes) = grown.resized(2, 2).expect("valid");
+        let unchanged = grown.resized(3, 1).expect("valid");
+        assert_eq!(unchanged.topology, grown);
+        assert_eq!(unchanged.new_nodes, []);
+
+        let ResizedTopology {
+            topology: shrunk,
+            new_nodes,
+        } = grown.resized(2, 2).expect("valid");
         assert_eq!(names_and_indexes(&new_nodes), "x-worker-2=5");
         assert_eq!(
             names_and_indexes(&shrunk.nodes),
             "x-control-plane-1=1 x-worker-1=2 x-control-plane-2=3 x-worker-2=5"
         );
 
-        let (_, new_nodes) = plan(&spec(240, 0), "x").resized(239, 1).expect("valid");
-        assert_eq!(names_and_indexes(&new_nodes), "x-worker-1=240");
+        let full = plan(&spec(240, 0), "x").resized(239, 1).expect("valid");
+        assert_eq!(names_and_indexes(&full.new_nodes), "x-worker-1=240");
     }
 
     #[test]

@@ -64,6 +64,7 @@ pub(super) enum TopologyProblem {
 }
 
 impl TopologyProblem {
+    /// The key in the workflow that the error message points to.
     fn path(&self) -> KeyPath {
         let cluster = KeyPath::default().key("cluster");
         match self {

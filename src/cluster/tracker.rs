@@ -15,7 +15,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The nodes of a cluster as of the last update, and the connections to them.
 pub struct ClusterTracker {
-    runtime: Arc<dyn ContainerEngine>,
+    engine: Arc<dyn ContainerEngine>,
     nodes: BTreeMap<String, TrackedNode>,
     attempts: JoinSet<FinishedAttempt>,
     clock_mismatch: Option<ClockMismatch>,
@@ -72,21 +72,23 @@ enum ConnectError {
 
 impl ClusterTracker {
     /// Starts without nodes.
-    pub fn new(runtime: Arc<dyn ContainerEngine>) -> Self {
+    pub fn new(engine: Arc<dyn ContainerEngine>) -> Self {
         Self {
-            runtime,
+            engine,
             nodes: BTreeMap::new(),
             attempts: JoinSet::new(),
             clock_mismatch: None,
         }
     }
 
-    /// Updates the nodes from the containers' labels, and begins to connect to running nodes without a connection. `is_lost`: has the
-    /// connection to this node ended? Returns the nodes whose containers are gone.
+    /// Takes over the current list of the cluster's containers, and starts a background attempt to connect to each running node that has no
+    /// working connection. `is_connection_lost` says whether the connection to the node of this name has ended.
+    ///
+    /// Returns the names of the nodes whose containers no longer exist.
     pub fn update(
         &mut self,
         cluster: &ExistingCluster,
-        is_lost: impl Fn(&str) -> bool,
+        is_connection_lost: impl Fn(&str) -> bool,
     ) -> Vec<String> {
         let removed = self.forget_removed_nodes(&cluster.nodes);
 
@@ -97,11 +99,11 @@ impl ClusterTracker {
                 .or_insert_with(|| TrackedNode::new(node_role(container), node_index(container)));
             tracked.state.clone_from(&container.state);
 
-            let needs_connection = tracked.node.is_none() || is_lost(&container.name);
+            let needs_connection = tracked.node.is_none() || is_connection_lost(&container.name);
             if container.state == "running" && needs_connection && !tracked.is_connecting {
                 tracked.is_connecting = true;
                 self.attempts.spawn(attempt_connection(
-                    self.runtime.clone(),
+                    self.engine.clone(),
                     container.clone(),
                     tracked.node.clone(),
                 ));
@@ -110,6 +112,7 @@ impl ClusterTracker {
         removed
     }
 
+    /// Stops tracking the nodes that are not among these containers, and returns their names.
     fn forget_removed_nodes(&mut self, containers: &[Container]) -> Vec<String> {
         let mut removed = Vec::new();
         self.nodes.retain(|name, _| {
@@ -122,15 +125,22 @@ impl ClusterTracker {
         removed
     }
 
-    /// Waits for the next attempt to end; returns the node if this was its first connection.
+    /// Waits until one of the background attempts to connect has ended, and records its result. Returns the node if it is connected for
+    /// the first time, and `None` after a reconnection or a failure.
+    ///
+    /// Never returns while no attempt is running, so that it can be a branch of `select!`.
     pub async fn finish_next_attempt(&mut self) -> Option<Arc<Node>> {
         let Some(Ok(attempt)) = self.attempts.join_next().await else {
             return std::future::pending().await;
         };
 
+        // the node may have been removed during the attempt
         let tracked = self.nodes.get_mut(&attempt.node_name)?;
         tracked.is_connecting = false;
-        tracked.connect_error = attempt.result.as_ref().err().map(ToString::to_string);
+        tracked.connect_error = match &attempt.result {
+            Ok(_) => None,
+            Err(error) => Some(error.to_string()),
+        };
 
         match attempt.result {
             Ok(Connection::First(node)) => {
@@ -161,15 +171,15 @@ impl ClusterTracker {
     }
 }
 
-/// Connects to a node, again if it is `known`.
+/// Connects to the agent in a container. If the node was connected before, `known_node` gets the new connection.
 async fn attempt_connection(
-    runtime: Arc<dyn ContainerEngine>,
+    engine: Arc<dyn ContainerEngine>,
     container: Container,
-    known: Option<Arc<Node>>,
+    known_node: Option<Arc<Node>>,
 ) -> FinishedAttempt {
-    let result = match known {
+    let result = match known_node {
         Some(node) => reconnect(&node).await,
-        None => connect(&runtime, &container).await,
+        None => connect(&engine, &container).await,
     };
     FinishedAttempt {
         node_name: container.name,
@@ -178,10 +188,10 @@ async fn attempt_connection(
 }
 
 async fn connect(
-    runtime: &Arc<dyn ContainerEngine>,
+    engine: &Arc<dyn ContainerEngine>,
     container: &Container,
 ) -> Result<Connection, ConnectError> {
-    match attach_node(runtime, container, CONNECT_TIMEOUT).await? {
+    match attach_node(engine, container, CONNECT_TIMEOUT).await? {
         Some(node) => Ok(Connection::First(node)),
         None => Err(ConnectError::NoAddress),
     }

@@ -10,9 +10,24 @@ const MAX_CONTAINER_DEPTH: usize = 4;
 /// A node has some hundred.
 const MAX_VISITED_CGROUPS: usize = 10_000;
 
-/// Unfreezes all cgroups below that of the container with this id, but not that one, which the engine controls.
+/// The length of the short form of a container's id.
+const MIN_ID_LENGTH: usize = 12;
+
+const FREEZER_V1: Freezer = Freezer {
+    state_file: "freezer.state",
+    frozen_states: &["FROZEN", "FREEZING"],
+    thawed_state: "THAWED",
+};
+const FREEZER_V2: Freezer = Freezer {
+    state_file: "cgroup.freeze",
+    frozen_states: &["1"],
+    thawed_state: "0",
+};
+
+/// Unfreezes all cgroups below that of the container with this id, so that their processes can be killed. The container's own cgroup is
+/// left to the engine. Does nothing if it is not found below `root`, as with an engine on another machine.
 pub(super) fn unfreeze(root: &Path, container_id: &str) {
-    // an engine that returns no id must not select all cgroups
+    // an empty or short id would match the cgroups of other containers
     if !is_container_id(container_id) {
         return;
     }
@@ -22,21 +37,19 @@ pub(super) fn unfreeze(root: &Path, container_id: &str) {
         return;
     };
 
-    let mut pending = subfolders(&container_cgroup);
+    let mut unvisited = subfolders(&container_cgroup);
     for _ in 0..MAX_VISITED_CGROUPS {
-        let Some(cgroup) = pending.pop() else { return };
-        thaw(
-            &cgroup.join("freezer.state"),
-            &["FROZEN", "FREEZING"],
-            "THAWED",
-        ); // v1
-        thaw(&cgroup.join("cgroup.freeze"), &["1"], "0"); // v2
-        pending.extend(subfolders(&cgroup));
+        let Some(cgroup) = unvisited.pop() else {
+            return;
+        };
+        FREEZER_V1.thaw(&cgroup);
+        FREEZER_V2.thaw(&cgroup);
+        unvisited.extend(subfolders(&cgroup));
     }
 }
 
 fn is_container_id(text: &str) -> bool {
-    text.len() >= 12 && text.bytes().all(|byte| byte.is_ascii_alphanumeric())
+    text.len() >= MIN_ID_LENGTH && text.bytes().all(|byte| byte.is_ascii_alphanumeric())
 }
 
 /// cgroup v1 has a separate tree for the freezer.
@@ -49,17 +62,28 @@ fn freezer_root(root: &Path) -> PathBuf {
     }
 }
 
-fn thaw(state_file: &Path, frozen_states: &[&str], thawed_state: &str) {
-    let Ok(state) = fs::read_to_string(state_file) else {
-        return;
-    };
-    if frozen_states.contains(&state.trim()) {
-        // without root permissions this fails, and the engine has to wait
-        let _ = fs::write(state_file, thawed_state);
+/// How one version of cgroups shows and sets whether a cgroup is frozen.
+struct Freezer {
+    state_file: &'static str,
+    frozen_states: &'static [&'static str],
+    thawed_state: &'static str,
+}
+
+impl Freezer {
+    /// Unfreezes one cgroup if it is frozen. Does nothing in a cgroup of the other version, which lacks the state file.
+    fn thaw(&self, cgroup: &Path) {
+        let state_file = cgroup.join(self.state_file);
+        let Ok(state) = fs::read_to_string(&state_file) else {
+            return;
+        };
+        if self.frozen_states.contains(&state.trim()) {
+            // without root permissions this fails, and the engine has to wait
+            let _ = fs::write(state_file, self.thawed_state);
+        }
     }
 }
 
-/// A folder below `parent` whose name contains the id.
+/// Searches at most `max_depth` levels below `parent` for a folder whose name contains the container's id.
 fn find_cgroup(parent: &Path, container_id: &str, max_depth: usize) -> Option<PathBuf> {
     if max_depth == 0 {
         return None;
@@ -77,7 +101,7 @@ fn find_cgroup(parent: &Path, container_id: &str, max_depth: usize) -> Option<Pa
         .find_map(|child| find_cgroup(child, container_id, max_depth - 1))
 }
 
-/// Without those that cannot be read.
+/// The folders directly in `dir`. Entries that cannot be read are skipped.
 fn subfolders(dir: &Path) -> Vec<PathBuf> {
     let Ok(entries) = fs::read_dir(dir) else {
         return Vec::new();

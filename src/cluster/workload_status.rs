@@ -9,13 +9,14 @@ use jiff::Timestamp;
 use serde_json::Value;
 use thiserror::Error;
 
-use super::etcd_queries::member_list;
+use super::api_queries::ApiError;
+use super::etcd_queries::{EtcdQueryError, member_list};
 use super::node::{Node, Role};
 use super::running::Cluster;
 use crate::event::Member;
 
 /// Static pods of a control plane, in addition to etcd's.
-const COMPONENTS: [&str; 3] = [
+const KUBERNETES_COMPONENTS: [&str; 3] = [
     "kube-apiserver",
     "kube-controller-manager",
     "kube-scheduler",
@@ -27,12 +28,38 @@ const KUBELET_UPTIME_SCRIPT: &str = r#"since=$(systemctl show kubelet -P ActiveE
 const KUBELET_REPORT_SECONDS: i64 = 30;
 const QUERY_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// Why a node does not run what it should, or why that is not known.
+#[derive(Debug, Error)]
+pub enum WorkloadError {
+    #[error(transparent)]
+    Api(#[from] ApiError),
+    #[error("its Node object is not Ready")]
+    NodeNotReady,
+    #[error("{component}: {reason}")]
+    PodNotReady {
+        component: &'static str,
+        reason: PodNotReady,
+    },
+    #[error("{component} still runs {image:?}")]
+    OtherImage {
+        component: &'static str,
+        image: String,
+    },
+    #[error("etcd: {0}")]
+    Etcd(#[from] EtcdQueryError),
+    #[error("etcd has no started member at its address")]
+    NoStartedMember,
+    #[error("its etcd member is a learner")]
+    Learner,
+}
+
 impl Cluster {
-    /// Checks that the node is Ready, its static pods are Ready, and its etcd member is a started voter.
-    pub async fn check_node_settled(&self, node: &Node) -> Result<(), String> {
-        let (ready_nodes, _) = self.node_readiness().await?;
-        if !ready_nodes.contains(&node.name) {
-            return Err("its Node object is not Ready".into());
+    /// Checks that the node works after a change: its Node object is Ready, and on a control plane its static pods are Ready and its
+    /// stacked etcd member is a started voter.
+    pub async fn check_node_settled(&self, node: &Node) -> Result<(), WorkloadError> {
+        let readiness = self.node_readiness().await?;
+        if !readiness.ready.contains(&node.name) {
+            return Err(WorkloadError::NodeNotReady);
         }
 
         if node.role == Role::ControlPlane {
@@ -44,64 +71,69 @@ impl Cluster {
         Ok(())
     }
 
-    async fn check_static_pods_ready(&self, node: &Node) -> Result<(), String> {
-        let mut components = COMPONENTS.to_vec();
+    /// Checks that each static pod of a control plane is Ready, by a status that is not left over from before the kubelet's restart.
+    async fn check_static_pods_ready(&self, node: &Node) -> Result<(), WorkloadError> {
+        let mut components = KUBERNETES_COMPONENTS.to_vec();
         if self.has_member(node) {
             components.push("etcd");
         }
 
-        let kubelet = KubeletUptime::read(node).await;
-        let node_object = self.node_object_name(node).await?;
+        let kubelet_uptime = KubeletUptime::read(node).await;
+        let node_name = self.node_object_name(node).await?;
         for component in components {
-            let pod = self.get_static_pod(component, &node_object).await?;
-            check_pod_ready(&pod, kubelet).map_err(|error| format!("{component}: {error}"))?;
+            let pod = self.get_static_pod(component, &node_name).await?;
+            if let Err(reason) = check_pod_ready(&pod, kubelet_uptime) {
+                return Err(WorkloadError::PodNotReady { component, reason });
+            }
         }
         Ok(())
     }
 
-    /// Checks that the node's static pods run images with these tags; `etcd`: `None` for any.
-    ///
-    /// # Errors
-    /// What runs instead.
+    /// Checks that the API server, the controller manager and the scheduler of a control plane run images with `kubernetes_tag`.
+    /// The image of etcd is only checked if `etcd_tag` is given and the node has an etcd member.
     pub async fn check_image_tags(
         &self,
         node: &Node,
-        kubernetes: &str,
-        etcd: Option<&str>,
-    ) -> Result<(), String> {
-        let node_object = self.node_object_name(node).await?;
+        kubernetes_tag: &str,
+        etcd_tag: Option<&str>,
+    ) -> Result<(), WorkloadError> {
+        let node_name = self.node_object_name(node).await?;
 
-        for component in COMPONENTS {
-            self.check_image_tag(component, &node_object, kubernetes)
+        for component in KUBERNETES_COMPONENTS {
+            self.check_image_tag(component, &node_name, kubernetes_tag)
                 .await?;
         }
-        if let Some(tag) = etcd
+        if let Some(etcd_tag) = etcd_tag
             && self.has_member(node)
         {
-            self.check_image_tag("etcd", &node_object, tag).await?;
+            self.check_image_tag("etcd", &node_name, etcd_tag).await?;
         }
         Ok(())
     }
 
+    /// Checks that the running container of one static pod has an image with this tag.
     async fn check_image_tag(
         &self,
-        component: &str,
-        node_object: &str,
-        tag: &str,
-    ) -> Result<(), String> {
-        let pod = self.get_static_pod(component, node_object).await?;
+        component: &'static str,
+        node_name: &str,
+        expected_tag: &str,
+    ) -> Result<(), WorkloadError> {
+        let pod = self.get_static_pod(component, node_name).await?;
         let image = pod["status"]["containerStatuses"][0]["image"]
             .as_str()
             .unwrap_or_default();
 
-        if !has_tag(image, tag) {
-            return Err(format!("{component} still runs {image:?}"));
+        if !has_tag(image, expected_tag) {
+            return Err(WorkloadError::OtherImage {
+                component,
+                image: image.to_owned(),
+            });
         }
         Ok(())
     }
 
     /// The version that the node's kubelet reports.
-    pub async fn kubelet_version(&self, node: &Node) -> Result<String, String> {
+    pub async fn kubelet_version(&self, node: &Node) -> Result<String, ApiError> {
         let name = self.node_object_name(node).await?;
         let object = self.get_json(&format!("/api/v1/nodes/{name}")).await?;
 
@@ -109,18 +141,19 @@ impl Cluster {
         Ok(version.unwrap_or_default().to_owned())
     }
 
-    /// Does the node run a member of the cluster's own etcd?
+    /// Whether the node is meant to run an etcd member. Workers are not, and neither are control planes that use an external etcd.
     pub fn has_member(&self, node: &Node) -> bool {
         node.role.has_member() && self.external_etcd.is_none()
     }
 
-    async fn get_static_pod(&self, component: &str, node_object: &str) -> Result<Value, String> {
-        let path = format!("/api/v1/namespaces/kube-system/pods/{component}-{node_object}");
+    /// Reads the mirror pod of a static pod, which the kubelet names after the component and the Node object.
+    async fn get_static_pod(&self, component: &str, node_name: &str) -> Result<Value, ApiError> {
+        let path = format!("/api/v1/namespaces/kube-system/pods/{component}-{node_name}");
         self.get_json(&path).await
     }
 }
 
-/// In seconds since 1970, by the node's clock.
+/// When a kubelet was started and what time it is, both in seconds since 1970 by the node's clock.
 #[derive(Clone, Copy, Debug)]
 struct KubeletUptime {
     started_at: i64,
@@ -128,7 +161,7 @@ struct KubeletUptime {
 }
 
 impl KubeletUptime {
-    /// `None` if the node does not report it.
+    /// Asks systemd in the node when it started the kubelet. Returns `None` if that fails.
     async fn read(node: &Node) -> Option<Self> {
         let output = node
             .run_script(KUBELET_UPTIME_SCRIPT, &[], QUERY_TIMEOUT)
@@ -142,20 +175,24 @@ impl KubeletUptime {
         })
     }
 
-    /// Was a status of this time reported by an earlier kubelet, and has this one not had the time to correct it?
+    /// Whether a pod's status from this time may be wrong: an earlier kubelet reported it, and the current one has not yet had the time
+    /// to correct it.
     fn may_be_outdated(self, reported_at: Timestamp) -> bool {
-        reported_at.as_second() < self.started_at
-            && self.now - self.started_at < KUBELET_REPORT_SECONDS
+        let is_from_earlier_kubelet = reported_at.as_second() < self.started_at;
+        let has_just_started = self.now - self.started_at < KUBELET_REPORT_SECONDS;
+        is_from_earlier_kubelet && has_just_started
     }
 }
 
-/// A CI build has `+` in its version. Tags cannot have that, so kubeadm writes `_`.
+/// Whether the image has the tag that kubeadm derives from this version. The version of a CI build contains `+`, which a tag cannot,
+/// so kubeadm writes `_`.
 fn has_tag(image: &str, version: &str) -> bool {
     image.ends_with(&format!(":{}", version.replace('+', "_")))
 }
 
+/// Why a static pod does not count as Ready.
 #[derive(Debug, Error)]
-enum PodNotReady {
+pub enum PodNotReady {
     #[error("its pod is not Ready")]
     NoReadyCondition,
     #[error(
@@ -164,6 +201,8 @@ enum PodNotReady {
     Unconfirmed,
 }
 
+/// Checks that a pod is Ready, and that this status is not left over from before the kubelet's restart. If the kubelet's uptime is not
+/// known, the status is trusted.
 fn check_pod_ready(pod: &Value, kubelet: Option<KubeletUptime>) -> Result<(), PodNotReady> {
     let condition = find_ready_condition(pod).ok_or(PodNotReady::NoReadyCondition)?;
     let ready_since = condition["lastTransitionTime"]
@@ -186,19 +225,20 @@ fn find_ready_condition(pod: &Value) -> Option<&Value> {
         .find(|condition| condition["type"] == "Ready" && condition["status"] == "True")
 }
 
-/// Checks that the node's etcd member is a voter. It is asked itself, since it only answers once it serves clients.
-async fn check_is_voter(node: &Node) -> Result<(), String> {
-    let members = member_list(node, QUERY_TIMEOUT)
-        .await
-        .map_err(|error| format!("etcd: {error}"))?;
+/// Checks that the node's etcd member is a started voter. The member itself is asked for the list, because an answer also shows that it
+/// serves clients.
+async fn check_is_voter(node: &Node) -> Result<(), WorkloadError> {
+    let members = member_list(node, QUERY_TIMEOUT).await?;
+    let member = Member::find_for_node(&members, &node.name, node.address)
+        .ok_or(WorkloadError::NoStartedMember)?;
 
-    match Member::find_for_node(&members, &node.name, node.address)
-        .filter(|member| member.has_started())
-    {
-        None => Err("etcd has no started member at its address".into()),
-        Some(member) if member.is_learner => Err("its etcd member is a learner".into()),
-        Some(_) => Ok(()),
+    if !member.has_started() {
+        return Err(WorkloadError::NoStartedMember);
     }
+    if member.is_learner {
+        return Err(WorkloadError::Learner);
+    }
+    Ok(())
 }
 
 #[cfg(test)]

@@ -9,15 +9,15 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use super::context::{SharedContext, node_names};
+use super::event_counter::{EventCounter, Occurrence};
+use super::fault_context::{SharedContext, node_names};
 use super::lifecycle::{Lifecycle, PendingTrigger};
 use super::proxies::{Proxies, Proxy};
-use super::trigger::{EventCounter, Occurrence};
 use super::{ArmError, CallDisturbance, EtcdMethod, Fault, FaultContext, TriggerCause, Until};
 use crate::agent::{CallAction, CallFault, CallStage};
-use crate::cluster::node::Node;
+use crate::cluster::node::{Node, path};
 use crate::cluster::{Cluster, member_list};
-use crate::event::{Judgement, Verdict};
+use crate::event::{CheckId, Judgement, Verdict};
 use crate::state::Bus;
 use crate::sys::wait::timeout;
 use crate::workflow::Selector;
@@ -36,7 +36,7 @@ pub struct FaultManager {
 /// Faults that are still active after their task.
 enum LastingFaults {
     /// A fault that is its own task. It gets its verdict when it is healed.
-    Standing {
+    OwnTask {
         armed: ArmedFaults,
         id: String,
         task_name: String,
@@ -46,18 +46,18 @@ enum LastingFaults {
 }
 
 impl LastingFaults {
-    fn is_standing_fault(&self, fault_id: &str) -> bool {
-        matches!(self, Self::Standing { id, .. } if id == fault_id)
+    fn is_fault_task_with_id(&self, fault_id: &str) -> bool {
+        matches!(self, Self::OwnTask { id, .. } if id == fault_id)
     }
 
     fn into_armed(self) -> ArmedFaults {
         match self {
-            Self::Standing { armed, .. } | Self::UntilRunEnd(armed) => armed,
+            Self::OwnTask { armed, .. } | Self::UntilRunEnd(armed) => armed,
         }
     }
 }
 
-/// Faults that wait for their triggers or are active. [`Armed::heal`] ends them; if this is dropped, their effects remain.
+/// Faults that wait for their triggers or are active. [`ArmedFaults::heal`] ends them; if this is dropped, their effects remain.
 pub struct ArmedFaults {
     context: SharedContext,
     all_proxies: Proxies,
@@ -71,9 +71,28 @@ pub struct ArmedFaults {
     lasts_until_run_end: bool,
 }
 
+/// The result of [`FaultManager::heal_remaining`].
+#[derive(Debug, Default)]
+pub struct FinalHealing {
+    /// A message for each thing that could not be undone.
+    pub leftovers: Vec<String>,
+    /// The verdicts of faults that are tasks of their own, and that no `heal` task has ended.
+    pub verdicts: Vec<TaskVerdict>,
+}
+
+/// The verdict of a fault, and the task that has injected it.
+#[derive(Debug)]
+pub struct TaskVerdict {
+    pub task_index: usize,
+    pub task_name: String,
+    pub judgement: Judgement,
+}
+
 impl FaultManager {
-    /// Prepares the faults of a task. With `watch_calls`, kubeadm's calls to etcd are recorded even if no fault needs them.
-    /// `hard_stop` also stops the healing.
+    /// Arms the faults of a task before its step starts: each gets a background task that waits for its trigger, injects it, and heals it.
+    ///
+    /// Faults that concern kubeadm's calls to etcd need a proxy in the control planes. With `watch_calls`, proxies are started even if no
+    /// fault needs them, to record those calls. `hard_stop` gives up the healing.
     ///
     /// # Errors
     /// If a selector selects nothing, or a proxy does not start; then no fault is active.
@@ -109,10 +128,10 @@ impl FaultManager {
             armed.report_health("before").await;
         }
 
-        match armed
+        let prepared = armed
             .prepare_faults(faults, watch_calls, &verdict_sender)
-            .await
-        {
+            .await;
+        match prepared {
             Ok(lifecycles) => {
                 for lifecycle in lifecycles {
                     lifecycle.report_armed();
@@ -129,55 +148,61 @@ impl FaultManager {
 
     /// Keeps a fault that is its own task active until [`Self::heal`] is called with its ID.
     pub async fn keep_until_healed(&self, armed: ArmedFaults, id: &str, task_name: &str) {
-        let standing = LastingFaults::Standing {
+        let fault = LastingFaults::OwnTask {
             armed,
             id: id.to_owned(),
             task_name: task_name.to_owned(),
         };
-        self.lasting.lock().await.push(standing);
+        self.lasting.lock().await.push(fault);
     }
 
-    /// Ends the standing fault with this ID, and returns its verdict; `None` if it does not exist.
+    /// Heals the fault with this ID that an earlier `fault` task has left active, and returns its verdict. Returns `None` if there is no such
+    /// fault.
     pub async fn heal(&self, id: &str) -> Option<Vec<Judgement>> {
         let armed = {
             let mut lasting = self.lasting.lock().await;
             let index = lasting
                 .iter()
-                .position(|faults| faults.is_standing_fault(id))?;
+                .position(|faults| faults.is_fault_task_with_id(id))?;
             lasting.remove(index).into_armed()
         };
         Some(armed.heal(self).await)
     }
 
-    /// Ends all remaining faults. Returns what could not be healed, and the verdicts of faults that no task has healed, each with the
-    /// index and name of its task.
-    pub async fn heal_remaining(&self) -> (Vec<String>, Vec<(usize, String, Judgement)>) {
+    /// Heals all faults that are still active at the end of the run.
+    ///
+    /// A fault that is a task of its own only gets its verdict now. Faults with `until: run-end` got theirs when their step ended.
+    pub async fn heal_remaining(&self) -> FinalHealing {
         let remaining = std::mem::take(&mut *self.lasting.lock().await);
 
-        let mut leftovers = Vec::new();
-        let mut verdicts = Vec::new();
+        let mut healing = FinalHealing::default();
         for faults in remaining {
             match faults {
-                LastingFaults::Standing {
+                LastingFaults::OwnTask {
                     armed, task_name, ..
                 } => {
                     let task_index = armed.context.task_index;
                     for judgement in armed.heal(self).await {
-                        verdicts.push((task_index, task_name.clone(), judgement));
+                        healing.verdicts.push(TaskVerdict {
+                            task_index,
+                            task_name: task_name.clone(),
+                            judgement,
+                        });
                     }
                 }
                 LastingFaults::UntilRunEnd(mut armed) => {
                     armed.run_end.cancel();
                     armed.wait_until_healed().await;
-                    leftovers.extend(armed.release_proxies().await);
+                    healing.leftovers.extend(armed.release_proxies().await);
                 }
             }
         }
-        (leftovers, verdicts)
+        healing
     }
 }
 
 impl ArmedFaults {
+    /// Sets up the trigger of each fault. With `watch_calls`, also starts a proxy on every control plane, to record kubeadm's calls to etcd.
     async fn prepare_faults(
         &mut self,
         faults: &[Fault],
@@ -190,20 +215,23 @@ impl ArmedFaults {
         }
 
         if watch_calls {
-            self.start_proxies(None).await?;
+            let all_nodes = None;
+            self.start_proxies(all_nodes).await?;
         }
         Ok(lifecycles)
     }
 
-    /// Sets up the fault's trigger, so that no call or event is missed once the step starts.
+    /// Sets up what triggers a fault, before the step starts, so that nothing is missed: a delay, a rule in the proxies between kubeadm and
+    /// etcd, or a subscription to events. Returns the fault, ready to wait for that trigger.
     async fn prepare_fault(
         &mut self,
         fault: &Fault,
         verdict_sender: &mpsc::UnboundedSender<Judgement>,
     ) -> Result<Lifecycle, ArmError> {
         let context = self.context.for_fault(&fault.id);
-        let nodes = select_trigger_nodes(&context, fault.on.node.as_ref()).await?;
-        let endpoints = select_trigger_nodes(&context, fault.on.endpoint.as_ref()).await?;
+        // `None` stands for all nodes
+        let trigger_nodes = select_trigger_nodes(&context, fault.on.node.as_ref()).await?;
+        let called_nodes = select_trigger_nodes(&context, fault.on.endpoint.as_ref()).await?;
 
         let (call_sender, disturbed_calls) = mpsc::unbounded_channel();
         let mut proxies = Vec::new();
@@ -211,13 +239,13 @@ impl ArmedFaults {
             None => PendingTrigger::Delay(Duration::ZERO),
             Some(TriggerCause::After(delay)) => PendingTrigger::Delay(delay.0),
             Some(TriggerCause::Call(method)) => {
-                let rule = proxy_rule(fault, &context, *method, &endpoints.unwrap_or_default());
-                proxies = self.start_proxies(nodes.as_deref()).await?;
+                let rule = proxy_rule(fault, &context, *method, &called_nodes.unwrap_or_default());
+                proxies = self.start_proxies(trigger_nodes.as_deref()).await?;
                 add_rule_to_proxies(&proxies, &rule, &call_sender).await?;
                 PendingTrigger::Call
             }
             Some(cause @ (TriggerCause::Event(_) | TriggerCause::Phase(_))) => {
-                let names = nodes.as_deref().map(node_names);
+                let names = trigger_nodes.as_deref().map(node_names);
                 PendingTrigger::Event {
                     queue: self.context.events.subscribe(),
                     counter: EventCounter::new(cause.clone(), names, fault.on.occurrence()),
@@ -237,7 +265,8 @@ impl ArmedFaults {
         })
     }
 
-    /// Returns the proxies of the control planes among these nodes; `None` means all nodes.
+    /// Makes sure that this task has a proxy between kubeadm and etcd on each control plane among `nodes`, or on all control planes for
+    /// `None`. Returns these proxies.
     async fn start_proxies(
         &mut self,
         nodes: Option<&[Arc<Node>]>,
@@ -254,7 +283,7 @@ impl ArmedFaults {
             .map(|node| self.all_proxies.start(node, &self.context.events));
         let results = join_all(starts).await;
 
-        // Those that did start are recorded even if another one failed, so that they are released.
+        // The proxies that did start are recorded even if another one failed, so that they are released later.
         let mut last_error = None;
         for result in results {
             match result {
@@ -278,7 +307,8 @@ impl ArmedFaults {
         self.context.cluster.control_planes().cloned().collect()
     }
 
-    /// Waits until a required proxy fails, and returns the reason. Ignores proxies on nodes that a fault has stopped.
+    /// Waits until one of this task's proxies between kubeadm and etcd fails, and returns the reason. Never returns otherwise. A proxy on a
+    /// node that a fault has stopped does not count.
     pub async fn wait_for_proxy_failure(&self) -> String {
         if self.proxies.is_empty() {
             return std::future::pending().await;
@@ -299,7 +329,10 @@ impl ArmedFaults {
         }
     }
 
-    /// Ends the faults of a step, and returns their verdicts. Faults that last until the end of the run are passed to `manager`.
+    /// Tells the faults that their step has ended, so that they heal themselves, and returns their verdicts.
+    ///
+    /// If one of them lasts until the end of the run, `manager` keeps them all until then. Otherwise this waits for the healing, and releases
+    /// the proxies.
     pub async fn heal(mut self, manager: &FaultManager) -> Vec<Judgement> {
         self.step_end.cancel();
         let mut judgements = self.collect_verdicts().await;
@@ -326,11 +359,11 @@ impl ArmedFaults {
             self.report_health("after").await;
         }
 
-        judgements.sort_by(|a, b| a.name.cmp(&b.name));
+        judgements.sort_by_cached_key(|judgement| judgement.name.to_string());
         judgements
     }
 
-    /// Returns one verdict for each fault, or fewer after the timeout or a hard stop.
+    /// Receives one verdict from each fault. Returns fewer if [`HEAL_TIMEOUT`] passes or the hard stop fires first.
     async fn collect_verdicts(&mut self) -> Vec<Judgement> {
         let mut judgements = Vec::new();
         let receive_all = async {
@@ -348,10 +381,11 @@ impl ArmedFaults {
         judgements
     }
 
+    /// An inconclusive verdict that stands for the faults that have not sent theirs in time.
     fn judge_missing_verdicts(&self, received: usize) -> Judgement {
         let nodes = node_names(&self.context.cluster.nodes).join(", ");
         Judgement {
-            name: "faults".into(),
+            name: CheckId::Faults,
             verdict: Verdict::Inconclusive,
             expected: format!("{} faults end", self.fault_count),
             actual: format!("{received} ended in time on {nodes}"),
@@ -367,7 +401,8 @@ impl ArmedFaults {
         }
     }
 
-    /// Stops the proxies that no other task needs. Returns a message for each that could not be stopped.
+    /// Releases this task's proxies, which stops those that no other task uses. Returns a message for each one that did not stop cleanly,
+    /// unless a fault has stopped its node.
     async fn release_proxies(&mut self) -> Vec<String> {
         let proxies = std::mem::take(&mut self.proxies);
         let results = join_all(
@@ -388,7 +423,8 @@ impl ArmedFaults {
         messages
     }
 
-    /// Reports how many members answer, so that earlier problems are not blamed on the faults.
+    /// Publishes a note that says which control planes have an etcd member with a quorum, so that earlier problems are not blamed on the
+    /// faults. The note begins with the word `before_or_after`.
     async fn report_health(&self, before_or_after: &str) {
         let nodes = self.control_planes();
         let replies = join_all(
@@ -404,19 +440,19 @@ impl ArmedFaults {
             .map(|(node, _)| node.name.as_str())
             .collect();
 
-        let names = if healthy.is_empty() {
+        let name_list = if healthy.is_empty() {
             String::new()
         } else {
             format!(": {}", healthy.join(", "))
         };
         self.context.events.note(format!(
-            "{before_or_after} the faults: {} of {} control planes have a member that answers with quorum{names}",
+            "{before_or_after} the faults: {} of {} control planes have a member that answers with quorum{name_list}",
             healthy.len(), nodes.len()
         ));
     }
 }
 
-/// The nodes to which a trigger is limited; `None` if it has no selector.
+/// Evaluates the selector that limits a fault's trigger to some nodes. Returns `None`, for all nodes, if there is no selector.
 async fn select_trigger_nodes(
     context: &FaultContext,
     selector: Option<&Selector>,
@@ -433,14 +469,15 @@ async fn select_trigger_nodes(
     }
 }
 
-/// What the proxies do for a fault that is triggered by a call to one of `endpoints`, or to any member if that is empty.
+/// The rule that tells the proxies what to do with kubeadm's calls of `method`, for a fault that such a call triggers. It applies to calls
+/// to the etcd members on `called_nodes`, or to any member if that is empty.
 fn proxy_rule(
     fault: &Fault,
     context: &FaultContext,
     method: EtcdMethod,
-    endpoints: &[Arc<Node>],
+    called_nodes: &[Arc<Node>],
 ) -> CallFault {
-    // A fault that does not disturb the call itself holds it until the fault is injected.
+    // For a fault that does something else than disturb the call, the proxy holds the call until that fault is injected.
     let hold = CallDisturbance {
         action: CallAction::Hold {
             stage: fault.on.at.unwrap_or(CallStage::Request),
@@ -453,9 +490,9 @@ fn proxy_rule(
         key: context.key(),
         id: fault.id.clone(),
         method: method.as_str().to_owned(),
-        endpoints: endpoints
+        endpoints: called_nodes
             .iter()
-            .map(|node| format!("{}:2379", node.address))
+            .map(|node| format!("{}:{}", node.address, path::ETCD_CLIENT_PORT))
             .collect(),
         nth: fault.on.occurrence(),
         times: disturbance.times,
@@ -463,6 +500,7 @@ fn proxy_rule(
     }
 }
 
+/// Adds the rule to all proxies in parallel. They report each call that it matches to `listener`.
 async fn add_rule_to_proxies(
     proxies: &[Arc<Proxy>],
     rule: &CallFault,

@@ -47,7 +47,7 @@ pub(super) async fn heal_after_failure(guard: &impl Guard, error: InjectError) -
     }
 }
 
-/// Awaits all futures, for example one command in each node, even if some of them fail.
+/// Awaits all futures, for example one command in each node, even if some of them fail. Returns all values, or all errors.
 pub(super) async fn join_results<T, E: Error + Send + Sync + 'static>(
     futures: impl IntoIterator<Item = impl Future<Output = Result<T, E>>>,
 ) -> Result<Vec<T>, NodeErrors> {
@@ -66,7 +66,7 @@ pub(super) async fn join_results<T, E: Error + Send + Sync + 'static>(
     Ok(values)
 }
 
-/// Joins the evidence from several nodes, and skips nodes without any.
+/// Awaits the search for a fault's effect in several nodes, and joins what was found into one text. Returns `None` if no node shows it.
 pub(super) async fn join_proofs(
     futures: impl IntoIterator<Item = impl Future<Output = Option<String>>>,
 ) -> Option<String> {

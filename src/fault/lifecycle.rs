@@ -1,5 +1,6 @@
 //! The life cycle of one fault: triggered, injected, proven, healed.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,10 +9,10 @@ use tokio::sync::mpsc;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
+use super::event_counter::{EventCounter, Occurrence};
 use super::proxies::Proxy;
-use super::trigger::{EventCounter, Occurrence};
 use super::{Fault, FaultContext, Guard, InjectError, NodeErrors, Target, Until};
-use crate::event::{Event, EventRecord, FaultStatus, Judgement, Verdict};
+use crate::event::{CheckId, Event, EventRecord, FaultStatus, Judgement, Verdict};
 use crate::state::Bus;
 use crate::sys::clock::{Stamp, human_duration};
 
@@ -27,7 +28,9 @@ pub(super) enum PendingTrigger {
 }
 
 impl PendingTrigger {
-    /// Never returns if the trigger cannot occur any more.
+    /// Waits until the trigger occurs. `calls` receives the calls to etcd that the proxies have matched for this fault.
+    ///
+    /// Never returns if the source of the calls or events has closed; the caller also waits for the end of the step.
     async fn wait(
         &mut self,
         calls: &mut mpsc::UnboundedReceiver<Occurrence>,
@@ -52,24 +55,21 @@ impl PendingTrigger {
     }
 }
 
+/// Feeds events to `counter` until one of them triggers the fault, and returns that occurrence. Returns `None` if the queue closes first.
 async fn wait_for_event(
     queue: &mut mpsc::UnboundedReceiver<EventRecord>,
     counter: &mut EventCounter,
     bus: &Bus,
 ) -> Option<Occurrence> {
-    loop {
-        let entry = queue.recv().await?;
-        if let Some(description) =
-            bus.read_state(|state| counter.count(&entry.event, &state.cluster))
-        {
-            // a fault may last for hours, and the queue would keep every event until its end
+    while let Some(record) = queue.recv().await {
+        let trigger = bus.read_state(|state| counter.record_event(&record.event, &state.cluster));
+        if let Some(occurrence) = trigger {
+            // a fault may last for hours, and the queue would collect every event until its end
             queue.close();
-            return Some(Occurrence {
-                calling_node: None,
-                description,
-            });
+            return Some(occurrence);
         }
     }
+    None
 }
 
 /// An armed fault, with all that it needs until it is healed.
@@ -88,26 +88,33 @@ pub(super) struct Lifecycle {
 }
 
 impl Lifecycle {
-    /// Runs from the trigger to the end of the fault.
+    /// Waits for the fault's trigger, and then carries the fault through to its healing and its verdict. The fault fails if the step ends
+    /// without the trigger.
     pub(super) async fn run(mut self) {
         let events = &self.context.shared.events;
-        let occurrence = tokio::select! {
+        let occurrence_before_step_end = tokio::select! {
             biased;
             occurrence = self.trigger.wait(&mut self.disturbed_calls, events) => Some(occurrence),
             () = self.step_end.cancelled() => None,
         };
+        let Some(occurrence) = occurrence_before_step_end else {
+            self.fail_as_never_triggered().await;
+            return;
+        };
 
-        let disturbs_calls = self.fault.action.inner().call_disturbance().is_some();
-        match occurrence {
-            None => self.fail_as_never_triggered().await,
-            Some(first_call) if disturbs_calls => self.follow_disturbed_calls(first_call).await,
-            Some(occurrence) => self.inject(&occurrence).await,
+        let is_injected_by_proxies = self.fault.action.inner().call_disturbance().is_some();
+        if is_injected_by_proxies {
+            self.follow_disturbed_calls(occurrence).await;
+        } else {
+            self.inject_prove_and_heal(&occurrence).await;
         }
     }
 
+    /// Ends a fault whose trigger did not occur during its step: removes its rules from the proxies, and sends a failed verdict that says what
+    /// happened instead, if that is known.
     async fn fail_as_never_triggered(&self) {
-        self.report(None, FaultStatus::NeverTriggered);
-        let rule_errors = self.remove_proxy_rules().await.err();
+        self.report(FaultStatus::NeverTriggered);
+        let proxy_errors = self.remove_proxy_rules().await.err();
 
         let explanation = match &self.trigger {
             PendingTrigger::Event { counter, .. } => counter.explain_missing_trigger(),
@@ -117,30 +124,21 @@ impl Lifecycle {
             Some(explanation) => format!("never triggered: {explanation}"),
             None => "never triggered".to_owned(),
         };
-        self.send_verdict(Verdict::Fail, outcome, rule_errors.as_ref());
+        self.send_verdict(Verdict::Fail, outcome, proxy_errors.as_ref());
     }
 
-    /// For faults that disturb calls: the proxies do it, and their reports are the proof.
+    /// Follows a fault that the proxies inject themselves, by disturbing kubeadm's calls to etcd, from the first such call to the fault's
+    /// end. Each disturbed call is a proof that the fault took effect, so the verdict is a pass unless the healing fails.
     async fn follow_disturbed_calls(&mut self, first_call: Occurrence) {
-        let node = first_call.calling_node.as_deref();
-        let started = FaultStatus::Triggered {
-            trigger: format!("a call of kubeadm on {}", node.unwrap_or_default()),
-            began: Stamp::now(),
-            down_nodes: Vec::new(),
-            lasts_until_healed: false,
-            interrupts: false,
-        };
-        self.report(node, started);
-        self.report_proof(node, &first_call.description);
+        self.report_first_disturbed_call(&first_call);
 
-        let fault_end = wait_for_fault_end(
+        let mut fault_end = pin!(wait_for_fault_end(
             self.fault.until,
             self.step_end.clone(),
             self.run_end.clone(),
-        );
-        tokio::pin!(fault_end);
+        ));
         let mut proofs = vec![first_call.description];
-        let mut has_verdict = false;
+        let mut is_verdict_sent = false;
         loop {
             tokio::select! {
                 biased;
@@ -149,36 +147,55 @@ impl Lifecycle {
                     proofs.push(call.description);
                 }
                 () = &mut fault_end => break,
-                // the step needs its verdict although the fault goes on
-                () = self.step_end.cancelled(), if !has_verdict => {
-                    self.send_verdict(Verdict::Pass, proofs.join("; "), None);
-                    has_verdict = true;
+                // With `until: run-end` the fault outlasts its step, which needs the verdict now. This branch runs only once.
+                () = self.step_end.cancelled(), if !is_verdict_sent => {
+                    let no_heal_errors = None;
+                    self.send_verdict(Verdict::Pass, proofs.join("; "), no_heal_errors);
+                    is_verdict_sent = true;
                 }
             }
         }
 
         let heal_errors = self.remove_proxy_rules().await.err();
         self.report_healing(heal_errors.as_ref());
-        if !has_verdict {
+        if !is_verdict_sent {
             self.send_verdict(Verdict::Pass, proofs.join("; "), heal_errors.as_ref());
         }
     }
 
-    /// Injects a fault that does not disturb calls, proves it, and heals it at its end.
-    async fn inject(&self, trigger: &Occurrence) {
-        let node = trigger.calling_node.as_deref();
+    /// Publishes that a call of kubeadm has triggered the fault, and that call as its first proof.
+    fn report_first_disturbed_call(&self, call: &Occurrence) {
+        let calling_node = call.calling_node.as_deref();
+        let status = FaultStatus::Triggered {
+            trigger: format!("a call of kubeadm on {}", calling_node.unwrap_or_default()),
+            began: Stamp::now(),
+            down_nodes: Vec::new(),
+            lasts_until_healed: false,
+            interrupts: false,
+        };
+        self.report_on(calling_node, status);
+        self.report_proof(calling_node, &call.description);
+    }
+
+    /// Injects a triggered fault, looks for proof that it took effect, heals it at its end, and sends its verdict: a pass with a proof,
+    /// and inconclusive without one.
+    async fn inject_prove_and_heal(&self, trigger: &Occurrence) {
+        let calling_node = trigger.calling_node.as_deref();
         let began = Stamp::now();
         let injection = self.fault.action.inner().inject(&self.context).await;
-        // a call that triggered the fault is held until here
-        let rule_errors = self.remove_proxy_rules().await.err();
+        // If a call to etcd has triggered the fault, a proxy has held it until now. Removing the rule lets it continue.
+        let proxy_errors = self.remove_proxy_rules().await.err();
 
         let guard = match injection {
             Ok(guard) => guard,
-            Err(error) => return self.report_inject_error(&error, node, rule_errors.as_ref()),
+            Err(error) => {
+                self.report_inject_error(&error, calling_node, proxy_errors.as_ref());
+                return;
+            }
         };
         self.report_injection(guard.as_ref(), trigger, began);
 
-        let (verdict, outcome) = match self.prove_during_step(guard.as_ref(), node).await {
+        let (verdict, outcome) = match self.prove_during_step(guard.as_ref(), calling_node).await {
             Some(proof) => (Verdict::Pass, proof),
             None => (
                 Verdict::Inconclusive,
@@ -187,18 +204,20 @@ impl Lifecycle {
         };
 
         if self.fault.until == Until::RunEnd {
-            self.send_verdict(verdict, outcome, rule_errors.as_ref());
+            // the step needs its verdict now, long before the healing
+            self.send_verdict(verdict, outcome, proxy_errors.as_ref());
             self.run_end.cancelled().await;
             let heal_errors = guard.heal().await.err();
             self.report_healing(heal_errors.as_ref());
         } else {
             let heal_errors = guard.heal().await.err();
             self.report_healing(heal_errors.as_ref());
-            self.send_verdict(verdict, outcome, heal_errors.or(rule_errors).as_ref());
+            self.send_verdict(verdict, outcome, heal_errors.or(proxy_errors).as_ref());
         }
     }
 
-    /// Waits until the fault's time is up or the step ends. Looks for a proof before that, and again afterwards if there was none.
+    /// Waits until the fault's time is up or its step ends, and returns the proof that the fault took effect, if there is one. The proof is
+    /// looked for at the start and, if that finds nothing, again at the end.
     async fn prove_during_step(&self, guard: &dyn Guard, node: Option<&str>) -> Option<String> {
         let early_proof = self.prove(guard, node).await;
         wait_for_time_or_step_end(self.fault.until, &self.step_end).await;
@@ -215,7 +234,8 @@ impl Lifecycle {
         Some(proof)
     }
 
-    /// Lets held calls continue, and ends the disturbance of new ones.
+    /// Removes this fault's rule from the proxies between kubeadm and etcd: held calls continue, and new ones are not disturbed. An error is
+    /// ignored if a fault has stopped the proxy's node.
     async fn remove_proxy_rules(&self) -> Result<(), NodeErrors> {
         let key = self.context.key();
         let results = join_all(self.proxies.iter().map(|proxy| proxy.remove_rule(&key))).await;
@@ -232,88 +252,79 @@ impl Lifecycle {
     }
 
     pub(super) fn report_armed(&self) {
-        self.report(None, FaultStatus::Armed);
+        self.report(FaultStatus::Armed);
     }
 
+    /// Publishes that the fault was injected, with the nodes whose etcd members it takes down, and whether it interrupts a process or the
+    /// network.
     fn report_injection(&self, guard: &dyn Guard, trigger: &Occurrence, began: Stamp) {
         let outage = guard.outage();
         let targets = self.fault.action.inner().targets();
-        let moment = FaultStatus::Triggered {
+        let status = FaultStatus::Triggered {
             trigger: trigger.description.clone(),
             began,
             down_nodes: outage.nodes,
             lasts_until_healed: outage.lasts_until_healed,
             interrupts: targets.iter().any(Target::is_process_or_network),
         };
-        self.report(trigger.calling_node.as_deref(), moment);
+        self.report_on(trigger.calling_node.as_deref(), status);
     }
 
-    /// Publishes the error, and sends the verdict that follows from it.
+    /// Publishes why the fault could not be injected, and sends its verdict: inconclusive if the fault does not apply to this cluster or
+    /// machine, and otherwise failed.
     fn report_inject_error(
         &self,
         error: &InjectError,
-        node: Option<&str>,
-        rule_errors: Option<&NodeErrors>,
+        calling_node: Option<&str>,
+        proxy_errors: Option<&NodeErrors>,
     ) {
+        let reason = error.to_string();
+
         if let InjectError::NotApplicable(_) = error {
-            self.report(
-                node,
-                FaultStatus::NotApplicable {
-                    reason: error.to_string(),
-                },
-            );
-            self.send_verdict(
-                Verdict::Inconclusive,
-                format!("it does not apply here: {error}"),
-                rule_errors,
-            );
+            let outcome = format!("it does not apply here: {reason}");
+            self.report_on(calling_node, FaultStatus::NotApplicable { reason });
+            self.send_verdict(Verdict::Inconclusive, outcome, proxy_errors);
         } else {
-            self.report(
-                node,
-                FaultStatus::Failed {
-                    reason: error.to_string(),
-                },
-            );
-            self.send_verdict(
-                Verdict::Fail,
-                format!("it could not be injected: {error}"),
-                rule_errors,
-            );
+            let outcome = format!("it could not be injected: {reason}");
+            self.report_on(calling_node, FaultStatus::Failed { reason });
+            self.send_verdict(Verdict::Fail, outcome, proxy_errors);
         }
     }
 
-    fn report_proof(&self, node: Option<&str>, proof: &str) {
-        self.report(
-            node,
-            FaultStatus::Confirmed {
-                proof: proof.to_owned(),
-            },
-        );
+    fn report_proof(&self, calling_node: Option<&str>, proof: &str) {
+        let proof = proof.to_owned();
+        self.report_on(calling_node, FaultStatus::Confirmed { proof });
     }
 
     fn report_healing(&self, heal_errors: Option<&NodeErrors>) {
-        let moment = match heal_errors {
+        let status = match heal_errors {
             None => FaultStatus::Healed,
             Some(errors) => FaultStatus::Failed {
                 reason: format!("it could not be healed: {errors}"),
             },
         };
-        self.report(None, moment);
+        self.report(status);
     }
 
-    fn report(&self, node: Option<&str>, moment: FaultStatus) {
+    /// Publishes a new status of the fault that concerns no particular node.
+    fn report(&self, status: FaultStatus) {
+        self.report_on(None, status);
+    }
+
+    /// Publishes a new status of the fault. `calling_node` is the node whose kubeadm has triggered it by a call to etcd, if any.
+    fn report_on(&self, calling_node: Option<&str>, status: FaultStatus) {
         self.context.shared.events.publish(Event::FaultChanged {
             task_index: self.context.shared.task_index,
             id: self.fault.id.clone(),
-            node: node.unwrap_or_default().to_owned(),
+            node: calling_node.unwrap_or_default().to_owned(),
             description: self.fault.describe(),
-            status: moment,
+            status,
         });
     }
 
-    /// A fault that could not be healed has failed, whatever `verdict` is.
+    /// Sends the fault's verdict to its task; `outcome` says what happened. With `heal_errors` the verdict is a failure, whatever `verdict` is.
     fn send_verdict(&self, verdict: Verdict, outcome: String, heal_errors: Option<&NodeErrors>) {
-        let (verdict, outcome) = match heal_errors {
+        let (final_verdict, actual) = match heal_errors {
             Some(errors) => (
                 Verdict::Fail,
                 format!("{outcome}; it could not be healed: {errors}"),
@@ -321,12 +332,14 @@ impl Lifecycle {
             None => (verdict, outcome),
         };
 
-        // the task may have given up waiting for it
+        // the task may have given up waiting for the verdict
         let _ = self.verdict_sender.send(Judgement {
-            name: format!("fault {}", self.fault.id),
-            verdict,
+            name: CheckId::Fault {
+                id: self.fault.id.clone(),
+            },
+            verdict: final_verdict,
             expected: self.fault.describe(),
-            actual: outcome,
+            actual,
             evidence: Vec::new(),
         });
     }

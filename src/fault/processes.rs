@@ -6,9 +6,8 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use futures_util::future::join_all;
-use tokio_util::sync::CancellationToken;
 
-use super::context::node_names;
+use super::fault_context::node_names;
 use super::{COMMAND_TIMEOUT, Guard, InjectError, NodeErrors, Outage, join_results};
 use crate::agent::AgentError;
 use crate::cluster::node::Node;
@@ -111,34 +110,23 @@ struct Receivers {
 }
 
 impl SignalledProcesses {
-    /// Sends a signal to the component's process on each node. If no node has one, waits for a process that is just being restarted.
+    /// Sends a signal to the component's processes on these nodes, and remembers which processes received it.
+    ///
+    /// # Errors
+    /// [`InjectError::NoProcess`] if the component runs on none of the nodes.
     pub(super) async fn send(
         signal: Signal,
         component: Component,
         nodes: &[Arc<Node>],
     ) -> Result<Self, InjectError> {
-        // nothing restarts kubeadm
-        let may_be_restarting = component != Component::Kubeadm;
-        let patience = poll_for(RESTART_TIMEOUT);
-        let sending = wait(component.as_str(), &patience, || async {
-            match signal_on_nodes(nodes, component, signal.name).await {
-                Ok(receivers) if receivers.is_empty() && may_be_restarting => {
-                    Attempt::NotYet(String::new())
-                }
-                result => Attempt::Done(result),
-            }
-        });
-        let receivers = match sending.await {
-            Ok(result) => result?,
-            Err(_timed_out) => Vec::new(),
-        };
-
+        let receivers = signal_once_running(nodes, component, signal.name).await?;
         if receivers.is_empty() {
             return Err(InjectError::NoProcess {
                 process: component.as_str(),
                 nodes: node_names(nodes),
             });
         }
+
         Ok(Self {
             component,
             signal,
@@ -146,7 +134,7 @@ impl SignalledProcesses {
         })
     }
 
-    /// `None` unless each node shows the effect of the signal.
+    /// Describes the effect of the signal on each node that received it. Returns `None` if any of them does not show it yet.
     async fn describe_effects(&self) -> Option<String> {
         let effects = join_all(
             self.receivers
@@ -158,9 +146,11 @@ impl SignalledProcesses {
         Some(effects_on_all_nodes.join("; "))
     }
 
+    /// Lists the component's processes on one node again, and describes what the signal has done to those that received it. Returns `None`
+    /// if that does not show yet, or the node does not answer.
     async fn describe_effect_on(&self, receivers: &Receivers) -> Option<String> {
         let Receivers { node, pids } = receivers;
-        let running = list_and_signal(node, self.component, None).await.ok()?;
+        let running = list_processes(node, self.component).await.ok()?;
         let effect = (self.signal.describe_effect)(pids, &running)?;
 
         Some(format!(
@@ -174,6 +164,7 @@ impl SignalledProcesses {
 
 #[async_trait]
 impl Guard for SignalledProcesses {
+    /// Only a signal to etcd takes members down. They stay down until the healing if the signal has to be undone, as SIGSTOP does.
     fn outage(&self) -> Outage {
         let nodes = match self.component {
             Component::Etcd => self
@@ -189,17 +180,20 @@ impl Guard for SignalledProcesses {
         }
     }
 
+    /// Polls the nodes until all of them show the signal's effect. Returns `None` if they do not within the signal's timeout.
     async fn proof(&self) -> Option<String> {
-        let patience = poll_for(self.signal.effect_timeout);
-        let proof = wait(self.component.as_str(), &patience, || async {
+        let wait_options = WaitOptions::without_stop(self.signal.effect_timeout, POLL_INTERVAL);
+        let result = wait(self.component.as_str(), &wait_options, || async {
             match self.describe_effects().await {
                 Some(effects) => Attempt::Done(effects),
                 None => Attempt::NotYet(String::new()),
             }
-        });
-        proof.await.ok()
+        })
+        .await;
+        result.ok()
     }
 
+    /// Sends the signal that undoes the first one, such as SIGCONT after SIGSTOP, if there is such a signal.
     async fn heal(&self) -> Result<(), NodeErrors> {
         let Some(signal) = self.signal.undone_by else {
             return Ok(());
@@ -214,15 +208,37 @@ impl Guard for SignalledProcesses {
     }
 }
 
-fn poll_for(limit: Duration) -> WaitOptions {
-    WaitOptions {
-        limit,
-        interval: POLL_INTERVAL,
-        stop: CancellationToken::new(),
+/// Sends a signal to the component's processes on these nodes, and returns those that received it.
+///
+/// If no node has such a process, systemd or the kubelet may be restarting it, so this tries again for up to [`RESTART_TIMEOUT`]. The
+/// result is empty if it does not appear.
+async fn signal_once_running(
+    nodes: &[Arc<Node>],
+    component: Component,
+    signal: &str,
+) -> Result<Vec<Receivers>, NodeErrors> {
+    // nothing restarts kubeadm
+    let may_be_restarting = component != Component::Kubeadm;
+    let wait_options = WaitOptions::without_stop(RESTART_TIMEOUT, POLL_INTERVAL);
+
+    let wait_result = wait(component.as_str(), &wait_options, || async {
+        match signal_on_nodes(nodes, component, signal).await {
+            Ok(receivers) if receivers.is_empty() && may_be_restarting => {
+                Attempt::NotYet(String::new())
+            }
+            signal_result => Attempt::Done(signal_result),
+        }
+    })
+    .await;
+
+    match wait_result {
+        Ok(signal_result) => signal_result,
+        Err(_timed_out) => Ok(Vec::new()),
     }
 }
 
-/// Leaves out nodes on which the component does not run.
+/// Sends a signal to the component's processes on all nodes in parallel. Returns the processes that received it by node, without the nodes
+/// that have no such process.
 async fn signal_on_nodes(
     nodes: &[Arc<Node>],
     component: Component,
@@ -246,7 +262,13 @@ async fn signal_on_nodes(
     Ok(receivers)
 }
 
-/// Lists the component's processes on a node, and sends them the signal if there is one.
+async fn list_processes(node: &Node, component: Component) -> Result<ProcessList, AgentError> {
+    let no_signal = None;
+    list_and_signal(node, component, no_signal).await
+}
+
+/// Lists the component's processes on a node with their states, and sends them `signal` if one is given. They are found by the name that
+/// the kernel keeps, which is cut to 15 bytes.
 async fn list_and_signal(
     node: &Node,
     component: Component,

@@ -9,7 +9,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use super::trigger::Occurrence;
+use super::event_counter::Occurrence;
 use crate::agent::{AgentError, Call, CallFault, CallResult, Replies};
 use crate::cluster::node::Node;
 use crate::event::Event;
@@ -67,14 +67,15 @@ impl Proxies {
         lock(&self.0).entry(node.to_owned()).or_default().clone()
     }
 
-    /// Starts the node's proxy, or adds a user to the running one.
+    /// Returns the proxy between kubeadm and etcd on this node, and starts it unless it already runs. The caller counts as one of its users
+    /// until it calls [`Self::release`].
     pub(super) async fn start(
         &self,
         node: &Arc<Node>,
         events: &Bus,
     ) -> Result<Arc<Proxy>, AgentError> {
-        let slot = self.slot(&node.name);
-        let mut slot = slot.lock().await;
+        let slot_mutex = self.slot(&node.name);
+        let mut slot = slot_mutex.lock().await;
 
         if let Some(shared) = slot.as_mut()
             && !shared.proxy.has_ended()
@@ -89,14 +90,14 @@ impl Proxies {
         Ok(proxy)
     }
 
-    /// Removes a user; the proxy stops after the last one.
+    /// Gives up one use of a proxy. The last user stops the proxy, and waits until it has ended.
     pub(super) async fn release(&self, proxy: &Arc<Proxy>) -> Result<(), ProxyError> {
-        let slot = self.slot(&proxy.node.name);
-        let mut slot = slot.lock().await;
+        let slot_mutex = self.slot(&proxy.node.name);
+        let mut slot = slot_mutex.lock().await;
 
         let shared = match slot.as_mut() {
             Some(shared) if Arc::ptr_eq(&shared.proxy, proxy) => shared,
-            // it has ended, and another one may have taken its place
+            // this proxy has ended early, and a newer one may have taken its slot
             _ => return Ok(()),
         };
         shared.users -= 1;
@@ -112,9 +113,11 @@ impl Proxies {
 }
 
 impl SharedProxy {
-    /// Starts a proxy that has one user.
+    /// Lets the node's agent start a proxy between kubeadm and etcd, with one user. A background task publishes what the proxy reports,
+    /// and records how it ends.
     async fn start(node: &Arc<Node>, events: &Bus) -> Result<Self, AgentError> {
         let mut replies = node.agent().call(Call::Proxy);
+        // the agent's first reply says that the proxy is ready
         let Ok(first_reply) = timeout(START_OR_STOP_TIMEOUT, replies.next()).await else {
             return Err(AgentError::TimedOut {
                 node: node.name.clone(),
@@ -135,7 +138,7 @@ impl SharedProxy {
             node: node.name.clone(),
             events: events.clone(),
             listeners: proxy.listeners.clone(),
-            noted: Vec::new(),
+            published_notes: Vec::new(),
         };
         let stop = proxy.stop.clone();
         let mut follower = JoinSet::new();
@@ -166,7 +169,7 @@ impl Proxy {
         }
     }
 
-    /// Disturbs the rule's calls from now on, and reports each to `listener`.
+    /// Tells the proxy to disturb those calls of kubeadm to etcd that match the rule. Each one is reported to `listener`.
     pub(super) async fn add_rule(
         &self,
         rule: CallFault,
@@ -179,7 +182,8 @@ impl Proxy {
         Ok(())
     }
 
-    /// Lets held calls continue, and stops disturbing calls.
+    /// Removes the rule with this key from the proxy: calls that it holds continue, and new ones are not disturbed. Does nothing if the
+    /// proxy has already ended.
     pub(super) async fn remove_rule(&self, key: &str) -> Result<(), AgentError> {
         if self.has_ended() {
             return Ok(());
@@ -199,11 +203,14 @@ struct CallReporter {
     events: Bus,
     listeners: Listeners,
     /// Notes that were published. kubeadm retries many times, and each is published only once.
-    noted: Vec<String>,
+    published_notes: Vec<String>,
 }
 
 impl CallReporter {
-    /// Runs until the proxy has ended. `stop` asks it to end.
+    /// Reports each reply of the proxy until it ends. When `stop` fires, the proxy is asked to end, and its replies are read until it has.
+    ///
+    /// # Errors
+    /// If the proxy fails, or ends without having been asked to.
     async fn follow(
         mut self,
         mut replies: Replies,
@@ -213,6 +220,7 @@ impl CallReporter {
         loop {
             let reply = tokio::select! {
                 reply = replies.next() => reply,
+                // the condition disables this branch after its first run
                 () = stop.cancelled(), if !is_stopping => {
                     is_stopping = true;
                     replies.cancel();
@@ -223,19 +231,19 @@ impl CallReporter {
             match reply {
                 Ok(CallResult::Done) if is_stopping => return Ok(()),
                 Ok(CallResult::Done) => return Err(ProxyError::EndedEarly),
-                Ok(record) => self.report(record),
-                Err(AgentError::Refused {
-                    reason: message, ..
-                }) => {
-                    return Err(ProxyError::Failed { message });
+                Ok(message) => self.report(message),
+                Err(AgentError::Refused { reason, .. }) => {
+                    return Err(ProxyError::Failed { message: reason });
                 }
                 Err(error) => return Err(ProxyError::Agent(Arc::new(error))),
             }
         }
     }
 
-    fn report(&mut self, record: CallResult) {
-        match record {
+    /// Passes on one message of the proxy: a call of kubeadm becomes an event, a disturbed call goes to the fault whose rule matched, and a
+    /// failed connection becomes a note, which is published only once.
+    fn report(&mut self, message: CallResult) {
+        match message {
             CallResult::ProxiedCall { call } => {
                 self.events.publish(Event::EtcdCallProxied {
                     node: self.node.clone(),
@@ -258,9 +266,9 @@ impl CallReporter {
                     "{}: kubeadm's connection to {endpoint} ended: {reason}",
                     self.node
                 );
-                if !self.noted.contains(&note) {
+                if !self.published_notes.contains(&note) {
                     self.events.note(note.clone());
-                    self.noted.push(note);
+                    self.published_notes.push(note);
                 }
             }
             _ => {}

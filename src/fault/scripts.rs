@@ -34,7 +34,8 @@ pub(super) enum ScriptFailure {
 }
 
 impl Scripts {
-    /// Injects the fault in one node after the other.
+    /// Runs the `inject` script with these arguments in one node after the other, and returns the guard that proves and heals the fault. If
+    /// the script fails in a node, the fault is healed in all nodes so far.
     pub(super) async fn inject_on(
         self,
         nodes: Vec<Arc<Node>>,
@@ -48,7 +49,7 @@ impl Scripts {
         };
 
         for node in nodes {
-            // first, so that the node is healed even if the script fails halfway
+            // before the script runs, so that the node is healed even if it fails halfway
             guard.nodes.push(node.clone());
             if let Err(error) = guard.run_script(&node, self.inject).await {
                 return Err(heal_after_failure(&guard, self.classify_error(error)).await);
@@ -57,6 +58,7 @@ impl Scripts {
         Ok(guard)
     }
 
+    /// Decides what an error of the `inject` script means. For some faults, a nonzero exit code says that they do not apply to this node.
     fn classify_error(self, error: AgentError) -> InjectError {
         let script_has_failed = matches!(error, AgentError::Refused { .. });
         if script_has_failed && self.failure_means == ScriptFailure::NotApplicable {
@@ -114,15 +116,19 @@ impl Guard for ScriptGuard {
     }
 }
 
-/// Runs a script that prints a proof. Standard error is no proof: a pipeline succeeds although its first command has failed.
+/// Runs a script in a node that prints evidence of a fault's effect, and returns that text after the node's name. Returns `None` if the
+/// script fails, times out, or prints nothing.
+///
+/// Standard error is ignored, because a pipeline succeeds even if its first command only prints an error.
 pub(super) async fn run_proof(node: &Node, script: &str, args: &[&str]) -> Option<String> {
+    // the word after the script becomes its `$0`
     let argv = [&["sh", "-c", script, "joinder"], args].concat();
     let mut process = node
         .agent()
         .run(argv.into_iter().map(str::to_owned).collect());
-    let stdout = timeout(COMMAND_TIMEOUT, read_stdout(&mut process))
-        .await
-        .ok()??;
+    let Ok(Some(stdout)) = timeout(COMMAND_TIMEOUT, read_stdout(&mut process)).await else {
+        return None;
+    };
 
     match stdout.trim() {
         "" => None,
@@ -130,7 +136,7 @@ pub(super) async fn run_proof(node: &Node, script: &str, args: &[&str]) -> Optio
     }
 }
 
-/// `None` unless the process succeeds.
+/// Collects the standard output of a process until it exits. Returns `None` unless its exit code is 0.
 async fn read_stdout(process: &mut RemoteProcess) -> Option<String> {
     let mut lines = Vec::new();
     loop {

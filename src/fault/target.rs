@@ -66,7 +66,7 @@ impl Target {
         !matches!(self.resource, Resource::File(_))
     }
 
-    /// The name of the process or file, if workers do not have it.
+    /// The name of the affected process or file if only control planes have it; `None` if workers have it too.
     pub(super) fn control_plane_resource(&self) -> Option<&str> {
         match &self.resource {
             Resource::Component(component) if component.is_only_on_control_planes() => {

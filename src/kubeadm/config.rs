@@ -4,9 +4,12 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use serde_json::{Map, Value, json};
+use thiserror::Error;
+
+use super::discovery::DiscoveryError;
 
 use super::overrides::{ALLOCATE_NODE_CIDRS, KubeadmOverrides};
-use super::version_rules::VersionRules;
+use super::version_rules::{VersionError, VersionRules};
 use crate::cluster::node::path;
 use crate::cluster::{KubeadmSettings, PodSubnet, Secrets};
 use crate::event::JoinTimeouts;
@@ -24,6 +27,21 @@ const IGNORED_PREFLIGHT_ERRORS: &[&str] = &[
 /// After a restart, components wait until the old lease ends, so it stays short also on a very slow machine.
 const MAX_LEASE_FACTOR: u32 = 4;
 
+/// The defaults of the controller manager and the scheduler for the election of their leader, in seconds.
+const LEASE_DURATION_SECONDS: u32 = 15;
+const RENEW_DEADLINE_SECONDS: u32 = 10;
+
+/// Why kubeadm's configuration cannot be written.
+#[derive(Debug, Error)]
+pub enum ConfigError {
+    #[error(transparent)]
+    Version(#[from] VersionError),
+    #[error(transparent)]
+    Discovery(#[from] DiscoveryError),
+    #[error(transparent)]
+    Yaml(Box<serde_saphyr::SerializeError>),
+}
+
 /// Settings that all nodes of a cluster share.
 #[derive(Clone, Debug)]
 pub struct ClusterSettings {
@@ -32,7 +50,7 @@ pub struct ClusterSettings {
     /// Tag of etcd's image, `3.6.16-0`; default: kubeadm's own.
     pub etcd_tag: Option<String>,
     /// kubeadm's settings in the workflow.
-    pub settings: KubeadmSettings,
+    pub from_workflow: KubeadmSettings,
     /// The cluster's name.
     pub name: String,
     /// `IP:PORT` of the load balancer or the first control plane.
@@ -40,15 +58,15 @@ pub struct ClusterSettings {
     pub secrets: Secrets,
     /// URL of an etcd outside of the control planes.
     pub external_etcd: Option<String>,
-    /// What kubeadm's timeouts are multiplied with.
-    pub patience: u32,
+    /// What kubeadm's timeouts are multiplied with; more than 1 on a slow machine.
+    pub timeout_factor: u32,
     /// The workflow's changes to the documents.
     pub kubeadm_overrides: KubeadmOverrides,
 }
 
 impl ClusterSettings {
     fn is_slow_machine(&self) -> bool {
-        self.patience > 1
+        self.timeout_factor > 1
     }
 }
 
@@ -57,92 +75,94 @@ impl ClusterSettings {
 /// # Errors
 /// A timeout that this kubeadm does not know.
 pub fn init_documents(
-    shared: &ClusterSettings,
-    policy: &VersionRules,
+    cluster_settings: &ClusterSettings,
+    rules: &VersionRules,
     node: &str,
     address: Ipv4Addr,
-) -> Result<String, String> {
+) -> Result<String, ConfigError> {
     let documents = vec![
-        cluster_configuration(shared, policy),
-        init_configuration(shared, policy, node, address)?,
-        kubelet_configuration(policy),
+        cluster_configuration(cluster_settings, rules),
+        init_configuration(cluster_settings, rules, node, address)?,
+        kubelet_configuration(rules),
         kube_proxy_configuration(),
     ];
-    render(shared, documents)
+    render(cluster_settings, documents)
 }
 
-fn cluster_configuration(shared: &ClusterSettings, policy: &VersionRules) -> Value {
+/// Builds kubeadm's `ClusterConfiguration`, before the user's patches are applied.
+fn cluster_configuration(cluster_settings: &ClusterSettings, rules: &VersionRules) -> Value {
     let mut cluster = json!({
-        "apiVersion": policy.config_api_version(),
+        "apiVersion": rules.config_api_version(),
         "kind": "ClusterConfiguration",
-        "clusterName": shared.name,
-        "kubernetesVersion": shared.kubernetes,
-        "controlPlaneEndpoint": shared.endpoint,
+        "clusterName": cluster_settings.name,
+        "kubernetesVersion": cluster_settings.kubernetes,
+        "controlPlaneEndpoint": cluster_settings.endpoint,
         "networking": {"podSubnet": PodSubnet::default().pods.to_string()},
         "apiServer": {"certSANs": ["localhost", "127.0.0.1"]},
     });
 
-    let lease_flags = lease_flags(shared);
+    let lease_flags = lease_flags(cluster_settings);
+    // joinder assigns the nodes' pod ranges itself
     let mut controller_manager_flags = vec![(ALLOCATE_NODE_CIDRS.to_owned(), "false".to_owned())];
     controller_manager_flags.extend_from_slice(&lease_flags);
-    cluster["controllerManager"]["extraArgs"] = extra_args(policy, &controller_manager_flags);
+    cluster["controllerManager"]["extraArgs"] = extra_args(rules, &controller_manager_flags);
     if !lease_flags.is_empty() {
-        cluster["scheduler"]["extraArgs"] = extra_args(policy, &lease_flags);
+        cluster["scheduler"]["extraArgs"] = extra_args(rules, &lease_flags);
     }
 
-    if let Some(url) = &shared.external_etcd {
+    if let Some(url) = &cluster_settings.external_etcd {
         cluster["etcd"] = json!({"external": {"endpoints": [url]}});
     } else {
-        if let Some(tag) = &shared.etcd_tag {
+        if let Some(tag) = &cluster_settings.etcd_tag {
             cluster["etcd"]["local"]["imageTag"] = json!(tag);
         }
-        if !shared.settings.etcd_args.is_empty() {
-            cluster["etcd"]["local"]["extraArgs"] = extra_args(policy, &shared.settings.etcd_args);
+        if !cluster_settings.from_workflow.etcd_args.is_empty() {
+            cluster["etcd"]["local"]["extraArgs"] =
+                extra_args(rules, &cluster_settings.from_workflow.etcd_args);
         }
     }
     cluster
 }
 
-/// Longer leases for the controller manager and the scheduler: on a slow machine, both would give up their lease and restart.
-fn lease_flags(shared: &ClusterSettings) -> Vec<(String, String)> {
-    if !shared.is_slow_machine() {
+/// Flags that give the controller manager and the scheduler longer leader leases on a slow machine, where they would otherwise lose their
+/// lease and restart. On other machines the list is empty.
+fn lease_flags(cluster_settings: &ClusterSettings) -> Vec<(String, String)> {
+    if !cluster_settings.is_slow_machine() {
         return Vec::new();
     }
 
-    let factor = shared.patience.min(MAX_LEASE_FACTOR);
+    let factor = cluster_settings.timeout_factor.min(MAX_LEASE_FACTOR);
+    let lease_duration = format!("{}s", LEASE_DURATION_SECONDS * factor);
+    let renew_deadline = format!("{}s", RENEW_DEADLINE_SECONDS * factor);
     vec![
-        (
-            "leader-elect-lease-duration".into(),
-            format!("{}s", 15 * factor),
-        ),
-        (
-            "leader-elect-renew-deadline".into(),
-            format!("{}s", 10 * factor),
-        ),
+        ("leader-elect-lease-duration".into(), lease_duration),
+        ("leader-elect-renew-deadline".into(), renew_deadline),
     ]
 }
 
+/// Builds kubeadm's `InitConfiguration` for the node with this name and address, before the user's patches are applied.
 fn init_configuration(
-    shared: &ClusterSettings,
-    policy: &VersionRules,
+    cluster_settings: &ClusterSettings,
+    rules: &VersionRules,
     node: &str,
     address: Ipv4Addr,
-) -> Result<Value, String> {
+) -> Result<Value, VersionError> {
     let mut init = json!({
-        "apiVersion": policy.config_api_version(),
+        "apiVersion": rules.config_api_version(),
         "kind": "InitConfiguration",
-        "bootstrapTokens": [{"token": shared.secrets.token}],
-        "certificateKey": shared.secrets.certificate_key,
+        "bootstrapTokens": [{"token": cluster_settings.secrets.token}],
+        "certificateKey": cluster_settings.secrets.certificate_key,
         "localAPIEndpoint": {"advertiseAddress": address, "bindPort": path::API_PORT},
-        "nodeRegistration": node_registration(policy, node, address),
+        "nodeRegistration": node_registration(rules, node, address),
     });
 
-    set_timeouts(&mut init, shared, policy)?;
-    set_patches_dir(&mut init, shared);
+    set_timeouts(&mut init, cluster_settings, rules)?;
+    set_patches_dir(&mut init, cluster_settings);
     Ok(init)
 }
 
-fn kubelet_configuration(policy: &VersionRules) -> Value {
+/// Builds the `KubeletConfiguration` for kubelets that run in containers.
+fn kubelet_configuration(rules: &VersionRules) -> Value {
     let mut kubelet = json!({
         "apiVersion": "kubelet.config.k8s.io/v1beta1",
         "kind": "KubeletConfiguration",
@@ -155,7 +175,7 @@ fn kubelet_configuration(policy: &VersionRules) -> Value {
     });
 
     // since 1.35 the kubelet does not start on cgroup v1 without this setting, which came with 1.31
-    if policy.is_at_least(31) {
+    if rules.is_at_least_minor(31) {
         kubelet["failCgroupV1"] = json!(false);
     }
     kubelet
@@ -170,52 +190,53 @@ fn kube_proxy_configuration() -> Value {
     })
 }
 
-/// The document for `kubeadm join` on a node.
+/// The YAML of the `JoinConfiguration` for the node with this name and address, with the user's patches applied.
 ///
 /// # Errors
-/// A timeout that this kubeadm does not know.
+/// If the workflow sets a timeout, and this version of kubeadm has no `timeouts`.
 pub fn join_document(
-    shared: &ClusterSettings,
-    policy: &VersionRules,
+    cluster_settings: &ClusterSettings,
+    rules: &VersionRules,
     node: &str,
     address: Ipv4Addr,
-    control_plane: bool,
+    is_control_plane: bool,
     discovery: &Value,
-) -> Result<String, String> {
+) -> Result<String, ConfigError> {
     let mut join = json!({
-        "apiVersion": policy.config_api_version(),
+        "apiVersion": rules.config_api_version(),
         "kind": "JoinConfiguration",
         "discovery": discovery,
-        "nodeRegistration": node_registration(policy, node, address),
+        "nodeRegistration": node_registration(rules, node, address),
     });
-    if control_plane {
+    if is_control_plane {
         join["controlPlane"] = json!({
-            "certificateKey": shared.secrets.certificate_key,
+            "certificateKey": cluster_settings.secrets.certificate_key,
             "localAPIEndpoint": {"advertiseAddress": address, "bindPort": path::API_PORT},
         });
     }
 
-    set_timeouts(&mut join, shared, policy)?;
-    set_patches_dir(&mut join, shared);
-    render(shared, vec![join])
+    set_timeouts(&mut join, cluster_settings, rules)?;
+    set_patches_dir(&mut join, cluster_settings);
+    render(cluster_settings, vec![join])
 }
 
-/// The document for `kubeadm upgrade`, since v1beta4: `apply`, `diff`, `node` and `plan` each read a part.
+/// The YAML of the `UpgradeConfiguration` for an upgrade to `version`, with the user's patches applied. It exists since v1beta4, and has a
+/// section for each subcommand of `kubeadm upgrade`.
 ///
 /// # Errors
-/// A timeout that this kubeadm does not know.
+/// If the workflow sets a timeout, and this version of kubeadm has no `timeouts`.
 pub fn upgrade_document(
-    shared: &ClusterSettings,
-    policy: &VersionRules,
+    cluster_settings: &ClusterSettings,
+    rules: &VersionRules,
     version: &str,
-) -> Result<String, String> {
-    let ignored = match &shared.kubeadm_overrides.ignored_preflight_errors {
+) -> Result<String, ConfigError> {
+    let ignored = match &cluster_settings.kubeadm_overrides.ignored_preflight_errors {
         Some(errors) => json!(errors),
         None => json!(IGNORED_PREFLIGHT_ERRORS),
     };
 
     let mut upgrade = json!({
-        "apiVersion": policy.config_api_version(),
+        "apiVersion": rules.config_api_version(),
         "kind": "UpgradeConfiguration",
         "apply": {
             "ignorePreflightErrors": ignored,
@@ -233,78 +254,102 @@ pub fn upgrade_document(
         },
         "diff": {"kubernetesVersion": version},
     });
-    if shared.kubeadm_overrides.has_patches_dir || shared.is_slow_machine() {
-        for part in ["apply", "node"] {
-            upgrade[part]["patches"] = json!({"directory": path::PATCHES_DIR});
+    if cluster_settings.kubeadm_overrides.has_patches_dir || cluster_settings.is_slow_machine() {
+        for subcommand in ["apply", "node"] {
+            upgrade[subcommand]["patches"] = json!({"directory": path::PATCHES_DIR});
         }
     }
 
-    set_timeouts(&mut upgrade, shared, policy)?;
-    render(shared, vec![upgrade])
+    set_timeouts(&mut upgrade, cluster_settings, rules)?;
+    render(cluster_settings, vec![upgrade])
 }
 
-/// Names the folder with joinder's own patches, which only nodes on slow machines have (`cluster/node/files.rs`).
-fn set_patches_dir(document: &mut Value, shared: &ClusterSettings) {
-    if shared.is_slow_machine() {
+/// Names the folder with joinder's own patches, which only nodes on slow machines have (`slow_machine_patches`).
+fn set_patches_dir(document: &mut Value, cluster_settings: &ClusterSettings) {
+    if cluster_settings.is_slow_machine() {
         document["patches"] = json!({"directory": path::PATCHES_DIR});
     }
 }
 
-/// Sets kubeadm's timeouts that the workflow gives, and all of them on a slow machine.
+/// Writes `timeouts` into one of kubeadm's documents: those that the workflow sets, and on a slow machine also all others, starting from
+/// kubeadm's defaults. Each is multiplied by the factor for slow machines.
+///
+/// # Errors
+/// If the workflow sets a timeout, and this version of kubeadm has no `timeouts`.
 fn set_timeouts(
     document: &mut Value,
-    shared: &ClusterSettings,
-    policy: &VersionRules,
-) -> Result<(), String> {
-    let KubeadmSettings {
-        etcd_api_call,
-        tls_bootstrap,
-        discovery,
-        etcd_args: _,
-    } = shared.settings;
-    let defaults = JoinTimeouts::default();
-    let timeouts = [
-        ("etcdAPICall", etcd_api_call, defaults.etcd_api_call),
-        ("tlsBootstrap", tls_bootstrap, defaults.tls_bootstrap),
-        ("discovery", discovery, defaults.discovery),
-        ("kubernetesAPICall", None, Duration::from_mins(1)),
-        ("kubeletHealthCheck", None, Duration::from_mins(4)),
-        (
-            "controlPlaneComponentHealthCheck",
-            None,
-            Duration::from_mins(4),
-        ),
-        ("upgradeManifests", None, Duration::from_mins(5)),
-    ];
-
-    for (name, given, default) in timeouts {
-        let timeout = match given {
-            Some(timeout) => {
-                policy.check_has_timeouts()?;
-                timeout
+    cluster_settings: &ClusterSettings,
+    rules: &VersionRules,
+) -> Result<(), VersionError> {
+    for timeout in list_timeouts(&cluster_settings.from_workflow) {
+        let duration = match timeout.from_workflow {
+            Some(duration) => {
+                rules.check_has_timeouts()?;
+                duration
             }
-            None if shared.is_slow_machine() && policy.has_timeouts() => default,
+            None if cluster_settings.is_slow_machine() && rules.has_timeouts() => timeout.default,
             None => continue,
         };
-        let millis = (timeout * shared.patience).as_millis();
-        document["timeouts"][name] = json!(format!("{millis}ms"));
+
+        let millis = (duration * cluster_settings.timeout_factor).as_millis();
+        document["timeouts"][timeout.key] = json!(format!("{millis}ms"));
     }
     Ok(())
 }
 
-fn node_registration(policy: &VersionRules, node: &str, address: Ipv4Addr) -> Value {
+/// An entry of `timeouts` in kubeadm's configuration.
+struct KubeadmTimeout {
+    key: &'static str,
+    default: Duration,
+    from_workflow: Option<Duration>,
+}
+
+/// All of kubeadm's timeouts, with kubeadm's defaults. A workflow can only set the first three.
+fn list_timeouts(workflow: &KubeadmSettings) -> [KubeadmTimeout; 7] {
+    let defaults = JoinTimeouts::default();
+    let configurable = |key, default, from_workflow| KubeadmTimeout {
+        key,
+        default,
+        from_workflow,
+    };
+    let fixed = |key, default| KubeadmTimeout {
+        key,
+        default,
+        from_workflow: None,
+    };
+
+    [
+        configurable(
+            "etcdAPICall",
+            defaults.etcd_api_call,
+            workflow.etcd_api_call,
+        ),
+        configurable(
+            "tlsBootstrap",
+            defaults.tls_bootstrap,
+            workflow.tls_bootstrap,
+        ),
+        configurable("discovery", defaults.discovery, workflow.discovery),
+        fixed("kubernetesAPICall", Duration::from_mins(1)),
+        fixed("kubeletHealthCheck", Duration::from_mins(4)),
+        fixed("controlPlaneComponentHealthCheck", Duration::from_mins(4)),
+        fixed("upgradeManifests", Duration::from_mins(5)),
+    ]
+}
+
+fn node_registration(rules: &VersionRules, node: &str, address: Ipv4Addr) -> Value {
     let kubelet_flags = [("node-ip".to_owned(), address.to_string())];
     json!({
         "name": node,
         "criSocket": path::CRI_ENDPOINT,
         "ignorePreflightErrors": IGNORED_PREFLIGHT_ERRORS,
-        "kubeletExtraArgs": extra_args(policy, &kubelet_flags),
+        "kubeletExtraArgs": extra_args(rules, &kubelet_flags),
     })
 }
 
-/// Flags with their values, as a list in v1beta4 and as a map in v1beta3.
-fn extra_args(policy: &VersionRules, flags: &[(String, String)]) -> Value {
-    if policy.uses_v1beta4() {
+/// Writes flags in the form of kubeadm's `extraArgs`: a list of names and values in v1beta4, and a map in v1beta3.
+fn extra_args(rules: &VersionRules, flags: &[(String, String)]) -> Value {
+    if rules.uses_v1beta4() {
         let list = flags
             .iter()
             .map(|(name, value)| json!({"name": name, "value": value}));
@@ -319,12 +364,17 @@ fn extra_args(policy: &VersionRules, flags: &[(String, String)]) -> Value {
 }
 
 /// Applies the user's changes, and writes the documents as one YAML file.
-fn render(shared: &ClusterSettings, mut documents: Vec<Value>) -> Result<String, String> {
-    shared.kubeadm_overrides.apply(&mut documents);
+fn render(
+    cluster_settings: &ClusterSettings,
+    mut documents: Vec<Value>,
+) -> Result<String, ConfigError> {
+    cluster_settings.kubeadm_overrides.apply(&mut documents);
 
     let mut texts = Vec::new();
     for document in &documents {
-        texts.push(serde_saphyr::to_string(document).map_err(|error| error.to_string())?);
+        let yaml = serde_saphyr::to_string(document)
+            .map_err(|error| ConfigError::Yaml(Box::new(error)))?;
+        texts.push(yaml);
     }
     Ok(texts.join("---\n"))
 }
@@ -335,11 +385,11 @@ mod tests {
 
     const ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 213, 0, 11);
 
-    fn shared() -> ClusterSettings {
+    fn cluster_settings() -> ClusterSettings {
         ClusterSettings {
             kubernetes: "v1.36.3".into(),
             etcd_tag: Some("3.6.16-0".into()),
-            settings: KubeadmSettings::default(),
+            from_workflow: KubeadmSettings::default(),
             name: "joinder".into(),
             endpoint: "10.213.0.2:6443".into(),
             secrets: Secrets {
@@ -347,21 +397,31 @@ mod tests {
                 certificate_key: "00".into(),
             },
             external_etcd: None,
-            patience: 1,
+            timeout_factor: 1,
             kubeadm_overrides: KubeadmOverrides::default(),
         }
     }
 
-    fn policy(version: &str) -> VersionRules {
+    fn rules(version: &str) -> VersionRules {
         VersionRules::for_version(version).expect("a version")
     }
 
-    fn join_control_plane(shared: &ClusterSettings, version: &str) -> Result<String, String> {
-        join_document(shared, &policy(version), "cp-2", ADDRESS, true, &json!({}))
+    fn join_control_plane(
+        cluster_settings: &ClusterSettings,
+        version: &str,
+    ) -> Result<String, ConfigError> {
+        join_document(
+            cluster_settings,
+            &rules(version),
+            "cp-2",
+            ADDRESS,
+            true,
+            &json!({}),
+        )
     }
 
-    fn join_timeouts(shared: &ClusterSettings, version: &str) -> Vec<String> {
-        let text = join_control_plane(shared, version).expect("made");
+    fn join_timeouts(cluster_settings: &ClusterSettings, version: &str) -> Vec<String> {
+        let text = join_control_plane(cluster_settings, version).expect("made");
         text.lines()
             .filter(|line| line.ends_with("ms"))
             .map(|line| line.trim().to_owned())
@@ -385,12 +445,13 @@ mod tests {
             tls_bootstrap: None,
             etcd_args: vec![("max-learners".into(), "3".into())],
         };
-        let shared = ClusterSettings {
-            settings,
-            ..shared()
+        let cluster_settings = ClusterSettings {
+            from_workflow: settings,
+            ..cluster_settings()
         };
 
-        let text = init_documents(&shared, &policy("v1.36.3"), "cp-1", ADDRESS).expect("made");
+        let text =
+            init_documents(&cluster_settings, &rules("v1.36.3"), "cp-1", ADDRESS).expect("made");
         assert!(
             text.contains("    extraArgs:\n") && text.contains("name: max-learners"),
             "{text}"
@@ -400,14 +461,14 @@ mod tests {
             "{text}"
         );
 
-        let text = join_control_plane(&shared, "v1.36.3").expect("made");
+        let text = join_control_plane(&cluster_settings, "v1.36.3").expect("made");
         assert!(
             text.contains("  etcdAPICall: 20000ms") && text.contains("  discovery: 60000ms"),
             "{text}"
         );
 
-        let error = join_control_plane(&shared, "v1.30.0").expect_err("too old");
-        assert!(error.contains("1.31"));
+        let error = join_control_plane(&cluster_settings, "v1.30.0").expect_err("too old");
+        assert!(error.to_string().contains("1.31"));
     }
 
     #[test]
@@ -417,9 +478,9 @@ mod tests {
             ..KubeadmSettings::default()
         };
         let slow = ClusterSettings {
-            patience: 5,
-            settings,
-            ..shared()
+            timeout_factor: 5,
+            from_workflow: settings,
+            ..cluster_settings()
         };
         let expected = [
             "controlPlaneComponentHealthCheck: 1200000ms",
@@ -433,12 +494,12 @@ mod tests {
         assert_eq!(join_timeouts(&slow, "v1.36.3"), expected);
 
         let slow_with_defaults = ClusterSettings {
-            patience: 5,
-            ..shared()
+            timeout_factor: 5,
+            ..cluster_settings()
         };
         assert!(join_timeouts(&slow_with_defaults, "v1.30.0").is_empty());
 
-        let text = init_documents(&slow, &policy("v1.36.3"), "cp-1", ADDRESS).expect("made");
+        let text = init_documents(&slow, &rules("v1.36.3"), "cp-1", ADDRESS).expect("made");
         assert_eq!(
             text.matches("leader-elect-renew-deadline\n").count(),
             2,
@@ -449,7 +510,8 @@ mod tests {
 
     #[test]
     fn plan_diff_and_apply_of_an_upgrade_get_the_new_version() {
-        let text = upgrade_document(&shared(), &policy("v1.37.0"), "v1.37.0").expect("made");
+        let text =
+            upgrade_document(&cluster_settings(), &rules("v1.37.0"), "v1.37.0").expect("made");
 
         let document: Value = serde_saphyr::from_str(&text).expect("YAML");
         for part in ["plan", "diff", "apply"] {
@@ -459,21 +521,21 @@ mod tests {
 
     #[test]
     fn documents_follow_the_version() {
-        let shared = shared();
+        let cluster_settings = cluster_settings();
         let discovery = json!({
-            "bootstrapToken": {"token": shared.secrets.token, "apiServerEndpoint": shared.endpoint, "caCertHashes": ["sha256:00"]},
-            "tlsBootstrapToken": shared.secrets.token,
+            "bootstrapToken": {"token": cluster_settings.secrets.token, "apiServerEndpoint": cluster_settings.endpoint, "caCertHashes": ["sha256:00"]},
+            "tlsBootstrapToken": cluster_settings.secrets.token,
         });
 
         for version in ["v1.30.0", "v1.36.3"] {
-            let policy = policy(version);
+            let rules = rules(version);
             let name = version.replace('.', "_");
 
-            let text = init_documents(&shared, &policy, "cp-1", ADDRESS).expect("made");
+            let text = init_documents(&cluster_settings, &rules, "cp-1", ADDRESS).expect("made");
             insta::assert_snapshot!(format!("init_{name}"), text);
 
-            let text =
-                join_document(&shared, &policy, "cp-2", ADDRESS, true, &discovery).expect("made");
+            let text = join_document(&cluster_settings, &rules, "cp-2", ADDRESS, true, &discovery)
+                .expect("made");
             insta::assert_snapshot!(format!("join_{name}"), text);
         }
     }

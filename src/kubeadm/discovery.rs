@@ -10,15 +10,18 @@ use thiserror::Error;
 use x509_parser::error::X509Error;
 
 use super::overrides::DiscoveryMode;
-use crate::cluster::node::path;
+use crate::cluster::node::{NodeFile, path};
+
+/// The files contain credentials.
+const FILE_MODE: u32 = 0o600;
 
 /// Discovery settings, the same for all joins of a cluster.
 #[derive(Clone, Debug)]
 pub struct Discovery {
     /// `discovery` in `JoinConfiguration`.
     pub document: Value,
-    /// Files to write into the node: path and contents.
-    pub files: Vec<(&'static str, Vec<u8>)>,
+    /// Files to write into the joining node.
+    pub files: Vec<NodeFile>,
 }
 
 /// What discovery needs to know of the cluster.
@@ -34,8 +37,9 @@ pub struct DiscoveryInput<'a> {
     pub admin_kubeconfig: &'a str,
 }
 
+/// Why the cluster's CA or the administrator's kubeconfig cannot be used for discovery.
 #[derive(Debug, Error)]
-enum DiscoveryError {
+pub enum DiscoveryError {
     #[error("{}: {}", path::CLUSTER_CA, .0)]
     CaNotPem(#[from] pem::Error),
     #[error("{}: {}", path::CLUSTER_CA, .0)]
@@ -58,12 +62,9 @@ impl DiscoveryMode {
 }
 
 impl Discovery {
-    /// Makes the settings for one mode.
-    ///
-    /// # Errors
-    /// When the CA or the kubeconfig cannot be read.
-    pub fn new(mode: DiscoveryMode, input: &DiscoveryInput<'_>) -> Result<Self, String> {
-        let result = match mode {
+    /// Builds the `discovery` of kubeadm's `JoinConfiguration` for this mode, and the files that it refers to.
+    pub fn new(mode: DiscoveryMode, input: &DiscoveryInput<'_>) -> Result<Self, DiscoveryError> {
+        match mode {
             DiscoveryMode::Token => Self::by_token(input),
             DiscoveryMode::File => Ok(Self::by_file_without_credentials(input)),
             DiscoveryMode::FileWithToken => Ok(Self::by_file_with_token(input)),
@@ -73,10 +74,10 @@ impl Discovery {
             DiscoveryMode::FileWithExternalCertificates => {
                 Self::by_file_with_external_certificates(input)
             }
-        };
-        result.map_err(|error| error.to_string())
+        }
     }
 
+    /// Discovery by bootstrap token. The cluster's CA is pinned by its hash, unless `kubeadm init` has not created it yet.
     fn by_token(input: &DiscoveryInput<'_>) -> Result<Self, DiscoveryError> {
         let mut bootstrap_token =
             json!({"token": input.token, "apiServerEndpoint": input.endpoint});
@@ -111,6 +112,7 @@ impl Discovery {
         Ok(Self::by_file(input, Some(&user)))
     }
 
+    /// Discovery by a kubeconfig that refers to the administrator's certificate and key in two separate files.
     fn by_file_with_external_certificates(
         input: &DiscoveryInput<'_>,
     ) -> Result<Self, DiscoveryError> {
@@ -120,16 +122,23 @@ impl Discovery {
         let user = format!("    client-certificate: {cert_path}\n    client-key: {key_path}\n");
 
         let mut discovery = Self::by_file(input, Some(&user));
-        discovery.files.push((cert_path, STANDARD.decode(cert)?));
-        discovery.files.push((key_path, STANDARD.decode(key)?));
+        discovery.files.extend([
+            NodeFile::new(cert_path, FILE_MODE, STANDARD.decode(cert)?),
+            NodeFile::new(key_path, FILE_MODE, STANDARD.decode(key)?),
+        ]);
         Ok(discovery)
     }
 
+    /// Discovery by a kubeconfig that is written into the joining node. `user` holds the YAML lines of its credentials, if it has any.
     fn by_file(input: &DiscoveryInput<'_>, user: Option<&str>) -> Self {
         let kubeconfig = render_kubeconfig(input, user);
         Self {
             document: json!({"file": {"kubeConfigPath": path::DISCOVERY_KUBECONFIG}}),
-            files: vec![(path::DISCOVERY_KUBECONFIG, kubeconfig.into_bytes())],
+            files: vec![NodeFile::new(
+                path::DISCOVERY_KUBECONFIG,
+                FILE_MODE,
+                kubeconfig,
+            )],
         }
     }
 }
@@ -143,7 +152,8 @@ fn ca_hash(pem: &[u8]) -> Result<String, DiscoveryError> {
     Ok(format!("sha256:{digest:x}"))
 }
 
-/// A kubeconfig with CA and server. `user`: the indented lines of its user's credentials.
+/// Writes a kubeconfig with the cluster's CA and endpoint. `user` holds the indented YAML lines of a user's credentials; without it, the
+/// kubeconfig has neither a user nor a context.
 fn render_kubeconfig(input: &DiscoveryInput<'_>, user: Option<&str>) -> String {
     let ca = STANDARD.encode(input.ca);
     let endpoint = input.endpoint;
@@ -167,7 +177,7 @@ struct Credentials {
 }
 
 impl Credentials {
-    /// Those of its first user; empty if there is no kubeconfig yet.
+    /// Reads the embedded certificate and key of a kubeconfig's first user. Both are empty if the kubeconfig is, as before `kubeadm init`.
     fn from_kubeconfig(kubeconfig: &str) -> Result<Self, DiscoveryError> {
         if kubeconfig.is_empty() {
             return Ok(Self::default());
@@ -238,7 +248,7 @@ mod tests {
             );
             assert_eq!(files.len(), file_count, "{mode:?}");
 
-            let kubeconfig = String::from_utf8_lossy(&files[0].1);
+            let kubeconfig = String::from_utf8_lossy(&files[0].contents);
             assert!(kubeconfig.contains(in_kubeconfig), "{mode:?}: {kubeconfig}");
             assert_eq!(
                 kubeconfig.contains("abcdef"),
@@ -250,10 +260,8 @@ mod tests {
 
         let external =
             Discovery::new(DiscoveryMode::FileWithExternalCertificates, &INPUT).expect("made");
-        assert_eq!(
-            external.files[1],
-            ("/kinder/discovery-client-cert.pem", b"CERT".to_vec())
-        );
+        assert_eq!(external.files[1].path, "/kinder/discovery-client-cert.pem");
+        assert_eq!(external.files[1].contents, b"CERT");
     }
 
     #[test]
@@ -271,7 +279,7 @@ mod tests {
     #[test]
     fn a_ca_or_kubeconfig_without_a_certificate_is_refused() {
         let error = Discovery::new(DiscoveryMode::Token, &INPUT).expect_err("no certificate");
-        assert!(error.starts_with("/etc/kubernetes/pki/ca.crt"));
+        assert!(error.to_string().starts_with("/etc/kubernetes/pki/ca.crt"));
 
         let input = DiscoveryInput {
             admin_kubeconfig: "users: []",

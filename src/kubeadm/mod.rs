@@ -2,12 +2,13 @@
 
 pub mod config;
 pub mod discovery;
-pub mod networking;
+mod execution;
 pub mod overrides;
 pub mod phases;
+mod pod_settings;
 pub mod predict;
 pub mod probe;
-mod run;
 pub mod version_rules;
 
-pub use run::{Kubeadm, KubeadmError};
+pub use execution::{Kubeadm, KubeadmError};
+pub use pod_settings::PodSettings;

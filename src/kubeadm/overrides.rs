@@ -5,7 +5,9 @@ use std::str::FromStr;
 use serde_json::{Map, Value, json};
 use thiserror::Error;
 
-use super::version_rules::{UnsupportedKeyAlgorithm, VersionRules, check_key_algorithm};
+use super::version_rules::{
+    UnsupportedKeyAlgorithm, VersionError, VersionRules, check_key_algorithm,
+};
 use crate::cluster::node::path;
 
 /// The controller manager's flag. It stays off: joinder gives each node a range and routes it, and the controller would choose others.
@@ -35,15 +37,20 @@ pub enum CopyCerts {
     None,
 }
 
-impl FromStr for CopyCerts {
-    type Err = String;
+/// A text is not the name of a [`CopyCerts`].
+#[derive(Clone, Debug, Error, PartialEq, Eq)]
+#[error("use auto, manual or none")]
+pub struct UnknownCopyCerts;
 
-    fn from_str(text: &str) -> Result<Self, String> {
+impl FromStr for CopyCerts {
+    type Err = UnknownCopyCerts;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
         match text {
             "auto" => Ok(Self::Auto),
             "manual" => Ok(Self::Manual),
             "none" => Ok(Self::None),
-            _ => Err("use auto, manual or none".into()),
+            _ => Err(UnknownCopyCerts),
         }
     }
 }
@@ -79,18 +86,25 @@ impl DiscoveryMode {
     ];
 }
 
-impl FromStr for DiscoveryMode {
-    type Err = String;
+/// A text is not the name of a [`DiscoveryMode`].
+#[derive(Clone, Debug, Error, PartialEq, Eq)]
+#[error("use one of {}", list_discovery_modes())]
+pub struct UnknownDiscoveryMode;
 
-    fn from_str(text: &str) -> Result<Self, String> {
+fn list_discovery_modes() -> String {
+    DiscoveryMode::BY_NAME.map(|(name, _)| name).join(", ")
+}
+
+impl FromStr for DiscoveryMode {
+    type Err = UnknownDiscoveryMode;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
         for (name, mode) in Self::BY_NAME {
             if name == text {
                 return Ok(mode);
             }
         }
-
-        let names = Self::BY_NAME.map(|(name, _)| name);
-        Err(format!("use one of {}", names.join(", ")))
+        Err(UnknownDiscoveryMode)
     }
 }
 
@@ -122,7 +136,7 @@ pub struct KubeadmOverrides {
 
 /// Why a user's document cannot be merged into kubeadm's.
 #[derive(Debug, Error)]
-enum PatchError {
+pub enum PatchError {
     #[error("{}", summarize_yaml_error(.0))]
     Yaml(#[source] Box<serde_saphyr::Error>),
     #[error("a document has no `kind`; name the one that it patches")]
@@ -133,7 +147,7 @@ enum PatchError {
     KeyAlgorithm(#[from] UnsupportedKeyAlgorithm),
 }
 
-/// Only its first line: the others show the text, as joinder does.
+/// The first line of a YAML error. The other lines quote the source, which joinder shows itself.
 fn summarize_yaml_error(error: &serde_saphyr::Error) -> String {
     let message = error.to_string();
     let first_line = message.lines().next().unwrap_or_default();
@@ -142,7 +156,7 @@ fn summarize_yaml_error(error: &serde_saphyr::Error) -> String {
 
 impl KubeadmOverrides {
     /// The changes that a workflow makes by `cluster.kubeadm`.
-    pub fn from_documents(documents: Option<&str>) -> Result<Self, String> {
+    pub fn from_documents(documents: Option<&str>) -> Result<Self, PatchError> {
         let mut overrides = Self::default();
         if let Some(text) = documents {
             overrides.add_documents(text)?;
@@ -150,12 +164,8 @@ impl KubeadmOverrides {
         Ok(overrides)
     }
 
-    /// Adds the documents of a file to those that are merged.
-    pub fn add_documents(&mut self, text: &str) -> Result<(), String> {
-        self.parse_and_add(text).map_err(|error| error.to_string())
-    }
-
-    fn parse_and_add(&mut self, text: &str) -> Result<(), PatchError> {
+    /// Parses the YAML documents in `text`, and adds them to the patches that are merged into kubeadm's documents of the same `kind`.
+    pub fn add_documents(&mut self, text: &str) -> Result<(), PatchError> {
         let patches: Vec<Value> =
             serde_saphyr::from_multiple(text).map_err(|error| PatchError::Yaml(Box::new(error)))?;
 
@@ -171,21 +181,17 @@ impl KubeadmOverrides {
         self.verbosity.unwrap_or(5)
     }
 
-    /// The rules for one version, with the chosen configuration API.
-    ///
-    /// # Errors
-    /// When that is no version, or there is no such API.
-    pub fn version_rules(&self, kubernetes: &str) -> Result<VersionRules, String> {
-        let policy = VersionRules::for_version(kubernetes)?;
+    /// The rules for this version of Kubernetes, with the configuration API that the user has chosen, if any.
+    pub fn version_rules(&self, kubernetes: &str) -> Result<VersionRules, VersionError> {
+        let rules = VersionRules::for_version(kubernetes)?;
         match &self.config_api {
-            Some(api) => policy
-                .with_config_api(api)
-                .map_err(|error| error.to_string()),
-            None => Ok(policy),
+            Some(api) => rules.with_config_api(api),
+            None => Ok(rules),
         }
     }
 
-    /// What the merged documents set in the `ClusterConfiguration` at this JSON pointer.
+    /// The value that the user's patches give to the field of `ClusterConfiguration` at this JSON pointer. The last patch that has the field
+    /// counts. Returns `None` if no patch has it, or the last one removes it with `null`.
     pub fn cluster_setting(&self, pointer: &str) -> Option<&Value> {
         let last_value = self
             .patches_of_kind(CLUSTER_CONFIGURATION)
@@ -200,7 +206,7 @@ impl KubeadmOverrides {
             .filter(move |patch| patch["kind"] == kind)
     }
 
-    /// Applies all changes to the documents of one command.
+    /// Applies the user's flags and patches to each of kubeadm's configuration documents, according to its `kind`.
     pub(super) fn apply(&self, documents: &mut [Value]) {
         for document in documents {
             let kind = document["kind"].as_str().unwrap_or_default().to_owned();
@@ -213,6 +219,7 @@ impl KubeadmOverrides {
         }
     }
 
+    /// Applies the user's flags, and then the user's patches, to a `ClusterConfiguration`.
     fn apply_to_cluster(&self, cluster: &mut Value) {
         if !self.feature_gates.is_empty() {
             let gates: Map<String, Value> = self
@@ -226,10 +233,11 @@ impl KubeadmOverrides {
             cluster["encryptionAlgorithm"] = json!(algorithm);
         }
 
-        let controller_manager = cluster.get("controllerManager").cloned();
+        let controller_manager_before = cluster.get("controllerManager").cloned();
         self.merge_patches(cluster, CLUSTER_CONFIGURATION);
-        if cluster.get("controllerManager") != controller_manager.as_ref() {
-            keep_allocation_off(cluster);
+        if cluster.get("controllerManager") != controller_manager_before.as_ref() {
+            // joinder assigns the nodes' pod ranges itself, whatever the patches say
+            keep_node_cidr_allocation_off(cluster);
         }
     }
 
@@ -241,6 +249,8 @@ impl KubeadmOverrides {
         self.merge_patches(init, INIT_CONFIGURATION);
     }
 
+    /// Applies the user's flags, and then the user's patches, to a `JoinConfiguration`. `certificateKey` is removed unless kubeadm is to
+    /// copy the certificates itself.
     fn apply_to_join(&self, join: &mut Value) {
         let is_worker = join.get("controlPlane").is_none();
 
@@ -272,6 +282,7 @@ impl KubeadmOverrides {
     }
 }
 
+/// Checks that a user's patch names one of kubeadm's documents in its `kind`, and asks for no key algorithm that joinder cannot read.
 fn check_patch(patch: &Value) -> Result<(), PatchError> {
     let kind = patch["kind"].as_str().ok_or(PatchError::NoKind)?;
     if !PATCHABLE_KINDS.contains(&kind) {
@@ -286,7 +297,8 @@ fn check_patch(patch: &Value) -> Result<(), PatchError> {
     Ok(())
 }
 
-/// A flag's value in `extraArgs`, which is a list in v1beta4 and a map in v1beta3; null if it is not there.
+/// The value of a flag in `extraArgs`, or null if the flag is not there. In v1beta3 `extraArgs` is a map; in v1beta4 it is a list of names
+/// and values, of which the last one counts.
 pub(super) fn flag_value<'a>(args: &'a Value, name: &str) -> &'a Value {
     let Some(list) = args.as_array() else {
         return &args[name];
@@ -298,21 +310,23 @@ pub(super) fn flag_value<'a>(args: &'a Value, name: &str) -> &'a Value {
     }
 }
 
-/// Turns the controller manager's allocation of ranges off again, if the user's documents have changed or removed that flag.
-fn keep_allocation_off(cluster: &mut Value) {
+/// Sets the controller manager's `--allocate-node-cidrs` back to false in a `ClusterConfiguration`, if the user's patches have changed or
+/// removed that flag.
+fn keep_node_cidr_allocation_off(cluster: &mut Value) {
     let args = &cluster["controllerManager"]["extraArgs"];
     if *flag_value(args, ALLOCATE_NODE_CIDRS) == "false" {
         return;
     }
 
-    let is_map =
-        args.is_object() || (args.is_null() && cluster["apiVersion"] == "kubeadm.k8s.io/v1beta3");
-    let off = if is_map {
+    // `extraArgs` is a map in v1beta3 and a list in v1beta4; if it exists, its form is kept
+    let is_v1beta3 = cluster["apiVersion"] == "kubeadm.k8s.io/v1beta3";
+    let needs_map = args.is_object() || (args.is_null() && is_v1beta3);
+    let flag = if needs_map {
         json!({ALLOCATE_NODE_CIDRS: "false"})
     } else {
         json!([{"name": ALLOCATE_NODE_CIDRS, "value": "false"}])
     };
-    merge(cluster, &json!({"controllerManager": {"extraArgs": off}}));
+    merge(cluster, &json!({"controllerManager": {"extraArgs": flag}}));
 }
 
 /// [`merge`], except that the document keeps its `kind` and `apiVersion`.
@@ -323,22 +337,28 @@ fn merge_document(document: &mut Value, patch: &Value) {
     merge(document, &patch);
 }
 
-/// RFC 7386, except that lists of arguments are merged by name.
+/// Applies a JSON merge patch (RFC 7386): objects are merged field by field, and any other value replaces the target.
+///
+/// Unlike in the RFC, two lists whose entries all have a `name`, such as `extraArgs`, are merged too: the patch's entries are appended,
+/// and replace those of the same name.
 fn merge(target: &mut Value, patch: &Value) {
-    match (target, patch) {
-        (Value::Array(entries), Value::Array(new_entries))
-            if !new_entries.is_empty()
-                && all_have_names(entries)
-                && all_have_names(new_entries) =>
-        {
-            entries.retain(|entry| new_entries.iter().all(|new| new["name"] != entry["name"]));
-            entries.extend_from_slice(new_entries);
-        }
-        (target, Value::Object(fields)) => merge_fields(target, fields),
-        (target, _) => patch.clone_into(target),
+    if let Value::Array(old_entries) = target
+        && let Value::Array(new_entries) = patch
+        && !new_entries.is_empty()
+        && all_have_names(old_entries)
+        && all_have_names(new_entries)
+    {
+        old_entries.retain(|old| new_entries.iter().all(|new| new["name"] != old["name"]));
+        old_entries.extend_from_slice(new_entries);
+    } else if let Value::Object(fields) = patch {
+        merge_fields(target, fields);
+    } else {
+        patch.clone_into(target);
     }
 }
 
+/// Merges the fields of a JSON merge patch (RFC 7386) into `target`, which becomes an object if it is something else. A field that is
+/// `null` in the patch is removed.
 fn merge_fields(target: &mut Value, fields: &Map<String, Value>) {
     if !target.is_object() {
         *target = json!({});
@@ -418,7 +438,7 @@ mod tests {
             ),
         ] {
             let error = KubeadmOverrides::from_documents(Some(text)).expect_err("wrong");
-            assert!(error.contains(expected), "{text}: {error}");
+            assert!(error.to_string().contains(expected), "{text}: {error}");
         }
     }
 
@@ -464,7 +484,7 @@ mod tests {
         assert!(
             "bogus"
                 .parse::<DiscoveryMode>()
-                .is_err_and(|error| error.contains("file-with-token"))
+                .is_err_and(|error| error.to_string().contains("file-with-token"))
         );
         assert_eq!("none".parse(), Ok(CopyCerts::None));
         assert!("yes".parse::<CopyCerts>().is_err());

@@ -3,23 +3,37 @@
 use super::version_rules::VersionRules;
 
 /// A kubeadm command and its additional flags.
-pub type Invocation = (&'static str, &'static [&'static str]);
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Invocation {
+    /// The words after `kubeadm`: `join phase preflight`.
+    pub command: &'static str,
+    pub flags: &'static [&'static str],
+}
+
+impl Invocation {
+    const fn without_flags(command: &'static str) -> Self {
+        Self {
+            command,
+            flags: &[],
+        }
+    }
+}
 
 /// `kubeadm init`, in the order of `cmd/kubeadm/app/cmd/init.go`. Without `show-join-command`, which only prints, and `wait-control-plane`,
 /// which takes no configuration and would wait for another cluster.
 const INIT_PHASES: &[Invocation] = &[
-    ("init phase preflight", &[]),
-    ("init phase certs all", &[]),
-    ("init phase kubeconfig all", &[]),
+    Invocation::without_flags("init phase preflight"),
+    Invocation::without_flags("init phase certs all"),
+    Invocation::without_flags("init phase kubeconfig all"),
     INIT_ETCD,
-    ("init phase control-plane all", &[]),
-    ("init phase kubelet-start", &[]),
-    (FIRST_PHASE_WITH_API_SERVER, &[]),
+    Invocation::without_flags("init phase control-plane all"),
+    Invocation::without_flags("init phase kubelet-start"),
+    Invocation::without_flags(FIRST_PHASE_WITH_API_SERVER),
     UPLOAD_CERTS,
-    ("init phase mark-control-plane", &[]),
-    ("init phase bootstrap-token", &[]),
-    ("init phase kubelet-finalize all", &[]),
-    ("init phase addon all", &[]),
+    Invocation::without_flags("init phase mark-control-plane"),
+    Invocation::without_flags("init phase bootstrap-token"),
+    Invocation::without_flags("init phase kubelet-finalize all"),
+    Invocation::without_flags("init phase addon all"),
 ];
 
 const CONTROL_PLANE_JOIN_PHASES: &[Invocation] = &[
@@ -27,7 +41,7 @@ const CONTROL_PLANE_JOIN_PHASES: &[Invocation] = &[
     CONTROL_PLANE_PREPARE,
     JOIN_KUBELET_START,
     ETCD_JOIN,
-    ("join phase kubelet-wait-bootstrap", &[]),
+    Invocation::without_flags("join phase kubelet-wait-bootstrap"),
     CONTROL_PLANE_JOIN,
 ];
 
@@ -42,14 +56,20 @@ const WORKER_JOIN_PHASES: &[Invocation] = &[JOIN_PREFLIGHT, JOIN_KUBELET_START];
 
 /// The first phase of `kubeadm init` that needs the API server.
 pub const FIRST_PHASE_WITH_API_SERVER: &str = "init phase upload-config all";
-const UPLOAD_CERTS: Invocation = ("init phase upload-certs", &["--upload-certs"]);
-const INIT_ETCD: Invocation = ("init phase etcd local", &[]);
-const JOIN_PREFLIGHT: Invocation = ("join phase preflight", &[]);
-const CONTROL_PLANE_PREPARE: Invocation = ("join phase control-plane-prepare all", &[]);
-const JOIN_KUBELET_START: Invocation = ("join phase kubelet-start", &[]);
-const ETCD_JOIN: Invocation = ("join phase etcd-join", &[]);
-const CONTROL_PLANE_JOIN: Invocation = ("join phase control-plane-join all", &[]);
+const UPLOAD_CERTS: Invocation = Invocation {
+    command: "init phase upload-certs",
+    flags: &["--upload-certs"],
+};
+const INIT_ETCD: Invocation = Invocation::without_flags("init phase etcd local");
+const JOIN_PREFLIGHT: Invocation = Invocation::without_flags("join phase preflight");
+const CONTROL_PLANE_PREPARE: Invocation =
+    Invocation::without_flags("join phase control-plane-prepare all");
+const JOIN_KUBELET_START: Invocation = Invocation::without_flags("join phase kubelet-start");
+const ETCD_JOIN: Invocation = Invocation::without_flags("join phase etcd-join");
+const CONTROL_PLANE_JOIN: Invocation =
+    Invocation::without_flags("join phase control-plane-join all");
 
+/// The kubeadm commands that set up the first control plane: `kubeadm init`, or with `in_phases` one command for each of its phases.
 pub fn init_commands(in_phases: bool, upload_certs: bool, stacked_etcd: bool) -> Vec<Invocation> {
     if !in_phases {
         let flags: &[&str] = if upload_certs {
@@ -57,7 +77,10 @@ pub fn init_commands(in_phases: bool, upload_certs: bool, stacked_etcd: bool) ->
         } else {
             &[]
         };
-        return vec![("init", flags)];
+        return vec![Invocation {
+            command: "init",
+            flags,
+        }];
     }
 
     let mut phases = INIT_PHASES.to_vec();
@@ -70,19 +93,20 @@ pub fn init_commands(in_phases: bool, upload_certs: bool, stacked_etcd: bool) ->
     phases
 }
 
+/// The kubeadm commands that join a node: `kubeadm join`, or with `in_phases` one command for each phase that this node needs.
 pub fn join_commands(
     in_phases: bool,
     is_control_plane: bool,
-    policy: &VersionRules,
+    rules: &VersionRules,
     stacked_etcd: bool,
 ) -> Vec<Invocation> {
     if !in_phases {
-        return vec![("join", &[])];
+        return vec![Invocation::without_flags("join")];
     }
     if !is_control_plane {
         return WORKER_JOIN_PHASES.to_vec();
     }
-    if !policy.has_etcd_join_phase() {
+    if !rules.has_etcd_join_phase() {
         return CONTROL_PLANE_JOIN_PHASES_BEFORE_1_33.to_vec();
     }
 
@@ -101,7 +125,10 @@ mod tests {
     fn phases_depend_on_role_version_and_etcd() {
         let new = VersionRules::for_version("v1.36.3").expect("a version");
         let old = VersionRules::for_version("v1.31.0").expect("a version");
-        assert_eq!(join_commands(false, true, &new, true), [("join", &[][..])]);
+        assert_eq!(
+            join_commands(false, true, &new, true),
+            [Invocation::without_flags("join")]
+        );
         assert_eq!(join_commands(true, true, &new, true).len(), 6);
         assert_eq!(join_commands(true, true, &new, false).len(), 5);
         assert_eq!(join_commands(true, true, &old, true).len(), 4);
@@ -109,7 +136,10 @@ mod tests {
 
         assert_eq!(
             init_commands(false, true, true),
-            [("init", &["--upload-certs"][..])]
+            [Invocation {
+                command: "init",
+                flags: &["--upload-certs"]
+            }]
         );
         assert_eq!(init_commands(true, true, true).len(), 12);
         assert_eq!(init_commands(true, false, true).len(), 11);

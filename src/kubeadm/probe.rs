@@ -4,14 +4,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use tokio_util::sync::CancellationToken;
+use thiserror::Error;
 
 use super::predict::{
-    Advice, ControlPlaneProbe, MemberReply, Prediction, Situation, UnknownLearnerLimit, advise,
+    Advice, ControlPlaneProbe, MemberReply, Prediction, Situation, UnknownLearnerLimit,
+    Unpredictable, advise,
 };
 use crate::cluster::node::{Node, Role};
 use crate::cluster::observe::Observer;
-use crate::cluster::{AbsentNode, member_list};
+use crate::cluster::{AbsentNode, EtcdQueryError, member_list};
 use crate::event::upstream::etcd::DEFAULT_MAX_LEARNERS;
 use crate::event::{EtcdSample, JoinTimeouts, Member};
 use crate::state::ClusterState;
@@ -39,10 +40,11 @@ pub async fn advise_now(nodes: &[Arc<Node>], absent: &[AbsentNode], observer: &O
     advise(&situation)
 }
 
-/// How will the joins of these nodes end, in parallel or one after the other?
+/// Predicts how the joins of the control planes in `joining` will end, from the current state of the cluster with these running and
+/// `absent` nodes.
 ///
 /// # Errors
-/// Why that cannot be predicted.
+/// If something about the cluster is not known, or no rule of kubeadm or etcd covers its state.
 pub async fn predict_now(
     nodes: &[Arc<Node>],
     absent: &[AbsentNode],
@@ -50,33 +52,28 @@ pub async fn predict_now(
     joining: Vec<String>,
     in_parallel: bool,
     timeouts: JoinTimeouts,
-) -> Result<Prediction, String> {
+) -> Result<Prediction, Unpredictable> {
     wait_for_fresh_samples(nodes, observer).await;
 
     let situation = probe_cluster(nodes, absent, observer).await;
-    situation
-        .predict(joining, in_parallel, timeouts)
-        .map_err(|error| error.to_string())
+    situation.predict(joining, in_parallel, timeouts)
 }
 
-/// Changes that were made just now are only in the next samples. A node without a new sample counts as one that could not be asked.
+/// Waits until the observer has a new sample of each node's etcd member, because earlier samples lack what was changed just now. It gives
+/// up after [`MAX_SAMPLE_AGE`]; a node without a new sample then counts as one that could not be asked.
 async fn wait_for_fresh_samples(nodes: &[Arc<Node>], observer: &Observer) {
     let began = Stamp::now();
-    let patience = WaitOptions {
-        limit: MAX_SAMPLE_AGE,
-        interval: POLL_INTERVAL,
-        stop: CancellationToken::new(),
-    };
+    let wait_options = WaitOptions::without_stop(MAX_SAMPLE_AGE, POLL_INTERVAL);
 
     sample_until(
-        &patience,
+        &wait_options,
         async || observer.read_state(|state| are_samples_newer(state, nodes, began)),
         |are_fresh| *are_fresh,
     )
     .await;
 }
 
-/// Nodes without any sample do not count.
+/// Whether the last sample of each node is from after `time`. Nodes without any sample are ignored.
 fn are_samples_newer(state: &ClusterState, nodes: &[Arc<Node>], time: Stamp) -> bool {
     nodes
         .iter()
@@ -84,7 +81,8 @@ fn are_samples_newer(state: &ClusterState, nodes: &[Arc<Node>], time: Stamp) -> 
         .all(|sample| sample.observed_at > time)
 }
 
-/// What a join would meet.
+/// Collects what decides the next join: asks all control planes in parallel for etcd's member list and for the processes that they run,
+/// and adds the observer's latest samples.
 async fn probe_cluster(
     nodes: &[Arc<Node>],
     absent: &[AbsentNode],
@@ -96,33 +94,52 @@ async fn probe_cluster(
         .filter(|node| node.role == Role::ControlPlane)
         .collect();
 
-    let queries = join_all(control_planes.iter().map(|node| QueriedNode::query(node)));
-    let (member_list, queried) = tokio::join!(read_member_list(&control_planes), queries);
+    let node_queries = join_all(control_planes.iter().map(|node| QueriedNode::query(node)));
+    let (member_list, queried_nodes) =
+        tokio::join!(read_member_list(&control_planes), node_queries);
 
-    observer.read_state(|state| build_situation(state, &queried, absent, member_list))
+    observer.read_state(|state| build_situation(state, &queried_nodes, absent, member_list))
 }
 
-/// The member list of the first member that has a quorum.
-async fn read_member_list(nodes: &[&Node]) -> Result<Vec<Member>, String> {
+/// Why no linearizable member list could be read.
+#[derive(Debug, Error)]
+enum NoMemberList {
+    #[error("there is no control plane")]
+    NoControlPlane,
+    /// Has one error for each control plane.
+    #[error("{}", join_messages(.0))]
+    NoAnswer(Vec<EtcdQueryError>),
+}
+
+fn join_messages(errors: &[EtcdQueryError]) -> String {
+    let messages: Vec<String> = errors.iter().map(ToString::to_string).collect();
+    messages.join("; ")
+}
+
+/// Asks the etcd members of these nodes in parallel for a linearizable member list, and returns that of the first node that has one.
+async fn read_member_list(nodes: &[&Node]) -> Result<Vec<Member>, NoMemberList> {
     if nodes.is_empty() {
-        return Err("there is no control plane".into());
+        return Err(NoMemberList::NoControlPlane);
     }
 
+    let results = join_all(nodes.iter().map(|node| member_list(node, QUERY_TIMEOUT))).await;
     let mut errors = Vec::new();
-    for result in join_all(nodes.iter().map(|node| member_list(node, QUERY_TIMEOUT))).await {
+    for result in results {
         match result {
             Ok(members) => return Ok(members),
             Err(error) => errors.push(error),
         }
     }
-    Err(errors.join("; "))
+    Err(NoMemberList::NoAnswer(errors))
 }
 
+/// Combines the answers of the control planes with the samples in `state`. If no linearizable member list could be read, the newest list
+/// in the samples takes its place.
 fn build_situation(
     state: &ClusterState,
-    queried: &[QueriedNode<'_>],
-    absent: &[AbsentNode],
-    member_list: Result<Vec<Member>, String>,
+    queried_nodes: &[QueriedNode<'_>],
+    absent_nodes: &[AbsentNode],
+    member_list: Result<Vec<Member>, NoMemberList>,
 ) -> Situation {
     let now = Stamp::now();
     let members = match &member_list {
@@ -130,30 +147,35 @@ fn build_situation(
         Err(_) => state.newest_member_list().cloned().unwrap_or_default(),
     };
 
-    let mut nodes: Vec<ControlPlaneProbe> = queried
+    let mut nodes: Vec<ControlPlaneProbe> = queried_nodes
         .iter()
         .map(|node| node.to_probe(state, now))
         .collect();
-    nodes.extend(absent.iter().map(absent_node_probe));
+    nodes.extend(absent_nodes.iter().map(absent_node_probe));
 
     Situation {
-        kubeadm: joining_kubeadm_version(queried, &members).unwrap_or_default(),
+        kubeadm: joining_kubeadm_version(queried_nodes, &members).unwrap_or_default(),
         members,
-        member_list_error: member_list.err(),
+        member_list_error: member_list.err().map(|error| error.to_string()),
         nodes,
         now,
     }
 }
 
-/// That of the next node to join, which is the first one without a started member; or else that of any node.
-fn joining_kubeadm_version(queried: &[QueriedNode<'_>], members: &[Member]) -> Option<String> {
-    let next_to_join = queried
+/// The version of kubeadm on the node that would join next, which is the first one without a started etcd member. If there is no such
+/// node or it reports no version, the first version that any node reports.
+fn joining_kubeadm_version(nodes: &[QueriedNode<'_>], members: &[Member]) -> Option<String> {
+    let next_to_join = nodes
         .iter()
         .find(|queried| !has_started_member(queried.node, members));
+    if let Some(queried) = next_to_join
+        && let Some(version) = &queried.facts.kubeadm_version
+    {
+        return Some(version.clone());
+    }
 
-    next_to_join
-        .into_iter()
-        .chain(queried)
+    nodes
+        .iter()
         .find_map(|queried| queried.facts.kubeadm_version.clone())
 }
 
@@ -161,6 +183,7 @@ fn has_started_member(node: &Node, members: &[Member]) -> bool {
     Member::find_for_node(members, &node.name, node.address).is_some_and(Member::has_started)
 }
 
+/// What is known of a control plane whose container does not run: its etcd member does not answer, and nothing else can be found out.
 fn absent_node_probe(node: &AbsentNode) -> ControlPlaneProbe {
     let reason = UnknownLearnerLimit::ContainerNotRunning {
         state: node.state.clone(),
@@ -184,6 +207,7 @@ struct QueriedNode<'a> {
 }
 
 impl<'a> QueriedNode<'a> {
+    /// Runs a script in the node that reports etcd's flags, whether kubeadm runs, and kubeadm's version. If it fails, they are all unknown.
     async fn query(node: &'a Node) -> Self {
         let facts = match node.run_script(NODE_FACTS_SCRIPT, &[], QUERY_TIMEOUT).await {
             Ok(output) => NodeFacts::parse(&output),
@@ -196,7 +220,7 @@ impl<'a> QueriedNode<'a> {
         Self { node, facts }
     }
 
-    /// Adds what the samples of its member show.
+    /// Combines what the node has answered with the latest samples of its etcd member in `state`.
     fn to_probe(&self, state: &ClusterState, now: Stamp) -> ControlPlaneProbe {
         let name = &self.node.name;
         let sample = state.last_sample(name);
@@ -227,6 +251,8 @@ struct NodeFacts {
 }
 
 impl NodeFacts {
+    /// Parses the output of [`NODE_FACTS_SCRIPT`]: a line `etcd WORD` for each word of etcd's command line, a line `kubeadm` if that runs,
+    /// and a line `version VERSION`.
     fn parse(output: &str) -> Self {
         let etcd_argv: Vec<&str> = output
             .lines()
@@ -246,6 +272,7 @@ impl NodeFacts {
     }
 }
 
+/// The value of `--max-learners` in etcd's command line, or etcd's default without that flag. An empty command line means that no etcd runs.
 fn parse_max_learners(etcd_argv: &[&str]) -> Result<usize, UnknownLearnerLimit> {
     if etcd_argv.is_empty() {
         return Err(UnknownLearnerLimit::NoEtcd);
@@ -269,7 +296,9 @@ fn find_flag_value<'a>(argv: &[&'a str], name: &str) -> Option<&'a str> {
     })
 }
 
-/// What a member answers now, by its last sample. `agent_error`: why the node's agent was lost, if it was.
+/// What a node's etcd member currently answers, according to its last sample.
+///
+/// The member counts as not asked if the node's agent was lost (`agent_error` says why), or if there is no recent sample.
 fn member_reply(sample: Option<&EtcdSample>, agent_error: Option<&str>, now: Stamp) -> MemberReply {
     if let Some(error) = agent_error {
         return MemberReply::NotAsked(error.to_owned());
@@ -279,6 +308,7 @@ fn member_reply(sample: Option<&EtcdSample>, agent_error: Option<&str>, now: Sta
     };
 
     let age = now.since(sample.observed_at);
+    // on a slow machine (`--patience`), samples may be older
     if age > extend_by_patience(MAX_SAMPLE_AGE) {
         return MemberReply::NotAsked(format!("there was no sample for {}", human_duration(age)));
     }
@@ -402,10 +432,10 @@ mod tests {
             .copied()
     }
 
-    fn since(seconds: u64, begin_seen: bool) -> ObservedSince {
+    fn since(seconds: u64, is_start_observed: bool) -> ObservedSince {
         ObservedSince {
             time: second(seconds),
-            is_start_observed: begin_seen,
+            is_start_observed,
         }
     }
 

@@ -19,15 +19,31 @@ enum ConfigApi {
     V1beta4,
 }
 
-/// Why a version of kubeadm's configuration API cannot be used.
+/// Why a version of kubeadm cannot be used, or cannot do what was asked for.
 #[derive(Debug, Error)]
-pub(super) enum ConfigApiError {
+pub enum VersionError {
+    #[error("{text:?} is not a Kubernetes version such as v1.36.3: {source}")]
+    Invalid { text: String, source: semver::Error },
+    #[error("kubeadm {0} is too old to read joinder's configuration; use Kubernetes 1.22 or newer")]
+    TooOld(Version),
+    #[error(
+        "kubeadm {0} has no `timeouts` in its configuration; use Kubernetes 1.31 or newer, or remove them"
+    )]
+    NoTimeouts(Version),
+    #[error(
+        "kubeadm {kubeadm} starts etcd with flags that {etcd} does not have; use etcd 3.6 or newer, or Kubernetes 1.35 or older"
+    )]
+    EtcdTooOld { kubeadm: Version, etcd: String },
+    #[error(
+        "kubeadm {0} has no phase etcd-join, which `order: staged` needs; use Kubernetes 1.33 or newer, or `order: parallel`"
+    )]
+    NoEtcdJoinPhase(Version),
     #[error("kubeadm {0} cannot read v1beta3, which was removed in 1.37; use v1beta4")]
-    Removed(Version),
+    V1beta3Removed(Version),
     #[error("kubeadm {0} does not know v1beta4, which came with 1.31; use v1beta3")]
-    TooNew(Version),
+    V1beta4Unknown(Version),
     #[error("{0:?} is not a version of kubeadm's configuration; use v1beta3 or v1beta4")]
-    Unknown(String),
+    UnknownConfigApi(String),
 }
 
 impl VersionRules {
@@ -35,14 +51,14 @@ impl VersionRules {
     ///
     /// # Errors
     /// If that is not a version, or one that is too old.
-    pub fn for_version(text: &str) -> Result<Self, String> {
-        let version = Version::parse(text.trim().trim_start_matches('v')).map_err(|error| {
-            format!("{text:?} is not a Kubernetes version such as v1.36.3: {error}")
+    pub fn for_version(text: &str) -> Result<Self, VersionError> {
+        let without_prefix = text.trim().trim_start_matches('v');
+        let version = Version::parse(without_prefix).map_err(|source| VersionError::Invalid {
+            text: text.to_owned(),
+            source,
         })?;
         if (version.major, version.minor) < (1, 22) {
-            return Err(format!(
-                "kubeadm {version} is too old to read joinder's configuration; use Kubernetes 1.22 or newer"
-            ));
+            return Err(VersionError::TooOld(version));
         }
 
         Ok(Self {
@@ -51,15 +67,20 @@ impl VersionRules {
         })
     }
 
-    /// The same with another version of the configuration API.
-    pub(super) fn with_config_api(self, name: &str) -> Result<Self, ConfigApiError> {
+    /// Chooses the version of kubeadm's configuration API by its name, if this kubeadm can read it.
+    pub(super) fn with_config_api(self, name: &str) -> Result<Self, VersionError> {
         let api = match name {
-            "v1beta3" if self.is_at_least(37) => return Err(ConfigApiError::Removed(self.version)),
-            "v1beta4" if !self.is_at_least(31) => return Err(ConfigApiError::TooNew(self.version)),
             "v1beta3" => ConfigApi::V1beta3,
             "v1beta4" => ConfigApi::V1beta4,
-            _ => return Err(ConfigApiError::Unknown(name.to_owned())),
+            _ => return Err(VersionError::UnknownConfigApi(name.to_owned())),
         };
+        if api == ConfigApi::V1beta3 && self.is_at_least_minor(37) {
+            return Err(VersionError::V1beta3Removed(self.version));
+        }
+        if api == ConfigApi::V1beta4 && !self.is_at_least_minor(31) {
+            return Err(VersionError::V1beta4Unknown(self.version));
+        }
+
         Ok(Self {
             chosen_config_api: Some(api),
             ..self
@@ -70,12 +91,12 @@ impl VersionRules {
     pub fn uses_v1beta4(&self) -> bool {
         match self.chosen_config_api {
             Some(api) => api == ConfigApi::V1beta4,
-            None => self.is_at_least(31),
+            None => self.is_at_least_minor(31),
         }
     }
 
     /// Is it Kubernetes 1.`minor` or newer?
-    pub(super) fn is_at_least(&self, minor: u64) -> bool {
+    pub(super) fn is_at_least_minor(&self, minor: u64) -> bool {
         self.version.major > 1 || self.version.minor >= minor
     }
 
@@ -88,14 +109,15 @@ impl VersionRules {
         }
     }
 
-    /// How `check-etcd` judges etcd's health (`app/util/etcd/etcd.go`, `getClusterStatus`). kubernetes/kubernetes#138403 changed it in 1.37,
-    /// and #138538 to #138541 in these patch releases.
+    /// How many etcd voters this kubeadm's `check-etcd` phase requires to be healthy.
+    ///
+    /// kubernetes/kubernetes#138403 changed that from each voter to a majority in 1.37, and #138538 to #138541 backported the change.
     pub fn etcd_health_check(&self) -> HealthCheck {
-        let needs_majority = matches!(
+        let has_backport = matches!(
             (self.version.minor, self.version.patch),
             (33, 12..) | (34, 8..) | (35, 5..) | (36, 1..)
         );
-        if needs_majority || self.is_at_least(37) {
+        if has_backport || self.is_at_least_minor(37) {
             HealthCheck::Majority
         } else {
             HealthCheck::Each
@@ -103,53 +125,42 @@ impl VersionRules {
     }
 
     pub(super) fn has_timeouts(&self) -> bool {
-        self.is_at_least(31)
+        self.is_at_least_minor(31)
     }
 
-    /// Checks that the configuration has kubeadm's timeouts.
-    ///
-    /// # Errors
-    /// They came with 1.31.
-    pub fn check_has_timeouts(&self) -> Result<(), String> {
-        if self.has_timeouts() {
-            return Ok(());
+    /// Checks that this kubeadm's configuration has `timeouts`, which came with 1.31.
+    pub fn check_has_timeouts(&self) -> Result<(), VersionError> {
+        if !self.has_timeouts() {
+            return Err(VersionError::NoTimeouts(self.version.clone()));
         }
-        Err(format!(
-            "kubeadm {} has no `timeouts` in its configuration; use Kubernetes 1.31 or newer, or remove them",
-            self.version
-        ))
+        Ok(())
     }
 
-    /// Checks that this kubeadm can start an etcd of this version.
-    ///
-    /// # Errors
-    /// Since 1.36 it always writes flags that came with etcd 3.6 (`phases/etcd/local.go`).
-    pub fn check_can_start_etcd(&self, etcd: &str) -> Result<(), String> {
-        let is_before_3_6 =
-            Version::parse(etcd).is_ok_and(|etcd| (etcd.major, etcd.minor) < (3, 6));
-        if !is_before_3_6 || !self.is_at_least(36) {
-            return Ok(());
+    /// Checks that this kubeadm can start an etcd of this version. Since 1.36, kubeadm always passes flags that came with etcd 3.6
+    /// (`phases/etcd/local.go`). A version that cannot be parsed is accepted.
+    pub fn check_can_start_etcd(&self, etcd_version: &str) -> Result<(), VersionError> {
+        let is_etcd_before_3_6 =
+            Version::parse(etcd_version).is_ok_and(|etcd| (etcd.major, etcd.minor) < (3, 6));
+        if is_etcd_before_3_6 && self.is_at_least_minor(36) {
+            return Err(VersionError::EtcdTooOld {
+                kubeadm: self.version.clone(),
+                etcd: etcd_version.to_owned(),
+            });
         }
-        Err(format!(
-            "kubeadm {} starts etcd with flags that {etcd} does not have; use etcd 3.6 or newer, or Kubernetes 1.35 or older",
-            self.version
-        ))
+        Ok(())
     }
 
     /// Before 1.33 etcd's phase is part of `control-plane-join`, and the kubelet waits for its certificate before it.
     pub(super) fn has_etcd_join_phase(&self) -> bool {
-        self.is_at_least(33)
+        self.is_at_least_minor(33)
     }
 
-    /// Checks that a join can be run in stages.
-    pub fn check_can_join_in_stages(&self) -> Result<(), String> {
-        if self.has_etcd_join_phase() {
-            return Ok(());
+    /// Checks that a join can be split into three runs of kubeadm: before the phase `etcd-join`, that phase, and after it.
+    pub fn check_can_join_in_stages(&self) -> Result<(), VersionError> {
+        if !self.has_etcd_join_phase() {
+            return Err(VersionError::NoEtcdJoinPhase(self.version.clone()));
         }
-        Err(format!(
-            "kubeadm {} has no phase etcd-join, which `order: staged` needs; use Kubernetes 1.33 or newer, or `order: parallel`",
-            self.version
-        ))
+        Ok(())
     }
 }
 
@@ -203,7 +214,7 @@ pub const SKIPPED_AFTER_ETCD: &str =
 mod tests {
     use super::*;
 
-    fn policy(version: &str) -> VersionRules {
+    fn rules(version: &str) -> VersionRules {
         VersionRules::for_version(version).expect("a version")
     }
 
@@ -214,7 +225,7 @@ mod tests {
             ("v1.31.0", "kubeadm.k8s.io/v1beta4"),
             ("1.37.2", "kubeadm.k8s.io/v1beta4"),
         ] {
-            assert_eq!(policy(version).config_api_version(), api);
+            assert_eq!(rules(version).config_api_version(), api);
         }
         assert!(VersionRules::for_version("latest").is_err());
 
@@ -225,9 +236,9 @@ mod tests {
             ("v1.30.0", "v1beta4", None),
             ("v1.36.3", "v1", None),
         ] {
-            let result = policy(version).with_config_api(chosen);
+            let result = rules(version).with_config_api(chosen);
             assert_eq!(
-                result.ok().map(|policy| policy.config_api_version()),
+                result.ok().map(|rules| rules.config_api_version()),
                 api,
                 "{version} {chosen}"
             );
@@ -245,14 +256,13 @@ mod tests {
             ("v1.31.14", "v1.38.0-alpha.1.12+0123456789abcd"),
         ] {
             assert_eq!(
-                VersionRules::for_version(last_with_each).map(|policy| policy.etcd_health_check()),
-                Ok(HealthCheck::Each),
+                rules(last_with_each).etcd_health_check(),
+                HealthCheck::Each,
                 "{last_with_each}"
             );
             assert_eq!(
-                VersionRules::for_version(first_with_majority)
-                    .map(|policy| policy.etcd_health_check()),
-                Ok(HealthCheck::Majority),
+                rules(first_with_majority).etcd_health_check(),
+                HealthCheck::Majority,
                 "{first_with_majority}"
             );
         }
@@ -267,7 +277,7 @@ mod tests {
             ("v1.36.3", "3.5.35", false),
         ] {
             assert_eq!(
-                policy(kubernetes).check_can_start_etcd(etcd).is_ok(),
+                rules(kubernetes).check_can_start_etcd(etcd).is_ok(),
                 can_start,
                 "{kubernetes} {etcd}"
             );
@@ -276,12 +286,12 @@ mod tests {
 
     #[test]
     fn stages_need_the_phase_etcd_join() {
-        let error = policy("v1.32.9")
+        let error = rules("v1.32.9")
             .check_can_join_in_stages()
             .expect_err("too old");
-        assert!(error.contains("1.32.9 has no phase etcd-join"));
+        assert!(error.to_string().contains("1.32.9 has no phase etcd-join"));
 
-        assert!(policy("v1.33.0").check_can_join_in_stages().is_ok());
-        assert!(policy("v1.37.2").check_can_join_in_stages().is_ok());
+        assert!(rules("v1.33.0").check_can_join_in_stages().is_ok());
+        assert!(rules("v1.37.2").check_can_join_in_stages().is_ok());
     }
 }

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
 
-use super::error::{NodeError, Result};
-use super::files::{FileOverrides, archive_with_agent};
+use super::initial_files::{FileOverrides, archive_with_agent};
 use super::linking::LinkingError;
+use super::node_error::{NodeError, Result};
 use crate::agent;
 use crate::engine::label::{self, Labels};
 use crate::engine::{ContainerEngine, ContainerSpec};
@@ -17,12 +17,12 @@ use crate::sys::wait::{Attempt, WaitOptions, wait};
 const EXIT_TIMEOUT: Duration = Duration::from_mins(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Lets the program that nodes get print its version, in a temporary container of `image`.
+/// Checks that the program that nodes get as their agent can start in `image`, by letting it print its version in a temporary container.
 ///
 /// # Errors
-/// [`NodeError::Linking`] if it cannot.
+/// [`NodeError::Linking`] if it cannot start there.
 pub async fn check_agent_starts(
-    runtime: &dyn ContainerEngine,
+    engine: &dyn ContainerEngine,
     image: &str,
     overrides: &FileOverrides,
     labels: Labels,
@@ -39,42 +39,45 @@ pub async fn check_agent_starts(
         ..ContainerSpec::default()
     };
 
-    runtime.create_container(&spec).await?;
-    let result = run_agent(runtime, &spec, overrides, stop).await;
-    runtime.remove_container(&spec.name).await?;
+    engine.create_container(&spec).await?;
+    let result = run_agent(engine, &spec, overrides, stop).await;
+    engine.remove_container(&spec.name).await?;
     result
 }
 
+/// Copies the agent into the created container, starts the container, and checks that it exits with code 0. Otherwise its last line of
+/// output explains the error.
 async fn run_agent(
-    runtime: &dyn ContainerEngine,
+    engine: &dyn ContainerEngine,
     spec: &ContainerSpec,
     overrides: &FileOverrides,
     stop: &CancellationToken,
 ) -> Result<()> {
     let archive = archive_with_agent(overrides, &[])
         .map_err(|source| NodeError::files(&spec.name, source))?;
-    runtime.upload_archive(&spec.name, archive).await?;
-    runtime.start_container(&spec.name).await?;
+    engine.upload_archive(&spec.name, archive).await?;
+    engine.start_container(&spec.name).await?;
 
-    let patience = WaitOptions {
+    let wait_options = WaitOptions {
         limit: EXIT_TIMEOUT,
         interval: POLL_INTERVAL,
         stop: stop.clone(),
     };
-    let exit_code = wait(format!("the end of {}", spec.name), &patience, || {
-        poll_exit_code(runtime, &spec.name)
+    let exit_code = wait(format!("the end of {}", spec.name), &wait_options, || {
+        poll_exit_code(engine, &spec.name)
     })
     .await?;
     if exit_code == Some(0) {
         return Ok(());
     }
 
-    let output = runtime.container_logs(&spec.name, 1).await?;
-    Err(LinkingError::from_output(&spec.image, &output).into())
+    let last_line = engine.container_logs(&spec.name, 1).await?;
+    Err(LinkingError::from_output(&spec.image, &last_line).into())
 }
 
-async fn poll_exit_code(runtime: &dyn ContainerEngine, name: &str) -> Attempt<Option<i64>> {
-    match runtime.inspect_container(name).await {
+/// One attempt of the wait for a container's end. The result is its exit code, if the engine reports one.
+async fn poll_exit_code(engine: &dyn ContainerEngine, name: &str) -> Attempt<Option<i64>> {
+    match engine.inspect_container(name).await {
         Ok(container) if container.state == "exited" => Attempt::Done(container.exit_code),
         Ok(container) => Attempt::NotYet(format!("it is {}", container.state)),
         Err(error) => Attempt::Never(error.to_string()),

@@ -8,8 +8,8 @@ use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
 use super::connection::{Node, NodeIdentity};
-use super::error::{NodeError, Result};
-use super::files::{self, FileOverrides, NodeFile};
+use super::initial_files::{self, FileOverrides, NodeFile};
+use super::node_error::{NodeError, Result};
 use super::pod_network::PodNetwork;
 use super::{path, permissions};
 use crate::agent::AgentError;
@@ -59,12 +59,13 @@ impl NodePlan {
         }
     }
 
-    async fn container_spec(&self, runtime: &dyn ContainerEngine) -> Result<ContainerSpec> {
+    /// Completes the container's specification with the permissions and the entry point that the node's role needs.
+    async fn container_spec(&self, engine: &dyn ContainerEngine) -> Result<ContainerSpec> {
         let mut spec = self.container.clone();
         match self.role {
             Role::ControlPlane | Role::Worker => {
-                let engine = runtime.info().await?;
-                permissions::configure_kubernetes_node(&mut spec, &engine.host);
+                let engine_info = engine.info().await?;
+                permissions::configure_kubernetes_node(&mut spec, &engine_info.host);
                 spec.entrypoint = vec!["/bin/bash".into(), path::START_SCRIPT.into()];
             }
             Role::Etcd => permissions::configure_etcd_node(&mut spec),
@@ -72,16 +73,17 @@ impl NodePlan {
         Ok(spec)
     }
 
+    /// The files that are written into the container before it starts.
     fn archive(&self) -> io::Result<Tar> {
         match self.role {
-            Role::ControlPlane | Role::Worker => files::kubernetes_node_archive(
+            Role::ControlPlane | Role::Worker => initial_files::kubernetes_node_archive(
                 self.index,
                 self.gateway,
                 &self.pods,
                 &self.overrides,
                 &self.files,
             ),
-            Role::Etcd => files::etcd_node_archive(&self.overrides, &self.files),
+            Role::Etcd => initial_files::etcd_node_archive(&self.overrides, &self.files),
         }
     }
 }
@@ -91,42 +93,43 @@ impl Node {
     ///
     /// # Errors
     /// [`NodeError::Engine`] or [`NodeError::Files`]; the container may then exist.
-    pub async fn create(plan: &NodePlan, runtime: &Arc<dyn ContainerEngine>) -> Result<()> {
-        let spec = plan.container_spec(runtime.as_ref()).await?;
+    pub async fn create(plan: &NodePlan, engine: &Arc<dyn ContainerEngine>) -> Result<()> {
+        let spec = plan.container_spec(engine.as_ref()).await?;
         let archive = plan
             .archive()
             .map_err(|source| NodeError::files(&plan.name, source))?;
 
-        runtime.create_container(&spec).await?;
-        runtime.upload_archive(&plan.name, archive).await?;
-        runtime.start_container(&plan.name).await?;
+        engine.create_container(&spec).await?;
+        engine.upload_archive(&plan.name, archive).await?;
+        engine.start_container(&plan.name).await?;
         Ok(())
     }
 
-    /// Waits for containerd, brings up the pods' routes, and returns the node.
+    /// Connects to the agent of a node that [`Node::create`] has started, and waits until the node is ready for kubeadm.
     ///
     /// # Errors
-    /// [`NodeError::Boot`] with the container's last lines, if it exits or is not ready in time.
+    /// [`NodeError::Boot`] if `stop` fires, or with the container's last lines if it exits or is not ready in time.
     pub async fn boot(
         plan: &NodePlan,
-        runtime: &Arc<dyn ContainerEngine>,
+        engine: &Arc<dyn ContainerEngine>,
         stop: &CancellationToken,
     ) -> Result<Self> {
         tokio::select! {
             () = stop.cancelled() => Err(boot_stopped_error(&plan.name)),
-            result = Self::attach_and_prepare(plan, runtime, stop) => result,
+            result = Self::attach_and_prepare(plan, engine, stop) => result,
         }
     }
 
+    /// Connects to the node's agent. In a Kubernetes node, then waits for containerd and runs the script that prepares the node.
     async fn attach_and_prepare(
         plan: &NodePlan,
-        runtime: &Arc<dyn ContainerEngine>,
+        engine: &Arc<dyn ContainerEngine>,
         stop: &CancellationToken,
     ) -> Result<Self> {
-        let node = match Self::attach(plan.identity(), runtime, BOOT_TIMEOUT).await {
+        let node = match Self::attach(plan.identity(), engine, BOOT_TIMEOUT).await {
             Ok(node) => node,
             Err(error) => {
-                return Err(explain_failed_attach(error, &plan.name, runtime.as_ref()).await);
+                return Err(explain_failed_attach(error, &plan.name, engine.as_ref()).await);
             }
         };
 
@@ -138,25 +141,27 @@ impl Node {
         Ok(node)
     }
 
-    /// Waits for containerd's CRI.
+    /// Waits until containerd's CRI answers.
     ///
     /// # Errors
-    /// [`NodeError::Boot`] with the container's last lines.
+    /// [`NodeError::Boot`] with the last lines of the container's output.
     pub(super) async fn wait_for_containerd(&self, stop: &CancellationToken) -> Result<()> {
         let condition = format!("containerd's CRI in {}", self.name);
-        let Err(error) = wait(condition, &boot_patience(stop), || self.poll_containerd()).await
-        else {
-            return Ok(());
-        };
+        let result = wait(condition, &boot_wait_options(stop), || {
+            self.poll_containerd()
+        })
+        .await;
 
-        let log = self
-            .runtime
-            .container_logs(&self.name, LOG_LINES)
-            .await
-            .unwrap_or_default();
-        Err(NodeError::Boot { wait: error, log })
+        match result {
+            Ok(()) => Ok(()),
+            Err(error) => Err(NodeError::Boot {
+                wait: error,
+                log: read_last_lines(self.engine.as_ref(), &self.name).await,
+            }),
+        }
     }
 
+    /// One attempt of the wait for containerd's CRI. The wait is given up if the agent is lost, or if containerd runs without its CRI plugin.
     async fn poll_containerd(&self) -> Attempt<()> {
         let Err(error) = self.check_containerd(BOOT_TIMEOUT).await else {
             return Attempt::Done(());
@@ -165,7 +170,7 @@ impl Node {
         let message = error.to_string();
         match error {
             AgentError::Lost { .. } => Attempt::Never(message),
-            // containerd registers all services before it listens
+            // containerd registers all of its services before it listens, so a missing one will not appear later
             AgentError::Refused { .. } if message.contains(UNKNOWN_SERVICE) => {
                 Attempt::Never(self.read_cri_error().await.unwrap_or(message))
             }
@@ -186,7 +191,7 @@ impl Node {
     }
 }
 
-pub(super) fn boot_patience(stop: &CancellationToken) -> WaitOptions {
+pub(super) fn boot_wait_options(stop: &CancellationToken) -> WaitOptions {
     WaitOptions {
         limit: BOOT_TIMEOUT,
         interval: POLL_INTERVAL,
@@ -203,13 +208,14 @@ fn boot_stopped_error(name: &str) -> NodeError {
     }
 }
 
-/// If the agent cannot be reached, the node has often exited: its last lines explain more than the failed exec.
+/// Chooses the error to report when a new node's agent cannot be reached. If the container no longer runs, its state and its last
+/// lines explain more than `error`, and replace it.
 async fn explain_failed_attach(
     error: NodeError,
     name: &str,
-    runtime: &dyn ContainerEngine,
+    engine: &dyn ContainerEngine,
 ) -> NodeError {
-    let container = match runtime.inspect_container(name).await {
+    let container = match engine.inspect_container(name).await {
         Ok(container) if container.state != "running" => container,
         _ => return error,
     };
@@ -223,9 +229,12 @@ async fn explain_failed_attach(
             condition: format!("boot of {name}"),
             reason,
         },
-        log: runtime
-            .container_logs(name, LOG_LINES)
-            .await
-            .unwrap_or_default(),
+        log: read_last_lines(engine, name).await,
     }
+}
+
+/// The last lines of a container's output; empty if they cannot be read.
+async fn read_last_lines(engine: &dyn ContainerEngine, container: &str) -> String {
+    let output = engine.container_logs(container, LOG_LINES).await;
+    output.unwrap_or_default()
 }

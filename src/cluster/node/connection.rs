@@ -1,14 +1,14 @@
 //! A running node, and the connection to its agent.
 
+use std::fmt;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::StreamExt;
 use tokio::sync::watch;
 
-use super::clock::check_clock;
-use super::error::{NodeError, Result};
+use super::clock_check::check_clock;
+use super::node_error::{NodeError, Result};
 use super::path;
 use crate::agent::{self, Agent, AgentError, Call, CallResult, EtcdAccess};
 use crate::engine::{ContainerEngine, EngineError};
@@ -24,7 +24,7 @@ pub struct Node {
     pub index: u8,
     /// Stays the same after a restart.
     pub address: Ipv4Addr,
-    pub(super) runtime: Arc<dyn ContainerEngine>,
+    pub(super) engine: Arc<dyn ContainerEngine>,
     /// Replaced after each restart.
     agent: watch::Sender<Arc<Agent>>,
 }
@@ -38,6 +38,27 @@ pub struct NodeIdentity {
     pub address: Ipv4Addr,
 }
 
+/// Why the container of a node does not run. Its text continues a sentence: `has exited with code 137`, `is paused`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ContainerProblem {
+    Exited {
+        code: i64,
+    },
+    Paused,
+    /// Any other state than `running`, as the engine names it.
+    OtherState(String),
+}
+
+impl fmt::Display for ContainerProblem {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Exited { code } => write!(f, "has exited with code {code}"),
+            Self::Paused => f.write_str("is paused"),
+            Self::OtherState(state) => write!(f, "is {state}"),
+        }
+    }
+}
+
 impl Node {
     /// Connects to the agent of a running node.
     ///
@@ -45,17 +66,17 @@ impl Node {
     /// [`NodeError::OtherVersion`] if another version of joinder made it; [`NodeError::Clock`] if it runs on another kernel.
     pub async fn attach(
         identity: NodeIdentity,
-        runtime: &Arc<dyn ContainerEngine>,
+        engine: &Arc<dyn ContainerEngine>,
         limit: Duration,
     ) -> Result<Self> {
-        let agent = connect(&identity.name, runtime.as_ref(), limit).await?;
+        let agent = connect(&identity.name, engine.as_ref(), limit).await?;
 
         Ok(Self {
             name: identity.name,
             role: identity.role,
             index: identity.index,
             address: identity.address,
-            runtime: runtime.clone(),
+            engine: engine.clone(),
             agent: watch::Sender::new(Arc::new(agent)),
         })
     }
@@ -65,7 +86,7 @@ impl Node {
     /// # Errors
     /// As [`Node::attach`].
     pub async fn reconnect(&self, limit: Duration) -> Result<()> {
-        let agent = connect(&self.name, self.runtime.as_ref(), limit).await?;
+        let agent = connect(&self.name, self.engine.as_ref(), limit).await?;
         self.agent.send_replace(Arc::new(agent));
         Ok(())
     }
@@ -80,18 +101,20 @@ impl Node {
         self.agent.subscribe()
     }
 
-    /// What is wrong with its container: `is paused`, `has exited with code 137`. `None` if it runs.
-    pub async fn container_problem(&self) -> Result<Option<String>, EngineError> {
-        let container = self.runtime.inspect_container(&self.name).await?;
+    /// Asks the engine why the node's container does not run. Returns `None` if it does run.
+    pub async fn container_problem(&self) -> Result<Option<ContainerProblem>, EngineError> {
+        let container = self.engine.inspect_container(&self.name).await?;
 
-        Ok(match (container.state.as_str(), container.exit_code) {
-            ("running", _) => None,
-            ("exited", Some(code)) => Some(format!("has exited with code {code}")),
-            (state, _) => Some(format!("is {state}")),
-        })
+        let problem = match (container.state.as_str(), container.exit_code) {
+            ("running", _) => return Ok(None),
+            ("exited", Some(code)) => ContainerProblem::Exited { code },
+            ("paused", _) => ContainerProblem::Paused,
+            (state, _) => ContainerProblem::OtherState(state.to_owned()),
+        };
+        Ok(Some(problem))
     }
 
-    /// How to reach the node's etcd member from inside the node.
+    /// The address and the client certificate with which the agent in this node connects to the node's own etcd member.
     pub fn etcd_access(&self) -> EtcdAccess {
         let files = match self.role {
             Role::ControlPlane | Role::Worker => path::ETCD_HEALTHCHECK_CLIENT,
@@ -124,12 +147,17 @@ impl Node {
     }
 }
 
-/// Starts an agent in a running container, and checks its version and its clock.
-async fn connect(name: &str, runtime: &dyn ContainerEngine, limit: Duration) -> Result<Agent> {
-    let agent = start_agent(name, runtime).await?;
+/// Starts an agent in a running container and greets it. The reply shows whether the agent has this program's version, and whether the
+/// container has the host's monotonic clock.
+async fn connect(name: &str, engine: &dyn ContainerEngine, limit: Duration) -> Result<Agent> {
+    let agent = start_agent(name, engine).await?;
 
     let sent = Stamp::now();
-    let CallResult::Hello { version, now } = agent.request(Call::Hello, limit).await? else {
+    let CallResult::Hello {
+        version,
+        now: node_time,
+    } = agent.request(Call::Hello, limit).await?
+    else {
         return Err(NodeError::Agent(AgentError::Refused {
             node: name.to_owned(),
             reason: "no greeting".into(),
@@ -142,21 +170,20 @@ async fn connect(name: &str, runtime: &dyn ContainerEngine, limit: Duration) -> 
             agent_version: version,
         });
     }
-    check_clock(name, sent, now, Stamp::now())?;
+    let received = Stamp::now();
+    check_clock(name, sent, node_time, received)?;
     Ok(agent)
 }
 
-async fn start_agent(name: &str, runtime: &dyn ContainerEngine) -> Result<Agent> {
+/// Starts joinder's agent in a running container, and connects to its standard input and output. The agent gets this process's
+/// `--patience`, the factor by which time limits are multiplied on a slow machine.
+async fn start_agent(name: &str, engine: &dyn ContainerEngine) -> Result<Agent> {
     let argv = [
         agent::PROGRAM_PATH.into(),
         agent::SUBCOMMAND.into(),
         "--patience".into(),
         patience_factor().to_string(),
     ];
-    let exec = runtime.exec(name, &argv).await?;
-
-    let output = exec
-        .output
-        .map(|chunk| chunk.map_err(|error| error.to_string()));
-    Ok(Agent::connect(name, exec.input, output.boxed()))
+    let exec = engine.exec(name, &argv).await?;
+    Ok(Agent::connect(name, exec.input, exec.output))
 }

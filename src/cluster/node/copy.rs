@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use super::connection::Node;
-use super::error::{NodeError, Result};
-use super::pack::{pack_into_existing_dir, pack_into_new_dir, unpack};
+use super::copy_archive::{Packed, pack_into_existing_dir, pack_into_new_dir, unpack};
+use super::node_error::{NodeError, Result};
 use super::path;
 use crate::engine::{ContainerEngine, EngineErrorKind};
 use crate::event::Role;
@@ -44,51 +44,59 @@ tmpfs | ramfs | proc | sysfs | cgroup*)
 esac"#;
 
 impl Node {
-    /// Copies a file or folder of this machine to an absolute path; modes are kept, the owner is root. It goes into an existing folder;
-    /// otherwise the path is its new name, and the parent folder must exist. Returns what was left out, with the reason.
+    /// Copies a file or folder of this machine to an absolute path in the node, as `docker cp` does: into `to` if that is a folder, and
+    /// otherwise to the new name `to`. Returns the entries that were skipped, each with the reason.
+    ///
+    /// The engine cannot write into what is mounted inside the node, such as `/tmp`. So the files are uploaded to a staging folder, and a
+    /// script in the node moves them to their place.
     ///
     /// # Errors
-    /// [`NodeError::HostFile`] if it cannot be read or is neither a file nor a folder, [`NodeError::Agent`] with the problem in the node.
+    /// [`NodeError::HostFile`] if `from` cannot be read, [`NodeError::Agent`] if the script fails.
     pub async fn copy_in(&self, from: &Path, to: &str) -> Result<Vec<String>> {
         let source = HostSource::resolve(from)?;
-        let stage = self.new_staging_dir()?;
+        let staging_dir = self.new_staging_dir()?;
 
-        let packed = {
-            let source = source.clone();
-            let stage = stage.clone();
-            run_blocking(move || pack_into_new_dir(&source.real_path, &stage, &source.name)).await
-        };
-        let packed = packed.map_err(|error| NodeError::host_file(from, error))?;
-
-        self.runtime
+        let packed = pack_for_staging(source.clone(), staging_dir.clone())
+            .await
+            .map_err(|error| NodeError::host_file(from, error))?;
+        self.engine
             .upload_archive(&self.name, packed.tar.into())
             .await?;
-        self.run_script(PLACE_SCRIPT, &[&stage, &source.name, to], MOVE_TIMEOUT)
-            .await?;
+
+        self.run_script(
+            PLACE_SCRIPT,
+            &[&staging_dir, &source.name, to],
+            MOVE_TIMEOUT,
+        )
+        .await?;
         Ok(packed.skipped)
     }
 
-    /// Copies a file or folder of the node to a path of this machine, by the same rules. If the path is a link, it is followed.
-    /// Returns what was left out, with the reason.
+    /// Copies a file or folder of the node to this machine, as `docker cp` does; if `from` is a link, it is followed. Returns the entries
+    /// that were skipped, each with the reason.
+    ///
+    /// The engine cannot read what is mounted inside the node, such as `/tmp`. A script in the node copies such files to a staging
+    /// folder first, and prints the path that the engine can read.
     ///
     /// # Errors
-    /// [`NodeError::Agent`] if it does not exist or is neither a file nor a folder, [`NodeError::HostFile`] if it cannot be written.
+    /// [`NodeError::Agent`] if `from` is neither a file nor a folder, [`NodeError::HostFile`] if `to` cannot be written.
     pub async fn copy_out(&self, from: &str, to: &Path) -> Result<Vec<String>> {
-        let stage = self.new_staging_dir()?;
-        let readable_path = match self.role {
-            // a container without a shell, in which nothing is mounted over the files
+        let staging_dir = self.new_staging_dir()?;
+        let path_line = match self.role {
+            // such a node has no shell for the script, and no mounts that need it
             Role::Etcd => from.to_owned(),
             Role::ControlPlane | Role::Worker => {
-                self.run_script(FETCH_SCRIPT, &[from, &stage], MOVE_TIMEOUT)
+                self.run_script(FETCH_SCRIPT, &[from, &staging_dir], MOVE_TIMEOUT)
                     .await?
             }
         };
-        let readable_path = readable_path.trim_end_matches('\n');
+        let readable_path = path_line.trim_end_matches('\n');
 
-        let result = download(self.runtime.as_ref(), &self.name, readable_path, from, to).await;
+        let result = download(self.engine.as_ref(), &self.name, readable_path, from, to).await;
 
-        if readable_path.starts_with(&stage) {
-            self.run_script("rm -rf -- \"$1\"", &[&stage], MOVE_TIMEOUT)
+        let was_staged = readable_path.starts_with(&staging_dir);
+        if was_staged {
+            self.run_script("rm -rf -- \"$1\"", &[&staging_dir], MOVE_TIMEOUT)
                 .await?;
         }
         result
@@ -111,6 +119,7 @@ struct HostSource {
 }
 
 impl HostSource {
+    /// Resolves the links in a path. The copy is named after the path as it was given or, if that ends in `..`, after the real path.
     fn resolve(path: &Path) -> Result<Self> {
         let real_path = path
             .canonicalize()
@@ -122,26 +131,31 @@ impl HostSource {
     }
 }
 
-/// Copies a file or folder of this machine to a path of a container, by the rules of `docker cp`. Returns what was left out, with the
-/// reason.
+/// Packs the source into an archive that creates `staging_dir` and unpacks into it.
+async fn pack_for_staging(source: HostSource, staging_dir: String) -> io::Result<Packed> {
+    run_blocking(move || pack_into_new_dir(&source.real_path, &staging_dir, &source.name)).await
+}
+
+/// Copies a file or folder of this machine to a path of a container, by the rules of `docker cp`. Returns the entries that were skipped,
+/// each with the reason.
 ///
 /// # Errors
 /// [`NodeError::HostFile`] if it cannot be read, [`NodeError::MissingFolder`] if the target folder does not exist.
 pub async fn copy_into_container(
-    runtime: &dyn ContainerEngine,
+    engine: &dyn ContainerEngine,
     container: &str,
     from: &Path,
     to: &str,
 ) -> Result<Vec<String>> {
     let source = HostSource::resolve(from)?;
-    let target = find_container_target(runtime, container, &source, to).await?;
+    let target = find_container_target(engine, container, &source, to).await?;
 
     let packed =
         run_blocking(move || pack_into_existing_dir(&source.real_path, &target.dir, &target.name))
             .await
             .map_err(|error| NodeError::host_file(from, error))?;
 
-    runtime.upload_archive(container, packed.tar.into()).await?;
+    engine.upload_archive(container, packed.tar.into()).await?;
     Ok(packed.skipped)
 }
 
@@ -152,32 +166,39 @@ struct ContainerTarget {
     name: String,
 }
 
+/// Decides the folder and the name that a copy to `to` gets in a container, as `docker cp` does. If `to` is an existing folder, the copy
+/// goes into it and keeps its name. Otherwise the last part of `to` is the copy's name, and the folder before it must exist.
 async fn find_container_target(
-    runtime: &dyn ContainerEngine,
+    engine: &dyn ContainerEngine,
     container: &str,
     source: &HostSource,
     to: &str,
 ) -> Result<ContainerTarget> {
-    let absolute = format!("/{}", to.trim_matches('/'));
-    let path = absolute.trim_end_matches('/');
-    if is_folder(runtime, container, path).await? {
+    // absolute and without a final slash, so the root folder is the empty string
+    let target_path = match to.trim_matches('/') {
+        "" => String::new(),
+        relative => format!("/{relative}"),
+    };
+    if is_folder(engine, container, &target_path).await? {
         return Ok(ContainerTarget {
-            dir: path.to_owned(),
+            dir: target_path,
             name: source.name.clone(),
         });
     }
 
-    let (parent, name) = path.rsplit_once('/').unwrap_or(("", path));
-    let must_be_folder = path.is_empty() || (to.ends_with('/') && !source.real_path.is_dir());
-    if must_be_folder {
-        return Err(missing_folder_error(container, path));
+    let is_root = target_path.is_empty();
+    let is_file_into_folder = to.ends_with('/') && !source.real_path.is_dir();
+    if is_root || is_file_into_folder {
+        return Err(missing_folder_error(container, &target_path));
     }
-    if !is_folder(runtime, container, parent).await? {
+
+    let (parent, new_name) = target_path.rsplit_once('/').unwrap_or(("", &target_path));
+    if !is_folder(engine, container, parent).await? {
         return Err(missing_folder_error(container, parent));
     }
     Ok(ContainerTarget {
         dir: parent.to_owned(),
-        name: name.to_owned(),
+        name: new_name.to_owned(),
     })
 }
 
@@ -191,17 +212,20 @@ fn missing_folder_error(container: &str, folder: &str) -> NodeError {
     }
 }
 
-/// Is the path a folder, or a link to one? The engine returns `PATH/.` only for folders.
-async fn is_folder(runtime: &dyn ContainerEngine, container: &str, path: &str) -> Result<bool> {
+/// Whether a path in a container is a folder, or a link to one.
+///
+/// The engine only sends an archive of `PATH/.` for a folder. So this starts such a download, and aborts it when the first bytes arrive.
+async fn is_folder(engine: &dyn ContainerEngine, container: &str, path: &str) -> Result<bool> {
     let mut writer = StopAtFirstBytes::default();
-
-    match runtime
+    let result = engine
         .download_archive(container, &format!("{path}/."), &mut writer)
-        .await
-    {
+        .await;
+
+    match result {
         Ok(()) => Ok(true),
+        // the writer has aborted the download
         Err(_) if writer.got_bytes => Ok(true),
-        // the engine's "not a directory" has no `Fault` of its own
+        // the engine's error "not a directory" has the kind `Other`
         Err(error)
             if error.has_kind(EngineErrorKind::NotFound)
                 || error.has_kind(EngineErrorKind::Other) =>
@@ -234,17 +258,18 @@ impl Write for StopAtFirstBytes {
 /// # Errors
 /// [`NodeError::Engine`] if it does not exist, [`NodeError::HostFile`] if it cannot be written.
 pub async fn copy_from_container(
-    runtime: &dyn ContainerEngine,
+    engine: &dyn ContainerEngine,
     container: &str,
     from: &str,
     to: &Path,
 ) -> Result<Vec<String>> {
-    download(runtime, container, from, from, to).await
+    download(engine, container, from, from, to).await
 }
 
-/// Copies `from` to this machine. The engine finds it at `readable_path`, which is another path if it was staged.
+/// Downloads `readable_path` from a container and unpacks it at `to`. `from` is the path that the user asked for, which gives the copy
+/// its name; the two differ if that was a link or had to be staged. Returns the entries that were skipped, each with the reason.
 async fn download(
-    runtime: &dyn ContainerEngine,
+    engine: &dyn ContainerEngine,
     container: &str,
     readable_path: &str,
     from: &str,
@@ -254,7 +279,7 @@ async fn download(
     let target = prepare_host_target(from, to).map_err(host_error)?;
 
     let mut tar = tempfile::tempfile().map_err(host_error)?;
-    runtime
+    engine
         .download_archive(container, readable_path, &mut tar)
         .await?;
     tar.rewind().map_err(host_error)?;
@@ -264,19 +289,22 @@ async fn download(
         .map_err(host_error)
 }
 
-/// The path on this machine that a copy of `from` gets.
+/// Decides the path that a copy of the container's `from` gets on this machine: inside `to` if that is a folder, otherwise `to` itself,
+/// whose parent must exist. Unlike `docker cp`, this creates a missing folder if `to` ends with a slash.
 fn prepare_host_target(from: &str, to: &Path) -> io::Result<PathBuf> {
+    // only `/` has no file name
     let name = file_name(Path::new(from)).unwrap_or_else(|| "root".into());
     if to.is_dir() {
         return Ok(to.join(name));
     }
 
-    if to.as_os_str().as_encoded_bytes().ends_with(b"/") {
-        // unlike `docker cp`, creates a folder that the user names with a final slash: a run must not fail for that
+    let ends_with_slash = to.as_os_str().as_encoded_bytes().ends_with(b"/");
+    if ends_with_slash {
         std::fs::create_dir_all(to)?;
         return Ok(to.join(name));
     }
 
+    // an empty parent is the current folder
     if let Some(parent) = to.parent()
         && !parent.as_os_str().is_empty()
         && !parent.is_dir()

@@ -17,7 +17,7 @@ use crate::agent;
 use crate::engine::api::Pipe;
 use crate::engine::{
     Container, ContainerEngine, ContainerSpec, EngineError, EngineErrorKind, EngineInfo, Exec,
-    Image, Network, NetworkSpec, PullProgress, Tar, Volume,
+    Image, Network, NetworkSpec, OutputChunk, PullProgress, Tar, Volume,
 };
 use crate::sys::{lock, shell};
 
@@ -52,9 +52,11 @@ impl DryRunEngine {
         }
     }
 
-    fn record_files(&self, container: &str, tar: Tar) -> io::Result<()> {
-        let tar = tar.into_bytes()?;
-        for entry in tar::Archive::new(&tar[..]).entries()? {
+    /// Reports each file in an archive that would be written to a container, and remembers the archive under that file's path, so that a
+    /// later download of the file gets it back. Such archives have only one file.
+    fn record_files(&self, container: &str, archive: Tar) -> io::Result<()> {
+        let archive_bytes = archive.into_bytes()?;
+        for entry in tar::Archive::new(&archive_bytes[..]).entries()? {
             let mut entry = entry?;
             if !entry.header().entry_type().is_file() {
                 continue;
@@ -72,7 +74,7 @@ impl DryRunEngine {
                 container: container.to_owned(),
                 path,
             };
-            lock(&self.written).insert(location, tar.clone());
+            lock(&self.written).insert(location, archive_bytes.clone());
         }
         Ok(())
     }
@@ -86,15 +88,16 @@ struct DryRunAgent {
 }
 
 impl DryRunAgent {
-    /// `None` when the host has closed the connection.
+    /// Reads the next request and returns a made-up reply. A command is reported instead of run. Returns `None` once the host has closed
+    /// the connection.
     async fn next_reply(&mut self) -> Option<Bytes> {
-        let request = self.requests.next_line().await.ok()??;
+        let Ok(Some(request)) = self.requests.next_line().await else {
+            return None;
+        };
+
         let reply = agent::dry_run_reply(&request, |argv| {
-            (self.report)(&format!(
-                "{}: run {}",
-                self.container,
-                shell::command_line(argv)
-            ));
+            let command = shell::command_line(argv);
+            (self.report)(&format!("{}: run {command}", self.container));
         });
         Some(reply.into())
     }
@@ -106,6 +109,7 @@ fn dry_run_error(message: String) -> EngineError {
         target: "the cluster".into(),
         message,
         kind: EngineErrorKind::Other,
+        specific_hint: None,
     }
 }
 
@@ -174,6 +178,7 @@ impl ContainerEngine for DryRunEngine {
             .map_err(|error| dry_run_error(error.to_string()))
     }
 
+    /// Returns a file that the dry run has pretended to write from memory, and any other file from the real container.
     async fn download_archive(
         &self,
         name: &str,
@@ -194,7 +199,7 @@ impl ContainerEngine for DryRunEngine {
         }
     }
 
-    /// Starts an agent: all commands are run by agents.
+    /// Only agents are started with `exec`. Instead of a real one, this connects a made-up agent that reports commands and runs nothing.
     async fn exec(&self, name: &str, _: &[String]) -> Result<Exec> {
         let (input, requests) = duplex(PIPE_BUFFER_SIZE);
         let agent = DryRunAgent {
@@ -205,7 +210,11 @@ impl ContainerEngine for DryRunEngine {
 
         let output = stream::unfold(agent, async |mut agent| {
             let reply = agent.next_reply().await?;
-            Some((Ok((Pipe::Out, reply)), agent))
+            let chunk = OutputChunk {
+                pipe: Pipe::Out,
+                bytes: reply,
+            };
+            Some((Ok(chunk), agent))
         });
         Ok(Exec {
             id: name.to_owned(),

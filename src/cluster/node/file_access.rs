@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use super::connection::Node;
-use super::error::{NodeError, Result};
+use super::node_error::{NodeError, Result};
 use super::path;
 use crate::engine::{Tar, api};
 
@@ -12,7 +12,7 @@ impl Node {
     pub async fn write_file(&self, path: &str, mode: u32, bytes: &[u8]) -> Result<()> {
         let tar = Tar::with_single_file(path, mode, bytes)
             .map_err(|source| NodeError::files(&self.name, source))?;
-        self.runtime.upload_archive(&self.name, tar).await?;
+        self.engine.upload_archive(&self.name, tar).await?;
         Ok(())
     }
 
@@ -22,7 +22,7 @@ impl Node {
     /// The engine's; `NotFound` if it does not exist.
     pub async fn read_tar(&self, path: &str) -> Result<Vec<u8>> {
         let mut tar = Vec::new();
-        self.runtime
+        self.engine
             .download_archive(&self.name, path, &mut tar)
             .await?;
         Ok(tar)

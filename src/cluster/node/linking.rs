@@ -26,6 +26,10 @@ pub struct LinkingError {
 }
 
 impl LinkingError {
+    /// Explains why joinder did not start in an image, from the container's output.
+    ///
+    /// "No such file or directory" means that glibc's dynamic loader is missing, unless it is the loader itself that says so about a shared
+    /// library.
     pub(super) fn from_output(image: &str, output: &str) -> Self {
         let first_line = output
             .lines()

@@ -21,18 +21,18 @@ pub const CAPABILITIES: &[&str] = &[
     "NET_RAW",
 ];
 
-/// Sets the options that systemd, containerd and a kubelet need.
+/// Gives a container the permissions and mounts that systemd, containerd and the kubelet need.
 pub(super) fn configure_kubernetes_node(spec: &mut ContainerSpec, host: &EngineHost) {
     spec.unconfined = true;
     spec.capabilities = CAPABILITIES.iter().copied().map(str::to_owned).collect();
 
-    // the kubelet watches it for out-of-memory kills, and exits if it does not exist
+    // the kubelet watches the kernel's log for out-of-memory kills, and exits if it cannot
     spec.devices = vec!["/dev/kmsg".into()];
     spec.tmpfs = vec!["/tmp".into(), "/run".into()];
     // containerd cannot stack overlayfs on the engine's overlayfs
     spec.volumes = vec!["/var".into()];
 
-    // on these file systems, the kubelet looks there for the device of its root, and exits if it does not exist
+    // on these file systems, the kubelet looks in /dev/mapper for the device of its root folder, and exits if that is missing
     if ["btrfs", "xfs", "zfs"].contains(&host.filesystem.as_str()) {
         spec.binds.push("/dev/mapper:/dev/mapper".into());
     }

@@ -34,6 +34,7 @@ impl PodNetwork {
         archive.add_file(path::NETWORK_SCRIPT, 0o755, self.script().as_bytes())
     }
 
+    /// The shell script that sets this node's routes to the pods of the other nodes.
     fn script(&self) -> String {
         let routes: Vec<String> = self
             .routes
@@ -46,8 +47,9 @@ impl PodNetwork {
             .replace("@ROUTES@", &routes.join("\n"))
     }
 
-    /// A CNI network with addresses from a local range: it needs no download and no daemon. Packets are routed, not bridged: on a
-    /// bridge, a pod reaches a Service on its own node only if the host has loaded `br_netfilter`.
+    /// The CNI configuration that gives pods addresses from the node's range. Its plugins need no download and no daemon.
+    ///
+    /// It uses `ptp`, not a bridge: on a bridge, a pod reaches a Service on its own node only if the host has loaded `br_netfilter`.
     fn cni_config(&self) -> String {
         let ipam = json!({
             "type": "host-local",
@@ -66,7 +68,8 @@ impl PodNetwork {
     }
 }
 
-/// Adds the services that set the routes at each boot, and the `podCIDR` at each start of the kubelet.
+/// Adds two systemd services to a node's archive. One sets the routes to other nodes' pods at each boot; the other writes the `podCIDR`
+/// into the Node object at each start of the kubelet.
 pub(super) fn add_services(archive: &mut TarBuilder) -> io::Result<()> {
     let set_pod_cidr = include_bytes!("../../../images/node/set-pod-cidr");
     archive.add_file(path::SET_POD_CIDR_SCRIPT, 0o755, set_pod_cidr)?;

@@ -25,58 +25,81 @@ struct DataHash {
     hash: u32,
 }
 
-/// Asks each answering member for its hash at the newest revision of the first one. Other members are not asked, since their
-/// timeouts would delay the next task.
-pub(super) async fn compare(nodes: &SharedNodes, events: &Bus) {
-    let (has_learner, answering) = events.read_state(|state| {
-        (
-            state.cluster.has_learner(),
-            state.cluster.answering_voter_nodes(),
-        )
+/// Whether the hashes of the voters' data have shown a difference.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Comparison {
+    /// Also if there were no two hashes to compare.
+    NoDifference,
+    Different,
+}
+
+/// Publishes the hash of each answering voter's data, all at the same revision, for the invariant that compares them. Does nothing
+/// while the cluster has a learner.
+///
+/// Voters that do not answer are not asked, because their timeouts would delay the next task.
+pub(super) async fn publish_hashes(nodes: &SharedNodes, events: &Bus) {
+    let (has_learner, answering_voters) = events.read_state(|state| {
+        let cluster = &state.cluster;
+        (cluster.has_learner(), cluster.answering_voter_nodes())
     });
-    // a learner has no hash to compare, and computing hashes reads the whole store of the others
+    // a learner has no hash, and hashing would make the others read their whole store during its join
     if has_learner {
         return;
     }
 
-    let are_equal = compare_once(nodes, &answering, events).await;
-    // a compaction explains one difference, but not two
-    if !are_equal {
-        compare_once(nodes, &answering, events).await;
+    let comparison = fetch_and_compare(nodes, &answering_voters, events).await;
+    // A compaction between the requests can explain one difference, so the invariant needs a second set of hashes.
+    if comparison == Comparison::Different {
+        fetch_and_compare(nodes, &answering_voters, events).await;
     }
 }
 
-/// Returns `false` only if two comparable hashes differ.
-async fn compare_once(nodes: &SharedNodes, answering: &BTreeSet<String>, events: &Bus) -> bool {
-    let mut remaining: Vec<Arc<Node>> = lock(nodes)
+/// Fetches and publishes one hash of each of these voters, and compares them. The first voter that answers gives the reference: its hash
+/// at its newest revision. The later ones are asked for the same revision.
+async fn fetch_and_compare(
+    nodes: &SharedNodes,
+    voter_names: &BTreeSet<String>,
+    events: &Bus,
+) -> Comparison {
+    let voters: Vec<Arc<Node>> = lock(nodes)
         .values()
-        .filter(|node| answering.contains(&node.name))
+        .filter(|node| voter_names.contains(&node.name))
         .cloned()
         .collect();
 
-    let reference = loop {
+    for (index, voter) in voters.iter().enumerate() {
+        let later_voters = &voters[index + 1..];
         // a single hash has nothing to be compared with
-        if remaining.len() < 2 {
-            return true;
+        if later_voters.is_empty() {
+            break;
         }
-        let node = remaining.remove(0);
-        if let Some(hash) = fetch_hash(&node, None, events).await {
-            break hash;
-        }
-    };
 
-    let requests = remaining
-        .iter()
-        .map(|node| fetch_hash(node, Some(reference.revision), events));
-    let others = join_all(requests).await;
-    others
-        .into_iter()
-        .flatten()
-        .filter(|other| other.compacted_revision == reference.compacted_revision)
-        .all(|other| other.hash == reference.hash)
+        let newest_revision = None;
+        if let Some(reference) = fetch_hash(voter, newest_revision, events).await {
+            return compare_with(&reference, later_voters, events).await;
+        }
+    }
+    Comparison::NoDifference
 }
 
-/// Asks one member for its hash, and publishes the hash or the error. `None` from a learner, or without an answer.
+/// Fetches and publishes the hashes of these voters at the revision of `reference`, in parallel, and compares them with it.
+async fn compare_with(reference: &DataHash, voters: &[Arc<Node>], events: &Bus) -> Comparison {
+    let requests = voters
+        .iter()
+        .map(|voter| fetch_hash(voter, Some(reference.revision), events));
+
+    for other in join_all(requests).await.into_iter().flatten() {
+        // a hash covers the revisions since the last compaction
+        let is_comparable = other.compacted_revision == reference.compacted_revision;
+        if is_comparable && other.hash != reference.hash {
+            return Comparison::Different;
+        }
+    }
+    Comparison::NoDifference
+}
+
+/// Asks the node's etcd member for the hash of its data at `revision`, or at its newest revision, and publishes the hash or the error.
+/// Returns `None` after an error, and for a learner, which has no hash.
 async fn fetch_hash(node: &Node, revision: Option<u64>, events: &Bus) -> Option<DataHash> {
     let call = Call::DataHash {
         etcd: node.etcd_access(),
@@ -84,11 +107,11 @@ async fn fetch_hash(node: &Node, revision: Option<u64>, events: &Bus) -> Option<
     };
 
     match node.agent().request(call, HASH_TIMEOUT).await {
-        Ok(CallResult::Notice { time: seen, notice }) => {
+        Ok(CallResult::Notice { time, notice }) => {
             let hash = DataHash::from_notice(&notice)?;
             events.publish(Event::Noticed {
                 node: node.name.clone(),
-                observed_at: seen,
+                observed_at: time,
                 notice,
             });
             Some(hash)
@@ -108,16 +131,17 @@ async fn fetch_hash(node: &Node, revision: Option<u64>, events: &Bus) -> Option<
 }
 
 impl DataHash {
+    /// The hash in an agent's notice; `None` for a notice of another kind.
     fn from_notice(notice: &Notice) -> Option<Self> {
         match *notice {
             Notice::DataHash {
                 revision,
-                compact_revision: compacted,
+                compact_revision,
                 hash,
                 ..
             } => Some(Self {
                 revision,
-                compacted_revision: compacted,
+                compacted_revision: compact_revision,
                 hash,
             }),
             _ => None,

@@ -1,8 +1,8 @@
 //! Observes nodes while they join: samplers in the nodes, and joinder's own clients of etcd.
 
-mod clients;
+mod client_supervisor;
 mod data_hashes;
 mod observer;
 
-pub use clients::LoadSettings;
+pub use client_supervisor::LoadSettings;
 pub use observer::Observer;

@@ -10,7 +10,9 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-use super::clients::{ClientContext, LoadSettings, Voters, supervise_clients, track_voters};
+use super::client_supervisor::{
+    ClientContext, LoadSettings, Voters, supervise_clients, track_voters,
+};
 use super::data_hashes::{self, SharedNodes};
 use crate::agent::{Agent, AgentError, Call, CallResult};
 use crate::cluster::node::Node;
@@ -48,7 +50,7 @@ struct ObservedNode {
 }
 
 impl Observer {
-    /// Observes these nodes and their etcd members, whether they are running yet or not.
+    /// Starts to sample these nodes and their etcd members, whether those run yet or not, and to compare the members' data regularly.
     pub fn start<'a>(nodes: impl IntoIterator<Item = &'a Arc<Node>>, events: &Bus) -> Self {
         let mut observer = Self {
             tasks: JoinSet::new(),
@@ -70,7 +72,8 @@ impl Observer {
         observer
     }
 
-    /// Observes one more node.
+    /// Starts to sample one more node. If it can have an etcd member, that is sampled too, and the node gets joinder's own clients if
+    /// those have been started.
     pub fn add_node(&mut self, node: &Arc<Node>) {
         let stop = self.stop.child_token();
         let observed = ObservedNode {
@@ -113,10 +116,10 @@ impl Observer {
 
     /// Compares the hashes of all voters' data, unless there is a learner.
     pub async fn compare_data(&self) {
-        data_hashes::compare(&self.shared_nodes, &self.events).await;
+        data_hashes::publish_hashes(&self.shared_nodes, &self.events).await;
     }
 
-    /// Starts joinder's own clients on every node whose member is a voter, also on later ones.
+    /// Starts joinder's own etcd and API clients. They run in each node while its member is a voter, also in nodes that are added later.
     pub fn start_clients(&mut self, settings: LoadSettings) {
         let (sender, voters) = watch::channel(Voters::new());
         self.tasks
@@ -144,7 +147,7 @@ impl Observer {
         self.events.read_state(|state| read(&state.cluster))
     }
 
-    /// Has a member of this node been promoted since then?
+    /// Whether a promotion of a member on this node was observed at `since` or later.
     pub fn was_promoted_since(&self, node: &str, since: Stamp) -> bool {
         self.read_state(|cluster| {
             cluster
@@ -164,11 +167,12 @@ impl Observer {
     }
 }
 
+/// Publishes the hashes of the members' data after each [`DATA_COMPARISON_INTERVAL`], until `stop` fires.
 async fn compare_data_regularly(nodes: SharedNodes, events: Bus, stop: CancellationToken) {
     loop {
         let next_comparison = async {
             sleep(DATA_COMPARISON_INTERVAL).await;
-            data_hashes::compare(&nodes, &events).await;
+            data_hashes::publish_hashes(&nodes, &events).await;
         };
         tokio::select! {
             () = stop.cancelled() => return,
@@ -186,11 +190,13 @@ enum Sampler {
 }
 
 impl Sampler {
-    /// Runs it in a node. If the agent is lost with its container, continues with the next one.
+    /// Runs this sampler in a node until `stop` fires. When it fails, usually because the container has ended, that is reported, and it
+    /// starts again once the node has a new agent.
     async fn supervise(self, node: Arc<Node>, events: Bus, stop: CancellationToken) {
         let mut agents = node.watch_agent();
         loop {
             let agent = agents.borrow_and_update().clone();
+            // a sampler only ends with an error
             let Err(error) = tokio::select! {
                 () = stop.cancelled() => return,
                 result = self.run(&agent, &node, &events) => result,
@@ -198,9 +204,13 @@ impl Sampler {
             drop(agent);
             self.report_end(error, &node, &events);
 
-            tokio::select! {
+            let new_agent = tokio::select! {
                 () = stop.cancelled() => return,
-                changed = agents.changed() => if changed.is_err() { return },
+                changed = agents.changed() => changed,
+            };
+            let is_node_dropped = new_agent.is_err();
+            if is_node_dropped {
+                return;
             }
         }
     }
@@ -212,6 +222,7 @@ impl Sampler {
         }
     }
 
+    /// Publishes that the node's agent is lost. Both samplers of a node end together, so only one of them also warns the user.
     fn report_end(self, error: AgentError, node: &Node, events: &Bus) {
         let reason = match error {
             AgentError::Refused { reason, .. } => reason,
@@ -233,6 +244,7 @@ impl Sampler {
     }
 }
 
+/// Lets the agent sample the node's etcd member, and publishes each sample. Only an error ends this.
 async fn publish_member_samples(
     agent: &Agent,
     node: &Node,
@@ -254,11 +266,14 @@ async fn publish_member_samples(
     }
 }
 
-/// An interval with `--patience`: on a slow machine, samples would take the time that the cluster needs.
+/// Multiplies a sampling interval by the factor for slow machines (`--patience`), up to half of [`USAGE_INTERVAL`]. On such a machine,
+/// frequent samples would take the CPU time that the cluster needs.
 fn slowed_down(interval: Duration) -> Duration {
     extend_by_patience(interval).min(USAGE_INTERVAL / 2)
 }
 
+/// Lets the agent sample the node, and publishes what it sends: CPU and memory of each component, etcd's metrics, and notices from
+/// etcd's log. Only an error ends this.
 async fn publish_usage_samples(
     agent: &Agent,
     node: &Node,
@@ -273,30 +288,30 @@ async fn publish_usage_samples(
     loop {
         match replies.next().await? {
             CallResult::NodeSample {
-                time: seen,
-                usage: used,
+                time,
+                usage: usage_by_component,
                 metrics,
             } => {
-                for (component, usage) in used {
+                for (component, usage) in usage_by_component {
                     events.publish(Event::UsageSampled {
                         node: node.name.clone(),
                         component,
-                        observed_at: seen,
+                        observed_at: time,
                         usage,
                     });
                 }
                 if let Some(metrics) = metrics {
                     events.publish(Event::MetricsSampled {
                         node: node.name.clone(),
-                        observed_at: seen,
+                        observed_at: time,
                         metrics,
                     });
                 }
             }
-            CallResult::Notice { time: seen, notice } => {
+            CallResult::Notice { time, notice } => {
                 events.publish(Event::Noticed {
                     node: node.name.clone(),
-                    observed_at: seen,
+                    observed_at: time,
                     notice,
                 });
             }

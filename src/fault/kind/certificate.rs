@@ -157,6 +157,7 @@ impl FaultAction for BadCertificate {
         )]
     }
 
+    /// Replaces the certificate on each selected node. If that fails on one of them, those that were already replaced are restored.
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
         let cluster = &context.shared.cluster;
         if cluster.external_etcd.is_some() {
@@ -198,6 +199,8 @@ struct OriginalFiles {
 }
 
 impl ReplacedCertificates {
+    /// Replaces the certificate and its key on one node with flawed ones, and keeps the originals so that they can be restored. A lock file
+    /// keeps a second fault from changing the same certificate.
     async fn replace_on(&mut self, node: Arc<Node>) -> Result<(), InjectError> {
         let original = OriginalFiles {
             node: node.clone(),
@@ -216,20 +219,22 @@ impl ReplacedCertificates {
 
         node.run_script(LOCK, &[&self.certificate.lock_path()], COMMAND_TIMEOUT)
             .await?;
+        // before the write, so that the files are restored even if it fails halfway
         self.originals.push(original);
         self.write_files(&node, flawed.cert.as_bytes(), flawed.key.as_bytes())
             .await?;
         Ok(())
     }
 
+    /// Issues a certificate for the node that is valid except for this fault's flaw. `authority` is the cluster's etcd CA.
     fn issue_flawed_certificate(
         &self,
         node: &Node,
         authority: &Authority,
     ) -> Result<IssuedCertificate, PkiError> {
-        let mut leaf = CertificateSpec::new(&node.name, self.certificate.usage());
-        leaf.dns_names = vec![node.name.clone(), "localhost".to_owned()];
-        leaf.addresses = vec![
+        let mut spec = CertificateSpec::new(&node.name, self.certificate.usage());
+        spec.dns_names = vec![node.name.clone(), "localhost".to_owned()];
+        spec.addresses = vec![
             IpAddr::V4(node.address),
             Ipv4Addr::LOCALHOST.into(),
             Ipv6Addr::LOCALHOST.into(),
@@ -237,34 +242,34 @@ impl ReplacedCertificates {
 
         match self.flaw {
             Flaw::Expired => {
-                leaf.not_before = self.injected_at - DAY;
-                leaf.not_after = self.injected_at - HOUR;
+                spec.not_before = self.injected_at - DAY;
+                spec.not_after = self.injected_at - HOUR;
             }
             Flaw::NotYetValid => {
-                leaf.not_before = self.injected_at + HOUR;
-                leaf.not_after = self.injected_at + DAY;
+                spec.not_before = self.injected_at + HOUR;
+                spec.not_after = self.injected_at + DAY;
             }
             Flaw::WrongCa => {
-                let (unknown_authority, _) = Authority::generate("etcd-ca")?;
-                return unknown_authority.issue(&leaf);
+                let unknown_authority = Authority::generate("etcd-ca")?;
+                return unknown_authority.issue(&spec);
             }
             Flaw::MissingSan => {
-                leaf.dns_names = vec!["nobody.invalid".to_owned()];
-                leaf.addresses = vec![Ipv4Addr::UNSPECIFIED.into()];
+                spec.dns_names = vec!["nobody.invalid".to_owned()];
+                spec.addresses = vec![Ipv4Addr::UNSPECIFIED.into()];
             }
         }
-        authority.issue(&leaf)
+        authority.issue(&spec)
     }
 
+    /// Writes the original certificate and key back to their node, and removes the lock file.
     async fn restore(&self, original: &OriginalFiles) -> Result<(), NodeError> {
         let node = &original.node;
 
-        // a reset may have removed the certificate
-        if node
+        // if `kubeadm reset` has removed the certificate in the meantime, it stays removed
+        let current_cert = node
             .read_file_if_exists(&self.certificate.cert_path())
-            .await?
-            .is_some()
-        {
+            .await?;
+        if current_cert.is_some() {
             self.write_files(node, &original.cert, &original.key)
                 .await?;
         }
@@ -284,6 +289,7 @@ impl ReplacedCertificates {
 
 #[async_trait]
 impl Guard for ReplacedCertificates {
+    /// Searches the logs of etcd and the API servers, on all control planes, for a TLS error about this flaw since the injection.
     async fn proof(&self) -> Option<String> {
         let since = self.injected_at.to_string();
         let args = [since.as_str(), self.flaw.log_pattern()];

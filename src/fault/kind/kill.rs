@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::cluster::node::{Node, NodeError};
 use crate::engine::EngineErrorKind;
-use crate::fault::context::node_names;
+use crate::fault::fault_context::node_names;
 use crate::fault::processes::ProcessList;
 use crate::fault::{
     Component, FaultAction, FaultContext, Guard, InjectError, NodeErrors, Outage, Signal,
@@ -80,7 +80,8 @@ impl FaultAction for Kill {
     }
 }
 
-/// Kills nodes in parallel.
+/// Kills the containers of these nodes in parallel, and returns the guard that starts them again when the fault is healed. If one cannot
+/// be killed, the others are started again at once.
 pub(super) async fn kill_nodes(
     nodes: Vec<Arc<Node>>,
     context: &FaultContext,
@@ -112,15 +113,16 @@ struct KilledNodes {
 impl KilledNodes {
     /// Returns how the container ended.
     async fn kill(&self, node: &Node) -> Result<String, NodeError> {
-        let exit = node.stop_container(None, &self.hard_stop).await?;
+        let exit = node.kill_container(&self.hard_stop).await?;
         Ok(format!("container {} {exit}", node.name))
     }
 
+    /// Starts the node's container again, unless it already runs or no longer exists.
     async fn start_if_stopped(&self, node: &Node) -> Result<(), NodeError> {
         match node.container_problem().await {
             Ok(Some(_stopped)) => node.start_container(&self.hard_stop).await,
             Ok(None) => Ok(()),
-            // the workflow has removed it
+            // a later step of the workflow has removed the node
             Err(error) if error.has_kind(EngineErrorKind::NotFound) => Ok(()),
             Err(error) => Err(error.into()),
         }

@@ -116,6 +116,7 @@ impl FaultAction for Manifest {
         )]
     }
 
+    /// Checks that exactly one of `image` and `flag` is given, and that it can safely be passed to the shell and `sed`.
     fn check(&self, context: &CheckContext<'_>, findings: &mut Findings<'_>) {
         if self.image.is_some() == self.flag.is_some() {
             findings.report(
@@ -144,8 +145,10 @@ impl FaultAction for Manifest {
         }
     }
 
+    /// Runs the script that changes the manifest on each selected node.
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
         let nodes = context.select_nodes(&self.nodes).await?;
+        // the scripts get the static pod, a name for their backup files, and the image and the flag, one of which is empty
         let args = vec![
             self.of.as_str().to_owned(),
             context.name_in_nodes(),

@@ -16,7 +16,7 @@ mod pause;
 mod refuse;
 mod restart;
 
-super::registry::faults! {
+super::action_trait::faults! {
     "dropAnswer": drop_answer::DropAnswer,
     "delay": delay::Delay,
     "refuse": refuse::Refuse,

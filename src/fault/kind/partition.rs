@@ -4,7 +4,7 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use crate::fault::context::node_names;
+use crate::fault::fault_context::node_names;
 use crate::fault::{
     CheckContext, FaultAction, FaultContext, Guard, InjectError, Outage, ScriptFailure, Scripts,
     Target,
@@ -69,17 +69,19 @@ impl FaultAction for Partition {
         }
     }
 
+    /// Adds nft rules to each node of `from` that drop the packets to the nodes of `to`.
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
         let mut from = context.select_nodes(&self.from).await?;
         let to = context.select_nodes(&self.to).await?;
 
+        // the etcd members on the smaller side count as down, since the other side keeps any quorum
         let smaller_side = if from.len() <= to.len() { &from } else { &to };
         let outage = Outage {
             nodes: node_names(smaller_side),
             lasts_until_healed: true,
         };
 
-        // a node is never cut off from itself
+        // a node is never cut off from itself, so it only needs rules if `to` has another node
         from.retain(|node| to.iter().any(|peer| peer.name != node.name));
         if from.is_empty() {
             return Err(InjectError::PartitionOfOneNode);
@@ -87,9 +89,8 @@ impl FaultAction for Partition {
 
         let addresses: Vec<String> = to.iter().map(|node| node.address.to_string()).collect();
         let rules = nft_rules(&addresses.join(", "), self.one_way);
-        let guard = SCRIPTS
-            .inject_on(from, vec![context.name_in_nodes(), rules])
-            .await?;
+        let table_name = context.name_in_nodes();
+        let guard = SCRIPTS.inject_on(from, vec![table_name, rules]).await?;
         Ok(Box::new(guard.with_outage(outage)))
     }
 }
@@ -97,7 +98,7 @@ impl FaultAction for Partition {
 /// The rules that drop packets to these addresses, and unless `one_way` also those from them.
 fn nft_rules(addresses: &str, one_way: bool) -> String {
     let mut rules = dropping_chain("output", "oifname", "daddr", addresses);
-    // packets of pods
+    // the packets of pods are forwarded by their node
     rules += &dropping_chain("forward", "oifname", "daddr", addresses);
     if !one_way {
         rules += &dropping_chain("input", "iifname", "saddr", addresses);

@@ -8,8 +8,8 @@ use futures_util::future::join_all;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use crate::cluster::node::Node;
-use crate::fault::context::node_names;
+use crate::cluster::node::{ContainerProblem, Node};
+use crate::fault::fault_context::node_names;
 use crate::fault::processes::ProcessList;
 use crate::fault::{
     CheckContext, Component, FaultAction, FaultContext, Guard, InjectError, NodeErrors, Outage,
@@ -55,8 +55,9 @@ pub struct Pause {
 }
 
 impl Pause {
+    /// Whether it is certain that this fault pauses the step's kubeadm: the process itself, or a node on which it runs.
     fn pauses_kubeadm(&self, context: &CheckContext<'_>) -> bool {
-        match (self.what, &context.points.kubeadm_on) {
+        match (self.what, &context.activity.kubeadm_on) {
             (Component::Kubeadm, _) => true,
             (Component::Node, Some(kubeadm_on)) => {
                 let paused = context.topology.select(&self.nodes);
@@ -80,7 +81,8 @@ impl FaultAction for Pause {
     fn check(&self, context: &CheckContext<'_>, findings: &mut Findings<'_>) {
         let ends_by_itself = matches!(context.fault.until, Until::After(_));
         if self.pauses_kubeadm(context) && !ends_by_itself {
-            findings.report_with_help(&context.path, "the step would never end: it waits for kubeadm, which is paused until the fault ends", "add a time, such as `until: 5s`");
+            let message = "the step would never end: it waits for kubeadm, which is paused until the fault ends";
+            findings.report_with_help(&context.path, message, "add a time, such as `until: 5s`");
         }
     }
 
@@ -88,6 +90,8 @@ impl FaultAction for Pause {
         self.what == Component::Node
     }
 
+    /// Sends SIGSTOP to the process on each selected node, or lets the engine pause the whole nodes. If a node cannot be paused, the others
+    /// are resumed.
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
         let nodes = context.select_nodes(&self.nodes).await?;
         if self.what != Component::Node {
@@ -116,6 +120,7 @@ impl Guard for PausedNodes {
         }
     }
 
+    /// Returns `None` unless the engine reports every one of the containers as paused.
     async fn proof(&self) -> Option<String> {
         let proofs = join_all(self.nodes.iter().map(|node| prove_paused(node))).await;
         let proofs_of_all_nodes: Vec<String> = proofs.into_iter().collect::<Option<_>>()?;
@@ -131,8 +136,7 @@ impl Guard for PausedNodes {
 /// `None` unless the engine reports the container as paused.
 async fn prove_paused(node: &Node) -> Option<String> {
     match node.container_problem().await {
-        // "paused" is the engine's own word for the state
-        Ok(Some(state)) if state.contains("paused") => {
+        Ok(Some(state @ ContainerProblem::Paused)) => {
             Some(format!("container {} {state}", node.name))
         }
         _ => None,

@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use crate::cluster::node::{Node, NodeError};
-use crate::fault::context::node_names;
+use crate::fault::fault_context::node_names;
 use crate::fault::processes::ProcessList;
 use crate::fault::{
     CheckContext, Component, FaultAction, FaultContext, Guard, InjectError, Outage, Signal,
@@ -23,6 +23,7 @@ const TERMINATE: Signal = Signal {
     describe_effect: describe_replacement,
 };
 
+/// Describes the effect of a restart once it shows: none of the signalled processes runs any more, and a new one does.
 fn describe_replacement(signalled_pids: &[String], running: &ProcessList) -> Option<String> {
     let running_pids = running.pids();
     if running.contains_any(signalled_pids) || running_pids.is_empty() {
@@ -80,6 +81,7 @@ impl FaultAction for Restart {
         false
     }
 
+    /// Sends SIGTERM to the process on each selected node, which systemd or the kubelet then restarts, or kills and starts the whole nodes.
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
         let nodes = context.select_nodes(&self.nodes).await?;
         if self.what != Component::Node {
@@ -98,7 +100,8 @@ impl FaultAction for Restart {
 
 /// Kills and starts a node, and returns a report of that.
 async fn restart_node(node: &Node, context: &FaultContext) -> Result<String, NodeError> {
-    let exit = node.restart(None, &context.shared.hard_stop).await?;
+    let no_grace = None;
+    let exit = node.restart(no_grace, &context.shared.hard_stop).await?;
     Ok(format!("container {} {exit} and runs again", node.name))
 }
 

@@ -64,7 +64,8 @@ impl Check<'_> {
         self.finding(Answer::CannotTell, observation, remedy)
     }
 
-    /// The remedy is left out if the answer is yes.
+    /// Builds this check's result from its answer and what was observed. `remedy` says what to do, and is left out if the answer is yes.
+    /// The result cites the check's rules with their upstream sources.
     pub(super) fn finding(
         &self,
         answer: Answer,
@@ -76,7 +77,7 @@ impl Check<'_> {
             .iter()
             .map(|rule| format!("{} ({})", rule.statement, rule.source))
             .collect();
-        let remedy = match answer {
+        let needed_remedy = match answer {
             Answer::Yes => None,
             Answer::No | Answer::CannotTell => Some(remedy.to_owned()),
         };
@@ -85,7 +86,7 @@ impl Check<'_> {
             rule: self.name,
             answer,
             observation: observation.into(),
-            remedy,
+            remedy: needed_remedy,
             source: sources.join("; or, by version: "),
         }
     }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Prediction, RULES};
+use super::{Prediction, RULES, Unpredictable};
 use crate::event::{ExistingMembership, JoinPreconditions, JoinTimeouts};
 
 #[derive(Clone, Copy)]
@@ -27,6 +27,7 @@ const SHORT_TIMEOUTS: JoinTimeouts = JoinTimeouts {
     discovery: Duration::from_mins(1),
 };
 
+/// A cluster with this many voters, of which `down` do not answer, before one new node joins.
 fn cluster(voters: usize, down: usize) -> JoinPreconditions {
     JoinPreconditions {
         kubeadm_version: NEW.kubeadm.into(),
@@ -43,11 +44,14 @@ fn cluster(voters: usize, down: usize) -> JoinPreconditions {
     }
 }
 
-fn predict(before: &JoinPreconditions) -> Result<Prediction, String> {
+fn predict(before: &JoinPreconditions) -> Result<Prediction, Unpredictable> {
     super::predict(Vec::new(), before.clone())
 }
 
-fn predict_with(before: &JoinPreconditions, versions: Versions) -> Result<Prediction, String> {
+fn predict_with(
+    before: &JoinPreconditions,
+    versions: Versions,
+) -> Result<Prediction, Unpredictable> {
     predict(&JoinPreconditions {
         kubeadm_version: versions.kubeadm.into(),
         etcd_version: versions.etcd.into(),
@@ -71,23 +75,27 @@ fn row(name: &'static str, workflow: &'static str, before: JoinPreconditions) ->
     }
 }
 
-/// The joining node is a member, but has lost its data.
-fn with_wiped_member(
-    before: JoinPreconditions,
-    learner: bool,
-    followed: bool,
-    in_sync: bool,
-) -> JoinPreconditions {
+/// The joining node's member from an earlier join, whose data is lost.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum OldMember {
+    LearnerInSync,
+    LearnerBehind,
+    VoterOfSameLeader,
+    VoterOfEarlierLeader,
+}
+
+fn with_wiped_member(before: JoinPreconditions, old: OldMember) -> JoinPreconditions {
     JoinPreconditions {
         membership: ExistingMembership::Wiped {
-            is_learner: learner,
-            followed_leader: Some(followed),
-            in_sync: Some(in_sync),
+            is_learner: matches!(old, OldMember::LearnerInSync | OldMember::LearnerBehind),
+            followed_leader: Some(old != OldMember::VoterOfEarlierLeader),
+            in_sync: Some(old != OldMember::LearnerBehind),
         },
         ..before
     }
 }
 
+/// The situations that the page lists, each with the workflow that runs it on a real cluster.
 fn rows() -> Vec<Row> {
     let stale_learner = JoinPreconditions {
         stale_learners: 1,
@@ -133,27 +141,27 @@ fn rows() -> Vec<Row> {
         row(
             "own-learner",
             "own-learner --case row=own-learner",
-            with_wiped_member(cluster(1, 0), true, true, true),
+            with_wiped_member(cluster(1, 0), OldMember::LearnerInSync),
         ),
         row(
             "own-learner-behind",
             "own-learner --case row=own-learner-behind",
-            with_wiped_member(cluster(1, 0), true, true, false),
+            with_wiped_member(cluster(1, 0), OldMember::LearnerBehind),
         ),
         row(
             "own-learner-of-three",
             "own-learner --case row=own-learner-of-three",
-            with_wiped_member(cluster(3, 0), true, true, true),
+            with_wiped_member(cluster(3, 0), OldMember::LearnerInSync),
         ),
         row(
             "own-voter",
             "own-voter --case leader=same",
-            with_wiped_member(cluster(3, 1), false, true, true),
+            with_wiped_member(cluster(3, 1), OldMember::VoterOfSameLeader),
         ),
         row(
             "own-voter-new-leader",
             "own-voter --case leader=new",
-            with_wiped_member(cluster(3, 1), false, false, true),
+            with_wiped_member(cluster(3, 1), OldMember::VoterOfEarlierLeader),
         ),
         row("no-space", "no-space", no_space),
         row("queue", "queue", queue),
@@ -269,7 +277,7 @@ fn versions_with_unknown_rules_have_no_prediction() {
     ] {
         let result = predict_with(&cluster(3, 0), Versions { kubeadm, etcd });
         assert!(
-            result.is_err_and(|error| error.contains(expected)),
+            result.is_err_and(|error| error.to_string().contains(expected)),
             "{kubeadm} {etcd}"
         );
     }
@@ -320,7 +328,7 @@ fn the_rules_follow_the_versions_of_etcd_and_kubeadm() {
         let prediction =
             predict_with(&cluster(5, down), Versions { kubeadm, etcd }).expect("a prediction");
         assert_eq!(
-            prediction.successes == (1, 1),
+            prediction.successes == (1..=1),
             joins,
             "{kubeadm} {etcd}, {down} down: {prediction}"
         );
@@ -337,7 +345,7 @@ fn each_join_in_a_row_meets_one_voter_more() {
 
     let prediction = predict(&before).expect("a prediction");
 
-    assert_eq!(prediction.successes, (3, 3));
+    assert_eq!(prediction.successes, 3..=3);
     assert_eq!(prediction.failure, None);
 }
 
@@ -349,10 +357,10 @@ fn with_kubeadms_default_timeouts_nine_can_join_in_parallel() {
         ..cluster(1, 0)
     };
     let nine = predict(&before).expect("a prediction");
-    assert_eq!(nine.successes, (9, 9));
+    assert_eq!(nine.successes, 9..=9);
     assert_eq!(nine.failure, None);
 
     before.joiners = 10;
     let ten = predict(&before).expect("a prediction");
-    assert_eq!(ten.successes, (9, 10));
+    assert_eq!(ten.successes, 9..=10);
 }

@@ -2,22 +2,22 @@
 //! version, from what was seen of a cluster. Pure. `docs/reference/predictions.md` lists the rules and some predictions.
 
 mod advice;
-mod checks;
-mod connections;
+mod advice_checks;
+mod connection_check;
 #[cfg(test)]
 mod doc_tables;
-mod error;
 mod prediction;
 mod predictor;
 mod rules;
 mod situation;
 #[cfg(test)]
-mod tests;
+mod situation_tests;
+mod unpredictable;
 
 pub use advice::{Advice, Answer, Finding};
-pub use checks::advise;
-pub use error::{UnknownLearnerLimit, Unpredictable};
+pub use advice_checks::advise;
 pub use prediction::{JoinDuration, PredictedFailure, Prediction};
 pub use predictor::predict;
 pub use rules::{RULES, Rule};
 pub use situation::{ControlPlaneProbe, MemberReply, Situation};
+pub use unpredictable::{UnknownLearnerLimit, Unpredictable};

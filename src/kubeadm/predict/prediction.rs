@@ -1,6 +1,7 @@
 //! How joins will end, and its text.
 
 use std::fmt;
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use super::rules::Rule;
@@ -19,7 +20,7 @@ pub struct Prediction {
     /// The situation before they join.
     pub before: JoinPreconditions,
     /// How many of them succeed, at least and at most.
-    pub successes: (usize, usize),
+    pub successes: RangeInclusive<usize>,
     /// How long those take.
     pub took: JoinDuration,
     /// How the others fail, if any can.
@@ -93,9 +94,10 @@ impl fmt::Display for JoinDuration {
 impl fmt::Display for PredictedFailure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let texts: Vec<String> = self.texts.iter().map(|text| format!("{text:?}")).collect();
-        let residue = self
-            .residue
-            .map_or("no quorum to tell what", Residue::as_str);
+        let residue = match self.residue {
+            Some(residue) => residue.as_str(),
+            None => "no quorum to tell what",
+        };
         write!(
             f,
             "{}, leaves {residue}, in {}",
@@ -107,25 +109,33 @@ impl fmt::Display for PredictedFailure {
 
 impl fmt::Display for Prediction {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (min, max) = self.successes;
+        let total = self.before.joiners;
         let took = self.took;
 
-        match (&self.failure, self.before.joiners) {
-            (None, 1) => write!(f, "joins in {took}"),
-            (None, total) => write!(f, "all {total} join, each in {took}"),
-            (Some(failure), 1) => write!(f, "fails with {failure}"),
-            (Some(failure), total) if max == 0 => write!(f, "all {total} fail with {failure}"),
-            (Some(failure), total) => {
-                let count = if min == max {
-                    min.to_string()
-                } else {
-                    format!("{min} to {max}")
-                };
-                write!(
-                    f,
-                    "{count} of {total} join, each in {took}; the others fail with {failure}"
-                )
-            }
+        let Some(failure) = &self.failure else {
+            return match total {
+                1 => write!(f, "joins in {took}"),
+                _ => write!(f, "all {total} join, each in {took}"),
+            };
+        };
+        if total == 1 {
+            return write!(f, "fails with {failure}");
         }
+
+        let min_successes = *self.successes.start();
+        let max_successes = *self.successes.end();
+        if max_successes == 0 {
+            return write!(f, "all {total} fail with {failure}");
+        }
+
+        let successes = if min_successes == max_successes {
+            min_successes.to_string()
+        } else {
+            format!("{min_successes} to {max_successes}")
+        };
+        write!(
+            f,
+            "{successes} of {total} join, each in {took}; the others fail with {failure}"
+        )
     }
 }

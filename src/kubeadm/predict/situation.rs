@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
-use super::error::{UnknownLearnerLimit, Unpredictable};
 use super::prediction::Prediction;
-use super::predictor::predict_joins;
+use super::predictor::predict;
+use super::unpredictable::{UnknownLearnerLimit, Unpredictable};
 use crate::event::upstream::etcd::{self, Alarm};
 use crate::event::{
     ExistingMembership, JoinPreconditions, JoinTimeouts, Member, MemberId, MemberStatus,
@@ -13,6 +13,9 @@ use crate::event::{
 use crate::kubeadm::version_rules::{HealthCheck, VersionRules};
 use crate::state::ObservedSince;
 use crate::sys::clock::Stamp;
+
+/// etcd promotes a learner that has 90 % of the leader's log. From this percentage on, new writes will not push it below that limit.
+const CERTAINLY_IN_SYNC_PERCENT: u64 = 95;
 
 /// What is known of a cluster at one moment.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,7 +49,7 @@ pub struct ControlPlaneProbe {
 }
 
 impl ControlPlaneProbe {
-    /// Its member's status, if that is this member.
+    /// The status that this node's etcd has answered, if it has the id of `member`.
     fn status_of(&self, member: &Member) -> Option<&MemberStatus> {
         match &self.reply {
             MemberReply::Status(status) if status.id == member.id => Some(status),
@@ -81,6 +84,7 @@ pub(super) struct AnsweringVoter<'a> {
 }
 
 impl AnsweringVoter<'_> {
+    /// How many learners this voter accepts. Versions of etcd without `--max-learners` always have the default limit.
     fn max_learners(&self) -> Result<usize, UnknownLearnerLimit> {
         match etcd::EtcdRules::for_version(&self.status.version) {
             Ok(rules) if !rules.has_max_learners_flag() => Ok(etcd::DEFAULT_MAX_LEARNERS),
@@ -107,6 +111,7 @@ impl Situation {
         self.voters().filter(|voter| voter.has_started())
     }
 
+    /// The voters that have answered with their own status, each with its node and that status.
     pub(super) fn answering_voters(&self) -> impl Iterator<Item = AnsweringVoter<'_>> {
         self.voters().filter_map(|member| {
             let node = self.node_of(member)?;
@@ -119,7 +124,8 @@ impl Situation {
         })
     }
 
-    /// The node that a member runs on: by id, or else by address, or else by name.
+    /// The node that a member runs on: the one whose etcd answers with the member's id, or else the one with its address, or else the one
+    /// with its name.
     pub(super) fn node_of(&self, member: &Member) -> Option<&ControlPlaneProbe> {
         let by_id = self
             .nodes
@@ -131,7 +137,7 @@ impl Situation {
         by_id.or(by_address).or(by_name)
     }
 
-    /// What a member answers; `None` if it has no node, or its node has another member.
+    /// What a member answers; `None` if it has no node, or the etcd on its node has another id.
     pub(super) fn reply_of(&self, member: &Member) -> Option<&MemberReply> {
         match &self.node_of(member)?.reply {
             MemberReply::Status(status) if status.id != member.id => None,
@@ -145,15 +151,21 @@ impl Situation {
             .flat_map(|voter| &voter.status.errors)
     }
 
-    /// How kubeadm judges etcd's health; both ways if its version is not known.
+    /// How the joining kubeadm judges etcd's health; `None` if its version is not known.
+    pub(super) fn health_check(&self) -> Option<HealthCheck> {
+        let rules = VersionRules::for_version(&self.kubeadm).ok()?;
+        Some(rules.etcd_health_check())
+    }
+
+    /// How the joining kubeadm may judge etcd's health: both ways if its version is not known.
     pub(super) fn possible_health_checks(&self) -> Vec<HealthCheck> {
-        match VersionRules::for_version(&self.kubeadm) {
-            Ok(policy) => vec![policy.etcd_health_check()],
-            Err(_) => vec![HealthCheck::Each, HealthCheck::Majority],
+        match self.health_check() {
+            Some(check) => vec![check],
+            None => vec![HealthCheck::Each, HealthCheck::Majority],
         }
     }
 
-    /// How many learners etcd takes. Each member judges by its own flag, so the lowest one decides.
+    /// How many learners etcd accepts. Each voter judges by its own `--max-learners`, so this is the lowest limit of those that answer.
     pub(super) fn max_learners(&self) -> Result<usize, UnknownLearnerLimit> {
         let mut limits = Vec::new();
         for voter in self.answering_voters() {
@@ -173,10 +185,13 @@ impl Situation {
         timeouts: JoinTimeouts,
     ) -> Result<Prediction, Unpredictable> {
         let preconditions = self.preconditions(&joining, in_parallel, timeouts)?;
-        predict_joins(joining, preconditions)
+        predict(joining, preconditions)
     }
 
-    /// The facts that decide how the joins of these nodes end.
+    /// Reduces the situation to the facts that decide how the joins of the nodes in `joining` end.
+    ///
+    /// # Errors
+    /// If one of these facts is not known, the observations contradict each other, or no rule covers the situation.
     pub(super) fn preconditions(
         &self,
         joining: &[String],
@@ -184,27 +199,29 @@ impl Situation {
         timeouts: JoinTimeouts,
     ) -> Result<JoinPreconditions, Unpredictable> {
         let voters = self.voters().count();
-        let down = self.count_voters_down()?;
-        self.check_member_list_fits_quorum(voters, down)?;
+        let down_voters = self.count_voters_down()?;
+        self.check_member_list_fits_quorum(voters, down_voters)?;
 
-        let etcd = self.common_etcd_version()?;
+        let etcd_version = self.common_etcd_version()?;
         if let Some(alarm) = self.find_alarm(Alarm::Corrupt) {
             return Err(Unpredictable::CorruptAlarm(alarm.clone()));
         }
 
         let leftovers = self.find_leftovers(joining)?;
-        let learner_limit = match leftovers.stale_learners {
-            0 => etcd::DEFAULT_MAX_LEARNERS,
-            _ => self.max_learners()?,
+        // the real limit may be unknown, and only matters if learners of earlier joins use it up
+        let max_learners = if leftovers.stale_learners > 0 {
+            self.max_learners()?
+        } else {
+            etcd::DEFAULT_MAX_LEARNERS
         };
 
         Ok(JoinPreconditions {
             kubeadm_version: self.kubeadm.clone(),
-            etcd_version: etcd,
+            etcd_version,
             voters,
-            down_voters: down,
+            down_voters,
             stale_learners: leftovers.stale_learners,
-            max_learners: learner_limit,
+            max_learners,
             membership: leftovers.membership,
             has_nospace_alarm: self.find_alarm(Alarm::NoSpace).is_some(),
             joiners: joining.len(),
@@ -213,6 +230,10 @@ impl Situation {
         })
     }
 
+    /// Counts the voters that do not answer, or have no node.
+    ///
+    /// # Errors
+    /// If a voter could not be asked, so that it is not known whether it is down.
     fn count_voters_down(&self) -> Result<usize, Unpredictable> {
         let mut down = 0;
         for voter in self.voters() {
@@ -230,17 +251,17 @@ impl Situation {
         Ok(down)
     }
 
-    /// The member list must be readable exactly if most voters answer.
+    /// Checks that two observations agree: a linearizable member list can be read if, and only if, a quorum of the voters answers.
     fn check_member_list_fits_quorum(
         &self,
         voters: usize,
-        down: usize,
+        down_voters: usize,
     ) -> Result<(), Unpredictable> {
         if voters == 0 {
             return Err(Unpredictable::NoVoters);
         }
 
-        let has_quorum = voters - down >= etcd::quorum(voters);
+        let has_quorum = voters - down_voters >= etcd::quorum(voters);
         match &self.member_list_error {
             Some(error) if has_quorum => Err(Unpredictable::QuorumWithoutMemberList(error.clone())),
             None if !has_quorum => Err(Unpredictable::MemberListWithoutQuorum),
@@ -248,6 +269,7 @@ impl Situation {
         }
     }
 
+    /// The version of etcd that all answering voters run. It is an error if they differ, or no voter answers.
     fn common_etcd_version(&self) -> Result<String, Unpredictable> {
         let mut versions: BTreeSet<String> = self
             .answering_voters()
@@ -268,6 +290,11 @@ impl Situation {
             .find(|error| Alarm::parse(error) == Some(alarm))
     }
 
+    /// Finds what earlier joins have left in the member list: a member of a node in `joining`, and stale learners of other nodes, which
+    /// nobody will promote.
+    ///
+    /// # Errors
+    /// If one of several joining nodes is a member already, or another node's join is still running.
     fn find_leftovers(&self, joining: &[String]) -> Result<Leftovers, Unpredictable> {
         let mut leftovers = Leftovers {
             membership: ExistingMembership::Nothing,
@@ -275,28 +302,34 @@ impl Situation {
         };
 
         for member in &self.members {
-            match self.node_of(member) {
-                Some(node) if joining.contains(&node.name) => {
-                    if joining.len() > 1 {
-                        return Err(Unpredictable::JoinerIsMember {
-                            member: Some(member.label()),
-                        });
-                    }
-                    leftovers.membership = self.old_membership(member, node);
+            let node = self.node_of(member);
+
+            if let Some(node) = node
+                && joining.contains(&node.name)
+            {
+                if joining.len() > 1 {
+                    return Err(Unpredictable::JoinerIsMember {
+                        member: Some(member.label()),
+                    });
                 }
-                Some(node) if member.is_learner && node.kubeadm_runs => {
+                leftovers.membership = self.old_membership(member, node);
+            } else if member.is_learner {
+                if node.is_some_and(|node| node.kubeadm_runs) {
                     return Err(Unpredictable::OtherJoinRunning {
                         member: member.label(),
                     });
                 }
-                _ if member.is_learner => leftovers.stale_learners += 1,
-                _ => {}
+                leftovers.stale_learners += 1;
             }
         }
         Ok(leftovers)
     }
 
-    /// What an earlier join of this node has left in the member list.
+    /// Describes the member that an earlier join of this node has left in the list: a learner that never started, or a member whose data
+    /// has been wiped since.
+    ///
+    /// For the latter, its last status tells whether the current leader knew it, and whether it had caught up. Without a status, both stay
+    /// unknown.
     fn old_membership(&self, member: &Member, node: &ControlPlaneProbe) -> ExistingMembership {
         if member.is_learner && !member.has_started() {
             return ExistingMembership::Unstarted;
@@ -313,7 +346,8 @@ impl Situation {
         }
     }
 
-    /// `None` if no voter answers.
+    /// Whether this old status of a member is from the current raft term, and so from under the current leader. Returns `None` if no voter
+    /// answers.
     fn is_of_current_term(&self, status: &MemberStatus) -> Option<bool> {
         let current_term = self
             .answering_voters()
@@ -322,18 +356,22 @@ impl Situation {
         Some(status.term == current_term)
     }
 
-    /// Would etcd promote a learner with this status? `None` if that is not certain.
-    fn is_in_sync(&self, status: &MemberStatus) -> Option<bool> {
+    /// Whether etcd would promote a learner with this status, which requires 90 % of the leader's log.
+    ///
+    /// Returns `None` if that is not certain: no voter answers, or the learner is so close to the limit that further writes may push it
+    /// below before kubeadm asks for the promotion.
+    fn is_in_sync(&self, learner: &MemberStatus) -> Option<bool> {
         let leader_index = self
             .answering_voters()
             .map(|voter| voter.status.raft_index)
             .max()?;
-        if !etcd::is_in_sync(status.raft_index, leader_index) {
-            return Some(false);
-        }
 
-        // just above etcd's limit, it depends on what is written until kubeadm asks for the promotion
-        let has_margin = status.raft_index * 100 >= leader_index * 95;
-        has_margin.then_some(true)
+        if !etcd::is_in_sync(learner.raft_index, leader_index) {
+            Some(false)
+        } else if learner.raft_index * 100 >= leader_index * CERTAINLY_IN_SYNC_PERCENT {
+            Some(true)
+        } else {
+            None
+        }
     }
 }

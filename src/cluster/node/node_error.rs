@@ -5,7 +5,7 @@ use std::path::Path;
 
 use thiserror::Error;
 
-use super::clock::ClockMismatch;
+use super::clock_check::ClockMismatch;
 use super::linking::LinkingError;
 use crate::agent::AgentError;
 use crate::engine::{EngineError, EngineErrorKind};
@@ -70,6 +70,7 @@ impl NodeError {
     }
 }
 
+/// The part of a boot error that shows the container's last lines, or a hint if it has written nothing.
 fn describe_log(log: &str) -> String {
     // systemd exits without a message if it cannot watch its control groups
     if log.is_empty() {

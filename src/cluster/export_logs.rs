@@ -11,7 +11,7 @@ use thiserror::Error;
 use super::node::{Node, NodeError, Role, path};
 use super::running::Cluster;
 use crate::agent::AgentError;
-use crate::sys::redact::Redactor;
+use crate::sys::secret::Redactor;
 
 /// A journal of some minutes has a few megabytes.
 const COMMAND_TIMEOUT: Duration = Duration::from_mins(1);
@@ -76,7 +76,7 @@ impl Cluster {
         ])
     }
 
-    /// Writes `DIR/NODE/…` for every running node; returns what could not be read, with the reason.
+    /// Writes the logs of each running node to `dir/NODE/`, without secrets. Returns a message for everything that could not be exported.
     pub async fn export_logs(&self, dir: &Path) -> Vec<String> {
         let redactor = self.redactor();
         let exports = self
@@ -84,41 +84,43 @@ impl Cluster {
             .iter()
             .map(|node| export_node(node, dir.join(&node.name), &redactor));
 
-        let mut missing = join_all(exports).await.concat();
-        missing.extend(self.absent.iter().map(ToString::to_string));
-        missing
+        let mut failures = join_all(exports).await.concat();
+        failures.extend(self.absent.iter().map(ToString::to_string));
+        failures
     }
 }
 
-/// Returns what could not be read, with the reason.
+/// Writes the logs of one node to `dir`: the output of some commands, and copies of some folders. Returns a message for everything that
+/// could not be exported.
 async fn export_node(node: &Node, dir: PathBuf, redactor: &Redactor) -> Vec<String> {
-    if let Ok(Some(state)) = node.container_problem().await {
-        return vec![format!("{} {state}", node.name)];
+    if let Ok(Some(problem)) = node.container_problem().await {
+        return vec![format!("{} {problem}", node.name)];
     }
     if let Err(error) = fs::create_dir_all(&dir) {
         return vec![format!("{}: {error}", dir.display())];
     }
 
     let (commands, folders) = match node.role {
-        // a node with etcd alone has no systemd to ask
-        Role::Etcd => (&[][..], ETCD_ONLY_FOLDERS),
+        // such a node has neither systemd nor containerd to ask
+        Role::Etcd => ([].as_slice(), ETCD_ONLY_FOLDERS),
         Role::ControlPlane | Role::Worker => (COMMANDS, FOLDERS),
     };
 
-    let mut missing = Vec::new();
-    for (file, argv) in commands {
-        if let Err(error) = export_output(node, argv, &dir.join(file), redactor).await {
-            missing.push(format!("{}/{file}: {error}", node.name));
+    let mut failures = Vec::new();
+    for (file_name, argv) in commands {
+        if let Err(error) = export_output(node, argv, &dir.join(file_name), redactor).await {
+            failures.push(format!("{}/{file_name}: {error}", node.name));
         }
     }
-    for (name, folder) in folders {
-        if let Err(error) = export_folder(node, folder, &dir.join(name), redactor).await {
-            missing.push(format!("{}:{folder}: {error}", node.name));
+    for (copy_name, node_path) in folders {
+        if let Err(error) = export_folder(node, node_path, &dir.join(copy_name), redactor).await {
+            failures.push(format!("{}:{node_path}: {error}", node.name));
         }
     }
-    missing
+    failures
 }
 
+/// Runs a command in the node, and writes its output to `file`, without secrets.
 async fn export_output(
     node: &Node,
     argv: &[&str],
@@ -130,6 +132,7 @@ async fn export_output(
     Ok(())
 }
 
+/// Copies the node's `folder` to `dir` on this machine, without secrets.
 async fn export_folder(
     node: &Node,
     folder: &str,
@@ -144,7 +147,9 @@ async fn export_folder(
     }
 }
 
-/// Writes only regular files, and only below `dir`: names come from a container and may be hostile.
+/// Unpacks the archive of a node's folder into `dir`, and removes secrets from each file.
+///
+/// The names come from a container and cannot be trusted, so only regular files are written, and only below `dir`.
 fn unpack_redacted(tar: &[u8], dir: &Path, redactor: &Redactor) -> io::Result<()> {
     let mut archive = tar::Archive::new(tar);
     for entry in archive.entries()? {

@@ -84,7 +84,8 @@ impl Trigger {
         self.nth.map_or(1, NonZeroU32::get)
     }
 
-    /// A clause to append to the description of the action; it begins with a blank.
+    /// Describes the trigger as the end of a sentence about the fault, such as ` when kubeadm on cp2 calls MemberAdd, occurrence 2`. It begins
+    /// with a space, and is empty for a fault that is injected immediately.
     fn describe(&self) -> String {
         let on_nodes = match &self.node {
             Some(nodes) => format!(" on {nodes}"),

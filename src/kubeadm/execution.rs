@@ -3,13 +3,14 @@
 use thiserror::Error;
 use tokio::time::Instant;
 
+use super::config::ConfigError;
 use crate::agent::{Pipe, ProcessEvent};
 use crate::cluster::node::{Node, NodeError, path};
 use crate::event::Event;
 use crate::event::upstream::kubeadm;
 use crate::state::Bus;
 use crate::sys::clock::Stamp;
-use crate::sys::redact::Redactor;
+use crate::sys::secret::Redactor;
 use crate::sys::stop::Stop;
 
 /// How many of the last lines are searched for the error.
@@ -38,7 +39,7 @@ pub enum KubeadmError {
     #[error(transparent)]
     Node(#[from] NodeError),
     #[error("cannot write kubeadm's configuration for {node}: {reason}")]
-    Config { node: String, reason: String },
+    Config { node: String, reason: ConfigError },
 }
 
 /// Runs kubeadm commands, and reports what they do.
@@ -75,7 +76,7 @@ impl Kubeadm {
     /// Runs `kubeadm reset`, which takes the node's member out of etcd.
     ///
     /// # Errors
-    /// As [`Kubeadm::run`]. If the member could not be removed, kubeadm only warns.
+    /// As [`Kubeadm::run_with_config`]. It is no error if the member could not be removed: kubeadm only warns then.
     pub async fn reset(&self, node: &Node) -> Result<(), KubeadmError> {
         self.run_without_config(
             node,
@@ -85,10 +86,10 @@ impl Kubeadm {
         .await
     }
 
-    /// Runs `kubeadm COMMAND ARGS`.
+    /// Runs `kubeadm COMMAND ARGS` in a node, and publishes its start, its lines and phases, and its end.
     ///
     /// # Errors
-    /// As [`Kubeadm::run`].
+    /// [`KubeadmError::Failed`] has kubeadm's own error message, and the phase in which it failed.
     pub async fn run_without_config(
         &self,
         node: &Node,
@@ -103,20 +104,21 @@ impl Kubeadm {
 
         let began = Instant::now();
         let mut transcript = Transcript::default();
-        let result = self.follow_process(node, argv, &mut transcript).await;
+        let exit_result = self.follow_process(node, argv, &mut transcript).await;
 
-        let exit = result.as_ref().ok().copied();
-        let error = transcript.find_error(exit);
-        let phase = transcript.final_phase(error.as_deref());
+        // the end is published even if the connection to the node was lost, and the exit is not known
+        let known_exit = exit_result.as_ref().ok().copied();
+        let error_message = transcript.find_error(known_exit);
+        let phase = transcript.final_phase(error_message.as_deref());
         self.events.publish(Event::KubeadmFinished {
             node: node.name.clone(),
-            exit_code: exit.and_then(Exit::code),
+            exit_code: known_exit.and_then(Exit::code),
             phase: phase.clone(),
-            error: error.clone(),
+            error: error_message.clone(),
             duration: began.elapsed(),
         });
 
-        let error = match result? {
+        let fallback_message = match exit_result? {
             Exit::Code(0) => return Ok(()),
             Exit::Stopped => {
                 return Err(KubeadmError::Stopped {
@@ -124,16 +126,14 @@ impl Kubeadm {
                     node: node.name.clone(),
                 });
             }
-            Exit::Code(code) => error.unwrap_or_else(|| {
-                format!("exit code {code}, last line: {}", transcript.last_line())
-            }),
-            Exit::Killed => error.unwrap_or_else(|| KILLED_MESSAGE.to_owned()),
+            Exit::Code(code) => format!("exit code {code}, last line: {}", transcript.last_line()),
+            Exit::Killed => KILLED_MESSAGE.to_owned(),
         };
         Err(KubeadmError::Failed {
             command: command.to_owned(),
             node: node.name.clone(),
             phase,
-            error,
+            error: error_message.unwrap_or(fallback_message),
         })
     }
 
@@ -147,7 +147,7 @@ impl Kubeadm {
         argv.into_iter().map(str::to_owned).collect()
     }
 
-    /// Starts kubeadm, and publishes its lines and phases until it ends.
+    /// Starts kubeadm in the node and waits for its end. Each line is published and added to `transcript`, with its secrets removed.
     async fn follow_process(
         &self,
         node: &Node,
@@ -161,19 +161,19 @@ impl Kubeadm {
             match output? {
                 ProcessEvent::Line {
                     pipe,
-                    time: seen,
-                    text,
-                    continues: more,
+                    time,
+                    text: raw_text,
+                    continues,
                 } => {
-                    let line = redactor.apply_to_piece(&text, more);
-                    // the raw line: the text that replaces a secret looks like a phase
-                    self.publish_new_phase(node, &text, seen, transcript);
+                    let redacted_text = redactor.apply_to_piece(&raw_text, continues);
+                    // phases are read from the raw text, because `[redacted]` would look like one
+                    self.publish_new_phase(node, &raw_text, time, transcript);
                     self.events.publish(Event::KubeadmLine {
                         node: node.name.clone(),
-                        observed_at: seen,
-                        line: line.clone(),
+                        observed_at: time,
+                        line: redacted_text.clone(),
                     });
-                    transcript.append(pipe, line, more);
+                    transcript.append(pipe, redacted_text, continues);
                 }
                 ProcessEvent::Exited { .. } if process.is_stopped() => break,
                 ProcessEvent::Exited {
@@ -185,7 +185,7 @@ impl Kubeadm {
         Ok(Exit::Stopped)
     }
 
-    /// Does nothing unless the line announces another phase than the current one.
+    /// If this line of kubeadm's output begins another phase than the current one, publishes that phase and notes it in `transcript`.
     fn publish_new_phase(&self, node: &Node, line: &str, time: Stamp, transcript: &mut Transcript) {
         let Some(phase) = kubeadm::parse_phase(line) else {
             return;
@@ -232,23 +232,24 @@ struct Transcript {
 }
 
 impl Transcript {
-    /// Adds a line, or a piece of a long one.
+    /// Adds a piece of kubeadm's output; only the last lines are kept.
+    ///
+    /// A long line arrives in several pieces, and `continues` says that more of it will follow on the same pipe. Such pieces are joined
+    /// until the line has [`MAX_LINE_BYTES`].
     fn append(&mut self, pipe: Pipe, piece: String, continues: bool) {
-        let is_continuation = self.unfinished_pipes.contains(&pipe);
+        let is_rest_of_line = self.unfinished_pipes.contains(&pipe);
         self.unfinished_pipes.retain(|other| *other != pipe);
         if continues {
             self.unfinished_pipes.push(pipe);
         }
 
-        let previous = self
-            .recent_lines
-            .iter_mut()
-            .rfind(|(other, _)| *other == pipe);
-        match previous {
-            Some((_, line)) if is_continuation && line.len() < MAX_LINE_BYTES => {
-                line.push_str(&piece);
-            }
-            _ => self.recent_lines.push((pipe, piece)),
+        if is_rest_of_line
+            && let Some(line) = self.last_line_of_mut(pipe)
+            && line.len() < MAX_LINE_BYTES
+        {
+            line.push_str(&piece);
+        } else {
+            self.recent_lines.push((pipe, piece));
         }
 
         if self.recent_lines.len() > MAX_RECENT_LINES {
@@ -256,16 +257,26 @@ impl Transcript {
         }
     }
 
-    /// kubeadm's error message, or that it was killed. `exit` is `None` if the connection to the node was lost.
+    fn last_line_of_mut(&mut self, pipe: Pipe) -> Option<&mut String> {
+        let (_, line) = self
+            .recent_lines
+            .iter_mut()
+            .rfind(|(line_pipe, _)| *line_pipe == pipe)?;
+        Some(line)
+    }
+
+    /// kubeadm's error message in its last lines or, if it was killed without one, a message that says so. Returns `None` if it succeeded
+    /// or gave no message. `exit` is `None` if the connection to the node was lost.
     fn find_error(&self, exit: Option<Exit>) -> Option<String> {
         if exit == Some(Exit::Code(0)) {
             return None;
         }
 
-        match kubeadm::find_error(&self.recent_lines) {
-            None if exit == Some(Exit::Killed) => Some(KILLED_MESSAGE.to_owned()),
-            error => error,
+        let message = kubeadm::find_error(&self.recent_lines);
+        if message.is_none() && exit == Some(Exit::Killed) {
+            return Some(KILLED_MESSAGE.to_owned());
         }
+        message
     }
 
     /// The phase that the error names, or else the last one that kubeadm announced.

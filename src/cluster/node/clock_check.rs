@@ -24,15 +24,21 @@ pub struct ClockMismatch {
     offset: Duration,
 }
 
-/// Checks a time that a node has read between two times of the host. A busy machine only moves these two apart, so it never causes a
-/// mismatch. Wall clocks are not compared: they can be set at any moment.
+/// Checks that a node has the host's monotonic clock: `node_time`, which its agent read while it handled a request, must lie between the
+/// host's times at which the request was `sent` and the reply was `received`.
+///
+/// A busy machine only moves those two apart, so it never causes a mismatch.
 pub(super) fn check_clock(
     node: &str,
     sent: Stamp,
     node_time: Stamp,
     received: Stamp,
 ) -> Result<(), ClockMismatch> {
-    let offset = sent.since(node_time).max(node_time.since(received));
+    // `since` is zero for a later time, so both are zero if `node_time` is in between
+    let behind_by = sent.since(node_time);
+    let ahead_by = node_time.since(received);
+
+    let offset = behind_by.max(ahead_by);
     if offset > TOLERANCE {
         return Err(ClockMismatch {
             node: node.to_owned(),

@@ -45,13 +45,15 @@ struct PendingEntry {
     metadata: fs::Metadata,
 }
 
+/// Appends the file or folder `from` to the archive as `dir/name`, with everything below it, and finishes the archive. Devices, FIFOs and
+/// sockets below `from` are skipped, and listed in the result.
 fn append_tree(
     mut tar: Builder<Vec<u8>>,
     from: &Path,
     dir: &str,
     name: &str,
 ) -> io::Result<Packed> {
-    // follows a link only if it was named by the user, not if it was found below
+    // `from` itself is followed if it is a link; links below it are packed as links
     let metadata = fs::metadata(from)?;
     if !metadata.is_dir() && !metadata.is_file() {
         return Err(io::Error::new(
@@ -68,15 +70,16 @@ fn append_tree(
     }];
     while let Some(entry) = pending.pop() {
         let target = Path::new(dir).join(&entry.name);
-        let mut header = root_owned_header(&entry.metadata, 0);
+        let mut empty_header = root_owned_header(&entry.metadata, 0);
 
         if entry.metadata.is_dir() {
-            tar.append_data(&mut header, target.join(""), io::empty())?;
+            let with_final_slash = target.join("");
+            tar.append_data(&mut empty_header, with_final_slash, io::empty())?;
             pending.extend(list_children(&entry)?);
         } else if entry.metadata.is_file() {
             append_file(&mut tar, &target, &entry.host_path)?;
         } else if entry.metadata.is_symlink() {
-            tar.append_link(&mut header, target, fs::read_link(&entry.host_path)?)?;
+            tar.append_link(&mut empty_header, target, fs::read_link(&entry.host_path)?)?;
         } else {
             skipped.push(format!("{}: {NOT_FILE_OR_FOLDER}", entry.name.display()));
         }
@@ -88,6 +91,7 @@ fn append_tree(
     })
 }
 
+/// The entries directly in a folder of this machine, each with the name that it gets in the archive. Links are not followed.
 fn list_children(folder: &PendingEntry) -> io::Result<Vec<PendingEntry>> {
     let mut children = Vec::new();
     for child in fs::read_dir(&folder.host_path)? {
@@ -101,7 +105,8 @@ fn list_children(folder: &PendingEntry) -> io::Result<Vec<PendingEntry>> {
     Ok(children)
 }
 
-/// If a file changes while it is packed, the header still matches the bytes that were read.
+/// Appends the regular file `host_path` as `target`. It is read into memory first, so that the size in the header is right even if the
+/// file changes meanwhile.
 fn append_file(tar: &mut Builder<Vec<u8>>, target: &Path, host_path: &Path) -> io::Result<()> {
     let file = File::open(host_path)?;
     let metadata = file.metadata()?;
@@ -121,8 +126,9 @@ fn root_owned_header(metadata: &fs::Metadata, size: u64) -> Header {
     header
 }
 
-/// Unpacks an archive whose first entry is one file or folder, which becomes `to`. Names come from a node and may be hostile:
-/// nothing is written outside of `to`. Returns what was left out, with the reason.
+/// Unpacks a node's archive of one file or folder, which becomes `to`. Returns the entries that were skipped, each with the reason.
+///
+/// The names in the archive cannot be trusted, so nothing is written outside of `to`.
 pub(super) fn unpack(tar: impl Read, to: &Path) -> io::Result<Vec<String>> {
     let mut unpacker = Unpacker {
         root: to,
@@ -157,13 +163,16 @@ struct PendingFolder {
 }
 
 impl Unpacker<'_> {
+    /// Writes one entry of the archive below the root, or records why it is skipped. Symbolic links and the modes of folders are only
+    /// noted here, and applied by [`Self::finish`].
     fn unpack_entry(&mut self, mut entry: tar::Entry<'_, impl Read>) -> io::Result<()> {
         let name = entry.path()?.into_owned();
-        let Some(relative) = strip_top_folder(&name) else {
+        let Some(relative_path) = strip_top_folder(&name) else {
             self.skip(&name, "its name leads out of the folder");
             return Ok(());
         };
-        let path = self.host_path(&relative);
+        let path = self.host_path(&relative_path);
+        // without setuid, setgid and the sticky bit
         let mode = entry.header().mode()? & 0o777;
 
         match entry.header().entry_type() {
@@ -175,7 +184,7 @@ impl Unpacker<'_> {
                 write_file(&path, mode, &mut entry)?;
             }
             EntryType::Symlink => match entry.link_name()? {
-                Some(target) if link_stays_inside(&relative, &target) => {
+                Some(target) if link_stays_inside(&relative_path, &target) => {
                     self.symlinks.push(PendingSymlink {
                         path,
                         target: target.into_owned(),
@@ -183,13 +192,14 @@ impl Unpacker<'_> {
                 }
                 _ => self.skip(&name, "a link that leads out of the folder"),
             },
-            EntryType::Link => match entry
-                .link_name()?
-                .and_then(|target| self.find_unpacked_file(&target))
-            {
-                Some(original) => write_file(&path, mode, &mut File::open(original)?)?,
-                None => self.skip(&name, "a link to a file that is not in the folder"),
-            },
+            // a hard link becomes a copy of the file that was unpacked earlier
+            EntryType::Link => {
+                let target = entry.link_name()?;
+                match target.and_then(|target| self.find_unpacked_file(&target)) {
+                    Some(original) => write_file(&path, mode, &mut File::open(original)?)?,
+                    None => self.skip(&name, "a link to a file that is not in the folder"),
+                }
+            }
             _ => self.skip(&name, NOT_FILE_OR_FOLDER),
         }
         Ok(())
@@ -208,13 +218,15 @@ impl Unpacker<'_> {
     fn find_unpacked_file(&self, name: &Path) -> Option<PathBuf> {
         let path = self.root.join(strip_top_folder(name)?);
         let metadata = path.symlink_metadata().ok()?;
-        metadata.is_file().then_some(path)
+        if metadata.is_file() { Some(path) } else { None }
     }
 
     fn skip(&mut self, name: &Path, reason: &str) {
         self.skipped.push(format!("{}: {reason}", name.display()));
     }
 
+    /// Creates the symbolic links and sets the modes of the folders, inner ones first. Both wait until all files are written: no file may be
+    /// written through a link, and a read-only folder could not be filled. Returns the entries that were skipped.
     fn finish(self) -> io::Result<Vec<String>> {
         for link in self.symlinks {
             remove_file_or_link(&link.path)?;
@@ -227,7 +239,7 @@ impl Unpacker<'_> {
     }
 }
 
-/// An existing file or link is replaced, and the link is not followed.
+/// Writes a file and its missing parent folders. An existing file or link at `path` is replaced; the link is not followed.
 fn write_file(path: &Path, mode: u32, contents: &mut impl Read) -> io::Result<()> {
     if let Some(parent) = path.parent()
         && !parent.as_os_str().is_empty()
@@ -240,7 +252,7 @@ fn write_file(path: &Path, mode: u32, contents: &mut impl Read) -> io::Result<()
     fs::set_permissions(path, Permissions::from_mode(mode))
 }
 
-/// Never removes a folder, device, FIFO or socket.
+/// Makes room for a new file by removing the file or link at `path`. A device, FIFO or socket there is an error.
 fn remove_file_or_link(path: &Path) -> io::Result<()> {
     match path.symlink_metadata() {
         Ok(metadata) if metadata.is_file() || metadata.is_symlink() => fs::remove_file(path),
@@ -248,12 +260,12 @@ fn remove_file_or_link(path: &Path) -> io::Result<()> {
             io::ErrorKind::AlreadyExists,
             format!("{} is no regular file", path.display()),
         )),
-        // if it cannot be inspected, writing will fail and say why
+        // Usually nothing is there. For a folder, or a path that cannot be inspected, the caller's write fails and says why.
         _ => Ok(()),
     }
 }
 
-/// A name without its first component; `None` if it would leave the folder.
+/// The name of an archive's entry without its first component. Returns `None` if the name is absolute or contains `..`.
 fn strip_top_folder(name: &Path) -> Option<PathBuf> {
     let mut parts = Vec::new();
     for component in name.components() {
@@ -266,8 +278,10 @@ fn strip_top_folder(name: &Path) -> Option<PathBuf> {
     Some(parts.into_iter().skip(1).collect())
 }
 
-/// Does a link point into the folder? `link` is relative to the folder, `target` to the link.
+/// Whether a symbolic link in the unpacked folder points to something in that folder, judging by the paths alone. `link` is relative to
+/// the folder, and `target` to the link's parent.
 fn link_stays_inside(link: &Path, target: &Path) -> bool {
+    // how many levels below the folder the walk along `target` is; it begins at the link's parent
     let mut depth = link.components().count().saturating_sub(1);
     for component in target.components() {
         match component {

@@ -7,7 +7,7 @@ use ipnet::Ipv4Net;
 
 use super::boot::BOOT_TIMEOUT;
 use super::connection::Node;
-use super::error::{NodeError, Result};
+use super::node_error::{NodeError, Result};
 use super::path;
 use super::pod_network::PodNetwork;
 use crate::agent::AgentError;
@@ -20,11 +20,13 @@ const WAIT_FOR_POD_CIDR_SCRIPT: &str =
     "while systemctl is-active --quiet joinder-pod-cidr; do sleep 0.1; done";
 
 impl Node {
-    /// Replaces the pods' network, for each boot, and now if the node runs. The range must only change while the node has no pods.
+    /// Replaces the node's files for the pod network, which apply at each boot. If the node runs, its routes are also changed now.
+    ///
+    /// The node's own range must only change while it has no pods.
     pub async fn set_pod_network(&self, network: &PodNetwork) -> Result<()> {
         let tar =
             pack_network_files(network).map_err(|source| NodeError::files(&self.name, source))?;
-        self.runtime.upload_archive(&self.name, tar).await?;
+        self.engine.upload_archive(&self.name, tar).await?;
 
         let is_running = self.container_problem().await?.is_none();
         if is_running {
@@ -34,7 +36,8 @@ impl Node {
         Ok(())
     }
 
-    /// The range of its pods; `None` in a node of a release that did not record it.
+    /// Reads the address range of the node's pods from a file in the node. Returns `None` if the file is invalid or missing, as in a node
+    /// that an older joinder has created.
     pub async fn pod_range(&self) -> Result<Option<Ipv4Net>> {
         let Some(bytes) = self.read_file_if_exists(path::POD_RANGE).await? else {
             return Ok(None);
@@ -45,7 +48,7 @@ impl Node {
     /// Waits until a node whose kubelet runs has set the `podCIDR` of its Node object.
     ///
     /// # Errors
-    /// [`AgentError::Late`] if it is still trying.
+    /// [`AgentError::TimedOut`] if it is still trying.
     pub async fn wait_for_pod_cidr(&self) -> Result<(), AgentError> {
         self.run_script(WAIT_FOR_POD_CIDR_SCRIPT, &[], POD_CIDR_TIMEOUT)
             .await?;

@@ -12,13 +12,13 @@ use crate::sys::clock::Stamp;
 /// When the situation was probed, in seconds.
 const NOW: u64 = 100;
 
-fn since(seconds: u64, begin_seen: bool) -> ObservedSince {
+fn seconds_ago(seconds: u64, is_start_observed: bool) -> ObservedSince {
     ObservedSince {
         time: Stamp {
             mono: (NOW - seconds) * 1_000_000_000,
             wall: jiff::Timestamp::UNIX_EPOCH,
         },
-        is_start_observed: begin_seen,
+        is_start_observed,
     }
 }
 
@@ -50,7 +50,7 @@ fn cluster(voters: u64, kubeadm: &str, etcd: &str) -> Situation {
         members: vec![],
         member_list_error: None,
         nodes: vec![],
-        now: since(0, true).time,
+        now: seconds_ago(0, true).time,
     };
 
     for id in 1..=voters {
@@ -63,7 +63,7 @@ fn cluster(voters: u64, kubeadm: &str, etcd: &str) -> Situation {
             reply: MemberReply::Status(Box::new(status)),
             connections: Some(
                 peers
-                    .map(|peer| (MemberId(peer), since(60, true)))
+                    .map(|peer| (MemberId(peer), seconds_ago(60, true)))
                     .collect(),
             ),
             ..new_node(id)
@@ -87,7 +87,7 @@ fn member(id: u64, name: &str, address: Ipv4Addr, learner: bool) -> Member {
 fn status(id: u64, term: u64, index: u64) -> MemberStatus {
     MemberStatus {
         id: MemberId(id),
-        leader: MemberId(1),
+        leader: Some(MemberId(1)),
         term,
         raft_index: index,
         version: "3.6.16".into(),
@@ -123,9 +123,15 @@ impl Situation {
         self
     }
 
-    fn with_connection(mut self, from: u64, to: u64, seconds: u64, begin_seen: bool) -> Self {
+    fn with_connection(
+        mut self,
+        from: u64,
+        to: u64,
+        seconds: u64,
+        is_start_observed: bool,
+    ) -> Self {
         let connections = self.node_mut(from).connections.get_or_insert_default();
-        connections.insert(MemberId(to), since(seconds, begin_seen));
+        connections.insert(MemberId(to), seconds_ago(seconds, is_start_observed));
         self
     }
 
@@ -249,7 +255,7 @@ fn without_a_quorum_no_member_is_added() {
         .with_voter_down(2)
         .with_voter_down(3);
     situation.member_list_error = Some("no answer in time".into());
-    situation.status_mut(1).leader = MemberId(0);
+    situation.status_mut(1).leader = None;
     let (answer, rules) = advice(&situation);
     assert_eq!((answer, rules[0]), (Answer::No, "quorum"));
 
@@ -338,10 +344,10 @@ fn the_lowest_learner_limit_decides_and_before_3_6_it_is_one() {
     }
 }
 
-fn two_voters_connected_for(seconds: u64, begin_seen: bool) -> Situation {
+fn two_voters_connected_for(seconds: u64, is_start_observed: bool) -> Situation {
     cluster(2, KUBEADM_1_36, "3.6.16")
-        .with_connection(1, 2, seconds, begin_seen)
-        .with_connection(2, 1, seconds, begin_seen)
+        .with_connection(1, 2, seconds, is_start_observed)
+        .with_connection(2, 1, seconds, is_start_observed)
 }
 
 #[test]
@@ -376,7 +382,7 @@ fn five_seconds_must_pass_after_a_promotion_or_a_restart() {
     );
 
     let mut one_sided = cluster(3, KUBEADM_1_36, "3.6.16");
-    one_sided.node_mut(1).connections = Some([(MemberId(2), since(60, true))].into());
+    one_sided.node_mut(1).connections = Some([(MemberId(2), seconds_ago(60, true))].into());
     assert_eq!(
         advice(&one_sided),
         (Answer::CannotTell, vec!["connected"]),
@@ -424,15 +430,18 @@ fn without_any_member_advice_cannot_tell() {
 }
 
 /// What parallel joins of these nodes meet.
-fn preconditions(situation: &Situation, nodes: &[&str]) -> Result<JoinPreconditions, String> {
+fn preconditions(
+    situation: &Situation,
+    nodes: &[&str],
+) -> Result<JoinPreconditions, Unpredictable> {
     let nodes: Vec<String> = nodes.iter().copied().map(str::to_owned).collect();
-    situation
-        .preconditions(&nodes, true, JoinTimeouts::default())
-        .map_err(|error| error.to_string())
+    situation.preconditions(&nodes, true, JoinTimeouts::default())
 }
 
 fn refusal(situation: &Situation) -> String {
-    preconditions(situation, &["cp-9"]).expect_err("nothing to predict from")
+    preconditions(situation, &["cp-9"])
+        .expect_err("nothing to predict from")
+        .to_string()
 }
 
 #[test]
@@ -453,7 +462,7 @@ fn a_voter_that_does_not_answer_is_down_and_one_that_could_not_be_asked_is_unkno
     situation.node_mut(3).reply = MemberReply::NotAsked("lost".into());
     assert!(
         preconditions(&situation, &["cp-9"])
-            .is_err_and(|error| error.contains("cp-3 could not be asked: lost"))
+            .is_err_and(|error| error.to_string().contains("cp-3 could not be asked: lost"))
     );
 }
 
@@ -489,22 +498,25 @@ fn a_learner_is_the_joining_nodes_own_or_stale_or_still_joining() {
         .with_learner("", address(9));
     assert_eq!(
         preconditions(&situation, &["cp-9"])
-            .map(|before| (before.membership, before.stale_learners)),
-        Ok((ExistingMembership::Unstarted, 0))
+            .map(|before| (before.membership, before.stale_learners))
+            .ok(),
+        Some((ExistingMembership::Unstarted, 0))
     );
     assert_eq!(
-        preconditions(&situation, &["cp-8"]).map(|before| (
-            before.membership,
-            before.stale_learners,
-            before.max_learners
-        )),
-        Ok((ExistingMembership::Nothing, 1, 1))
+        preconditions(&situation, &["cp-8"])
+            .map(|before| (
+                before.membership,
+                before.stale_learners,
+                before.max_learners
+            ))
+            .ok(),
+        Some((ExistingMembership::Nothing, 1, 1))
     );
     assert!(preconditions(&situation, &["cp-8", "cp-9"]).is_err());
     situation.node_mut(9).kubeadm_runs = true;
     assert!(
         preconditions(&situation, &["cp-8"])
-            .is_err_and(|error| error.contains("kubeadm is still running"))
+            .is_err_and(|error| error.to_string().contains("kubeadm is still running"))
     );
 }
 
@@ -529,8 +541,10 @@ fn an_old_member_is_known_to_the_leader_of_its_own_term() {
     ] {
         situation.node_mut(9).last_status = last_status.clone();
         assert_eq!(
-            preconditions(&situation, &["cp-9"]).map(|before| before.membership),
-            Ok(expected),
+            preconditions(&situation, &["cp-9"])
+                .map(|before| before.membership)
+                .ok(),
+            Some(expected),
             "{last_status:?}"
         );
     }

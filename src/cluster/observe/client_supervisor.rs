@@ -1,6 +1,7 @@
 //! joinder's own clients: they run in each node whose member is a voter, and stop when it no longer is.
 
 use std::collections::BTreeSet;
+use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,6 +17,9 @@ use crate::state::Bus;
 
 /// Pause after a client ended unexpectedly.
 const RESTART_DELAY: Duration = Duration::from_secs(1);
+
+/// Stands for the called node of a client that goes through the load balancer.
+const ANY_NODE: &str = "";
 
 /// Rate and size of the calls of all clients in a run.
 #[derive(Clone, Debug)]
@@ -35,9 +39,10 @@ impl LoadSettings {
         format!("joinder/{run}/")
     }
 
-    /// How a client authenticates to the node's member.
+    /// How joinder's own clients connect to the node's etcd member. On a control plane they get the key of etcd's CA and no certificate,
+    /// so that the agent issues one for them.
     pub fn etcd_access(node: &Node) -> EtcdAccess {
-        // joinder has made the certificates of etcd alone itself
+        // without Kubernetes, the node already has a client certificate for joinder
         if node.role == Role::Etcd {
             return node.etcd_access();
         }
@@ -61,7 +66,8 @@ pub(super) struct ClientContext {
     pub(super) voters: watch::Receiver<Voters>,
 }
 
-/// Sends the set of voters each time it changes.
+/// Keeps the set of voters in `sender` up to date until `stop` fires. It can only change when a member reaches a milestone, such as its
+/// promotion or removal.
 pub(super) async fn track_voters(
     events: Bus,
     sender: watch::Sender<Voters>,
@@ -71,11 +77,11 @@ pub(super) async fn track_voters(
     send_voters_if_changed(&events, &sender);
 
     loop {
-        let record = tokio::select! {
+        let next_record = tokio::select! {
             () = stop.cancelled() => return,
             record = records.recv() => record,
         };
-        let Some(record) = record else { return };
+        let Some(record) = next_record else { return };
 
         if matches!(record.event, Event::MemberMilestone { .. }) {
             send_voters_if_changed(&events, &sender);
@@ -104,6 +110,7 @@ enum ClientSet {
 }
 
 impl ClientSet {
+    /// Each voter runs clients of its own member. The first voter by name also runs the clients of the API server.
     fn for_node(voters: &Voters, node: &str) -> Self {
         match voters.iter().position(|voter| voter == node) {
             Some(0) => Self::EtcdAndApi,
@@ -113,7 +120,10 @@ impl ClientSet {
     }
 }
 
-/// Runs the clients of one node while its member is a voter. If the agent is lost with its container, uses the next agent.
+/// Runs joinder's own clients in one node while its etcd member is a voter, until `stop` fires.
+///
+/// The clients are replaced at once when the node should run other ones. If one of them ends, for example because the node restarts, all
+/// are started again after a pause.
 pub(super) async fn supervise_clients(
     node: Arc<Node>,
     context: ClientContext,
@@ -121,57 +131,96 @@ pub(super) async fn supervise_clients(
 ) {
     let mut voters = context.voters.clone();
     let mut agents = node.watch_agent();
-    let mut last_refusal = None;
+    let mut last_reported_failure = None;
 
     loop {
         let client_set = ClientSet::for_node(&voters.borrow_and_update(), &node.name);
         let agent = agents.borrow_and_update().clone();
 
-        let result = tokio::select! {
-            () = stop.cancelled() => return,
-            changed = wait_for_other_client_set(&mut voters, &node.name, client_set) => match changed {
-                Ok(()) => continue,
-                Err(_) => return,
-            },
-            result = context.run_clients(&agent, &node, client_set) => result,
+        let end = tokio::select! {
+            () = stop.cancelled() => ClientsEnd::Stopped,
+            end = wait_for_other_client_set(&mut voters, &node.name, client_set) => end,
+            result = context.run_clients(&agent, &node, client_set) => ClientsEnd::OneEnded(result),
         };
-
-        // The observer reports a lost agent. A refusal may come again with each attempt, and is reported once.
-        if let Err(AgentError::Refused {
-            reason: refusal, ..
-        }) = result
-            && last_refusal.as_ref() != Some(&refusal)
-        {
-            context.events.warn(format!(
-                "a client on {} has failed and is started again: {refusal}",
-                node.name
-            ));
-            last_refusal = Some(refusal);
-        }
-
         drop(agent);
-        tokio::select! {
-            () = stop.cancelled() => return,
-            changed = agents.changed() => if changed.is_err() { return },
-            () = sleep(RESTART_DELAY) => {}
+
+        match end {
+            ClientsEnd::Stopped => return,
+            ClientsEnd::OtherSetNeeded => {}
+            ClientsEnd::OneEnded(result) => {
+                context.warn_of_new_failure(&node, result, &mut last_reported_failure);
+                if pause_before_restart(&mut agents, &stop).await.is_break() {
+                    return;
+                }
+            }
         }
     }
 }
 
-/// Fails when [`track_voters`] has ended.
+/// Why the clients of a node have stopped running.
+enum ClientsEnd {
+    /// The observation is over.
+    Stopped,
+    /// The voters have changed, so the node is to run other clients.
+    OtherSetNeeded,
+    /// One of the clients has ended, with this result.
+    OneEnded(Result<(), AgentError>),
+}
+
+/// Waits for [`RESTART_DELAY`], or only until the node has a new agent. Returns `Break` if `stop` fires or the node is gone.
+async fn pause_before_restart(
+    agents: &mut watch::Receiver<Arc<Agent>>,
+    stop: &CancellationToken,
+) -> ControlFlow<()> {
+    tokio::select! {
+        () = stop.cancelled() => ControlFlow::Break(()),
+        changed = agents.changed() => match changed {
+            Ok(()) => ControlFlow::Continue(()),
+            Err(_node_dropped) => ControlFlow::Break(()),
+        },
+        () = sleep(RESTART_DELAY) => ControlFlow::Continue(()),
+    }
+}
+
+/// Waits until the voters change so that the node is to run other clients than `current`, or until the voters are no longer tracked.
 async fn wait_for_other_client_set(
     voters: &mut watch::Receiver<Voters>,
     node: &str,
     current: ClientSet,
-) -> Result<(), watch::error::RecvError> {
-    voters
+) -> ClientsEnd {
+    let changed = voters
         .wait_for(|voters| ClientSet::for_node(voters, node) != current)
-        .await?;
-    Ok(())
+        .await;
+    match changed {
+        Ok(_) => ClientsEnd::OtherSetNeeded,
+        Err(_sender_dropped) => ClientsEnd::Stopped,
+    }
 }
 
 impl ClientContext {
-    /// Runs the clients of one node until one of them ends.
+    /// Warns if the agent has reported that a client failed, unless the reason is the same as in the last warning: it may repeat with
+    /// each restart. A lost agent is not reported here, but by the samplers.
+    fn warn_of_new_failure(
+        &self,
+        node: &Node,
+        result: Result<(), AgentError>,
+        last_reported: &mut Option<String>,
+    ) {
+        let Err(AgentError::Refused { reason, .. }) = result else {
+            return;
+        };
+        if last_reported.as_ref() == Some(&reason) {
+            return;
+        }
+
+        self.events.warn(format!(
+            "a client on {} has failed and is started again: {reason}",
+            node.name
+        ));
+        *last_reported = Some(reason);
+    }
+
+    /// Runs these clients in one node until the first of them ends, and returns its result. Never returns for [`ClientSet::None`].
     async fn run_clients(
         &self,
         agent: &Agent,
@@ -182,91 +231,85 @@ impl ClientContext {
             return std::future::pending().await;
         }
 
-        let mut loads = Vec::from(self.etcd_loads(node));
+        let mut specs = Vec::from(self.member_client_specs(node));
         if client_set == ClientSet::EtcdAndApi && node.role == Role::ControlPlane {
-            loads.extend(self.api_loads());
+            specs.extend(self.api_client_specs());
         }
 
-        let clients = loads
+        let clients = specs
             .into_iter()
-            .map(|load| Box::pin(self.publish_calls(agent, load)));
-        let (first_result, _, _) = select_all(clients).await;
+            .map(|spec| Box::pin(self.publish_calls(agent, spec)));
+        let (first_result, _index, _still_running) = select_all(clients).await;
         first_result
     }
 
-    fn etcd_loads(&self, node: &Node) -> [LoadSpec; 2] {
+    /// Describes the two clients that call the node's own etcd member: a writer and a reader.
+    fn member_client_specs(&self, node: &Node) -> [LoadSpec; 2] {
         let name = &node.name;
+        let settings = &self.settings;
         let etcd = LoadSettings::etcd_access(node);
-        let prefix = LoadSettings::key_prefix(&self.settings.run_id);
+        let prefix = LoadSettings::key_prefix(&settings.run_id);
 
         let writer = LoadClient::Writer {
             etcd: etcd.clone(),
             prefix: prefix.clone(),
             index: u64::from(node.index),
-            value_size: self.settings.value_size,
+            value_size: settings.value_size,
         };
         let reader = LoadClient::Reader { etcd, prefix };
         [
-            self.load(
+            self.client_spec(
                 format!("writer {name}"),
                 name,
-                self.settings.writes_per_second,
+                settings.writes_per_second,
                 writer,
             ),
-            self.load(
+            self.client_spec(
                 format!("reader {name}"),
                 name,
-                self.settings.reads_per_second,
+                settings.reads_per_second,
                 reader,
             ),
         ]
     }
 
-    fn api_loads(&self) -> [LoadSpec; 2] {
+    /// Describes the two clients that call the API server: one writes a `ConfigMap`, and one reads it. Both run at the rate of readers.
+    fn api_client_specs(&self) -> [LoadSpec; 2] {
         let config_map = format!("joinder-{}", self.settings.run_id);
+        let rate = self.settings.reads_per_second;
 
         let writer = LoadClient::ApiWriter {
             config_map: config_map.clone(),
         };
         let reader = LoadClient::ApiReader { config_map };
         [
-            self.load(
-                "api-writer".into(),
-                "",
-                self.settings.reads_per_second,
-                writer,
-            ),
-            self.load(
-                "api-reader".into(),
-                "",
-                self.settings.reads_per_second,
-                reader,
-            ),
+            self.client_spec("api-writer".into(), ANY_NODE, rate, writer),
+            self.client_spec("api-reader".into(), ANY_NODE, rate, reader),
         ]
     }
 
-    /// A client that is started again continues to number its calls where it ended. `node` is empty if it calls no certain node.
-    fn load(
+    /// Describes one client for the agent. If a client of this name has run before, the numbers of its writes continue where they ended.
+    fn client_spec(
         &self,
         name: String,
-        node: &str,
+        called_node: &str,
         calls_per_second: u32,
         client: LoadClient,
     ) -> LoadSpec {
-        let next_call = self
+        let first_number = self
             .events
             .read_state(|state| state.cluster.client_history.next_write_number(&name));
 
         LoadSpec {
             name,
-            node: node.to_owned(),
+            node: called_node.to_owned(),
             interval: Duration::from_secs(1) / calls_per_second.max(1),
-            first_number: next_call,
+            first_number,
             client,
         }
     }
 
-    /// Publishes the calls of one client until it ends. Returns the agent's error if that has ended it.
+    /// Lets the agent run one client, and publishes each call that the client makes, until it ends.
     async fn publish_calls(&self, agent: &Agent, load: LoadSpec) -> Result<(), AgentError> {
         let mut replies = agent.call(Call::Load { load });
         loop {

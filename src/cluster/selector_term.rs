@@ -3,8 +3,18 @@
 use super::node::Role;
 use crate::workflow::SelectorTerm;
 
-/// Does a term select the node of this name and role? `is_first`: it is the first control plane. `None`: only etcd knows.
-pub fn term_selects(term: &SelectorTerm, name: &str, role: Role, is_first: bool) -> Option<bool> {
+/// Whether one term of a selector selects a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum TermMatch {
+    Selected,
+    NotSelected,
+    /// The term is `leader`, `followers` or `learner`: only the running members can tell.
+    DependsOnEtcd,
+}
+
+/// Decides whether one term of a selector, such as `cp2` or `workers`, selects the node of this name and role. `is_first` says whether
+/// that is the node on which the cluster begins.
+pub(super) fn match_term(term: &SelectorTerm, name: &str, role: Role, is_first: bool) -> TermMatch {
     let is_selected = match term {
         SelectorTerm::All => true,
         SelectorTerm::First => is_first,
@@ -17,11 +27,29 @@ pub fn term_selects(term: &SelectorTerm, name: &str, role: Role, is_first: bool)
         SelectorTerm::Worker(number) => role == Role::Worker && has_number(name, role, *number),
         SelectorTerm::Etcd(number) => role == Role::Etcd && has_number(name, role, *number),
         SelectorTerm::Name(selected_name) => name == selected_name,
-        SelectorTerm::Leader | SelectorTerm::Followers | SelectorTerm::Learner => return None,
+        SelectorTerm::Leader | SelectorTerm::Followers | SelectorTerm::Learner => {
+            return TermMatch::DependsOnEtcd;
+        }
     };
-    Some(is_selected)
+
+    if is_selected {
+        TermMatch::Selected
+    } else {
+        TermMatch::NotSelected
+    }
 }
 
+/// Whether one term of a selector selects the node of this name and role; `None` for a term such as `leader`, which only the running
+/// etcd members can decide. `is_first` says whether that is the node on which the cluster begins.
+pub fn term_selects(term: &SelectorTerm, name: &str, role: Role, is_first: bool) -> Option<bool> {
+    match match_term(term, name, role, is_first) {
+        TermMatch::Selected => Some(true),
+        TermMatch::NotSelected => Some(false),
+        TermMatch::DependsOnEtcd => None,
+    }
+}
+
+/// Whether a container's name, such as `joinder-worker-2`, ends with this role and number.
 fn has_number(name: &str, role: Role, number: u8) -> bool {
     name.ends_with(&format!("-{}-{number}", role.as_str()))
 }

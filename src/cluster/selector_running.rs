@@ -9,7 +9,7 @@ use thiserror::Error;
 use super::etcd_queries::member_status;
 use super::node::Node;
 use super::running::Cluster;
-use super::selector_match::term_selects;
+use super::selector_term::{TermMatch, match_term};
 use crate::event::MemberStatus;
 use crate::workflow::{Selector, SelectorTerm};
 
@@ -31,7 +31,7 @@ pub enum SelectError {
 }
 
 impl SelectError {
-    /// The selector depends on etcd, and no member answered; `replies`: what came instead.
+    /// The error for a selector such as `leader` when no member knows the leader. `replies` says what each member answered instead.
     pub fn no_etcd_answer(selector: &str, replies: &[String]) -> Self {
         Self::NoEtcdAnswer {
             selector: selector.to_owned(),
@@ -56,10 +56,11 @@ struct NodeStatus {
     status: MemberStatus,
 }
 
-/// The nodes that a selector selects, each once, in the order of their indexes. If it depends on etcd, the members are asked now.
+/// The nodes that a selector selects, each once, in the order of their indexes. For terms such as `leader`, the etcd members are asked
+/// for their current status.
 ///
 /// # Errors
-/// If it selects no node and `allow_empty` is false, or no member knows the leader.
+/// If it selects no node and `allow_empty` is false, or if etcd has to be asked and has no leader.
 pub async fn select_nodes(
     cluster: &Cluster,
     selector: &Selector,
@@ -75,10 +76,10 @@ pub async fn select_nodes(
     let mut selected = Vec::new();
     for node in &cluster.nodes {
         let is_first = node.index == cluster.first_node().index;
-        if terms
+        let is_selected = terms
             .iter()
-            .any(|term| selects_node(term, node, is_first, &raft_roles))
-        {
+            .any(|term| selects_node(term, node, is_first, &raft_roles));
+        if is_selected {
             selected.push(node.clone());
         }
     }
@@ -94,12 +95,13 @@ pub async fn select_nodes(
 /// The only node that a selector selects.
 ///
 /// # Errors
-/// As [`select`], and if it selects several.
+/// If it selects no node or several, or if etcd has to be asked and has no leader.
 pub async fn select_one_node(
     cluster: &Cluster,
     selector: &Selector,
 ) -> Result<Arc<Node>, SelectError> {
-    let mut nodes = select_nodes(cluster, selector, false).await?;
+    let allow_empty = false;
+    let mut nodes = select_nodes(cluster, selector, allow_empty).await?;
     if nodes.len() > 1 {
         return Err(SelectError::SeveralNodes {
             selector: selector.to_string(),
@@ -110,13 +112,18 @@ pub async fn select_one_node(
 }
 
 fn selects_node(term: &SelectorTerm, node: &Node, is_first: bool, raft_roles: &RaftRoles) -> bool {
-    match term_selects(term, &node.name, node.role, is_first) {
-        Some(is_selected) => is_selected,
-        None => raft_roles.get(&node.name) == Some(term),
+    match match_term(term, &node.name, node.role, is_first) {
+        TermMatch::Selected => true,
+        TermMatch::NotSelected => false,
+        TermMatch::DependsOnEtcd => raft_roles.get(&node.name) == Some(term),
     }
 }
 
-/// Asks every member for its status.
+/// Asks all etcd members for their status, and returns which of them is the leader, a follower or a learner. Members that do not answer
+/// get no role. `selector` is only named in the error.
+///
+/// # Errors
+/// If no member claims to be the leader.
 async fn fetch_raft_roles(
     cluster: &Cluster,
     selector: &Selector,
@@ -149,6 +156,7 @@ async fn fetch_raft_roles(
     Ok(assign_raft_roles(&statuses))
 }
 
+/// Gives each node the selector term that matches the role of its etcd member: `learner`, `leader` or `followers`.
 fn assign_raft_roles(statuses: &[NodeStatus]) -> RaftRoles {
     let leader = find_leader(statuses);
 
@@ -176,7 +184,7 @@ fn find_leader(statuses: &[NodeStatus]) -> Option<&str> {
 }
 
 fn claims_to_lead(status: &MemberStatus) -> bool {
-    status.leader == status.id && !status.is_learner
+    status.leader == Some(status.id) && !status.is_learner
 }
 
 #[cfg(test)]
@@ -187,7 +195,7 @@ mod tests {
     fn voter(node: &str, id: u64, leader: u64, term: u64) -> NodeStatus {
         let status = MemberStatus {
             id: MemberId(id),
-            leader: MemberId(leader),
+            leader: MemberId::from_raw(leader),
             term,
             ..MemberStatus::default()
         };

@@ -58,30 +58,32 @@ impl NodeFile {
     }
 }
 
+/// Builds the archive that is unpacked in a control plane or worker before it starts: the agent, boot scripts, the pods' network,
+/// replaced programs, `extra_files`, and in a fork the saved files of the node with this index.
 pub(super) fn kubernetes_node_archive(
     index: u8,
     gateway: Ipv4Addr,
     pods: &PodNetwork,
     overrides: &FileOverrides,
-    files: &[NodeFile],
+    extra_files: &[NodeFile],
 ) -> io::Result<Tar> {
-    let mut archive = base_archive(overrides, files)?;
+    let mut archive = base_archive(overrides, extra_files)?;
 
-    // Pods must not inherit the engine's 127.0.0.11: CoreDNS would forward to itself and stop with "Loop detected".
+    // Pods must not inherit Docker's name server 127.0.0.11: CoreDNS would forward to itself and stop with "Loop detected".
     let resolv_conf = format!("nameserver {gateway}\n");
     archive.add_file(path::POD_RESOLV_CONF, 0o644, resolv_conf.as_bytes())?;
     add_boot_scripts(&mut archive)?;
     pods.add_files(&mut archive)?;
     pod_network::add_services(&mut archive)?;
 
-    add_program(&mut archive, overrides.kubeadm.as_deref(), path::KUBEADM)?;
-    add_program(&mut archive, overrides.kubelet.as_deref(), path::KUBELET)?;
-    add_program(&mut archive, overrides.etcd.as_deref(), path::ETCD_OVERRIDE)?;
+    replace_program(&mut archive, overrides.kubeadm.as_deref(), path::KUBEADM)?;
+    replace_program(&mut archive, overrides.kubelet.as_deref(), path::KUBELET)?;
+    replace_program(&mut archive, overrides.etcd.as_deref(), path::ETCD_OVERRIDE)?;
 
     if let Some(dir) = &overrides.saved_cluster {
         archive.add_local_file(path::FORK_ARCHIVE, 0o600, &saved_file(dir, index))?;
     }
-    for (name, contents) in slow_machine_patches() {
+    for PatchFile { name, contents } in slow_machine_patches() {
         archive.add_file(&format!("{}/{name}", path::PATCHES_DIR), 0o644, &contents)?;
     }
     archive.finish()
@@ -90,7 +92,7 @@ pub(super) fn kubernetes_node_archive(
 /// The archive for a node with etcd alone, which has no systemd to configure.
 pub(super) fn etcd_node_archive(overrides: &FileOverrides, files: &[NodeFile]) -> io::Result<Tar> {
     let mut archive = base_archive(overrides, files)?;
-    add_program(&mut archive, overrides.etcd.as_deref(), path::ETCD_PROGRAM)?;
+    replace_program(&mut archive, overrides.etcd.as_deref(), path::ETCD_PROGRAM)?;
     archive.finish()
 }
 
@@ -99,13 +101,10 @@ pub fn archive_with_agent(overrides: &FileOverrides, files: &[NodeFile]) -> io::
     base_archive(overrides, files)?.finish()
 }
 
-/// An open archive with joinder and these files.
+/// Begins an archive with what every container gets: joinder itself as the agent, and these files.
 fn base_archive(overrides: &FileOverrides, files: &[NodeFile]) -> io::Result<TarBuilder> {
-    // the running program, even if it was called by another name
-    let joinder = overrides
-        .joinder
-        .as_deref()
-        .unwrap_or(Path::new("/proc/self/exe"));
+    let running_program = Path::new("/proc/self/exe");
+    let joinder = overrides.joinder.as_deref().unwrap_or(running_program);
 
     let mut archive = TarBuilder::default();
     archive.add_local_file(agent::PROGRAM_PATH, 0o755, joinder)?;
@@ -123,28 +122,43 @@ fn add_boot_scripts(archive: &mut TarBuilder) -> io::Result<()> {
     archive.add_file(path::PREPARE_SCRIPT, 0o755, prepare)
 }
 
-/// Without a `replacement`, the image's program stays.
-fn add_program(archive: &mut TarBuilder, replacement: Option<&Path>, path: &str) -> io::Result<()> {
+/// Adds `replacement` to the archive at `path`. Without a replacement nothing is added, so the image's program stays.
+fn replace_program(
+    archive: &mut TarBuilder,
+    replacement: Option<&Path>,
+    path: &str,
+) -> io::Result<()> {
     match replacement {
         Some(program) => archive.add_local_file(path, 0o755, program),
         None => Ok(()),
     }
 }
 
-/// Patches for kubeadm's static pods, as file name and contents: on a slow machine the kubelet would restart pods that answer late.
-pub fn slow_machine_patches() -> Vec<(String, Vec<u8>)> {
-    if patience_factor() == 1 {
+/// A file for kubeadm's folder of patches.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PatchFile {
+    /// kubeadm reads the target and the kind of patch from it: `etcd0+strategic.json`.
+    pub name: String,
+    pub contents: Vec<u8>,
+}
+
+/// Patches that let kubeadm's static pods fail more liveness probes, by the factor that `--patience` gives for a slow machine. There the
+/// kubelet would otherwise restart pods that only answer late. Without `--patience` the list is empty.
+pub fn slow_machine_patches() -> Vec<PatchFile> {
+    let factor = patience_factor();
+    if factor == 1 {
         return Vec::new();
     }
 
-    let probe = json!({"failureThreshold": KUBEADM_FAILURE_THRESHOLD * patience_factor()});
+    let probe = json!({"failureThreshold": KUBEADM_FAILURE_THRESHOLD * factor});
     let mut patches = Vec::new();
-    for name in STATIC_PODS {
-        let patch = json!({"spec": {"containers": [{"name": name, "livenessProbe": probe}]}});
-        patches.push((
-            format!("{name}0+strategic.json"),
-            patch.to_string().into_bytes(),
-        ));
+    for pod in STATIC_PODS {
+        let patch = json!({"spec": {"containers": [{"name": pod, "livenessProbe": probe}]}});
+        patches.push(PatchFile {
+            // kubeadm's `TARGET[SUFFIX]+TYPE.json`; the suffix keeps the name apart from those of the user's patches
+            name: format!("{pod}0+strategic.json"),
+            contents: patch.to_string().into_bytes(),
+        });
     }
     patches
 }

@@ -8,19 +8,22 @@ use super::situation::{AnsweringVoter, Situation};
 use crate::event::upstream::etcd::{self, MIN_CONNECTION_AGE};
 use crate::sys::clock::human_duration;
 
+/// Advises whether etcd would accept a new member now. A voter only does so if it has been connected to enough other voters for 5 s.
+///
+/// kubeadm may ask any voter, so the answer is only yes or no if it holds for all that answer, or if waiting is certain to help.
 pub(super) fn check_connections(situation: &Situation) -> Finding {
     let check = Check {
         name: "connected",
         rules: &[rules::CONNECTED],
     };
-    let Tally {
+    let AcceptanceTally {
         answering,
         accepting,
         longest_wait,
-        has_unknown,
+        is_any_unknown,
         without_metric,
         refusals,
-    } = Tally::count(situation);
+    } = AcceptanceTally::count(situation);
 
     if answering == 0 {
         return check.cannot_tell("no voter answers", START_VOTERS_REMEDY);
@@ -54,7 +57,7 @@ pub(super) fn check_connections(situation: &Situation) -> Finding {
     }
 
     match longest_wait {
-        Some(wait) if !has_unknown => check.no(
+        Some(wait) if !is_any_unknown => check.no(
             format!(
                 "a voter was promoted or restarted less than 5 s ago: wait for another {}",
                 human_duration(wait)
@@ -70,18 +73,19 @@ pub(super) fn check_connections(situation: &Situation) -> Finding {
 
 /// The [`Acceptance`] of all voters that answer.
 #[derive(Default)]
-struct Tally {
+struct AcceptanceTally {
     answering: usize,
     accepting: usize,
     longest_wait: Option<Duration>,
-    has_unknown: bool,
+    is_any_unknown: bool,
     /// The names of the voters that do not report their connections.
     without_metric: Vec<String>,
     /// Each voter that refuses, with the reason.
     refusals: Vec<String>,
 }
 
-impl Tally {
+impl AcceptanceTally {
+    /// Predicts for each answering voter whether it would accept a new member, and sums up the results.
     fn count(situation: &Situation) -> Self {
         let mut tally = Self::default();
         for voter in situation.answering_voters() {
@@ -90,7 +94,7 @@ impl Tally {
             match predict_acceptance(situation, &voter) {
                 Acceptance::Now => tally.accepting += 1,
                 Acceptance::After(wait) => tally.longest_wait = tally.longest_wait.max(Some(wait)),
-                Acceptance::Unknown => tally.has_unknown = true,
+                Acceptance::Unknown => tally.is_any_unknown = true,
                 Acceptance::NoMetric => tally.without_metric.push(name),
                 Acceptance::Refuses(reason) => tally.refusals.push(format!("{name} {reason}")),
             }
@@ -110,9 +114,11 @@ enum Acceptance {
     Refuses(String),
 }
 
+/// Predicts whether this voter would accept a new member. etcd requires that it has been connected for 5 s to a number of voters that
+/// depends on etcd's version; the voter itself counts as one of them.
 fn predict_acceptance(situation: &Situation, voter: &AnsweringVoter<'_>) -> Acceptance {
-    let voters = situation.voters().count();
-    if voters == 1 {
+    let voter_count = situation.voters().count();
+    if voter_count == 1 {
         return Acceptance::Now;
     }
     if voter.node.lacks_peer_metric {
@@ -125,19 +131,26 @@ fn predict_acceptance(situation: &Situation, voter: &AnsweringVoter<'_>) -> Acce
         return Acceptance::Unknown;
     };
 
-    let needed = etcd_rules.connections_needed(voters);
+    let needed = etcd_rules.connections_needed(voter_count);
     let connected = connections.waits.len() + connections.of_unknown_age;
     if connected < needed {
         return Acceptance::Refuses(format!(
-            "is connected to {connected} of {voters} voters, itself included, and needs {needed}: not to {}",
+            "is connected to {connected} of {voter_count} voters, itself included, and needs {needed}: not to {}",
             connections.missing.join(", ")
         ));
     }
 
-    match connections.waits.get(needed - 1) {
-        Some(wait) if wait.is_zero() => Acceptance::Now,
-        Some(wait) if connections.of_unknown_age == 0 => Acceptance::After(*wait),
-        _ => Acceptance::Unknown,
+    // `waits` has the time until each connection of known age is 5 s old, the shortest first
+    let Some(&wait_for_enough) = connections.waits.get(needed - 1) else {
+        return Acceptance::Unknown;
+    };
+    if wait_for_enough.is_zero() {
+        Acceptance::Now
+    } else if connections.of_unknown_age > 0 {
+        // those may be old enough already
+        Acceptance::Unknown
+    } else {
+        Acceptance::After(wait_for_enough)
     }
 }
 
@@ -152,9 +165,10 @@ struct Connections {
 }
 
 impl Connections {
-    /// `None` if its metrics were not read.
+    /// Sorts this voter's connections to the other voters: missing, of unknown age, or with a known time until they are 5 s old, as etcd
+    /// requires. Returns `None` if the voter's metrics, which show its connections, were not read.
     fn to_other_voters(situation: &Situation, voter: &AnsweringVoter<'_>) -> Option<Self> {
-        let since_by_peer = voter.node.connections.as_ref()?;
+        let connected_since_by_peer = voter.node.connections.as_ref()?;
 
         // a member is always connected to itself
         let mut connections = Self {
@@ -163,13 +177,15 @@ impl Connections {
             missing: Vec::new(),
         };
         for peer in situation.voters().filter(|peer| peer.id != voter.member.id) {
-            let Some(since) = since_by_peer.get(&peer.id) else {
+            let Some(connected_since) = connected_since_by_peer.get(&peer.id) else {
                 connections.missing.push(peer.label());
                 continue;
             };
 
-            let wait = MIN_CONNECTION_AGE.saturating_sub(situation.now.since(since.time));
-            if wait.is_zero() || since.is_start_observed {
+            // if the start of a connection was not observed, it may be older than this
+            let observed_age = situation.now.since(connected_since.time);
+            let wait = MIN_CONNECTION_AGE.saturating_sub(observed_age);
+            if wait.is_zero() || connected_since.is_start_observed {
                 connections.waits.push(wait);
             } else {
                 connections.of_unknown_age += 1;

@@ -2,12 +2,16 @@
 
 use thiserror::Error;
 
+use crate::event::upstream::etcd::InvalidEtcdVersion;
+use crate::kubeadm::version_rules::VersionError;
+
 /// Something is not known of the cluster, or no rule covers it.
-#[derive(Debug, Error, PartialEq, Eq)]
+#[derive(Debug, Error)]
 pub enum Unpredictable {
-    /// The version of kubeadm or etcd cannot be read.
-    #[error("{0}")]
-    InvalidVersion(String),
+    #[error(transparent)]
+    InvalidKubeadmVersion(#[from] VersionError),
+    #[error(transparent)]
+    InvalidEtcdVersion(#[from] InvalidEtcdVersion),
     #[error("kubeadm {0} waits for its kubelet before etcd; predictions need 1.33 or newer")]
     KubeadmTooOld(String),
     #[error("member lists of etcd {0} need no quorum; predictions need 3.5 or newer")]

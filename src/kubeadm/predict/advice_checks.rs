@@ -1,17 +1,15 @@
 //! The checks that decide whether the next control plane may join now.
 
 use super::advice::{Advice, Answer, Check, Finding, START_VOTERS_REMEDY};
-use super::connections::check_connections;
+use super::connection_check::check_connections;
 use super::rules::{self, Rule};
 use super::situation::{MemberReply, Situation};
+use crate::event::Member;
 use crate::event::upstream::etcd::Alarm;
-use crate::event::{Member, MemberId};
 use crate::kubeadm::version_rules::HealthCheck;
 
-/// The leader in the status of a member that knows none.
-const NO_LEADER: MemberId = MemberId(0);
-
-/// Applies all rules, in the order in which a join meets them.
+/// Decides whether the next control plane may join now. All checks run, in the order in which a join meets them, and the worst of their
+/// answers is the result.
 pub fn advise(situation: &Situation) -> Advice {
     let findings = vec![
         check_quorum(situation),
@@ -28,7 +26,9 @@ pub fn advise(situation: &Situation) -> Advice {
     }
 }
 
-/// kubeadm's client begins with a linearizable member list, and etcd adds no member without a quorum.
+/// Advises whether etcd has the quorum that a join needs, which a linearizable member list proves.
+///
+/// Without such a list, the answer is only a certain no if members were asked and none of them knows a leader.
 fn check_quorum(situation: &Situation) -> Finding {
     let check = Check {
         name: "quorum",
@@ -46,12 +46,12 @@ fn check_quorum(situation: &Situation) -> Finding {
 
     let has_leader = situation
         .answering_voters()
-        .any(|voter| voter.status.leader != NO_LEADER);
-    let none_was_asked = situation
+        .any(|voter| voter.status.knows_leader());
+    let was_nobody_asked = situation
         .nodes
         .iter()
         .all(|node| matches!(node.reply, MemberReply::NotAsked(_)));
-    if has_leader || none_was_asked {
+    if has_leader || was_nobody_asked {
         return check.cannot_tell(
             observation,
             "ask again, or watch the members with `joinder watch`",
@@ -64,9 +64,10 @@ fn check_quorum(situation: &Situation) -> Finding {
     )
 }
 
-/// What kubeadm's `check-etcd` finds, without alarms.
+/// Advises whether enough voters answer for kubeadm's `check-etcd` phase. Alarms are left to [`check_alarms`].
 fn check_health(situation: &Situation) -> Finding {
     let voters = VoterHealth::count(situation);
+    // there are two if the version of kubeadm is not known
     let health_checks = situation.possible_health_checks();
     let answer = voters.answer(&health_checks);
 
@@ -103,6 +104,7 @@ struct VoterHealth {
 }
 
 impl VoterHealth {
+    /// Sorts the started voters by whether they answer, are down, or could not be asked.
     fn count(situation: &Situation) -> Self {
         let mut health = Self::default();
         for voter in situation.started_voters() {
@@ -121,22 +123,24 @@ impl VoterHealth {
         health
     }
 
-    /// Yes or no only if that holds for each of the checks, and however the voters are that were not asked.
-    fn answer(&self, checks: &[HealthCheck]) -> Answer {
+    /// Whether kubeadm's health check passes, given that it is one of `possible_checks`.
+    ///
+    /// The answer is only yes or no if it is the same for each of them, and whether or not the voters that could not be asked are healthy.
+    fn answer(&self, possible_checks: &[HealthCheck]) -> Answer {
         if self.started == 0 {
             return Answer::CannotTell;
         }
 
-        let possibly_healthy = self.answering + self.not_asked;
-        if checks
+        let passes_at_worst = possible_checks
             .iter()
-            .all(|check| check.passes(self.answering, self.started))
-        {
+            .all(|check| check.passes(self.answering, self.started));
+        let passes_at_best = possible_checks
+            .iter()
+            .any(|check| check.passes(self.answering + self.not_asked, self.started));
+
+        if passes_at_worst {
             Answer::Yes
-        } else if checks
-            .iter()
-            .any(|check| check.passes(possibly_healthy, self.started))
-        {
+        } else if passes_at_best {
             Answer::CannotTell
         } else {
             Answer::No
@@ -151,7 +155,10 @@ fn health_rule(check: HealthCheck) -> Rule {
     }
 }
 
-/// All members report an alarm, and the newer check of health counts who reports errors as unhealthy.
+/// Advises whether errors in the voters' statuses, usually alarms, would fail kubeadm's `check-etcd` phase.
+///
+/// Versions of kubeadm that require an answer of each voter ignore these errors. Those that require a majority count a voter with errors
+/// as unhealthy.
 fn check_alarms(situation: &Situation) -> Finding {
     let check = Check {
         name: "alarms",
@@ -176,20 +183,26 @@ fn check_alarms(situation: &Situation) -> Finding {
         None => "check etcd's logs: this is not an alarm, but an error that counts as one",
     };
 
-    match situation.possible_health_checks()[..] {
-        [HealthCheck::Each] => check.yes(format!("{observation}, which this kubeadm ignores")),
-        _ if HealthCheck::Majority.passes(healthy, started) => {
-            check.yes(format!("{observation}, the others nothing"))
-        }
-        [HealthCheck::Majority] => check.no(observation, remedy),
-        _ => check.cannot_tell(
+    let kubeadm_check = situation.health_check();
+    if kubeadm_check == Some(HealthCheck::Each) {
+        return check.yes(format!("{observation}, which this kubeadm ignores"));
+    }
+    if HealthCheck::Majority.passes(healthy, started) {
+        return check.yes(format!("{observation}, the others nothing"));
+    }
+
+    let is_version_known = kubeadm_check.is_some();
+    if is_version_known {
+        check.no(observation, remedy)
+    } else {
+        check.cannot_tell(
             format!("{observation}; whether this kubeadm ignores it is not known"),
             remedy,
-        ),
+        )
     }
 }
 
-/// etcd takes no more learners than `--max-learners`.
+/// Advises whether etcd has room for another learner; it takes no more than `--max-learners`.
 fn check_learner_limit(situation: &Situation) -> Finding {
     let check = Check {
         name: "learner-limit",
@@ -206,11 +219,11 @@ fn check_learner_limit(situation: &Situation) -> Finding {
     }
 
     let count = learners.len();
-    let descriptions: Vec<&str> = learners
+    let description_list: Vec<&str> = learners
         .iter()
         .map(|learner| learner.description.as_str())
         .collect();
-    let descriptions = descriptions.join("; ");
+    let descriptions = description_list.join("; ");
     let remedy = combine_remedies(&learners);
 
     match situation.max_learners() {
@@ -240,12 +253,16 @@ struct LearnerReport {
     remedy: Option<String>,
 }
 
+/// Describes a learner for the user, and says how to get rid of it if nothing will promote it. Only the kubeadm on the learner's own node
+/// asks for its promotion.
 fn report_learner(situation: &Situation, learner: &Member) -> LearnerReport {
     let node = situation.node_of(learner);
-    let name = match node {
-        _ if learner.has_started() => format!("{} (started)", learner.label()),
-        Some(node) => format!("{} of {} (not started)", learner.id, node.name),
-        None => format!("{} (not started)", learner.label()),
+    let name = if learner.has_started() {
+        format!("{} (started)", learner.label())
+    } else if let Some(node) = node {
+        format!("{} of {} (not started)", learner.id, node.name)
+    } else {
+        format!("{} (not started)", learner.label())
     };
     let remove_command = format!("`etcdctl member remove {}`", learner.id);
 
@@ -268,6 +285,7 @@ fn report_learner(situation: &Situation, learner: &Member) -> LearnerReport {
     }
 }
 
+/// What to do about these learners: the remedy of each one that is stuck, or to wait if all of them will be promoted.
 fn combine_remedies(learners: &[LearnerReport]) -> String {
     let remedies: Vec<&str> = learners
         .iter()

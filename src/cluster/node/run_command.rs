@@ -48,7 +48,7 @@ impl Node {
         self.run_with_error_prefix(argv, &error_prefix, limit).await
     }
 
-    /// Runs a shell script with these arguments, from `$1` on; returns its output.
+    /// Runs a script with `sh`, and returns its output. The script gets `args` from `$1` on.
     ///
     /// # Errors
     /// [`AgentError::Refused`] with its output, if the exit code is not 0.
@@ -58,15 +58,16 @@ impl Node {
         args: &[&str],
         limit: Duration,
     ) -> Result<String, AgentError> {
+        // the word after the script becomes its `$0`
         let mut argv = vec!["sh", "-c", script, "joinder"];
         argv.extend(args);
         self.run_with_error_prefix(&argv, "", limit).await
     }
 
-    /// Runs a command; returns its output.
+    /// Runs a command in the node for at most `limit`, and returns its standard output and standard error together.
     ///
     /// # Errors
-    /// [`AgentError::Refused`] with its output after `error_prefix`, if the exit code is not 0.
+    /// [`AgentError::Refused`] if the exit code is not 0. Its reason is `error_prefix`, followed by the output.
     pub async fn run_with_error_prefix(
         &self,
         argv: &[&str],
@@ -100,6 +101,7 @@ struct FinishedCommand {
     output: String,
 }
 
+/// Collects the output of a process until it exits. A long line arrives in several pieces, which are joined again.
 async fn wait_with_output(
     process: &mut agent::RemoteProcess,
 ) -> Result<FinishedCommand, AgentError> {
@@ -107,12 +109,10 @@ async fn wait_with_output(
     loop {
         match process.next().await? {
             ProcessEvent::Line {
-                text,
-                continues: more,
-                ..
+                text, continues, ..
             } => {
                 output.push_str(&text);
-                if !more {
+                if !continues {
                     output.push('\n');
                 }
             }

@@ -24,7 +24,7 @@ pub struct NewControlPlane<'a> {
     pub cluster: &'a Cluster,
     pub node: &'a Node,
     /// What kubeadm has done: `init` or `join`.
-    pub work: Operation,
+    pub operation: Operation,
     /// When that began.
     pub began: Stamp,
     /// Whether the node has an etcd member.
@@ -32,7 +32,8 @@ pub struct NewControlPlane<'a> {
 }
 
 impl NewControlPlane<'_> {
-    /// Inspects the node and publishes the result, also if the inspection failed. Publishes nothing if it is stopped.
+    /// Collects facts about the node for the invariants, and publishes them, or the reason why they could not be collected. Publishes
+    /// nothing if `stop` fires first.
     pub async fn inspect(&self, events: &Bus, stop: &Stop) {
         let began = Stamp::now();
         let inspection = tokio::select! {
@@ -41,29 +42,35 @@ impl NewControlPlane<'_> {
         };
         events.publish(Event::Inspected {
             node: self.node.name.clone(),
-            after: self.work,
+            after: self.operation,
             began,
             inspection,
         });
     }
 
+    /// Lets the node's agent collect facts about the node. After a join, the other control planes also try to connect to it.
     async fn collect(&self, events: &Bus) -> Collected<Box<Inspection>> {
-        // a fault may last until the step ends, so waiting would only delay that
-        let is_interrupted =
+        // The agent retries requests that get no answer. That is useless during a fault, which may last until the step ends.
+        let is_fault_active =
             events.read_state(|state| state.cluster.was_interrupted_since(Stamp::now()));
-        let retry_for = if is_interrupted {
+        let retry_for = if is_fault_active {
             Duration::ZERO
         } else {
             RETRY_TIME
         };
 
+        let etcd_access = if self.has_member {
+            Some(self.node.etcd_access())
+        } else {
+            None
+        };
         let options = InspectOptions {
             host_name: self.node.name.clone(),
             address: self.node.address,
             config: path::KUBEADM_CONFIG.to_owned(),
             kubeadm_start: self.began.wall,
-            etcd: self.has_member.then(|| self.node.etcd_access()),
-            probes: self.work == Operation::Join,
+            etcd: etcd_access,
+            probes: self.operation == Operation::Join,
             retry_for,
         };
         let reply = call_agent(self.node, Call::Inspect { options }).await?;
@@ -78,7 +85,8 @@ impl NewControlPlane<'_> {
         Ok(inspection)
     }
 
-    /// Lets the other control planes connect to the node's URLs, in parallel. Returns their results by name.
+    /// Lets the other working control planes connect to the URLs that this node advertises, in parallel. Returns the result of each by its
+    /// name.
     async fn probe_from_neighbours(
         &self,
         urls: &BTreeSet<AdvertisedUrl>,
@@ -95,21 +103,22 @@ impl NewControlPlane<'_> {
         join_all(probes).await.into_iter().collect()
     }
 
-    /// The other control planes whose members answer as voters, or with an external etcd those whose API servers are ready.
+    /// The other control planes that work: with stacked etcd those whose members answer as voters, with an external etcd those whose API
+    /// servers are ready.
     async fn working_neighbours(&self, events: &Bus) -> Vec<&Node> {
-        let answering = events.read_state(|state| state.cluster.answering_voter_nodes());
+        let answering_voters = events.read_state(|state| state.cluster.answering_voter_nodes());
 
         let mut neighbours = Vec::new();
         for other in self.cluster.control_planes() {
             if other.name == self.node.name {
                 continue;
             }
-            let works = if self.has_member {
-                answering.contains(&other.name)
+            let is_working = if self.has_member {
+                answering_voters.contains(&other.name)
             } else {
                 self.cluster.check_api_server(other).await.is_ok()
             };
-            if works {
+            if is_working {
                 neighbours.push(other.as_ref());
             }
         }
@@ -117,6 +126,7 @@ impl NewControlPlane<'_> {
     }
 }
 
+/// Lets the agent in `node` connect to the URLs that another control plane advertises, and returns what it could reach.
 async fn probe_from(
     node: &Node,
     urls: &BTreeSet<AdvertisedUrl>,

@@ -24,7 +24,15 @@ pub struct ClusterImages {
     /// Images for etcd versions that members are started with later, if the cluster is etcd alone.
     pub etcd_images: BTreeMap<String, String>,
     /// Node images that later steps upgrade to, by the versions of Kubernetes and etcd that the steps name.
-    pub upgrades: BTreeMap<(String, Option<String>), Self>,
+    pub upgrades: BTreeMap<UpgradeVersions, Self>,
     /// The node image with Cluster API's managers.
     pub management: Option<Box<Self>>,
+}
+
+/// The versions that an upgrade step asks for, as the workflow writes them.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct UpgradeVersions {
+    pub kubernetes: String,
+    /// `None` if the step names no version of etcd.
+    pub etcd: Option<String>,
 }

@@ -12,6 +12,9 @@ use crate::state::Bus;
 use crate::sys::lock;
 use crate::workflow::Selector;
 
+/// How much of a fault's key is kept in the names of tables and files.
+const MAX_KEY_CHARS_IN_NAME: usize = 40;
+
 /// The environment of all faults of a task. Clones share it.
 #[derive(Clone)]
 pub(super) struct SharedContext {
@@ -80,7 +83,8 @@ impl FaultContext {
         &self,
         selector: &Selector,
     ) -> Result<Vec<Arc<Node>>, SelectError> {
-        select_nodes(&self.shared.cluster, selector, false).await
+        let allow_empty = false;
+        select_nodes(&self.shared.cluster, selector, allow_empty).await
     }
 }
 
@@ -88,12 +92,13 @@ pub(super) fn node_names(nodes: &[Arc<Node>]) -> Vec<String> {
     nodes.iter().map(|node| node.name.clone()).collect()
 }
 
-/// Letters, digits and `_`, unique for each key.
+/// Turns a fault's key into a name for nft tables and files: only letters, digits and `_`. Eight digits of the key's hash keep the names of
+/// different keys apart.
 fn name_in_nodes(key: &str) -> String {
     let safe: String = key
         .chars()
         .map(|c| if c.is_ascii_alphanumeric() { c } else { '_' })
-        .take(40)
+        .take(MAX_KEY_CHARS_IN_NAME)
         .collect();
     format!("joinder_{safe}_{:.8x}", Sha256::digest(key))
 }

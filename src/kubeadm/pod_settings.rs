@@ -15,10 +15,11 @@ pub struct PodSettings {
 }
 
 impl KubeadmOverrides {
-    /// The settings for the addresses of pods in the merged documents.
+    /// Reads the pod and Service subnets and the size of a node's range from the user's patches of `ClusterConfiguration`, with defaults for
+    /// what they do not set. Settings that joinder does not follow give warnings.
     ///
     /// # Errors
-    /// If a value cannot be read.
+    /// If a value is invalid.
     pub fn pod_settings(&self) -> Result<PodSettings, PodSubnetError> {
         let default = PodSubnet::default();
         let mut warnings = Vec::new();
@@ -31,8 +32,8 @@ impl KubeadmOverrides {
             node_prefix: self.node_prefix()?.unwrap_or(default.node_prefix),
         };
 
-        let allocates = self.controller_manager_flag(ALLOCATE_NODE_CIDRS);
-        if allocates.is_some_and(|value| value != "false") {
+        let allocate_node_cidrs = self.controller_manager_flag(ALLOCATE_NODE_CIDRS);
+        if allocate_node_cidrs.is_some_and(|value| value != "false") {
             warnings.push(format!(
                 "{ALLOCATE_NODE_CIDRS} stays false: joinder gives each Node its podCIDR from {}",
                 subnet.pods
@@ -42,7 +43,11 @@ impl KubeadmOverrides {
         Ok(PodSettings { subnet, warnings })
     }
 
-    /// The IPv4 subnet in a value of `networking`, which may list one of each IP family.
+    /// Reads `networking.KEY` from the user's patches; `None` if it is not set. The value may list a subnet of each IP family. The IPv4 one
+    /// is returned, and an IPv6 one adds a warning.
+    ///
+    /// # Errors
+    /// If the value is not a list of subnets, or has no IPv4 subnet.
     fn ipv4_subnet(
         &self,
         key: &'static str,
@@ -53,10 +58,10 @@ impl KubeadmOverrides {
             _ => return Ok(None),
         };
 
-        let mut ipv4 = None;
+        let mut ipv4_subnets = Vec::new();
         for text in value.as_str().unwrap_or_default().split(',') {
             match text.trim().parse() {
-                Ok(IpNet::V4(subnet)) => ipv4 = ipv4.or(Some(subnet.trunc())),
+                Ok(IpNet::V4(subnet)) => ipv4_subnets.push(subnet),
                 Ok(IpNet::V6(subnet)) => warnings.push(format!(
                     "networking.{key}: {subnet} is not routed: joinder's nodes have only IPv4"
                 )),
@@ -69,30 +74,32 @@ impl KubeadmOverrides {
             }
         }
 
-        if ipv4.is_none() {
-            return Err(PodSubnetError::NoIpv4 {
+        match ipv4_subnets.first() {
+            // `trunc` clears the host bits, as in 172.29.3.0/20
+            Some(subnet) => Ok(Some(subnet.trunc())),
+            None => Err(PodSubnetError::NoIpv4 {
                 key,
                 given: value.to_string(),
-            });
+            }),
         }
-        Ok(ipv4)
     }
 
+    /// The prefix length of each node's pod range, from the controller manager's flags in the user's patches; `None` if they do not set it.
     fn node_prefix(&self) -> Result<Option<u8>, PodSubnetError> {
-        let flags = ["node-cidr-mask-size-ipv4", "node-cidr-mask-size"];
-        let Some(text) = flags
-            .into_iter()
-            .find_map(|flag| self.controller_manager_flag(flag))
-        else {
+        let flag_value = self
+            .controller_manager_flag("node-cidr-mask-size-ipv4")
+            .or_else(|| self.controller_manager_flag("node-cidr-mask-size"));
+        let Some(text) = flag_value else {
             return Ok(None);
         };
 
-        text.parse()
-            .map(Some)
-            .map_err(|_| PodSubnetError::BadNodePrefix(format!("{text:?}")))
+        match text.parse() {
+            Ok(prefix) => Ok(Some(prefix)),
+            Err(_) => Err(PodSubnetError::BadNodePrefix(format!("{text:?}"))),
+        }
     }
 
-    /// The last value that the merged documents give to a flag of the controller manager.
+    /// The value of a flag of the controller manager in the last of the user's patches that sets it. A YAML number or boolean becomes text.
     fn controller_manager_flag(&self, name: &str) -> Option<String> {
         let value = self
             .patches_of_kind(CLUSTER_CONFIGURATION)

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::spec::{TriggerCause, TriggerEvent};
+use super::workflow_keys::{TriggerCause, TriggerEvent};
 use crate::event::{Event, MemberId, MemberMilestone};
 use crate::state::ClusterState;
 
@@ -46,7 +46,7 @@ impl EventCounter {
         }
     }
 
-    /// What happened instead, if the fault was never triggered.
+    /// Explains what happened instead of the trigger: too few occurrences, or other phases of kubeadm. Returns `None` if there is nothing to add.
     pub(super) fn explain_missing_trigger(&self) -> Option<String> {
         if !self.count_by_node.is_empty() {
             let counts: Vec<String> = self
@@ -73,8 +73,14 @@ impl EventCounter {
         }
     }
 
-    /// Counts an event. Returns a description if it triggers the fault.
-    pub(super) fn count(&mut self, event: &Event, cluster: &ClusterState) -> Option<String> {
+    /// Counts an event if it is of the kind that the fault waits for, and on one of its nodes. Returns the occurrence if it is the `nth` on
+    /// its node, and so triggers the fault.
+    pub(super) fn record_event(
+        &mut self,
+        event: &Event,
+        cluster: &ClusterState,
+    ) -> Option<Occurrence> {
+        // all phases are remembered, to explain a fault that waits for one that never comes
         if let Event::KubeadmPhase { phase, .. } = event
             && !self.entered_phases.contains(phase)
         {
@@ -82,53 +88,41 @@ impl EventCounter {
         }
 
         let MatchingEvent { node, description } = self.match_event(event, cluster)?;
-        if let Some(nodes) = &self.nodes
-            && !nodes.contains(&node)
+        if let Some(selected_nodes) = &self.nodes
+            && !selected_nodes.contains(&node)
         {
             return None;
         }
 
         let count = self.count_by_node.entry(node).or_default();
         *count += 1;
-        if *count == self.nth {
-            Some(description)
-        } else {
-            None
+        if *count != self.nth {
+            return None;
         }
+        Some(Occurrence {
+            calling_node: None,
+            description,
+        })
     }
 
+    /// If the event is of the kind that the fault waits for, returns its node and a description.
+    ///
+    /// A change of the leader has no event of its own. It is detected after each sample of etcd, which also updates the last known leader.
     fn match_event(&mut self, event: &Event, cluster: &ClusterState) -> Option<MatchingEvent> {
         match (&self.cause, event) {
             (TriggerCause::Event(TriggerEvent::LeaderChanged), Event::EtcdSampled { .. }) => {
                 self.detect_leader_change(cluster)
             }
-            (
-                TriggerCause::Event(expected),
-                Event::MemberMilestone {
-                    id,
-                    milestone: moment,
-                    ..
-                },
-            ) => {
-                let subject = match (expected, moment) {
-                    (TriggerEvent::LearnerAnnounced, MemberMilestone::Announced) => "the learner",
-                    (TriggerEvent::MemberStarted, MemberMilestone::Started) => {
-                        "the start of the member"
-                    }
-                    (TriggerEvent::LearnerPromoted, MemberMilestone::Promoted) => "the promotion",
-                    (TriggerEvent::MemberRemoved, MemberMilestone::Removed) => {
-                        "the removal of the member"
-                    }
-                    _ => return None,
-                };
+            (TriggerCause::Event(awaited), Event::MemberMilestone { id, milestone, .. }) => {
+                let subject = describe_awaited_milestone(*awaited, *milestone)?;
                 let node = node_of_member(cluster, *id);
                 Some(MatchingEvent {
                     description: format!("{subject} of {node}"),
                     node,
                 })
             }
-            (TriggerCause::Phase(expected), Event::KubeadmPhase { node, phase, .. })
-                if phase == expected =>
+            (TriggerCause::Phase(awaited), Event::KubeadmPhase { node, phase, .. })
+                if phase == awaited =>
             {
                 Some(MatchingEvent {
                     node: node.clone(),
@@ -139,7 +133,8 @@ impl EventCounter {
         }
     }
 
-    /// The first leader that is observed is no change.
+    /// Remembers the current leader, and returns an event if it is another member than at the last call. The first leader that is observed
+    /// is no change.
     fn detect_leader_change(&mut self, cluster: &ClusterState) -> Option<MatchingEvent> {
         let leader = latest_leader(cluster)?;
         let previous_leader = self.last_leader.replace(leader)?;
@@ -155,17 +150,28 @@ impl EventCounter {
     }
 }
 
-/// The leader of the latest term that has one; etcd reports ID 0 for none.
-fn latest_leader(cluster: &ClusterState) -> Option<MemberId> {
-    cluster
-        .terms
-        .iter()
-        .rev()
-        .map(|term| term.leader)
-        .find(|leader| *leader != MemberId(0))
+/// Names a milestone of a member for a description, if it is the one that the trigger waits for.
+fn describe_awaited_milestone(
+    awaited: TriggerEvent,
+    reached: MemberMilestone,
+) -> Option<&'static str> {
+    match (awaited, reached) {
+        (TriggerEvent::LearnerAnnounced, MemberMilestone::Announced) => Some("the learner"),
+        (TriggerEvent::MemberStarted, MemberMilestone::Started) => Some("the start of the member"),
+        (TriggerEvent::LearnerPromoted, MemberMilestone::Promoted) => Some("the promotion"),
+        (TriggerEvent::MemberRemoved, MemberMilestone::Removed) => {
+            Some("the removal of the member")
+        }
+        _ => None,
+    }
 }
 
-/// Empty if the member's node is not known.
+/// The leader of the latest raft term that has one.
+fn latest_leader(cluster: &ClusterState) -> Option<MemberId> {
+    cluster.terms.iter().rev().find_map(|term| term.leader)
+}
+
+/// The name of the node that a member runs on; empty if that is not known.
 fn node_of_member(cluster: &ClusterState, id: MemberId) -> String {
     let history = cluster.members.get(&id);
     history
@@ -197,7 +203,9 @@ mod tests {
                 observed_at: Stamp::now(),
                 phase: phase.into(),
             };
-            counter.count(&event, &ClusterState::default()).is_some()
+            counter
+                .record_event(&event, &ClusterState::default())
+                .is_some()
         });
         assert_eq!(triggered, [false, false, false, true, false]);
     }
@@ -211,7 +219,7 @@ mod tests {
         });
         let status = MemberStatus {
             id: MemberId(1),
-            leader: MemberId(leader),
+            leader: MemberId::from_raw(leader),
             term,
             ..Default::default()
         };
@@ -232,7 +240,8 @@ mod tests {
 
     fn publish_and_count(bus: &Bus, counter: &mut EventCounter, event: &Event) -> Option<String> {
         bus.publish(event.clone());
-        bus.read_state(|state| counter.count(event, &state.cluster))
+        let trigger = bus.read_state(|state| counter.record_event(event, &state.cluster))?;
+        Some(trigger.description)
     }
 
     #[test]

@@ -4,27 +4,27 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 
-use super::spec::Trigger;
+use super::workflow_keys::Trigger;
 use super::{EtcdMethod, Fault, TriggerCause, Until};
 use crate::cluster::node::Role;
-use crate::cluster::{EmptySelection, Topology, check_selector};
+use crate::cluster::{EmptySelection, NumberedNode, Topology, check_selector};
 use crate::workflow::{DurationSpec, Findings, KeyPath, Selector};
 
 /// The ID is in every line about the fault.
 const MAX_ID_LENGTH: usize = 63;
 
-/// What faults can wait for or disturb during a step.
+/// What kubeadm does during a step, and so what a fault can wait for or disturb.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct FaultPoints {
+pub(crate) struct StepActivity {
     /// kubeadm's calls to etcd. Nodes that the step creates have no proxy that could record them.
     pub(crate) calls: &'static [EtcdMethod],
     /// Are phases of kubeadm reported?
     pub(crate) phases: bool,
     /// The nodes on which kubeadm runs; `None` if that is not certain.
-    pub(crate) kubeadm_on: Option<BTreeSet<(Role, u8)>>,
+    pub(crate) kubeadm_on: Option<BTreeSet<NumberedNode>>,
 }
 
-impl FaultPoints {
+impl StepActivity {
     /// For a step that may run any kubeadm command on any node.
     pub(crate) const ANY: Self = Self {
         calls: EtcdMethod::ALL,
@@ -38,7 +38,7 @@ pub(crate) struct CheckContext<'a> {
     /// Where the keys of the action are in the file.
     pub(super) path: KeyPath,
     pub(super) fault: &'a Fault,
-    pub(super) points: &'a FaultPoints,
+    pub(super) activity: &'a StepActivity,
     /// The nodes at this point of the workflow.
     pub(super) topology: &'a Topology,
 }
@@ -47,20 +47,23 @@ pub(crate) struct CheckContext<'a> {
 pub(crate) struct FaultChecker<'a> {
     pub(crate) topology: &'a Topology,
     /// Faults of earlier tasks that are still active.
-    pub(crate) standing: &'a [Fault],
+    pub(crate) active_faults: &'a [Fault],
 }
 
 impl FaultChecker<'_> {
-    /// Checks the `faults` of a task. `points` is `None` if its step does not support faults.
+    /// Checks the list of `faults` of a task before the run, and reports each mistake to `findings`.
+    ///
+    /// `activity` says what kubeadm does during the task's step, which decides whether a trigger can occur. It is `None` if the step allows no
+    /// faults.
     pub(crate) fn check_faults_of_step(
         &self,
         faults: &[Fault],
         step_key: &str,
-        points: Option<&FaultPoints>,
+        activity: Option<&StepActivity>,
         list_path: &KeyPath,
         findings: &mut Findings<'_>,
     ) {
-        let Some(points) = points else {
+        let Some(activity) = activity else {
             if !faults.is_empty() {
                 let help = "put it into a task with init, join, reset, repair, restart, scale, exec, copy, cmd, wait, group, member or advise";
                 findings.report_with_help(
@@ -85,24 +88,20 @@ impl FaultChecker<'_> {
                     ),
                 );
             }
-            if let Some(reason) = self.reason_never_triggered(&fault.on, step_key, points) {
+            if let Some(reason) = self.reason_never_triggered(&fault.on, step_key, activity) {
                 findings.report(
                     &path.key("on"),
                     format!("the fault is never triggered: {reason}"),
                 );
             }
-            self.check_fault(
-                fault,
-                points,
-                earlier.iter().chain(self.standing),
-                &path,
-                findings,
-            );
+
+            let other_faults = earlier.iter().chain(self.active_faults);
+            self.check_fault(fault, activity, other_faults, &path, findings);
         }
     }
 
-    /// Checks a fault that is its own task.
-    pub(crate) fn check_standing_fault(
+    /// Checks a `fault` task before the run. Such a fault belongs to no step, and lasts until a later task heals it.
+    pub(crate) fn check_fault_task(
         &self,
         fault: &Fault,
         path: &KeyPath,
@@ -115,18 +114,25 @@ impl FaultChecker<'_> {
                 "remove `until`",
             );
         }
+        // such a fault needs no trigger, but the other keys of `on` mean nothing without one
         if fault.on.cause.is_none() && fault.on != Trigger::default() {
             findings.report(&path.key("on"), "`on` has no call, event, phase or after");
         }
 
-        let other_faults = self.standing.iter().filter(|other| other.id != fault.id);
-        self.check_fault(fault, &FaultPoints::default(), other_faults, path, findings);
+        let other_faults = self
+            .active_faults
+            .iter()
+            .filter(|other| other.id != fault.id);
+        let no_kubeadm = StepActivity::default();
+        self.check_fault(fault, &no_kubeadm, other_faults, path, findings);
     }
 
+    /// Checks the keys `id`, `on`, `until` and `do` of one fault, and that it does not hide one of `other_faults`, which may be active at the
+    /// same time.
     fn check_fault<'f>(
         &self,
         fault: &Fault,
-        points: &FaultPoints,
+        activity: &StepActivity,
         mut other_faults: impl Iterator<Item = &'f Fault>,
         path: &KeyPath,
         findings: &mut Findings<'_>,
@@ -147,9 +153,10 @@ impl FaultChecker<'_> {
             );
         }
 
-        self.check_action(fault, points, &path.key("do"), findings);
+        self.check_action(fault, activity, &path.key("do"), findings);
     }
 
+    /// Checks a fault's `on`: its selectors must select nodes, and its keys must fit each other and the fault's action.
     fn check_trigger(&self, fault: &Fault, path: &KeyPath, findings: &mut Findings<'_>) {
         let trigger = &fault.on;
         for (key, selector) in [("node", &trigger.node), ("endpoint", &trigger.endpoint)] {
@@ -184,10 +191,11 @@ impl FaultChecker<'_> {
         }
     }
 
+    /// Checks a fault's `do`: the selected nodes must exist and have what the fault affects. Then the action checks its own keys.
     fn check_action(
         &self,
         fault: &Fault,
-        points: &FaultPoints,
+        activity: &StepActivity,
         do_path: &KeyPath,
         findings: &mut Findings<'_>,
     ) {
@@ -225,63 +233,65 @@ impl FaultChecker<'_> {
         let context = CheckContext {
             path,
             fault,
-            points,
+            activity,
             topology: self.topology,
         };
         action.check(&context, findings);
     }
 
-    /// Why nothing in the step can trigger the fault, if that is certain.
+    /// Explains why this trigger cannot occur during a step in which kubeadm does what `activity` says. Returns `None` if it may occur.
     fn reason_never_triggered(
         &self,
         trigger: &Trigger,
         step_key: &str,
-        points: &FaultPoints,
+        activity: &StepActivity,
     ) -> Option<String> {
         let Some(cause) = &trigger.cause else {
             return Some("`on` has no call, event, phase or after".into());
         };
-        let nodes = trigger.node.as_ref();
-        let is_on_workers = self.selects_only_workers(nodes)
+        let selector = trigger.node.as_ref();
+        let is_on_workers = self.selects_only_workers(selector)
             || self.selects_only_workers(trigger.endpoint.as_ref());
 
         match cause {
-            TriggerCause::Call(method) if !points.calls.contains(method) => Some(format!(
+            TriggerCause::Call(method) if !activity.calls.contains(method) => Some(format!(
                 "kubeadm does not call {} in `{step_key}`",
                 method.as_str()
             )),
             TriggerCause::Call(_) | TriggerCause::Event(_) if is_on_workers => {
                 Some("workers have no etcd member".into())
             }
-            TriggerCause::Call(_) if self.has_no_caller(nodes, points) => Some(format!(
+            TriggerCause::Call(_) if self.never_calls_etcd_on(selector, activity) => Some(format!(
                 "no kubeadm that calls etcd runs on these nodes in this `{step_key}`"
             )),
-            TriggerCause::Phase(_) if !points.phases => Some(format!(
+            TriggerCause::Phase(_) if !activity.phases => Some(format!(
                 "phases of kubeadm are not reported during `{step_key}`"
             )),
-            TriggerCause::Phase(_) if self.has_no_kubeadm(nodes, points) => Some(format!(
-                "kubeadm does not run on these nodes in this `{step_key}`"
-            )),
+            TriggerCause::Phase(_) if self.never_runs_kubeadm_on(selector, activity) => Some(
+                format!("kubeadm does not run on these nodes in this `{step_key}`"),
+            ),
             _ => None,
         }
     }
 
-    /// Is it certain that kubeadm runs on no selected control plane?
-    fn has_no_caller(&self, selector: Option<&Selector>, points: &FaultPoints) -> bool {
-        let Some(mut callers) = points.kubeadm_on.clone() else {
+    /// Whether it is certain that kubeadm calls etcd on none of the selected nodes during the step. It only does so on control planes.
+    /// A missing selector stands for all nodes.
+    fn never_calls_etcd_on(&self, selector: Option<&Selector>, activity: &StepActivity) -> bool {
+        let Some(mut callers) = activity.kubeadm_on.clone() else {
             return false;
         };
-        callers.retain(|(role, _)| *role == Role::ControlPlane);
+        callers.retain(|node| node.role == Role::ControlPlane);
+        if callers.is_empty() {
+            return true;
+        }
 
-        callers.is_empty()
-            || self
-                .known_selection(selector)
-                .is_some_and(|nodes| nodes.is_disjoint(&callers))
+        self.known_selection(selector)
+            .is_some_and(|selected| selected.is_disjoint(&callers))
     }
 
     /// Is it certain that kubeadm runs on no selected node?
-    fn has_no_kubeadm(&self, selector: Option<&Selector>, points: &FaultPoints) -> bool {
-        match (self.known_selection(selector), &points.kubeadm_on) {
+    fn never_runs_kubeadm_on(&self, selector: Option<&Selector>, activity: &StepActivity) -> bool {
+        match (self.known_selection(selector), &activity.kubeadm_on) {
             (Some(selected), Some(kubeadm_on)) => selected.is_disjoint(kubeadm_on),
             _ => false,
         }
@@ -289,19 +299,16 @@ impl FaultChecker<'_> {
 
     fn selects_only_workers(&self, selector: Option<&Selector>) -> bool {
         self.known_selection(selector)
-            .is_some_and(|nodes| nodes.iter().all(|(role, _)| *role == Role::Worker))
+            .is_some_and(|nodes| nodes.iter().all(|node| node.role == Role::Worker))
     }
 
     /// The selected nodes; `None` without a selector, or with one like `leader` that depends on the run.
-    fn known_selection(&self, selector: Option<&Selector>) -> Option<BTreeSet<(Role, u8)>> {
-        let selected = self.topology.select(selector?);
-        if selected.depends_on_etcd {
-            None
-        } else {
-            Some(selected.nodes)
-        }
+    fn known_selection(&self, selector: Option<&Selector>) -> Option<BTreeSet<NumberedNode>> {
+        self.topology.select(selector?).certain_nodes()
     }
 
+    /// Whether one of two faults would hide the effect of the other: both disturb the same occurrence of the same call to etcd, or both
+    /// affect the same thing at the same time.
     fn hide_each_other(&self, a: &Fault, b: &Fault) -> bool {
         match (disturbed_occurrences(a), disturbed_occurrences(b)) {
             (Some(calls_a), Some(calls_b)) => {
@@ -319,15 +326,18 @@ impl FaultChecker<'_> {
             && self.optional_selectors_overlap(a.endpoint.as_ref(), b.endpoint.as_ref())
     }
 
-    /// Do both faults affect the same thing on the same node at the same time?
+    /// Whether both faults affect the same process, file or network link on the same node at the same time.
+    ///
+    /// That is the case if they have the same trigger, or if both effects last until they are healed and neither fault is certain to end
+    /// before the other begins.
     fn affect_same_target(&self, a: &Fault, b: &Fault) -> bool {
-        let start_together = a.on == b.on && a.on.cause.is_some();
+        let have_same_trigger = a.on == b.on && a.on.cause.is_some();
         let are_consecutive = ends_before(a, b) || ends_before(b, a);
 
         for target_a in a.action.inner().targets() {
             for target_b in b.action.inner().targets() {
-                let both_last = target_a.lasts_until_healed && target_b.lasts_until_healed;
-                let are_simultaneous = start_together || (both_last && !are_consecutive);
+                let are_both_lasting = target_a.lasts_until_healed && target_b.lasts_until_healed;
+                let are_simultaneous = have_same_trigger || (are_both_lasting && !are_consecutive);
                 if are_simultaneous
                     && target_a.shares_resource_with(&target_b)
                     && self.selectors_overlap(&target_a.nodes, &target_b.nodes)
@@ -347,6 +357,7 @@ impl FaultChecker<'_> {
         }
     }
 
+    /// Whether two selectors certainly select a common node. A selector such as `leader` is only known to overlap with an equal one.
     fn selectors_overlap(&self, a: &Selector, b: &Selector) -> bool {
         let selected_a = self.topology.select(a);
         let selected_b = self.topology.select(b);
@@ -363,6 +374,7 @@ fn check_id(id: &str, path: &KeyPath, findings: &mut Findings<'_>) {
     }
 }
 
+/// Reports an `until` that has no effect because the fault has nothing to undo, or that would end the fault at once.
 fn check_until(fault: &Fault, path: &KeyPath, findings: &mut Findings<'_>) {
     if fault.until != Until::StepEnd && !fault.action.inner().needs_healing() {
         findings.report_with_help(
@@ -383,14 +395,15 @@ fn disturbed_occurrences(fault: &Fault) -> Option<Range<u32>> {
     Some(first..first.saturating_add(disturbance.times))
 }
 
-/// Is it certain that `first` has ended when `second` is triggered?
+/// Whether it is certain that `first` has ended when `second` is triggered. That is only known if both start at a fixed time after the
+/// step's start, and `first` has a fixed duration.
 fn ends_before(first: &Fault, second: &Fault) -> bool {
-    match (&first.on.cause, first.until, &second.on.cause) {
-        (
-            Some(TriggerCause::After(first_start)),
-            Until::After(duration),
-            Some(TriggerCause::After(second_start)),
-        ) => first_start.0 + duration.0 < second_start.0,
-        _ => false,
+    if let Some(TriggerCause::After(DurationSpec(first_start))) = first.on.cause
+        && let Until::After(DurationSpec(first_duration)) = first.until
+        && let Some(TriggerCause::After(DurationSpec(second_start))) = second.on.cause
+    {
+        first_start + first_duration < second_start
+    } else {
+        false
     }
 }

@@ -1,0 +1,201 @@
+//! Questions to a cluster's API servers: whether they answer `/readyz`, and which Node objects are Ready.
+
+use std::fmt::Display;
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde_json::Value;
+use thiserror::Error;
+
+use super::node::{Node, path};
+use super::node_objects::NodeObject;
+use super::running::Cluster;
+use crate::agent::{AgentError, Call, CallResult};
+
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+/// Part of the agent's error if the kubeconfig for its requests does not exist.
+const ADMIN_CONF_MISSING: &str = "admin.conf: No such file";
+
+/// Why an API server does not count as ready.
+#[derive(Debug, Error)]
+pub enum ReadyzError {
+    #[error("{status} {}", .body.lines().last().unwrap_or_default())]
+    Status { status: u16, body: String },
+    #[error("{0:?}")]
+    UnexpectedReply(Box<CallResult>),
+    #[error(transparent)]
+    Agent(#[from] AgentError),
+}
+
+/// Why one API server did not answer a request with status 200.
+#[derive(Debug, Error)]
+pub enum ApiRequestError {
+    #[error("the API server of {node} answered {path} with {status}")]
+    Status {
+        node: String,
+        path: String,
+        status: u16,
+    },
+    #[error("{0:?}")]
+    UnexpectedReply(Box<CallResult>),
+    #[error(transparent)]
+    Agent(#[from] AgentError),
+}
+
+/// Why the API servers of a cluster gave no usable answer.
+#[derive(Debug, Error)]
+pub enum ApiError {
+    /// Has one error for each control plane.
+    #[error("{}", join_messages(.0))]
+    NoServerAnswers(Vec<ApiRequestError>),
+    /// Has one error for each control plane.
+    #[error("{}", join_messages(.0))]
+    NoServerReady(Vec<ReadyzError>),
+    #[error(transparent)]
+    NotJson(#[from] serde_json::Error),
+    #[error("no list of nodes")]
+    NoNodeList,
+}
+
+impl ApiError {
+    /// Whether the readiness of some control plane could not be checked because it has no `admin.conf`, which kubeadm writes.
+    pub fn is_admin_conf_missing(&self) -> bool {
+        let Self::NoServerReady(errors) = self else {
+            return false;
+        };
+        errors.iter().any(ReadyzError::is_admin_conf_missing)
+    }
+}
+
+impl ReadyzError {
+    fn is_admin_conf_missing(&self) -> bool {
+        match self {
+            Self::Agent(AgentError::Refused { reason, .. }) => reason.contains(ADMIN_CONF_MISSING),
+            _ => false,
+        }
+    }
+}
+
+fn join_messages(errors: &[impl Display]) -> String {
+    let messages: Vec<String> = errors.iter().map(ToString::to_string).collect();
+    messages.join("; ")
+}
+
+/// The names of all Node objects, by their Ready condition. An object that belongs to a container has the container's name.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct NodeReadiness {
+    pub ready: Vec<String>,
+    pub not_ready: Vec<String>,
+}
+
+impl Cluster {
+    /// Checks that the node's API server answers `/readyz` with status 200.
+    pub async fn check_api_server(&self, node: &Node) -> Result<(), ReadyzError> {
+        match send_get(node, "/readyz").await? {
+            CallResult::HttpResponse { status: 200, .. } => Ok(()),
+            CallResult::HttpResponse { status, body } => Err(ReadyzError::Status { status, body }),
+            other => Err(ReadyzError::UnexpectedReply(Box::new(other))),
+        }
+    }
+
+    /// The first control plane whose API server is ready.
+    pub async fn first_ready_control_plane(&self) -> Result<&Arc<Node>, ApiError> {
+        let mut errors = Vec::new();
+        for node in self.control_planes() {
+            match self.check_api_server(node).await {
+                Ok(()) => return Ok(node),
+                Err(error) => errors.push(error),
+            }
+        }
+        Err(ApiError::NoServerReady(errors))
+    }
+
+    /// Asks an API server which nodes are Ready. A node is listed with the name of its container, even if kubeadm's configuration has
+    /// given its Node object another name.
+    pub async fn node_readiness(&self) -> Result<NodeReadiness, ApiError> {
+        let objects = self.list_node_objects().await?;
+
+        let mut readiness = NodeReadiness::default();
+        for object in &objects {
+            let name = match self.find_node_of_object(object, &objects) {
+                Some(node) => node.name.clone(),
+                None => object.name.clone(),
+            };
+            if object.is_ready {
+                readiness.ready.push(name);
+            } else {
+                readiness.not_ready.push(name);
+            }
+        }
+        Ok(readiness)
+    }
+
+    /// The node container that a Node object belongs to. All objects are needed to decide that, because an object from an earlier
+    /// join may have the same address as the current one.
+    fn find_node_of_object(
+        &self,
+        object: &NodeObject,
+        all_objects: &[NodeObject],
+    ) -> Option<&Arc<Node>> {
+        self.nodes.iter().find(|node| {
+            NodeObject::find_for_container(all_objects, &node.name, node.address)
+                .is_some_and(|object_of_node| object_of_node.name == object.name)
+        })
+    }
+
+    /// The name of a node in Kubernetes, which also ends the names of its static pods. If the node has no Node object, this is the name
+    /// of its container.
+    pub async fn node_object_name(&self, node: &Node) -> Result<String, ApiError> {
+        let objects = self.list_node_objects().await?;
+
+        match NodeObject::find_for_container(&objects, &node.name, node.address) {
+            Some(object) => Ok(object.name.clone()),
+            None => Ok(node.name.clone()),
+        }
+    }
+
+    async fn list_node_objects(&self) -> Result<Vec<NodeObject>, ApiError> {
+        let list = self.get_json("/api/v1/nodes").await?;
+        NodeObject::parse_list(&list).ok_or(ApiError::NoNodeList)
+    }
+
+    /// As [`Cluster::get_from_api`], but parses the body.
+    pub(super) async fn get_json(&self, path: &str) -> Result<Value, ApiError> {
+        let body = self.get_from_api(path).await?;
+        Ok(serde_json::from_str(&body)?)
+    }
+
+    /// Sends a GET request to one API server after the other, and returns the body of the first answer with status 200.
+    pub async fn get_from_api(&self, path: &str) -> Result<String, ApiError> {
+        let mut errors = Vec::new();
+        for node in self.control_planes() {
+            match get_body(node, path).await {
+                Ok(body) => return Ok(body),
+                Err(error) => errors.push(error),
+            }
+        }
+        Err(ApiError::NoServerAnswers(errors))
+    }
+}
+
+/// Sends a GET request to the API server on this node, and returns the body if the status is 200.
+async fn get_body(node: &Node, path: &str) -> Result<String, ApiRequestError> {
+    match send_get(node, path).await? {
+        CallResult::HttpResponse { status: 200, body } => Ok(body),
+        CallResult::HttpResponse { status, .. } => Err(ApiRequestError::Status {
+            node: node.name.clone(),
+            path: path.to_owned(),
+            status,
+        }),
+        other => Err(ApiRequestError::UnexpectedReply(Box::new(other))),
+    }
+}
+
+/// Lets the node's agent send a GET request to the API server on the same node.
+async fn send_get(node: &Node, url_path: &str) -> Result<CallResult, AgentError> {
+    let call = Call::ApiGet {
+        server: format!("https://{}:{}", node.address, path::API_PORT),
+        path: url_path.to_owned(),
+    };
+    node.agent().request(call, REQUEST_TIMEOUT).await
+}

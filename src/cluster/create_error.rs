@@ -1,0 +1,38 @@
+//! Why a cluster could not be created.
+
+use std::io;
+
+use thiserror::Error;
+
+use super::node::NodeError;
+use super::pod_subnet::PodSubnetError;
+use crate::agent::pki::PkiError;
+use crate::engine::EngineError;
+
+/// Why a cluster could not be created. What was already made still exists: `remove_by_labels` removes it by its run label.
+#[derive(Debug, Error)]
+pub enum CreateError {
+    #[error(
+        "cluster {name:?} already exists, {creator}: choose another --name, or `joinder delete cluster --name {name}`"
+    )]
+    ClusterExists { name: String, creator: String },
+    #[error("a network {name:?} already exists, {creator}: choose another --name")]
+    NetworkExists { name: String, creator: String },
+    #[error(
+        "container {name} already exists, made from {image} and not by joinder: choose another --name, or remove it"
+    )]
+    ContainerExists { name: String, image: String },
+    #[error(transparent)]
+    Engine(#[from] EngineError),
+    #[error(transparent)]
+    Node(#[from] NodeError),
+    #[error(transparent)]
+    PodSubnet(#[from] PodSubnetError),
+    #[error(transparent)]
+    Pki(#[from] PkiError),
+    /// Ids and secrets could not be made.
+    #[error("cannot read random bytes: {0}")]
+    Random(#[from] io::Error),
+    #[error("creating the cluster was stopped")]
+    Stopped,
+}

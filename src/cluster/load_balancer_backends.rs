@@ -1,0 +1,84 @@
+//! Decides which API servers get connections from the load balancer.
+
+use std::sync::Arc;
+
+use super::api_queries::ReadyzError;
+use super::load_balancer::Backends;
+use super::node::{Node, NodeError, path};
+use super::running::Cluster;
+use crate::agent::AgentError;
+use crate::sys::wait::{Attempt, WaitOptions, wait};
+
+impl Cluster {
+    /// Waits until the node's API server is ready, then adds the node to the backends of the load balancer, if there is one.
+    pub async fn add_backend_when_ready(
+        &self,
+        node: &Node,
+        wait_options: &WaitOptions,
+    ) -> Result<(), NodeError> {
+        let condition = format!("API server of {}", node.name);
+        wait(condition, wait_options, || self.poll_api_server(node)).await?;
+
+        if let Some(load_balancer) = &self.load_balancer {
+            load_balancer
+                .update_backends(|backends| {
+                    backends.insert(node.name.clone(), node.address);
+                })
+                .await?;
+        }
+        Ok(())
+    }
+
+    /// One attempt of the wait for an API server. Waiting is pointless once the connection to the node's agent is lost.
+    async fn poll_api_server(&self, node: &Node) -> Attempt<()> {
+        match self.check_api_server(node).await {
+            Ok(()) => Attempt::Done(()),
+            Err(error @ ReadyzError::Agent(AgentError::Lost { .. })) => {
+                Attempt::Never(error.to_string())
+            }
+            Err(error) => Attempt::NotYet(error.to_string()),
+        }
+    }
+
+    /// Removes the node from the backends of the load balancer, if there is one.
+    pub async fn remove_backend(&self, node: &Node) -> Result<(), NodeError> {
+        if let Some(load_balancer) = &self.load_balancer {
+            load_balancer
+                .update_backends(|backends| {
+                    backends.remove(&node.name);
+                })
+                .await?;
+        }
+        Ok(())
+    }
+
+    /// The control planes on which kubeadm has written the API server's manifest, whether that server is ready or not.
+    pub async fn nodes_with_api_server(&self) -> Result<Vec<Arc<Node>>, NodeError> {
+        let mut nodes = Vec::new();
+        for node in self.control_planes() {
+            let manifest = node.read_file_if_exists(path::API_SERVER_MANIFEST).await?;
+            if manifest.is_some() {
+                nodes.push(node.clone());
+            }
+        }
+        Ok(nodes)
+    }
+
+    /// Sets the load balancer's backends to the control planes that have an API server, ready or not, and returns their names.
+    /// Returns `None` if the cluster has no load balancer.
+    pub async fn sync_backends(&self) -> Result<Option<Vec<String>>, NodeError> {
+        let Some(load_balancer) = &self.load_balancer else {
+            return Ok(None);
+        };
+
+        let nodes = self.nodes_with_api_server().await?;
+        let new_backends: Backends = nodes
+            .iter()
+            .map(|node| (node.name.clone(), node.address))
+            .collect();
+        load_balancer
+            .update_backends(|backends| backends.clone_from(&new_backends))
+            .await?;
+        Ok(Some(new_backends.into_keys().collect()))
+    }
+}

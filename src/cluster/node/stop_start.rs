@@ -1,0 +1,88 @@
+//! Stops and restarts a node, like a machine.
+
+use std::time::Duration;
+
+use tokio_util::sync::CancellationToken;
+
+use super::boot::{BOOT_TIMEOUT, boot_wait_options};
+use super::connection::{ContainerProblem, Node};
+use super::node_error::{NodeError, Result};
+use crate::event::Role;
+use crate::sys::wait::{Attempt, wait};
+
+impl Node {
+    /// Stops the container as [`Node::stop_container`] does, starts it again, and waits until containerd and the agent answer. Returns how
+    /// the container had ended.
+    ///
+    /// # Errors
+    /// The engine's, or [`NodeError::Boot`]; the container may then be stopped.
+    pub async fn restart(
+        &self,
+        grace: Option<Duration>,
+        stop: &CancellationToken,
+    ) -> Result<ContainerProblem> {
+        let end_state = self.stop_container(grace, stop).await?;
+        self.start_container(stop).await?;
+        Ok(end_state)
+    }
+
+    /// Stops the container, waits until the engine reports that it no longer runs, and returns how it has ended. It gets `grace` to shut
+    /// down; with `None` it is killed immediately.
+    pub async fn stop_container(
+        &self,
+        grace: Option<Duration>,
+        stop: &CancellationToken,
+    ) -> Result<ContainerProblem> {
+        match grace {
+            Some(grace) => self.engine.stop_container(&self.name, grace).await?,
+            None => self.engine.signal_container(&self.name, "SIGKILL").await?,
+        }
+
+        // The engine would ignore a request to start the container until it has noticed the end.
+        let condition = format!("end of container {}", self.name);
+        wait(condition, &boot_wait_options(stop), || {
+            self.poll_end_state()
+        })
+        .await
+        .map_err(|error| NodeError::Boot {
+            wait: error,
+            log: String::new(),
+        })
+    }
+
+    /// Stops the container without time to shut down, like a power failure, and returns how it has ended.
+    pub(crate) async fn kill_container(
+        &self,
+        stop: &CancellationToken,
+    ) -> Result<ContainerProblem> {
+        let no_grace = None;
+        self.stop_container(no_grace, stop).await
+    }
+
+    async fn poll_end_state(&self) -> Attempt<ContainerProblem> {
+        match self.container_problem().await {
+            Ok(Some(end_state)) => Attempt::Done(end_state),
+            Ok(None) => Attempt::NotYet("it still runs".into()),
+            Err(error) => Attempt::Never(error.to_string()),
+        }
+    }
+
+    /// Starts a stopped container, and waits until containerd and the agent answer.
+    pub async fn start_container(&self, stop: &CancellationToken) -> Result<()> {
+        self.engine.start_container(&self.name).await?;
+        self.reconnect(BOOT_TIMEOUT).await?;
+
+        if self.role != Role::Etcd {
+            self.wait_for_containerd(stop).await?;
+        }
+        Ok(())
+    }
+
+    pub async fn pause(&self) -> Result<()> {
+        Ok(self.engine.pause_container(&self.name).await?)
+    }
+
+    pub async fn resume(&self) -> Result<()> {
+        Ok(self.engine.resume_container(&self.name).await?)
+    }
+}
