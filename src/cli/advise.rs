@@ -22,9 +22,12 @@ const SAMPLE_INTERVAL: Duration = Duration::from_millis(500);
 
 const ANSWER_COLUMN_WIDTH: usize = 11;
 
+/// Prints whether another control plane can join the cluster `name` now. The answer is also the exit code.
 pub(super) async fn advise(name: &str, output: Option<WatchOutput>) -> CommandResult {
     let signals = Signals::listen();
-    let Some(advice) = signals.apply_to_result(sample_until_clear(name, &signals).await)? else {
+    let result = sample_until_clear(name, &signals).await;
+    let Some(advice) = signals.apply_to_result(result)? else {
+        // A signal has ended the sampling.
         return Ok(signals.apply_to_exit(Exit::Inconclusive));
     };
 
@@ -45,7 +48,8 @@ fn exit_code(answer: Answer) -> Exit {
     }
 }
 
-/// Samples etcd until it is clear whether a control plane can join, or time is up; `None` after a signal.
+/// Samples etcd until the advice is a clear yes or no, or the time is up, and returns the last advice. Returns `None` if a signal
+/// has ended it first.
 async fn sample_until_clear(name: &str, signals: &Signals) -> anyhow::Result<Option<Advice>> {
     let engine = signals.connect_engine().await?;
     let cluster = attach_cluster(&engine.runtime, name).await?;
@@ -75,6 +79,8 @@ async fn sample_until_clear(name: &str, signals: &Signals) -> anyhow::Result<Opt
     }
 }
 
+/// The advice as text: the overall answer, then a line for each rule. A rule whose answer is not yes also gets its remedy and its
+/// source.
 fn describe_advice(name: &str, advice: &Advice) -> String {
     let rule_width = advice
         .findings

@@ -9,7 +9,7 @@ use std::str::FromStr;
 use anyhow::{anyhow, bail};
 
 use crate::workflow::limits::ROUNDS_LIMIT;
-use crate::workflow::{DurationSpec, NodeVersion, Selector};
+use crate::workflow::{DurationSpec, ErrorWithHelp, NodeVersion, Selector, SelectorTerm};
 
 /// etcd's election timeout has a maximum of 50 s.
 const MAX_PATIENCE: u32 = 50;
@@ -23,7 +23,8 @@ pub(super) struct Partition {
 }
 
 impl Partition {
-    /// Every Nth item, so that neighbours, which take about as long, go to different parts.
+    /// Keeps the items of this part. The items are dealt out in turn, so that neighbours, which take about equally long, go to
+    /// different parts.
     pub(super) fn select<T>(self, items: Vec<T>) -> Vec<T> {
         items
             .into_iter()
@@ -61,7 +62,7 @@ pub(super) fn parse_rounds(text: &str) -> anyhow::Result<NonZeroU32> {
     }
 }
 
-/// The factor for all time limits.
+/// Parses the value of `--patience`, the factor by which all time limits are multiplied on a slow machine.
 pub(super) fn parse_patience(text: &str) -> anyhow::Result<u32> {
     match text.parse() {
         Ok(factor @ 1..=MAX_PATIENCE) => Ok(factor),
@@ -97,14 +98,14 @@ pub(super) fn parse_assignment(text: &str) -> anyhow::Result<(String, String)> {
     }
 }
 
-/// `workers=v1.35.4`.
+/// Parses `NODES=VERSION`, as in `workers=v1.35.4`.
 pub(super) fn parse_node_version(text: &str) -> anyhow::Result<NodeVersion> {
     let Ok((nodes, kubernetes)) = parse_assignment(text) else {
         bail!("write it as NODES=VERSION, as in workers=v1.35.4");
     };
 
     let term = nodes
-        .parse()
+        .parse::<SelectorTerm>()
         .map_err(|error| anyhow!(inline_help(&error)))?;
     Ok(NodeVersion {
         nodes: Selector(vec![term]),
@@ -112,7 +113,7 @@ pub(super) fn parse_node_version(text: &str) -> anyhow::Result<NodeVersion> {
     })
 }
 
-/// The error of a workflow's value, with its help on the same line.
-pub(super) fn inline_help(error: &impl fmt::Display) -> String {
-    error.to_string().replace("\nhelp: ", ": ")
+/// The message and the help of an error about a workflow's value, on one line, as the command line shows errors.
+pub(super) fn inline_help(error: &impl ErrorWithHelp) -> String {
+    format!("{}: {}", error.message(), error.help())
 }

@@ -67,12 +67,13 @@ pub(super) struct OutputArgs {
 }
 
 impl OutputArgs {
-    /// The requested format, or the default: a table for people, names for other programs. kinder always prints names.
+    /// The format that `--output` asks for, or the default for the name that the program was called by. kinder always prints
+    /// names.
     pub(super) fn format(self, is_kinder: bool) -> OutputFormat {
-        match self.output {
-            Some(format) => format,
-            None if !is_kinder && std::io::stdout().is_terminal() => OutputFormat::Table,
-            None => OutputFormat::Name,
+        if is_kinder {
+            self.output.unwrap_or(OutputFormat::Name)
+        } else {
+            self.output.unwrap_or_else(OutputFormat::default_for_stdout)
         }
     }
 }
@@ -90,7 +91,15 @@ pub(super) enum OutputFormat {
 }
 
 impl OutputFormat {
-    /// Unlike JSON and YAML, these formats cannot show that a list is empty.
+    /// A table for people at a terminal, and only names for other programs.
+    pub(super) fn default_for_stdout() -> Self {
+        if std::io::stdout().is_terminal() {
+            Self::Table
+        } else {
+            Self::Name
+        }
+    }
+    /// Whether the format is plain text. Unlike JSON and YAML, text cannot show that a list is empty.
     pub(super) fn is_text(self) -> bool {
         matches!(self, Self::Name | Self::Table)
     }
@@ -164,7 +173,8 @@ impl RunArgs {
         }
     }
 
-    /// The flags that change what runs in the nodes, with their values if they are set.
+    /// Each flag that changes what runs in the nodes, with its value, or with `None` if it was not given. A command that repeats
+    /// a run needs the same values.
     pub(super) fn node_flags(&self) -> [(&'static str, Option<String>); 7] {
         let nodes = &self.nodes;
         [

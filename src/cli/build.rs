@@ -89,6 +89,7 @@ pub(super) fn refuse_base_image() -> CommandResult {
     Err(Exit::BadCommandLine.because(error))
 }
 
+/// Runs `joinder build node-image`: plans the image from the flags, and builds it, or with `--dry-run` prints the plan.
 pub(super) async fn build_node_image(args: NodeImageArgs) -> CommandResult {
     let etcd = match args.etcd {
         Some(path) => BinarySource::Dir(path),
@@ -114,9 +115,10 @@ pub(super) async fn build_node_image(args: NodeImageArgs) -> CommandResult {
     Ok(report_built_image(&signals.apply_to_result(result)?))
 }
 
+/// Runs `joinder build etcd-image`. `--source` is `go`, `debian`, or else a folder, which may be written as `path:FOLDER`.
 pub(super) async fn build_etcd_image(args: EtcdImageArgs) -> CommandResult {
     let name = args.image.as_deref();
-    let plan = match args.source.as_str() {
+    let plan_result = match args.source.as_str() {
         "go" => EtcdImagePlan::new(&BinarySource::Version(args.etcd_version), name),
         "debian" => EtcdImagePlan::from_debian(name),
         path => EtcdImagePlan::new(
@@ -124,7 +126,7 @@ pub(super) async fn build_etcd_image(args: EtcdImageArgs) -> CommandResult {
             name,
         ),
     };
-    let plan = plan.map_err(|error| Exit::BadCommandLine.because(error))?;
+    let plan = plan_result.map_err(|error| Exit::BadCommandLine.because(error))?;
     if args.dry_run {
         stderr::print(&plan.to_string());
         return Ok(Exit::Passed);
@@ -157,6 +159,7 @@ pub(super) async fn build_capi_managers(args: &CapiManagersArgs) -> CommandResul
     Ok(report_built_image(&signals.apply_to_result(result)?))
 }
 
+/// Prints the result of a build. The exit code is only a failure if the build could not remove its temporary objects.
 fn report_built_image(image: &BuiltImage) -> Exit {
     let status = if image.already_existed {
         "already exists"

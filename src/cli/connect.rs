@@ -12,7 +12,7 @@ use crate::runner::ConnectedEngine;
 /// Time limit for finding a cluster's nodes and connecting to their agents.
 const ATTACH_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Connects to the engine. Every call has a time limit, also this one.
+/// Connects to the container engine. Connecting has a time limit, and so has every call through the returned client.
 pub(super) async fn connect_runtime() -> Result<Arc<dyn ContainerEngine>, EngineError> {
     let docker = call_with_timeout(
         QUERY_TIMEOUT,

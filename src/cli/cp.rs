@@ -26,7 +26,8 @@ struct RemotePath<'a> {
 }
 
 impl<'a> RemotePath<'a> {
-    /// `None` for a local path. That may contain a colon, but kinder refuses it too.
+    /// Parses `NODES:/PATH`. Returns `None` for a text without a colon, which is a local path. As in kinder, a local path cannot
+    /// contain a colon.
     fn parse(text: &'a str) -> anyhow::Result<Option<Self>> {
         let Some((selector, path)) = text.split_once(':') else {
             return Ok(None);
@@ -50,7 +51,7 @@ struct Transfer<'a> {
 }
 
 impl<'a> Transfer<'a> {
-    /// Exactly one side names nodes.
+    /// Parses the two arguments of `joinder cp`, of which exactly one must name nodes.
     fn parse(from: &'a str, to: &'a str) -> anyhow::Result<Self> {
         match (RemotePath::parse(from)?, RemotePath::parse(to)?) {
             (Some(remote), None) => Ok(Self {
@@ -112,6 +113,7 @@ pub(super) async fn copy(cluster_name: &str, from: &str, to: &str) -> CommandRes
     Ok(signals.apply_to_exit(Exit::Passed))
 }
 
+/// Finds the nodes or the container that the transfer names, and copies. A signal ends the copy at once.
 async fn select_and_copy(
     cluster_name: &str,
     transfer: &Transfer<'_>,
@@ -133,6 +135,8 @@ async fn select_and_copy(
     }
 }
 
+/// What `selector` names in the cluster: the load balancer or the external etcd, which run no agent of joinder, or else nodes.
+/// Fails if a selected node does not run.
 async fn select_targets(
     runtime: &Arc<dyn ContainerEngine>,
     cluster_name: &str,
@@ -151,6 +155,7 @@ async fn select_targets(
     Ok(nodes.running.into_iter().map(Target::Node).collect())
 }
 
+/// Copies into or out of each target in turn, and warns of files that were skipped.
 async fn copy_each(
     transfer: &Transfer<'_>,
     targets: &[Target],

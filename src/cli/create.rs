@@ -103,7 +103,8 @@ enum JoinOrder {
 }
 
 impl CreateArgs {
-    /// kinder only creates the containers.
+    /// If the program is called as `kinder`, sets kinder's defaults: only the containers are created, with kind's labels and the
+    /// name `kind`, and an empty `--image` means the default.
     fn adapt_to(mut self, invoked_as: InvokedAs) -> Self {
         if invoked_as.is_kinder() {
             self.nodes_only = true;
@@ -126,12 +127,20 @@ impl CreateArgs {
         Ok(())
     }
 
+    /// The `cluster` section that a workflow would have for these flags.
     fn cluster_spec(&self) -> ClusterSpec {
         let stacked_etcd_version = if self.external_etcd {
             None
         } else {
             self.etcd_version.clone()
         };
+        // Without the flag, the number of control planes decides.
+        let load_balancer = if self.external_load_balancer {
+            Some(true)
+        } else {
+            None
+        };
+
         ClusterSpec {
             kubernetes: self.kubernetes.clone(),
             etcd: EtcdSpec {
@@ -140,13 +149,14 @@ impl CreateArgs {
             },
             control_planes: Some(self.control_plane_nodes),
             workers: self.worker_nodes,
-            load_balancer: self.external_load_balancer.then_some(true),
+            load_balancer,
             versions: self.node_version.clone(),
             ..ClusterSpec::default()
         }
     }
 }
 
+/// Runs `joinder create cluster`: plans the cluster from the flags, and creates it, or with `--dry-run` prints the plan.
 pub(super) async fn create_cluster(args: CreateArgs, invoked_as: InvokedAs) -> CommandResult {
     let args = args.adapt_to(invoked_as);
     set_patience_factor(args.nodes.patience);
@@ -160,6 +170,7 @@ pub(super) async fn create_cluster(args: CreateArgs, invoked_as: InvokedAs) -> C
     signals.apply_to_result(execute(&args, plan, invoked_as, &signals).await)
 }
 
+/// Turns the flags into a plan, as if they were a workflow that creates the cluster.
 fn plan_cluster(args: &CreateArgs) -> Result<Plan, Failure> {
     args.check_versions()?;
     let spec = args.cluster_spec();
@@ -171,12 +182,12 @@ fn plan_cluster(args: &CreateArgs) -> Result<Plan, Failure> {
     }
 
     Ok(Plan {
-        // a cluster for manual work should contain only what its user puts there
+        // joinder's clients write nothing: a cluster for manual work should contain only what its user puts there.
         load: Load {
             off: true,
             ..Load::default()
         },
-        // this command creates a cluster and does not test it
+        // This command creates a cluster, and does not test it.
         invariants: Invariants::none(),
         file: format!("cluster {}", topology.name),
         tasks: plan_tasks(args, topology.nodes.len()),
@@ -186,6 +197,7 @@ fn plan_cluster(args: &CreateArgs) -> Result<Plan, Failure> {
     })
 }
 
+/// Plans the nodes, with their names and roles. Each problem with the flags is reported on a line of its own.
 fn plan_topology(args: &CreateArgs, spec: &ClusterSpec) -> Result<Topology, Failure> {
     let mut topology =
         Topology::from_spec(spec, args.nodes.name.as_deref()).map_err(|problems| {
@@ -207,7 +219,8 @@ fn plan_topology(args: &CreateArgs, spec: &ClusterSpec) -> Result<Topology, Fail
     Ok(topology)
 }
 
-/// The same steps as in a workflow.
+/// The tasks that create the cluster: create the nodes and, unless `--nodes-only` is set, init, join, and wait until all are
+/// Ready.
 fn plan_tasks(args: &CreateArgs, node_count: usize) -> Vec<Task> {
     let mut tasks = vec![Task::new("create", Step::Create(Create {}))];
     if !args.nodes_only {
@@ -239,6 +252,7 @@ fn join_task(order: JoinOrder) -> Task {
     )
 }
 
+/// A task without a step, which only waits until all nodes are Ready.
 fn ready_task(node_count: usize) -> Task {
     let all_ready = NodesReady {
         ready: Bounds::exactly(node_count),
@@ -254,6 +268,7 @@ fn ready_task(node_count: usize) -> Task {
     }
 }
 
+/// Runs the plan as a case of a workflow is run, with events and artifacts, but keeps the cluster if all tasks succeed.
 async fn execute(
     args: &CreateArgs,
     mut plan: Plan,
@@ -271,7 +286,7 @@ async fn execute(
     let case = ScheduledCase::single(plan, seed);
     let name = &case.plan.topology.name;
 
-    // kinder writes no artifacts; as a task of a workflow, the workflow's folder is used
+    // Called as `kinder`, the command writes no artifacts, and keeps the kubeconfig where kinder does.
     let folder = match invoked_as {
         InvokedAs::Joinder => Some(RunFolder::choose(args.artifacts.as_deref(), &run_id)),
         InvokedAs::Kinder => None,
@@ -285,10 +300,10 @@ async fn execute(
     };
 
     let events = Bus::new();
-    let nodes = args.nodes.options();
+    let node_options = args.nodes.options();
     let builder = ContextBuilder {
         run_id: &run_id,
-        nodes: &nodes,
+        nodes: &node_options,
         lifetime: Lifetime::UntilDeleted,
         engine: &engine,
         events: &events,
@@ -301,19 +316,20 @@ async fn execute(
     let started = Stamp::now();
     let reporter = Reporter::new(artifacts, args.verbose);
     let recording = Recording::start(reporter, &events, &run_id, Some(&engine.info));
-    let start = CaseStart {
+    let case_start = CaseStart {
         case: &case,
         vars: &[],
         images: &context.images,
-        nodes: &nodes,
+        nodes: &node_options,
         repeat_command: String::new(),
     };
-    events.publish(start.into_event());
+    events.publish(case_start.into_event());
     builder.warn_of_low_capacity(&context);
 
     let result =
         runner::run_and_keep_on_success(&case.plan, &mut context, stop, args.nodes.retain).await;
-    let exit = signals.apply_to_exit(Exit::of_case(&result.case, None));
+    let exit_without_signal = Exit::of_case(&result.case, None);
+    let exit = signals.apply_to_exit(exit_without_signal);
     recording
         .finish(exit.code(), Stamp::now().since(started))
         .await;
@@ -324,6 +340,7 @@ async fn execute(
     Ok(exit)
 }
 
+/// Checks the machine, finds, pulls or builds the image for the external etcd, and returns the image's name.
 async fn provide_external_etcd(
     args: &CreateArgs,
     plan: &Plan,
@@ -344,7 +361,8 @@ fn create_artifacts(folder: &RunFolder) -> anyhow::Result<ArtifactsWriter> {
     Ok(artifacts)
 }
 
-/// Makes the cluster known to kubectl, and prints the next commands. `stored_kubeconfig` is the cluster's own file.
+/// Adds the new cluster to the user's kubeconfig, and prints the commands to use and delete it. If adding fails, the commands use
+/// `stored_kubeconfig`, the file that was written for this cluster alone.
 async fn hand_over_cluster(
     args: &CreateArgs,
     name: &str,
@@ -352,32 +370,41 @@ async fn hand_over_cluster(
     invoked_as: InvokedAs,
 ) {
     if args.nodes_only {
-        stderr::print(&next_commands(name, true, None, invoked_as));
+        stderr::print(&next_commands(name, CreatedCluster::NodesOnly, invoked_as));
         return;
     }
 
     let requested_file = args.kubeconfig.as_deref();
-    let file_with_cluster = match kubeconfig::export(name, requested_file, false, invoked_as).await
-    {
-        Ok(()) => requested_file,
-        Err(error) => {
-            stderr::print(&describe_error(
-                "warning: the cluster runs, but kubectl does not know it: ",
-                &error,
-            ));
-            stored_kubeconfig
-        }
+    let file_with_cluster =
+        match kubeconfig::export_for_host(name, requested_file, invoked_as).await {
+            Ok(()) => requested_file,
+            Err(error) => {
+                stderr::print(&describe_error(
+                    "warning: the cluster runs, but kubectl does not know it: ",
+                    &error,
+                ));
+                stored_kubeconfig
+            }
+        };
+    let created = CreatedCluster::Initialized {
+        kubeconfig: file_with_cluster,
     };
-    stderr::print(&next_commands(name, false, file_with_cluster, invoked_as));
+    stderr::print(&next_commands(name, created, invoked_as));
 }
 
-/// `kubeconfig` is the file that has the cluster, if it is not the user's usual one.
-fn next_commands(
-    name: &str,
-    nodes_only: bool,
-    kubeconfig: Option<&Path>,
-    invoked_as: InvokedAs,
-) -> String {
+/// How far the command has set up the cluster.
+#[derive(Clone, Copy)]
+enum CreatedCluster<'a> {
+    /// kubeadm has not run.
+    NodesOnly,
+    Initialized {
+        /// The file that has the cluster; `None` if that is the user's usual kubeconfig.
+        kubeconfig: Option<&'a Path>,
+    },
+}
+
+/// The commands that the user is likely to want next: those to use the cluster, and the one to delete it.
+fn next_commands(name: &str, created: CreatedCluster<'_>, invoked_as: InvokedAs) -> String {
     let (program, default_name) = match invoked_as {
         InvokedAs::Joinder => ("joinder", cluster::DEFAULT_CLUSTER_NAME),
         InvokedAs::Kinder => ("kinder", kinder::DEFAULT_CLUSTER_NAME),
@@ -387,15 +414,18 @@ fn next_commands(
     } else {
         format!(" --name {name}")
     };
-    let kubeconfig_flag = match kubeconfig {
-        Some(file) => format!(" --kubeconfig {}", quoted(&file.display().to_string())),
-        None => String::new(),
+    let kubeconfig_flag = match created {
+        CreatedCluster::Initialized {
+            kubeconfig: Some(file),
+        } => format!(" --kubeconfig {}", quoted(&file.display().to_string())),
+        _ => String::new(),
     };
 
-    let use_cluster = if nodes_only {
-        format!("{program} do kubeadm-init{name_flag}\n{program} do kubeadm-join{name_flag}")
-    } else {
-        format!("kubectl{kubeconfig_flag} get nodes")
+    let use_cluster = match created {
+        CreatedCluster::NodesOnly => {
+            format!("{program} do kubeadm-init{name_flag}\n{program} do kubeadm-join{name_flag}")
+        }
+        CreatedCluster::Initialized { .. } => format!("kubectl{kubeconfig_flag} get nodes"),
     };
     format!("\n{use_cluster}\n{program} delete cluster{name_flag}{kubeconfig_flag}")
 }

@@ -10,7 +10,8 @@ use crate::cluster;
 use crate::engine::label;
 use crate::runner::REMOVAL_TIMEOUT;
 
-/// Removes everything with the cluster's label. As in kind, a missing cluster is not an error.
+/// Removes all objects with the cluster's label from the engine, and then the cluster's entries from the user's kubeconfig. As in
+/// kind, a cluster that does not exist is not an error.
 pub(super) async fn delete_cluster(
     name: &str,
     kubeconfig_file: Option<&Path>,
@@ -46,7 +47,7 @@ pub(super) async fn delete_cluster(
     Ok(signals.apply_to_exit(Exit::Passed))
 }
 
-/// Deletes one after the other; the first failure decides the exit code.
+/// Deletes one cluster after the other, also after a failure. The exit code is that of the first failure.
 pub(super) async fn delete_clusters(
     names: &[String],
     kubeconfig_file: Option<&Path>,

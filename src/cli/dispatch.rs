@@ -6,13 +6,13 @@ use std::panic;
 use anyhow::Context;
 
 use super::commands::{Build, Cli, Command, Create, Delete, Export, Get, Test};
-use super::kinder::{action, e2e, test, variant};
+use super::kinder::{action, e2e, test_workflow, variant};
 use super::pflag::is_help_or_version;
 use super::run::OutputStyle;
 use super::{
     CommandResult, Exit, InvokedAs, advise, build, cp, create, delete, doctor, exec, export, fork,
-    gc, get, help, kinder, kubeconfig, lint, migrate, parse, qualify, report, run, runs, schema,
-    stderr, version, watch,
+    gc, get, help, kinder, kubeconfig, lint, list_runs, migrate, parse, qualify, report, run,
+    schema, stderr, version, watch,
 };
 use crate::agent;
 use crate::report::sanitize_for_output;
@@ -29,6 +29,7 @@ pub fn main() -> Exit {
     exit_on_panic();
     let invoked_as = InvokedAs::detect();
     let words: Vec<OsString> = std::env::args_os().collect();
+    // Secrets on the command line must be known before anything is printed, so that they are masked.
     let texts: Vec<_> = words.iter().map(|word| word.to_string_lossy()).collect();
     secret::remember_from(&texts);
 
@@ -39,6 +40,7 @@ pub fn main() -> Exit {
     invoked_as.adapt_exit(exit)
 }
 
+/// Starts the async runtime, and runs the command on it.
 fn run_to_completion(cli: Cli, invoked_as: InvokedAs) -> CommandResult {
     if let Some(level) = &cli.loglevel {
         check_log_level(level);
@@ -56,9 +58,10 @@ fn run_to_completion(cli: Cli, invoked_as: InvokedAs) -> CommandResult {
     result
 }
 
-/// Prints the help, or an error of the command line. That quotes the user's words, and loses its colours if they are not safe to show.
+/// Prints what clap has returned in place of a command, which is the help, the version or an error, and returns the exit code.
 fn report_parse_error(error: &clap::Error) -> Exit {
     let text = error.to_string();
+    // An error quotes the user's words. If they contain a secret or control characters, print it sanitized, without clap's colours.
     if error.use_stderr() && sanitize_for_output(&text) != text {
         stderr::print(text.trim_end());
         return Exit::BadCommandLine;
@@ -80,8 +83,8 @@ fn check_log_level(level: &str) {
     }
 }
 
-/// A panic in any task ends the program, because its data can no longer be trusted. Rust's exit code 101 has another meaning here,
-/// and the release build does not unwind, which makes the program smaller.
+/// Makes a panic in any thread end the whole program with joinder's exit code for a bug, because its data can no longer be
+/// trusted. Rust's usual code 101 means "could not clean up" in joinder.
 fn exit_on_panic() {
     let default_hook = panic::take_hook();
     panic::set_hook(Box::new(move |panic| {
@@ -98,6 +101,7 @@ fn exit_on_panic() {
     }));
 }
 
+/// Calls the function that implements the command.
 async fn dispatch(command: Command, invoked_as: InvokedAs) -> CommandResult {
     match command {
         Command::Run(args) => run::run(&args, OutputStyle::Joinder).await,
@@ -111,6 +115,7 @@ async fn dispatch(command: Command, invoked_as: InvokedAs) -> CommandResult {
             rounds,
             compare,
         } => match dir {
+            // Without a run's folder, clap has required `--rounds`.
             None => report::print_ledger_table(&rounds),
             Some(dir) if issue => report::print_issue(&dir),
             Some(dir) => report::rebuild_report(&dir, compare.as_deref()),
@@ -150,7 +155,7 @@ async fn dispatch(command: Command, invoked_as: InvokedAs) -> CommandResult {
 
 async fn dispatch_test(command: Test) -> CommandResult {
     match command {
-        Test::Workflow(args) => test::run_workflow(args).await,
+        Test::Workflow(args) => test_workflow::run_workflow(args).await,
         Test::E2e(args) => e2e::run_kubernetes_suite(&args).await,
         Test::E2eKubeadm(args) => e2e::run_kubeadm_suite(&args).await,
     }
@@ -167,7 +172,7 @@ async fn dispatch_get(command: Get, invoked_as: InvokedAs) -> CommandResult {
             name: Some(name), ..
         } => get::print_example(&name),
         Get::Workflows { name: None, output } => get::print_examples(output.format(is_kinder)),
-        Get::Runs { dir, output } => runs::list_runs(&dir, output.format(is_kinder)),
+        Get::Runs { dir, output } => list_runs::list_runs(&dir, output.format(is_kinder)),
         Get::BuildArtifacts(args) => variant::get_artifacts(&args).await,
         Get::KubeconfigPath { cluster } => kinder::print_kubeconfig_path(&cluster.name),
         Get::Kubeconfig { cluster, internal } => {
@@ -221,6 +226,8 @@ async fn dispatch_build(command: Build, invoked_as: InvokedAs) -> CommandResult 
     }
 }
 
+/// Runs joinder inside a container: as the load balancer if a port is given, as an init process that only waits if `idle` is set,
+/// and otherwise as the agent that serves requests on standard input.
 async fn run_agent(idle: bool, load_balancer_port: Option<u16>) -> CommandResult {
     let result = match load_balancer_port {
         Some(port) => agent::run_load_balancer(port).await,

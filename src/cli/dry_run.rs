@@ -8,7 +8,7 @@ use crate::plan::{Language, Plan, Task};
 use crate::sys::clock::human_duration;
 use crate::workflow::{CaseFilter, Discovery, Load};
 
-/// A workflow with its cluster, tasks and expectations.
+/// The text of `--dry-run` for one case: its cluster, warnings, known bugs and tasks.
 pub(super) fn describe_plan(plan: &Plan) -> String {
     let mut text = format!("{}\n", title(plan));
     match &plan.language {
@@ -45,6 +45,7 @@ fn title(plan: &Plan) -> String {
     title
 }
 
+/// Appends the lines about the cluster to `text`: versions, nodes, and the settings that differ from the defaults.
 fn write_cluster(plan: &Plan, text: &mut String) {
     let _ = writeln!(text, "  {}", describe_versions(plan));
     let _ = writeln!(text, "  nodes: {}", container_names(&plan.topology));
@@ -65,16 +66,17 @@ fn write_cluster(plan: &Plan, text: &mut String) {
         let _ = writeln!(text, "  load: {load}");
     }
     if !plan.invariants.off.is_empty() {
-        let titles: Vec<&str> = plan
+        let titles: Vec<String> = plan
             .invariants
             .off
             .iter()
-            .map(|invariant| invariant.title())
+            .map(|invariant| invariant.check_id().to_string())
             .collect();
         let _ = writeln!(text, "  not judged: {}", titles.join(", "));
     }
 }
 
+/// One line with the planned versions of Kubernetes and etcd, the image, and kubeadm's discovery mode.
 fn describe_versions(plan: &Plan) -> String {
     let spec = &plan.cluster;
     let image = match &spec.image {
@@ -139,7 +141,7 @@ fn describe_load(load: &Load) -> Option<String> {
     Some(text)
 }
 
-/// A task, and the tasks of its group.
+/// Appends a task to `text`, and below it, indented further, its faults, its expectations and the tasks of its group.
 fn write_task(task: &Task, indent: &str, text: &mut String) {
     let _ = writeln!(
         text,
@@ -150,15 +152,20 @@ fn write_task(task: &Task, indent: &str, text: &mut String) {
         describe_task_options(task)
     );
 
-    let indent = format!("{indent}   ");
+    let inner_indent = format!("{indent}   ");
     for fault in &task.faults {
-        let _ = writeln!(text, "{indent}fault {}: {}", fault.id, fault.describe());
+        let _ = writeln!(
+            text,
+            "{inner_indent}fault {}: {}",
+            fault.id,
+            fault.describe()
+        );
     }
     for expectation in task.expect.describe() {
-        let _ = writeln!(text, "{indent}expect {expectation}");
+        let _ = writeln!(text, "{inner_indent}expect {expectation}");
     }
     for inner_task in task.group_tasks() {
-        write_task(inner_task, &indent, text);
+        write_task(inner_task, &inner_indent, text);
     }
 }
 

@@ -9,8 +9,8 @@ use super::args::ExecArgs;
 use super::connect::attach_cluster;
 use super::select_nodes::{SelectedNodes, select_container_without_agent, select_nodes};
 use super::{
-    CommandResult, EnvironmentError, Exit, InvokedAs, OutputError, Signals, UsageError, stderr,
-    stdout, terminal,
+    CommandResult, EnvironmentError, Exit, InvokedAs, OutputError, Signals, UsageError,
+    exec_interactive, stderr, stdout,
 };
 use crate::agent::{AgentError, ProcessEvent};
 use crate::cluster::node::Node;
@@ -25,11 +25,12 @@ const KILLED_EXIT_CODE: u8 = 137;
 /// As in a shell: for a missing program.
 const NOT_FOUND_EXIT_CODE: u8 = 127;
 
+/// Runs `joinder exec`. Its exit code is that of the command in the nodes.
 pub(super) async fn exec(args: &ExecArgs, invoked_as: InvokedAs) -> CommandResult {
     let signals = Signals::listen();
     let result = select_and_run(args, invoked_as, &signals).await;
 
-    // The reader is gone (`| head -1`), so nothing is left to report.
+    // If the reader of the output has ended, as with `| head -1`, exit without a message.
     if result.as_ref().is_err_and(is_broken_output_pipe) {
         return Ok(Exit::Unexpected);
     }
@@ -43,6 +44,8 @@ fn is_broken_output_pipe(error: &anyhow::Error) -> bool {
         .is_some_and(|OutputError(cause)| cause.kind() == io::ErrorKind::BrokenPipe)
 }
 
+/// Finds what the selector names, and runs the command there. The load balancer and the external etcd have no agent of joinder,
+/// so the engine runs the command in them.
 async fn select_and_run(
     args: &ExecArgs,
     invoked_as: InvokedAs,
@@ -59,13 +62,15 @@ async fn select_and_run(
     let nodes = select_nodes(&cluster, &args.node).await?;
     if args.interactive {
         let node = only_node(&nodes, &args.node)?;
-        let code = terminal::run_interactively(&node.name, args, node.env(), &signals.stop).await?;
+        let code = exec_interactive::run_interactively(&node.name, args, node.env(), &signals.stop)
+            .await?;
         return Ok(Exit::Remote(code));
     }
     run_in_each_node(&nodes, &args.command, invoked_as, &signals.stop).await
 }
 
-/// The engine cannot stop such a command.
+/// Runs the command in a container as `docker exec` does, and returns its exit code. The engine cannot stop such a command, so it
+/// continues after Ctrl-C.
 async fn run_through_engine(
     runtime: &dyn ContainerEngine,
     container: &str,
@@ -73,23 +78,27 @@ async fn run_through_engine(
     stop: &Stop,
 ) -> anyhow::Result<u8> {
     if args.interactive {
-        return terminal::run_interactively(container, args, BTreeMap::new(), stop).await;
+        return exec_interactive::run_interactively(container, args, BTreeMap::new(), stop).await;
     }
     let exec = runtime.exec(container, &args.command).await?;
-    terminal::forward_output(runtime, &exec.id, exec.output, container, stop).await
+    exec_interactive::forward_output(runtime, &exec.id, exec.output, container, stop).await
 }
 
+/// The one selected node, which `--interactive` needs. Fails if several are selected, or the only one does not run.
 fn only_node<'a>(nodes: &'a SelectedNodes, selector: &str) -> anyhow::Result<&'a Node> {
-    match (nodes.running.as_slice(), nodes.absent.as_slice()) {
-        ([node], []) => Ok(node),
-        ([], [absent]) => bail!(EnvironmentError(absent.to_string())),
-        _ => bail!(UsageError(format!(
+    if nodes.running.len() + nodes.absent.len() != 1 {
+        bail!(UsageError(format!(
             "{selector:?} is several nodes; -i needs a single one, such as cp1"
-        ))),
+        )));
     }
+    if let Some(absent) = nodes.absent.first() {
+        bail!(EnvironmentError(absent.to_string()));
+    }
+    Ok(&nodes.running[0])
 }
 
-/// Runs the command in one node after the other; the first exit code other than 0 counts.
+/// Runs the command in one running node after the other, and prints an error for each selected node that does not run. The result
+/// is the first exit code other than 0. Called as `kinder`, it stops at that node.
 async fn run_in_each_node(
     nodes: &SelectedNodes,
     command: &[String],
@@ -125,7 +134,7 @@ fn overall_exit(code: u8, absent: &[AbsentNode]) -> Exit {
     }
 }
 
-/// Passes on the command's output, and returns its exit code.
+/// Runs the command in one node, passes on its output, and returns its exit code as a shell would report it.
 async fn run_in_node(node: &Node, command: &[String], stop: &Stop) -> anyhow::Result<u8> {
     let mut process = node.spawn(command.to_vec(), BTreeMap::new());
     while let Some(output) = process.next_or_stop(stop).await {
@@ -148,9 +157,11 @@ async fn run_in_node(node: &Node, command: &[String], stop: &Stop) -> anyhow::Re
             Err(error) => return Err(error.into()),
         }
     }
+    // The command was stopped, and has not reported an exit code.
     Ok(KILLED_EXIT_CODE)
 }
 
+/// The exit code that a shell reports for a program that has exited with `code`, or was ended by `signal`. 1 if neither is known.
 fn shell_exit_code(code: Option<i32>, signal: Option<i32>) -> u8 {
     let code = match (code, signal) {
         (Some(code), _) => code,

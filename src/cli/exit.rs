@@ -44,7 +44,7 @@ pub enum Exit {
 }
 
 impl Exit {
-    /// The exit code of a run with one case: the first that applies.
+    /// The exit code of a run with one case: that of the signal if one has stopped it, and otherwise that of its result.
     pub fn of_case(result: &CaseResult, signal: Option<CaughtSignal>) -> Self {
         match signal {
             Some(signal) => Self::Signal(signal),
@@ -115,12 +115,13 @@ pub(super) struct Failure {
 }
 
 impl<E: Into<anyhow::Error>> From<E> for Failure {
+    /// Lets `?` turn any error into a failure, whose exit code depends on the error's type.
     fn from(error: E) -> Self {
         let error = error.into();
         let exit = classify(&error);
 
         match error.downcast_ref() {
-            // each of their problems has its own `error:`
+            // This message has an `error:` before each problem already, and needs no further prefix.
             Some(LoadError::BadFiles(_)) => Self {
                 exit,
                 message: error.to_string(),
@@ -130,7 +131,7 @@ impl<E: Into<anyhow::Error>> From<E> for Failure {
     }
 }
 
-/// An error after `prefix`, and those of its causes that it does not quote itself.
+/// The error's message after `prefix`, followed by a `caused by:` line for each cause that the text does not contain already.
 pub(super) fn describe_error(prefix: &str, error: &anyhow::Error) -> String {
     let mut text = format!("{prefix}{error}");
     for cause in error.chain().skip(1).map(ToString::to_string) {
@@ -158,17 +159,17 @@ pub(super) struct OutputError(#[source] pub(super) io::Error);
 
 /// The exit code of an error, by its type and those of its causes. An error that is not classified here is unexpected.
 fn classify(error: &anyhow::Error) -> Exit {
-    if let Some(error) = error.downcast_ref() {
-        return classify_load_error(error);
+    if let Some(load_error) = error.downcast_ref::<LoadError>() {
+        return classify_load_error(load_error);
     }
-    if let Some(error) = error.downcast_ref() {
-        return classify_run_error(error);
+    if let Some(run_error) = error.downcast_ref::<RunError>() {
+        return classify_run_error(run_error);
     }
-    if let Some(error) = error.downcast_ref() {
-        return classify_setup_error(error);
+    if let Some(setup_error) = error.downcast_ref::<SetupError>() {
+        return classify_setup_error(setup_error);
     }
-    if let Some(error) = error.downcast_ref() {
-        return classify_qualify_error(error);
+    if let Some(qualify_error) = error.downcast_ref::<QualifyError>() {
+        return classify_qualify_error(qualify_error);
     }
 
     if error.is::<UsageError>() || error.is::<TooManyRounds>() {

@@ -6,6 +6,7 @@ use super::connect::{attach_cluster, connect_runtime};
 use super::{CommandResult, Exit, stderr, stdout};
 use crate::runner::ARTIFACTS_ROOT;
 
+/// Writes the logs of the cluster's nodes into `dir`, and prints the folder's path. Fails if some logs could not be read.
 pub(super) async fn export_logs(name: &str, dir: Option<PathBuf>) -> CommandResult {
     let dir = dir.unwrap_or_else(|| Path::new(ARTIFACTS_ROOT).join(format!("logs-{name}")));
     let runtime = connect_runtime().await?;

@@ -14,7 +14,7 @@ use super::connect::attach_cluster;
 use super::run::RUN_ID_LENGTH;
 use super::{CommandResult, Exit, Failure, InvokedAs, Signals, doctor, kubeconfig, stderr};
 use crate::cluster::node::FileOverrides;
-use crate::cluster::{self, CreateOptions, SavedCluster};
+use crate::cluster::{self, CreateOptions, ForkPlan, SavedCluster};
 use crate::engine::ContainerEngine;
 use crate::engine::label::{self, Lifetime};
 use crate::runner::REMOVAL_TIMEOUT;
@@ -49,6 +49,8 @@ pub(super) struct ForkArgs {
     kubeconfig: Option<PathBuf>,
 }
 
+/// Runs `joinder save`: copies the files of a running cluster's nodes into a new folder. They go into a temporary folder first,
+/// which is renamed when it is complete.
 pub(super) async fn save(args: &SaveArgs) -> CommandResult {
     let name = &args.cluster.name;
     let dir = args.dir.display().to_string();
@@ -94,6 +96,8 @@ fn create_private_folder(dir: &Path) -> std::io::Result<tempfile::TempDir> {
         .tempdir_in(parent)
 }
 
+/// Runs `joinder fork`: starts a cluster from the files that `joinder save` has written, and adds it to the user's kubeconfig. A
+/// fork that does not become ready is removed again.
 pub(super) async fn fork(args: &ForkArgs, invoked_as: InvokedAs) -> CommandResult {
     let saved = SavedCluster::read(&args.dir).map_err(|error| {
         Exit::BadFile.because(anyhow!(
@@ -104,7 +108,7 @@ pub(super) async fn fork(args: &ForkArgs, invoked_as: InvokedAs) -> CommandResul
     let started = Stamp::now();
     let signals = Signals::listen();
     let runtime = signals.connect_runtime().await?;
-    let (topology, images) = saved.plan_fork(runtime.as_ref()).await?;
+    let ForkPlan { topology, images } = saved.plan_fork(runtime.as_ref()).await?;
     doctor::preflight(runtime.as_ref(), &topology).await?;
 
     stderr::print(&format!(
@@ -122,7 +126,7 @@ pub(super) async fn fork(args: &ForkArgs, invoked_as: InvokedAs) -> CommandResul
         run_id: &run_id,
         lifetime: Lifetime::UntilDeleted,
         kubeconfig: None,
-        runtime: &runtime,
+        engine: &runtime,
         events: &Bus::new(),
         stop: &signals.stop,
     };
@@ -130,17 +134,17 @@ pub(super) async fn fork(args: &ForkArgs, invoked_as: InvokedAs) -> CommandResul
     if result.is_err() {
         remove_failed_fork(runtime.as_ref(), &run_id, &signals.stop).await;
     }
-    let api_ready = signals.apply_to_result(result)?;
+    let api_ready_at = signals.apply_to_result(result)?;
 
     stderr::print(&format!(
         "the fork is ready after {}; its API answered after {}",
         human_duration(Stamp::now().since(started)),
-        human_duration(api_ready.since(started))
+        human_duration(api_ready_at.since(started))
     ));
     export_kubeconfig(&saved.name, args.kubeconfig.as_deref(), invoked_as).await
 }
 
-/// Waits until the fork is ready, and returns the time at which an API server first was.
+/// Creates the fork's containers, and waits until the cluster is ready. Returns the time at which an API server first answered.
 async fn start_fork(saved: &SavedCluster, options: &CreateOptions<'_>) -> anyhow::Result<Stamp> {
     let cluster = cluster::create(options).await?;
     cluster.sync_backends().await?;
@@ -153,12 +157,13 @@ async fn remove_failed_fork(runtime: &dyn ContainerEngine, run_id: &str, stop: &
     stderr::report_leftovers(&removal.left);
 }
 
+/// Adds the fork to the user's kubeconfig. If that fails, the error says that the fork runs nevertheless.
 async fn export_kubeconfig(
     name: &str,
     file: Option<&Path>,
     invoked_as: InvokedAs,
 ) -> CommandResult {
-    let Err(error) = kubeconfig::export(name, file, false, invoked_as).await else {
+    let Err(error) = kubeconfig::export_for_host(name, file, invoked_as).await else {
         return Ok(Exit::Passed);
     };
 

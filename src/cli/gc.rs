@@ -16,6 +16,7 @@ pub(super) async fn collect_garbage() -> CommandResult {
     Ok(stderr::report_leftovers(&report.left))
 }
 
+/// Says what `joinder gc` has removed, and which runs it has left alone because they may still be going.
 fn describe_report(report: &GarbageReport) -> String {
     let result = if !report.removed.is_empty() {
         format!("removed {}", report.removed.join(", "))
@@ -43,6 +44,7 @@ fn describe_uncertain(uncertain: &UncertainRun) -> String {
     )
 }
 
+/// The commands with which the user can remove the objects of a run that `joinder gc` has left alone.
 fn removal_commands(uncertain: &UncertainRun) -> Vec<String> {
     if let Some(name) = &uncertain.cluster {
         return vec![format!("joinder delete cluster --name {}", quoted(name))];

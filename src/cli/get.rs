@@ -12,8 +12,8 @@ use super::{CommandResult, Exit, InvokedAs, OutputFormat, stderr, stdout};
 use crate::cluster::{self, ExistingCluster};
 use crate::engine::{Container, label};
 use crate::image::PublishedImages;
-use crate::runner::{base_request, load_workflows, unpublished_needs};
-use crate::workflow::{find_example, list_examples};
+use crate::runner::{base_plan_options, load_workflows, unpublished_needs};
+use crate::workflow::{self, find_example, list_examples};
 
 pub(super) async fn list_clusters(format: OutputFormat) -> CommandResult {
     let runtime = connect_runtime().await?;
@@ -46,6 +46,7 @@ fn cluster_json(cluster: &ExistingCluster) -> Value {
     json!({"name": cluster.name, "run": cluster.run_id, "owner": cluster.owner, "nodes": nodes})
 }
 
+/// Prints a cluster's containers. kinder lists the external etcd and the load balancer before the nodes, and joinder after them.
 pub(super) async fn list_nodes(
     name: &str,
     format: OutputFormat,
@@ -140,6 +141,7 @@ impl Example {
     }
 }
 
+/// Lists the example workflows. If only their names are printed, what some of them need in addition goes to standard error.
 pub(super) fn print_examples(format: OutputFormat) -> CommandResult {
     let examples = load_examples()?;
     let rows = examples.iter().map(Example::row).collect();
@@ -155,12 +157,13 @@ pub(super) fn print_examples(format: OutputFormat) -> CommandResult {
     print_result
 }
 
+/// Plans each example workflow, to find out which images it needs that are not published.
 fn load_examples() -> anyhow::Result<Vec<Example>> {
     let published = PublishedImages::load()?;
-    let request = base_request(&[]);
+    let request = base_plan_options(&[]);
 
     let mut loaded = Vec::new();
-    for (name, text) in list_examples() {
+    for workflow::Example { name, text } in list_examples() {
         let summary = text.lines().find_map(|line| line.strip_prefix("summary: "));
         let files = load_workflows(&[name.clone().into()], &request)?;
         let plans = files.iter().flat_map(|file| &file.contents.plans);
@@ -174,7 +177,7 @@ fn load_examples() -> anyhow::Result<Vec<Example>> {
     Ok(loaded)
 }
 
-/// A line for each different need, with the examples that have it.
+/// Groups the examples by what they need in addition to the published images, and returns one line for each group.
 fn summarize_needs(examples: &[Example]) -> String {
     let mut names_by_needs: BTreeMap<String, Vec<&str>> = BTreeMap::new();
     for example in examples.iter().filter(|example| !example.needs.is_empty()) {

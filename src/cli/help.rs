@@ -29,11 +29,11 @@ const GROUPS: &[(&str, &[&str])] = &[
     ("joinder itself", &["version", "completion", "man", "help"]),
 ];
 
-/// The command line with grouped help.
+/// clap's definition of the whole command line, with a help text that lists the commands in groups.
 pub(super) fn grammar(invoked_as: InvokedAs) -> Command {
     let grammar = with_compact_help(invoked_as.adapt_grammar(Cli::command()));
 
-    // only a built command has clap's own subcommand `help`
+    // The list is made from a built copy, because clap only adds its subcommand `help` when it builds a command.
     let mut built = grammar.clone();
     built.build();
     let commands = list_commands_by_group(&built);
@@ -43,7 +43,8 @@ pub(super) fn grammar(invoked_as: InvokedAs) -> Command {
     ))
 }
 
-/// Help that begins with the examples and has no blank lines between flags, also with `--help`.
+/// Changes the help of a command and of all its subcommands: the examples come first, and `--help` prints clap's short form,
+/// which has no blank lines between flags.
 pub(super) fn with_compact_help(command: Command) -> Command {
     let help_flag = Arg::new("help")
         .short('h')
@@ -58,6 +59,7 @@ pub(super) fn with_compact_help(command: Command) -> Command {
         .mut_subcommands(with_compact_help)
 }
 
+/// The part of the help that lists the visible commands below the headings of `GROUPS`, each with its summary.
 fn list_commands_by_group(root: &Command) -> String {
     let visible: Vec<&Command> = root
         .get_subcommands()

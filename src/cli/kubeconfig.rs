@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use anyhow::{Context, bail};
 use serde_json::{Value, json};
-use tokio_util::sync::CancellationToken;
 
 use super::connect::{attach_cluster, connect_runtime};
 use super::{EnvironmentError, InvokedAs, stderr};
@@ -31,7 +30,8 @@ const ENTRY_LISTS: [(&str, &str); 3] = [
     ("contexts", "context"),
 ];
 
-/// Adds a cluster to the user's kubeconfig, and makes it the current context.
+/// Adds a cluster to the user's kubeconfig, or to `file`, and makes it the current context. With `internal`, the entry has the
+/// address inside the cluster's network instead of the port on this machine.
 pub(super) async fn export(
     cluster_name: &str,
     file: Option<&Path>,
@@ -53,6 +53,16 @@ pub(super) async fn export(
     Ok(())
 }
 
+/// Like [`export`], with the address by which programs on this machine reach the cluster.
+pub(super) async fn export_for_host(
+    cluster_name: &str,
+    file: Option<&Path>,
+    invoked_as: InvokedAs,
+) -> anyhow::Result<()> {
+    let internal = false;
+    export(cluster_name, file, internal, invoked_as).await
+}
+
 async fn read_admin_config(cluster_name: &str, internal: bool) -> anyhow::Result<Value> {
     let runtime = connect_runtime().await?;
     let cluster = attach_cluster(&runtime, cluster_name).await?;
@@ -60,7 +70,8 @@ async fn read_admin_config(cluster_name: &str, internal: bool) -> anyhow::Result
     parse_config(&text).context(EnvironmentError("cannot parse kubeadm's kubeconfig".into()))
 }
 
-/// Removes the entries of a deleted cluster from all of the user's files.
+/// Removes the cluster, user and context named `context_name` from `file`, or by default from all kubeconfig files that kubectl
+/// reads.
 pub(super) async fn remove_entries(context_name: &str, file: Option<&Path>) -> anyhow::Result<()> {
     // Without HOME there is no file to change.
     let Ok(paths) = user_files(file) else {
@@ -89,7 +100,8 @@ fn user_files(explicit: Option<&Path>) -> Result<Vec<PathBuf>, EnvironmentError>
     })
 }
 
-/// The explicit file, else those in `path_list`, else the default below `home`.
+/// Chooses the kubeconfig files as kubectl does: the one of `--kubeconfig` (`explicit`), else those of `$KUBECONFIG`
+/// (`path_list`), else `.kube/config` below `home`. `None` if all three are missing.
 fn choose_files(
     explicit: Option<&Path>,
     path_list: Option<&str>,
@@ -115,7 +127,7 @@ fn choose_files(
     Some(files)
 }
 
-/// The first existing one, else the last.
+/// The file to which kubectl would add entries: the first that exists, or else the last.
 fn file_to_merge_into(paths: &[PathBuf]) -> PathBuf {
     let first_existing = paths.iter().find(|path| path.is_file());
     first_existing.or(paths.last()).cloned().unwrap_or_default()
@@ -127,6 +139,8 @@ struct LockFile {
 }
 
 impl LockFile {
+    /// Locks a kubeconfig as kubectl does, by creating the file `KUBECONFIG.lock`. Waits briefly if another program holds the
+    /// lock.
     async fn acquire(kubeconfig: &Path) -> anyhow::Result<Self> {
         if let Some(dir) = kubeconfig.parent() {
             fs::create_dir_all(dir)
@@ -135,11 +149,7 @@ impl LockFile {
         let mut path = kubeconfig.to_owned();
         path.as_mut_os_string().push(".lock");
 
-        let options = WaitOptions {
-            limit: LOCK_TIMEOUT,
-            interval: LOCK_INTERVAL,
-            stop: CancellationToken::new(),
-        };
+        let options = WaitOptions::without_stop(LOCK_TIMEOUT, LOCK_INTERVAL);
         wait(format!("lock {}", path.display()), &options, || async {
             try_create_lock_file(&path)
         })
@@ -189,7 +199,7 @@ async fn edit_file(
     }
 }
 
-/// A missing file is an empty kubeconfig.
+/// Reads a kubeconfig file. A missing file counts as an empty kubeconfig.
 fn read_config(path: &Path) -> anyhow::Result<Value> {
     let text = match input::read_to_string(path, MAX_BYTES) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
@@ -207,6 +217,7 @@ fn write_config(path: &Path, config: &Value) -> anyhow::Result<()> {
         .with_context(|| format!("cannot write {}", target.display()))
 }
 
+/// Parses the YAML of a kubeconfig. An empty text or document counts as an empty kubeconfig.
 fn parse_config(text: &str) -> anyhow::Result<Value> {
     if text.trim().is_empty() {
         return Ok(json!({}));
@@ -218,11 +229,14 @@ fn parse_config(text: &str) -> anyhow::Result<Value> {
     }
 }
 
-/// Adds cluster, user and context of `admin_config` (kubeadm writes one of each) under `name`, and makes that context the current one.
+/// Copies the one cluster, user and context of kubeadm's `admin_config` into the user's `config`, all three renamed to `name`,
+/// and makes that context the current one.
 fn merge(mut config: Value, admin_config: &Value, name: &str) -> anyhow::Result<Value> {
+    // An entry of the list `clusters` has the form `{name: …, cluster: BODY}`, and likewise for `users` and `contexts`.
     for (list, key) in ENTRY_LISTS {
-        let Some([admin_entry]) = admin_config[list].as_array().map(Vec::as_slice) else {
-            bail!("kubeadm's kubeconfig does not have exactly one entry in {list}");
+        let admin_entry = match admin_config[list].as_array() {
+            Some(entries) if entries.len() == 1 => &entries[0],
+            _ => bail!("kubeadm's kubeconfig does not have exactly one entry in {list}"),
         };
         let mut body = admin_entry[key].clone();
         if list == "contexts" {
@@ -261,7 +275,7 @@ fn put_entry(config: &mut Value, list: &str, entry: Value) -> anyhow::Result<()>
     Ok(())
 }
 
-/// `config` without the entries of this name; `None` if it has none.
+/// Returns the kubeconfig without the cluster, user and context of this name, or `None` if there is nothing to remove.
 fn without_entries(mut config: Value, name: &str) -> Option<Value> {
     let original = config.clone();
     for (list, _key) in ENTRY_LISTS {

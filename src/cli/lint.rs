@@ -5,11 +5,13 @@ use std::path::PathBuf;
 
 use super::args::VarArgs;
 use super::{CommandResult, stderr, stdout};
-use crate::runner::{WorkflowFile, base_request, load_workflows};
+use crate::runner::{WorkflowFile, base_plan_options, load_workflows};
 use crate::text::make_printable;
 
+/// Plans all cases of the workflows, which fails with their mistakes if there are any. Otherwise prints their warnings, and a
+/// summary line for each file.
 pub(super) fn lint(paths: &[PathBuf], vars: &VarArgs) -> CommandResult {
-    let files = load_workflows(paths, &base_request(&vars.vars))?;
+    let files = load_workflows(paths, &base_plan_options(&vars.vars))?;
     for file in &files {
         print_warnings(file);
     }
@@ -27,7 +29,8 @@ pub(super) fn lint(paths: &[PathBuf], vars: &VarArgs) -> CommandResult {
     print_result
 }
 
-/// Prints each warning once, also if all cases have it.
+/// Prints the warnings of a file's cases, each only once. The file's path is put before a warning that does not begin with it
+/// already.
 fn print_warnings(file: &WorkflowFile) {
     let plans = &file.contents.plans;
     let warnings: BTreeSet<&String> = plans

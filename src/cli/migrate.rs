@@ -9,7 +9,7 @@ use clap::Args;
 
 use super::{CommandResult, Exit, Failure, stderr, stdout};
 use crate::kinder::{self, Migration};
-use crate::runner::base_request;
+use crate::runner::base_plan_options;
 
 /// Write a workflow of version 1, kinder's language, in version 2
 #[derive(Debug, Args)]
@@ -21,12 +21,15 @@ pub(super) struct MigrateArgs {
     output: Option<PathBuf>,
 }
 
+/// Converts a workflow in kinder's language (version 1) to version 2, and writes it to a new file or to standard output.
 pub(super) fn migrate(args: &MigrateArgs) -> CommandResult {
     let file = args.file.display();
     let migration =
-        kinder::migrate_workflow(&args.file, &base_request(&[])).map_err(|problems| Failure {
-            exit: Exit::BadFile,
-            message: problems.to_string(),
+        kinder::migrate_workflow(&args.file, &base_plan_options(&[])).map_err(|problems| {
+            Failure {
+                exit: Exit::BadFile,
+                message: problems.to_string(),
+            }
         })?;
     let Some(Migration { text, notes }) = migration else {
         stderr::print(&format!(

@@ -10,19 +10,20 @@ use std::path::PathBuf;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Arg, ArgAction, ArgMatches, Args, FromArgMatches, ValueEnum, value_parser};
 
-use super::args::OutputFormat;
+use super::args::{OutputFormat, WatchArgs};
 use super::build::NodeImageArgs;
 use super::commands::{Build, Cli, Command, Get};
 use super::migrate::MigrateArgs;
 use super::pflag::{is_help_or_version, parse_matches};
-use super::{InvokedAs, help, runs};
+use super::{InvokedAs, help, list_runs};
 use crate::image::{BinarySource, ReleaseSource};
 
 const MIGRATE: &str = "migrate";
 const COMPARE: &str = "compare";
 const CLUSTER_NAME: &str = "cluster_name";
 
-/// Applies the old spellings to `words`. `current` is what today's grammar has made of them.
+/// Lets command lines of earlier releases keep working. `current` is the result of parsing `words` by today's grammar. It is
+/// returned if it is valid; otherwise `words` are parsed again with the old spellings.
 pub(super) fn fall_back(
     current: Result<Cli, clap::Error>,
     words: &[OsString],
@@ -32,21 +33,26 @@ pub(super) fn fall_back(
         return current;
     }
 
-    // in kinder, `get artifacts` has always meant the files of a release
+    // `get artifacts` is the old name of `get runs`, but today, and always in kinder, it downloads a release. It keeps its old
+    // meaning if it is invalid in the new one, or names a folder of runs.
     if !invoked_as.is_kinder()
-        && let Some(cli) = parse_as_get_runs(words)
-        && (current.is_err() || names_folder_of_runs(&cli))
+        && let Some(get_runs) = parse_as_get_runs(words)
+        && (current.is_err() || names_folder_of_runs(&get_runs))
     {
-        return Ok(cli);
+        return Ok(get_runs);
     }
 
-    let mut cli = current.or_else(|_| parse_old(words, invoked_as))?;
+    let mut cli = match current {
+        Ok(cli) => cli,
+        Err(_) => parse_old(words, invoked_as)?,
+    };
     if let Command::Build(Build::NodeImage(args)) = &mut cli.command {
-        read_etcd_as_source(args);
+        translate_old_etcd_flag(args);
     }
     Ok(cli)
 }
 
+/// Adds the hidden commands, flags and aliases of earlier releases to clap's definition of the command line.
 fn add_old_spellings(grammar: clap::Command) -> clap::Command {
     let migrate = MigrateArgs::augment_args(clap::Command::new(MIGRATE)).hide(true);
 
@@ -59,7 +65,7 @@ fn add_old_spellings(grammar: clap::Command) -> clap::Command {
         .mut_subcommands(add_wide_output)
 }
 
-/// `report DIR --compare OTHER`.
+/// Adds the hidden flag of `report DIR --compare OTHER`.
 fn add_compare(report: clap::Command) -> clap::Command {
     let compare = Arg::new(COMPARE)
         .long(COMPARE)
@@ -103,6 +109,7 @@ fn add_wide_output(command: clap::Command) -> clap::Command {
         .mut_subcommands(add_wide_output)
 }
 
+/// Lets a flag whose value is an `OutputFormat` also accept `wide`, the old name of `table`. Other flags are returned unchanged.
 fn accept_wide(arg: Arg) -> Arg {
     if arg.get_value_parser().type_id() != TypeId::of::<OutputFormat>() {
         return arg;
@@ -125,9 +132,9 @@ fn add_wide_alias(value: PossibleValue) -> PossibleValue {
     }
 }
 
-/// `--version` after a command, and after all below it.
+/// Adds a hidden `--version` flag to a command and all its subcommands.
 fn add_version_flag(command: clap::Command) -> clap::Command {
-    // there it is meant for etcd, or for the program in the node
+    // In these two commands, `--version` means etcd's version, or belongs to the program that runs in the node.
     if ["etcd-image", "exec"].contains(&command.get_name()) {
         return command;
     }
@@ -144,10 +151,10 @@ fn add_version_flag(command: clap::Command) -> clap::Command {
         .mut_subcommands(add_version_flag)
 }
 
-/// Parses by a grammar that has the old spellings.
+/// Parses a command line by today's grammar together with the old spellings.
 fn parse_old(words: &[OsString], invoked_as: InvokedAs) -> Result<Cli, clap::Error> {
     let mut grammar = add_old_spellings(help::grammar(invoked_as));
-    // only at the end: `create cluster --version v1.36` must not succeed without creating anything
+    // `--version` only prints the version if it is the last word: `create cluster --version v1.36` must fail, not silently do nothing.
     if words
         .last()
         .is_some_and(|word| word == "--version" || word == "-V")
@@ -156,6 +163,7 @@ fn parse_old(words: &[OsString], invoked_as: InvokedAs) -> Result<Cli, clap::Err
     }
 
     let matches = parse_matches(grammar, words)?;
+    // The hidden command and flags are not part of `Cli`'s derived parser, so they are read from the matches by hand.
     if let Some(migrate) = matches.subcommand_matches(MIGRATE) {
         let command = Command::Migrate(MigrateArgs::from_arg_matches(migrate)?);
         return Ok(Cli {
@@ -171,31 +179,33 @@ fn parse_old(words: &[OsString], invoked_as: InvokedAs) -> Result<Cli, clap::Err
     Ok(cli)
 }
 
+/// Copies the values of arguments that only the old spellings have from clap's matches into the parsed command.
 fn apply_old_arguments(command: &mut Command, arguments: &ArgMatches) {
-    let cluster = match command {
-        Command::Report { compare, .. } => {
-            *compare = arguments.get_one(COMPARE).cloned();
-            return;
+    match command {
+        Command::Report { compare, .. } => *compare = arguments.get_one(COMPARE).cloned(),
+        Command::Watch(WatchArgs { cluster, .. }) | Command::Advise { cluster, .. } => {
+            if let Some(name) = arguments.get_one::<String>(CLUSTER_NAME) {
+                cluster.name.clone_from(name);
+            }
         }
-        Command::Watch(args) => &mut args.cluster,
-        Command::Advise { cluster, .. } => cluster,
-        _ => return,
-    };
-    if let Some(name) = arguments.get_one::<String>(CLUSTER_NAME) {
-        cluster.name.clone_from(name);
+        _ => {}
     }
 }
 
-/// `get artifacts …` as `get runs …`, if its arguments fit.
+/// Parses `get artifacts …` as if it were `get runs …`, its new name. `None` if the command line is another one, or its arguments
+/// do not fit.
 fn parse_as_get_runs(words: &[OsString]) -> Option<Cli> {
-    let index = words
+    let get_index = words
         .windows(2)
         .position(|pair| pair == ["get", "artifacts"])?;
     let mut renamed = words.to_vec();
-    renamed[index + 1] = "runs".into();
+    renamed[get_index + 1] = "runs".into();
 
     let cli = parse_old(&renamed, InvokedAs::Joinder).ok()?;
-    matches!(cli.command, Command::Get(Get::Runs { .. })).then_some(cli)
+    match cli.command {
+        Command::Get(Get::Runs { .. }) => Some(cli),
+        _ => None,
+    }
 }
 
 /// Does `get runs` name a folder that has runs, and that cannot be the source of a release's files?
@@ -205,11 +215,12 @@ fn names_folder_of_runs(cli: &Cli) -> bool {
     };
     let is_local = matches!(dir.to_string_lossy().parse(), Ok(ReleaseSource::Local(_)));
 
-    is_local && !dir.join("kubeadm").is_file() && runs::has_runs(dir)
+    is_local && !dir.join("kubeadm").is_file() && list_runs::has_runs(dir)
 }
 
-/// `--etcd 3.7.3`, `--etcd go:3.7.3` and `--etcd path:bin`, unless there is a file or folder of that name.
-fn read_etcd_as_source(args: &mut NodeImageArgs) {
+/// Translates old values of `build node-image --etcd`, which today only takes a path. `3.7.3` and `go:3.7.3` become
+/// `--etcd-version`, and `path:bin` becomes the path `bin`. A value that names an existing file or folder is left alone.
+fn translate_old_etcd_flag(args: &mut NodeImageArgs) {
     let Some(path) = &args.etcd else { return };
     if path.exists() {
         return;
@@ -223,7 +234,7 @@ fn read_etcd_as_source(args: &mut NodeImageArgs) {
             args.etcd = None;
             args.etcd_version = version;
         }
-        // a misspelt path keeps its error
+        // This is probably a misspelt path. It stays a path, so that the error says that it does not exist.
         BinarySource::Version(_) => {}
     }
 }

@@ -6,20 +6,27 @@ use anyhow::bail;
 use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, ArgMatches, Command};
 
-/// Parses a command line. The lenient form is only used if needed, so that help and errors stay normal.
+/// Parses a command line, and also accepts two forms that kinder does: flags before the action of `do`, and switches with a
+/// value, as in `--verbose=false`.
+///
+/// Switches only get values in a second, lenient attempt after the normal one has failed, so that the help and most errors show
+/// them as plain switches.
 pub(super) fn parse_matches(
     grammar: Command,
     words: &[OsString],
 ) -> Result<ArgMatches, clap::Error> {
     let words = move_action_before_flags(&grammar, words.to_vec());
     let strict_error = match grammar.clone().try_get_matches_from(&words) {
-        Err(error) if !is_help_or_version(&error) => error,
-        result => return result,
+        Ok(matches) => return Ok(matches),
+        Err(error) if is_help_or_version(&error) => return Err(error),
+        Err(error) => error,
     };
 
     match with_lenient_switches(grammar).try_get_matches_from(&words) {
+        Ok(matches) => Ok(matches),
+        // Both attempts have found the same kind of mistake, and the strict one words it better.
         Err(lenient_error) if lenient_error.kind() == strict_error.kind() => Err(strict_error),
-        result => result,
+        Err(lenient_error) => Err(lenient_error),
     }
 }
 
@@ -31,7 +38,8 @@ pub(super) fn is_help_or_version(error: &clap::Error) -> bool {
     )
 }
 
-/// `do --name=x kubeadm-init`: in kinder, flags may come before the action.
+/// Turns `do --name=x kubeadm-init` into `do kubeadm-init --name=x`. kinder allows flags before the action, but clap does not.
+/// Other command lines are returned unchanged.
 fn move_action_before_flags(grammar: &Command, mut words: Vec<OsString>) -> Vec<OsString> {
     let Some(do_command) = grammar.find_subcommand("do") else {
         return words;
@@ -40,27 +48,30 @@ fn move_action_before_flags(grammar: &Command, mut words: Vec<OsString>) -> Vec<
         return words;
     };
 
-    let arguments = &mut words[do_index + 1..];
-    if let Some(action_index) = arguments
-        .iter()
-        .position(|word| do_command.find_subcommand(word).is_some())
-    {
-        arguments[..=action_index].rotate_right(1);
+    let after_do = do_index + 1;
+    let is_action = |word: &OsString| do_command.find_subcommand(word).is_some();
+    if let Some(offset) = words[after_do..].iter().position(is_action) {
+        let action = words.remove(after_do + offset);
+        words.insert(after_do, action);
     }
     words
 }
 
-/// The index of the word `do`, if it is the command. Only the log level may come before that.
+/// The index of the word `do`, if that is the command and not an argument of another one. It is the command if only `--loglevel`
+/// stands between it and the program's name, which is the first word.
 fn find_do_command(words: &[OsString]) -> Option<usize> {
-    let index = (1..words.len()).find(|index| words[*index] == "do")?;
+    let do_index = (1..words.len()).find(|index| words[*index] == "do")?;
 
-    let is_command = match &words[1..index] {
-        [flag, _level] if flag == "--loglevel" => true,
-        flags => flags
-            .iter()
-            .all(|flag| flag.to_string_lossy().starts_with("--loglevel=")),
-    };
-    is_command.then_some(index)
+    let before_do = &words[1..do_index];
+    let is_flag_and_level = before_do.len() == 2 && before_do[0] == "--loglevel";
+    let has_only_level_assignments = before_do
+        .iter()
+        .all(|word| word.to_string_lossy().starts_with("--loglevel="));
+    if is_flag_and_level || has_only_level_assignments {
+        Some(do_index)
+    } else {
+        None
+    }
 }
 
 /// Lets every switch take a value as well.
@@ -70,6 +81,8 @@ fn with_lenient_switches(command: Command) -> Command {
         .mut_subcommands(with_lenient_switches)
 }
 
+/// Lets a switch such as `--verbose` also be written as `--verbose=true` or `--verbose=false`. Other arguments are returned
+/// unchanged.
 fn allow_boolean_value(arg: Arg) -> Arg {
     if !matches!(arg.get_action(), ArgAction::SetTrue) {
         return arg;

@@ -10,7 +10,7 @@ use semver::Version;
 use serde_json::json;
 
 use super::arg_parsers::{Partition, parse_duration};
-use super::args::{CountAs, OutputArgs};
+use super::args::CountAs;
 use super::stdout::Printout;
 use super::{CommandResult, Exit, Failure, OutputFormat, Signals, doctor, stderr, stdout};
 use crate::image::ImageProvider;
@@ -84,7 +84,7 @@ fn parse_version(text: &str) -> anyhow::Result<Version> {
 }
 
 impl QualifyArgs {
-    /// `None` only with `--list`.
+    /// The two versions of Kubernetes to compare. They can only be missing with `--list`.
     fn versions(&self) -> Option<VersionPair<'_>> {
         Some(VersionPair {
             new: self.new.as_ref()?,
@@ -107,6 +107,9 @@ impl QualifyArgs {
     }
 }
 
+/// Runs `joinder qualify`, which runs the same tests with two versions of Kubernetes and writes a page about the differences.
+/// Instead it may only list the tests (`--list`), combine results of other machines (`--merge`), or say what is left to run
+/// (`--dry-run`).
 pub(super) async fn qualify(args: &QualifyArgs) -> CommandResult {
     let mut tests = qualify::load_tests(args.versions())?;
     if let Some(partition) = args.partition {
@@ -115,13 +118,8 @@ pub(super) async fn qualify(args: &QualifyArgs) -> CommandResult {
     let versions = match args.versions() {
         Some(versions) if !args.list => versions,
         _ => {
-            return list_tests(
-                &tests,
-                OutputArgs {
-                    output: args.output,
-                }
-                .format(false),
-            );
+            let format = args.output.unwrap_or_else(OutputFormat::default_for_stdout);
+            return list_tests(&tests, format);
         }
     };
 
@@ -152,6 +150,7 @@ fn list_tests(tests: &[Test], format: OutputFormat) -> CommandResult {
     Printout::table(["TEST", "SUMMARY"], rows, data).print(format)
 }
 
+/// Sets up the comparison of the two versions, without results yet. Fails if both sides are the same version and image.
 fn new_comparison(
     args: &QualifyArgs,
     versions: VersionPair<'_>,
@@ -176,34 +175,33 @@ fn new_comparison(
     Ok(Comparison::new(new, old, tests))
 }
 
+/// Reads the result files (ledgers) that `--merge` names, and prints the page that compares the two versions.
 fn print_merged_page(args: &QualifyArgs, mut comparison: Comparison) -> CommandResult {
     let warnings = comparison.read_ledgers(&args.merge)?;
     stderr::warn_each(&warnings);
 
     let page = Page::render(&comparison);
     stdout::print_document(&page.markdown)?;
-    Ok(exit_code(
-        page.finding,
-        args.inconclusive,
-        Exit::Inconclusive,
-    ))
+    let if_incomplete = Exit::Inconclusive;
+    Ok(exit_code(page.finding, args.inconclusive, if_incomplete))
 }
 
-/// Runs the tests that have no result in the folder yet.
+/// Runs the tests that have no result in `folder` yet, until the time budget is used up, and writes the page with all results.
 async fn run_missing_tests(
     args: &QualifyArgs,
     mut comparison: Comparison,
     folder: &ComparisonFolder,
 ) -> CommandResult {
     let signals = Signals::listen();
-    // a named image may have been built again
-    let has_work = next_round(&comparison, &[]).is_some() || args.names_an_image();
-    let images = if has_work {
+    // An image that the user names may have been rebuilt since the stored results, so it is looked at even if no test is missing.
+    let needs_images = next_round(&comparison, &[]).is_some() || args.names_an_image();
+    let images = if needs_images {
         Some(provide_images(&mut comparison, &signals).await?)
     } else {
         None
     };
 
+    // Read the results again under the lock: another call may have added some in the meantime.
     let _lock = signals.apply_to_result(folder.lock(&signals.stop, stderr::print).await)?;
     let warnings = folder.read_rounds(&mut comparison)?;
     stderr::warn_each(&warnings);
@@ -225,12 +223,14 @@ async fn run_missing_tests(
         "the result is in {}",
         folder.page_path().display()
     ));
-    // an incomplete comparison passes, because the user has limited the tests with the budget
-    let exit = exit_code(finding, args.inconclusive, Exit::Passed);
+    // An incomplete comparison passes, because the user has limited the tests with the budget.
+    let if_incomplete = Exit::Passed;
+    let exit = exit_code(finding, args.inconclusive, if_incomplete);
     Ok(signals.apply_to_exit(exit))
 }
 
-/// Checks the machine, gets both images, and lets only their rounds count.
+/// Checks the machine, and finds, pulls or builds the node images of both versions. Tells `comparison` about them, so that it
+/// ignores stored results of other images.
 async fn provide_images(
     comparison: &mut Comparison,
     signals: &Signals,
@@ -248,7 +248,7 @@ async fn provide_images(
     Ok(images)
 }
 
-/// The text of `--dry-run`.
+/// The text of `--dry-run`: what is compared, which test would run next, and the results so far.
 fn describe_remaining_work(
     comparison: &Comparison,
     folder: &ComparisonFolder,
@@ -300,7 +300,8 @@ fn describe_next_round(comparison: &Comparison) -> String {
     )
 }
 
-/// `if_incomplete` is the default for a comparison in which some tests have no result.
+/// The exit code for the result of a comparison. An incomplete or unknown result counts as what `--inconclusive` says. Without
+/// that flag, one in which only some tests are missing gives `if_incomplete`.
 fn exit_code(finding: Finding, inconclusive: Option<CountAs>, if_incomplete: Exit) -> Exit {
     let default = match finding {
         Finding::Worse => return Exit::Failed,

@@ -8,6 +8,7 @@ use crate::record::{self, RecordError, events_file};
 use crate::report;
 use crate::runner::Replay;
 
+/// Prints a table of the results in ledgers, the files in which `joinder run --repeat` writes one line for each run of a case.
 pub(super) fn print_ledger_table(ledgers: &[PathBuf]) -> CommandResult {
     let summary = ledger::merge_ledgers(ledgers)?;
     stderr::warn_each(&summary.warnings);
@@ -20,12 +21,13 @@ pub(super) fn print_ledger_table(ledgers: &[PathBuf]) -> CommandResult {
 }
 
 pub(super) fn print_issue(run: &Path) -> CommandResult {
-    let (text, warnings) = report::render_issue(run_folder(run)?)?;
-    stderr::warn_each(&warnings);
-    stdout::print_document(&text)
+    let issue = report::render_issue(run_folder(run)?)?;
+    stderr::warn_each(&issue.warnings);
+    stdout::print_document(&issue.markdown)
 }
 
-/// Prints the path of the run's page, or of the page that compares it with `other_run`.
+/// Writes a run's report files again from its events, and prints the path of its page. With `other_run`, also writes a page that
+/// compares the two runs, and prints that path instead.
 pub(super) fn rebuild_report(run: &Path, other_run: Option<&Path>) -> CommandResult {
     let folder = run_folder(run)?;
     let rebuilt = report::rebuild_report(folder)?;
@@ -43,7 +45,8 @@ pub(super) fn rebuild_report(run: &Path, other_run: Option<&Path>) -> CommandRes
     stdout::print_text(&format!("{}\n", page.display()))
 }
 
-/// This version may judge better than the one that recorded the run.
+/// Judges the recorded events again, and warns of each verdict that differs from the recorded one. That can happen if another
+/// version of joinder recorded the run.
 fn warn_of_changed_verdicts(folder: &Path) -> Result<(), RecordError> {
     let mut replay = Replay::default();
     record::read_events(folder, |entry| {
@@ -54,9 +57,11 @@ fn warn_of_changed_verdicts(folder: &Path) -> Result<(), RecordError> {
     Ok(())
 }
 
-/// A run is named by its folder, or by the record in it.
+/// The folder of a run, which the user may name by the folder itself or by the events file in it. Any other file, and `-` for
+/// standard input, is refused.
 fn run_folder(path: &Path) -> Result<&Path, EnvironmentError> {
-    if path != Path::new("-") && !path.is_file() {
+    let names_a_file = path == Path::new("-") || path.is_file();
+    if !names_a_file {
         return Ok(path);
     }
 

@@ -7,7 +7,7 @@ use anyhow::anyhow;
 use super::args::RunArgs;
 use super::{Exit, Failure, stderr};
 use crate::plan::{Plan, PlanOptions};
-use crate::record::{self, FailedCase};
+use crate::record::{self, FailedCase, FailedCases};
 use crate::runner::{SeededCase, load_workflows};
 use crate::sys::secret::{MASK, mask};
 use crate::text::make_printable;
@@ -19,20 +19,23 @@ pub(super) fn plan_failed_cases(
     request: &PlanOptions,
     args: &RunArgs,
 ) -> Result<Vec<SeededCase>, Failure> {
-    let (failed_cases, warnings) = record::read_failed_cases(dir)
+    let FailedCases {
+        cases: failed_cases,
+        warnings,
+    } = record::read_failed_cases(dir)
         .map_err(|error| Exit::BadFile.because(anyhow!("--rerun-failed: {error}")))?;
     for warning in warnings {
         stderr::warn(format!("--rerun-failed {}: {warning}", dir.display()));
     }
-    // all cases of a run have the same flags
+    // All cases of a run have the same flags, so the first one is enough.
     if let Some(case) = failed_cases.first() {
         warn_of_missing_flags(&case.repeat_command, args);
     }
 
     let mut cases = Vec::new();
     for (index, case) in failed_cases.iter().enumerate() {
-        // Cases that differ only in masked values are all planned with the first of them.
-        let is_planned = has_masked_choice(case)
+        // Secrets in matrix values were masked in the record, so different cases can look the same. The first of them plans them all.
+        let is_planned = has_masked_matrix_value(case)
             && failed_cases[..index]
                 .iter()
                 .any(|earlier| looks_the_same(earlier, case));
@@ -43,6 +46,7 @@ pub(super) fn plan_failed_cases(
     Ok(cases)
 }
 
+/// Warns if the earlier run's command had flags that change the nodes, such as `--image`, and this command lacks them.
 fn warn_of_missing_flags(earlier_command: &str, args: &RunArgs) {
     let mut missing = Vec::new();
     for (flag, value) in args.node_flags() {
@@ -62,7 +66,7 @@ fn warn_of_missing_flags(earlier_command: &str, args: &RunArgs) {
     ));
 }
 
-fn has_masked_choice(case: &FailedCase) -> bool {
+fn has_masked_matrix_value(case: &FailedCase) -> bool {
     case.matrix_values
         .iter()
         .any(|(_axis, value)| value.contains(MASK))
@@ -72,7 +76,9 @@ fn looks_the_same(case: &FailedCase, other: &FailedCase) -> bool {
     case.file == other.file && case.matrix_values == other.matrix_values && case.seed == other.seed
 }
 
-/// All cases of its file that the recorded case may have been.
+/// Plans a recorded case again from its workflow file, with its variables and seed. Usually that gives one case. It gives several
+/// if secrets in its matrix values were masked, and several cases fit what is left. `dir` is the earlier run's folder, for
+/// errors.
 fn plan_again(
     case: &FailedCase,
     dir: &Path,
@@ -90,16 +96,16 @@ fn plan_again(
         ));
     }
 
-    let request = PlanOptions {
+    let case_request = PlanOptions {
         vars: merge_variables(case, dir, &request.vars)?,
-        cases: visible_choice(case),
+        cases: filter_by_unmasked_values(case),
         ..request.clone()
     };
-    let files = load_workflows(&[path.to_owned()], &request)?;
+    let files = load_workflows(&[path.to_owned()], &case_request)?;
 
     let plans = files.into_iter().flat_map(|file| file.contents.plans);
     let cases: Vec<SeededCase> = plans
-        .filter(|plan| has_choice(plan, &case.matrix_values))
+        .filter(|plan| has_matrix_values(plan, &case.matrix_values))
         .map(|plan| SeededCase::new(plan, case.seed))
         .collect();
     if cases.is_empty() {
@@ -117,7 +123,8 @@ fn cannot_plan(case: &FailedCase, dir: &Path, reason: &str) -> Failure {
     Exit::BadFile.because(anyhow!("--rerun-failed {}: {problem}", dir.display()))
 }
 
-/// The recorded variables, overridden by those on this command line.
+/// The variables that were recorded with the case, overridden by those `given` on this command line. Fails if a recorded value is
+/// a masked secret that is not given again.
 fn merge_variables(
     case: &FailedCase,
     dir: &Path,
@@ -141,8 +148,9 @@ fn merge_variables(
     Ok(variables)
 }
 
-/// Selects by the matrix values that were not masked; empty, which selects all cases, if all were masked.
-fn visible_choice(case: &FailedCase) -> Vec<CaseFilter> {
+/// A `--case` filter with those of the recorded matrix values that contain no masked secret. If all do, there is no filter, which
+/// selects all cases.
+fn filter_by_unmasked_values(case: &FailedCase) -> Vec<CaseFilter> {
     let mut visible = case.matrix_values.clone();
     visible.retain(|(_axis, value)| !value.contains(MASK));
 
@@ -153,8 +161,8 @@ fn visible_choice(case: &FailedCase) -> Vec<CaseFilter> {
     }
 }
 
-/// Whether a case's matrix values are the recorded ones, as far as masks let one see.
-fn has_choice(plan: &Plan, recorded: &[(String, String)]) -> bool {
+/// Whether a planned case has the recorded matrix values, either exactly or after its secrets are masked as in the record.
+fn has_matrix_values(plan: &Plan, recorded: &[(String, String)]) -> bool {
     let masked: Vec<(String, String)> = plan
         .matrix_values
         .iter()

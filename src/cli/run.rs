@@ -5,17 +5,18 @@ use std::path::{Path, PathBuf, absolute};
 
 use anyhow::anyhow;
 
-use super::args::{CountAs, OutputArgs, RunArgs};
+use super::args::{CountAs, RunArgs};
 use super::frontend::CliFrontend;
-use super::kinder::output::{self, KinderConsole};
+use super::kinder::workflow_output::{self, KinderConsole};
 use super::select_cases::load_selected_cases;
 use super::{
-    CommandResult, Exit, Failure, InvokedAs, Signals, dry_run, list, rerun, stderr, stdout,
+    CommandResult, Exit, Failure, InvokedAs, OutputFormat, Signals, dry_run, list_cases, rerun,
+    stderr, stdout,
 };
 use crate::plan::{ArtifactsLocation, Language, Plan, PlanOptions};
 use crate::runner::{
     ConnectedEngine, FolderLayout, InconclusivePolicy, LATEST_LINK, RoundOptions, Run, RunFolder,
-    RunOptions, RunSummary, ScheduledCase, SeededCase, base_request, schedule_rounds,
+    RunOptions, RunSummary, ScheduledCase, SeededCase, base_plan_options, schedule_rounds,
 };
 use crate::state::Bus;
 use crate::sys::clock::Stamp;
@@ -37,22 +38,21 @@ pub(super) enum OutputStyle {
     Kinder,
 }
 
+/// Runs `joinder run`: plans the selected cases of the workflows, and then lists them (`--list`), describes them (`--dry-run`),
+/// or runs them.
 pub(super) async fn run(args: &RunArgs, style: OutputStyle) -> CommandResult {
     set_patience_factor(args.nodes.patience);
     let run_id = random::word(RUN_ID_LENGTH)?;
     let options = run_options(args, style, &run_id);
 
-    let cases = load_cases(args, &options.request)?;
+    let cases = load_cases(args, &options.plan_options)?;
     let plans: Vec<&Plan> = cases.iter().map(|case| case.plan.as_ref()).collect();
     if args.list {
-        let format = OutputArgs {
-            output: args.output,
-        }
-        .format(false);
-        return list::list_cases(&plans, format);
+        let format = args.output.unwrap_or_else(OutputFormat::default_for_stdout);
+        return list_cases::list_cases(&plans, format);
     }
     if cases.is_empty() {
-        // this is not an error, and nothing was tested
+        // An empty partition, or a rerun without failed cases, is not an error.
         stderr::print(&explain_empty_selection(args));
         return Ok(Exit::Passed);
     }
@@ -74,11 +74,11 @@ pub(super) async fn run(args: &RunArgs, style: OutputStyle) -> CommandResult {
 
 fn run_options(args: &RunArgs, style: OutputStyle, run_id: &str) -> RunOptions {
     RunOptions {
-        request: PlanOptions {
+        plan_options: PlanOptions {
             cluster_name: args.nodes.name.clone(),
             cases: args.select.cases.clone(),
             artifacts: artifacts_for_templates(args, style, run_id),
-            ..base_request(&args.vars.vars)
+            ..base_plan_options(&args.vars.vars)
         },
         nodes: args.node_options(),
         rounds: RoundOptions {
@@ -101,7 +101,8 @@ fn run_options(args: &RunArgs, style: OutputStyle, run_id: &str) -> RunOptions {
     }
 }
 
-/// The folder that a workflow in kinder's language knows as `ARTIFACTS`.
+/// The folder that a workflow in kinder's language sees as `ARTIFACTS`. A folder from the command line is `Fixed`. Any other is
+/// only a `Fallback`, for the case that neither the workflow nor the environment names one.
 fn artifacts_for_templates(args: &RunArgs, style: OutputStyle, run_id: &str) -> ArtifactsLocation {
     if let Some(folder) = &args.artifacts {
         return ArtifactsLocation::Fixed(absolute_if_possible(folder));
@@ -121,6 +122,8 @@ fn absolute_if_possible(path: &Path) -> PathBuf {
     absolute(path).unwrap_or_else(|_| path.to_owned())
 }
 
+/// Plans the cases to run, each with its seed: the failed ones of an earlier run with `--rerun-failed`, and otherwise the
+/// selected ones of the files.
 fn load_cases(args: &RunArgs, request: &PlanOptions) -> Result<Vec<SeededCase>, Failure> {
     if let Some(dir) = &args.rounds.rerun_failed {
         return rerun::plan_failed_cases(dir, request, args);
@@ -137,6 +140,7 @@ fn load_cases(args: &RunArgs, request: &PlanOptions) -> Result<Vec<SeededCase>, 
         .collect())
 }
 
+/// Says why there is no case to run. Only `--rerun-failed` and `--partition` can cause that.
 fn explain_empty_selection(args: &RunArgs) -> String {
     if let Some(dir) = &args.rounds.rerun_failed {
         return format!("no case of {} failed; nothing to run", dir.display());
@@ -149,12 +153,14 @@ fn explain_empty_selection(args: &RunArgs) -> String {
     format!("partition {partition} contains no cases; nothing to run")
 }
 
+/// Prints the plans. `test workflow` prints a workflow in kinder's language (version 1) as kinder does; all else has joinder's
+/// format.
 fn print_dry_run(plans: &[&Plan], style: OutputStyle) -> CommandResult {
     let mut text = String::new();
     for plan in plans {
         if style == OutputStyle::Kinder && plan.language != Language::V2 {
             stderr::warn_each(&plan.topology.warnings);
-            text += &output::describe_plan(plan);
+            text += &workflow_output::describe_plan(plan);
         } else {
             text += &make_printable(&dry_run::describe_plan(plan));
         }
@@ -172,6 +178,7 @@ struct RunCommand<'a> {
 }
 
 impl RunCommand<'_> {
+    /// Runs the scheduled cases, finishes their artifacts, prints hints at what to do next, and returns the exit code.
     async fn execute(&self, schedule: Vec<ScheduledCase>) -> CommandResult {
         let started = Stamp::now();
         let engine = self.connect_if_needed(&schedule).await?;
@@ -179,8 +186,7 @@ impl RunCommand<'_> {
         let cluster_names = cluster_names(&schedule);
 
         let events = Bus::new();
-        // only if it is read: an unread queue would keep all events until the run ends
-        let console = match self.style {
+        let kinder_console = match self.style {
             OutputStyle::Kinder => Some(KinderConsole::start(&events)),
             OutputStyle::Joinder => None,
         };
@@ -193,22 +199,24 @@ impl RunCommand<'_> {
             frontend: &CliFrontend,
             repeat_command: &|case| self.repeat_command(case),
         };
-        let ended = run.execute(schedule).await?;
+        let finished_run = run.execute(schedule).await?;
 
-        let setup_failure = ended.setup_error.map(Failure::from);
-        let exit = self.exit_code(ended.summary, setup_failure.as_ref());
+        // A case that could not be set up, for example for lack of an image, ends the run, but the artifacts are still finished.
+        let setup_failure = finished_run.setup_error.map(Failure::from);
+        let exit = self.exit_code(finished_run.summary, setup_failure.as_ref());
         let took = Stamp::now().since(started);
         if self.args.verbose
             && let Some(usage) = ProcessUsage::current()
         {
             events.note(format!("joinder itself used {}", usage.describe(took)));
         }
-        let artifacts_error = ended.recording.finish(exit.code(), took).await;
-        if let Some(console) = console {
-            console.finish(took, artifacts_error.is_none()).await;
+        let artifacts_error = finished_run.recording.finish(exit.code(), took).await;
+        if let Some(console) = kinder_console {
+            let has_complete_record = artifacts_error.is_none();
+            console.finish(took, has_complete_record).await;
         }
 
-        if let Some(ledger) = &ended.ledger {
+        if let Some(ledger) = &finished_run.ledger {
             print_ledger_hint(ledger);
         }
         if self.options.retain && !self.signals.is_aborted() {
@@ -225,14 +233,15 @@ impl RunCommand<'_> {
                     Exit::BadEnvironment.because(anyhow!("the artifacts are incomplete: {reason}"))
                 );
             }
-            if is_first_run && !ended.summary.has_inconclusive_case {
+            if is_first_run && !finished_run.summary.has_inconclusive_case {
                 print_first_steps();
             }
         }
         Ok(exit)
     }
 
-    /// Workflows in kinder's language start the engine's client themselves, if they need it.
+    /// Connects to the container engine, unless all workflows are in kinder's language (version 1). Those only run commands,
+    /// which connect by themselves.
     async fn connect_if_needed(
         &self,
         schedule: &[ScheduledCase],
@@ -247,12 +256,13 @@ impl RunCommand<'_> {
         }
     }
 
+    /// The exit code of the run: that of a signal, else that of a failure to set up a case, else that of the cases' results.
     fn exit_code(&self, summary: RunSummary, setup_failure: Option<&Failure>) -> Exit {
-        let exit = match setup_failure {
+        let exit_without_signal = match setup_failure {
             Some(failure) => failure.exit,
             None => summary.conclusion.into(),
         };
-        let exit = self.signals.apply_to_exit(exit);
+        let exit = self.signals.apply_to_exit(exit_without_signal);
 
         match self.style {
             OutputStyle::Joinder => exit,
@@ -277,7 +287,7 @@ fn joinder_repeat_command(args: &RunArgs, case: &ScheduledCase) -> String {
         words.extend(["--var".to_owned(), format!("{name}={value}")]);
     }
     if !plan.matrix_values.is_empty() {
-        words.extend(["--case".to_owned(), list::format_choice(plan)]);
+        words.extend(["--case".to_owned(), list_cases::format_matrix_values(plan)]);
     }
     if case.rounds > 1 || plan.uses_round_seed() {
         words.extend(["--seed".to_owned(), case.seed.to_string()]);

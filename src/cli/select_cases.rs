@@ -8,6 +8,8 @@ use super::args::SelectArgs;
 use crate::plan::{Plan, PlanOptions};
 use crate::runner::{WorkflowFile, load_workflows, suggest_name};
 
+/// Plans the cases of the workflows that `--case` selects, and keeps those of `--partition`. Fails if a `--case` names an axis or
+/// a value that no matrix has, or if no case matches.
 pub(super) fn load_selected_cases(
     paths: &[PathBuf],
     request: &PlanOptions,
@@ -16,8 +18,8 @@ pub(super) fn load_selected_cases(
     let files = load_workflows(paths, request)?;
 
     let known_values = matrix_values(&files);
-    for choice in &selection.cases {
-        for (axis, value) in choice.split_pairs(&known_values) {
+    for filter in &selection.cases {
+        for (axis, value) in filter.split_pairs(&known_values) {
             check_matrix_value(axis, value, &files)?;
         }
     }
@@ -27,8 +29,8 @@ pub(super) fn load_selected_cases(
         .flat_map(|file| file.contents.plans)
         .collect();
     if plans.is_empty() {
-        let choices: Vec<String> = selection.cases.iter().map(ToString::to_string).collect();
-        let message = format!("no case matches --case '{}'", choices.join("' --case '"));
+        let filters: Vec<String> = selection.cases.iter().map(ToString::to_string).collect();
+        let message = format!("no case matches --case '{}'", filters.join("' --case '"));
         return Err(UsageError(message).into());
     }
 
@@ -38,7 +40,7 @@ pub(super) fn load_selected_cases(
     }
 }
 
-/// Each axis of any file with each of its values.
+/// All pairs of an axis and one of its values, from the matrices of all files.
 fn matrix_values(files: &[WorkflowFile]) -> Vec<(&str, &str)> {
     let mut pairs = Vec::new();
     for (axis, values) in files.iter().flat_map(|file| &file.contents.axes) {
@@ -49,6 +51,7 @@ fn matrix_values(files: &[WorkflowFile]) -> Vec<(&str, &str)> {
     pairs
 }
 
+/// Checks that the matrix of some file has this axis with this value. Otherwise the error says what is possible.
 fn check_matrix_value(axis: &str, value: &str, files: &[WorkflowFile]) -> Result<(), UsageError> {
     let known_values: BTreeSet<&str> = files
         .iter()
@@ -61,10 +64,10 @@ fn check_matrix_value(axis: &str, value: &str, files: &[WorkflowFile]) -> Result
     }
 
     let message = if !known_values.is_empty() {
-        let known_values: Vec<&str> = known_values.into_iter().collect();
+        let sorted_values: Vec<&str> = known_values.into_iter().collect();
         format!(
             "--case {axis}={value}: {axis} can be {}",
-            known_values.join(", ")
+            sorted_values.join(", ")
         )
     } else if value.is_empty() {
         format!("--case: {axis:?} is not AXIS=VALUE; for several values of one axis, repeat --case")

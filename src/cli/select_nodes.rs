@@ -35,7 +35,9 @@ pub(super) fn select_container_without_agent(
     }
 }
 
-/// Nodes by the names of workflows (`secondaries`, `cp2`, `leader`) or of kinder (`@cp*`, `@w1`), or by full name; several with commas.
+/// Resolves a selector from the command line: a list, separated by commas, of the words of workflows (`secondaries`, `cp2`,
+/// `leader`), kinder's words (`@cp*`, `@w1`), and names of nodes. Returns the selected nodes that run, and those that do not.
+/// Fails if it selects nothing.
 pub(super) async fn select_nodes(
     cluster: &Cluster,
     selector: &str,
@@ -44,13 +46,16 @@ pub(super) async fn select_nodes(
         terms: parse_selector(cluster, selector)?,
         first_index: first_member_index(cluster),
     };
+    // Only etcd can say which nodes `leader`, `followers` and `learner` are. All other terms are matched by name and role.
     let etcd_terms = matcher
         .terms
         .iter()
         .filter(|term| term.depends_on_etcd())
         .cloned()
         .collect();
-    let selected_by_etcd = cluster::select_nodes(cluster, &Selector(etcd_terms), true).await?;
+    let allow_empty = true;
+    let selected_by_etcd =
+        cluster::select_nodes(cluster, &Selector(etcd_terms), allow_empty).await?;
 
     let mut running = cluster.nodes.clone();
     running.retain(|node| {
@@ -85,6 +90,7 @@ struct NodeMatcher {
 }
 
 impl NodeMatcher {
+    /// Whether a term selects this node. Terms that only etcd can answer, for which `term_selects` gives `None`, do not count.
     fn matches(&self, name: &str, role: Role, index: u8) -> bool {
         let is_first = index == self.first_index;
         self.terms
@@ -93,7 +99,8 @@ impl NodeMatcher {
     }
 }
 
-/// A stopped node still counts as the first: selecting another one instead would be a surprise.
+/// The index of the node that the selector `first` means: the lowest of the nodes that can have an etcd member. A stopped node
+/// counts too, because running the command in another node instead would be a surprise.
 fn first_member_index(cluster: &Cluster) -> u8 {
     let running = cluster.member_nodes().map(|node| node.index);
     let absent = cluster
@@ -104,7 +111,8 @@ fn first_member_index(cluster: &Cluster) -> u8 {
     running.chain(absent).min().unwrap_or(0)
 }
 
-/// An invalid word is an error: skipping it would run the command in fewer nodes than intended.
+/// Parses a list of node names and selector words, separated by commas. An invalid word is an error: skipping it would run the
+/// command in fewer nodes than intended.
 fn parse_selector(cluster: &Cluster, selector: &str) -> Result<Vec<SelectorTerm>, UsageError> {
     let mut terms = Vec::new();
     for word in selector.split(',').map(str::trim) {
@@ -116,7 +124,8 @@ fn parse_selector(cluster: &Cluster, selector: &str) -> Result<Vec<SelectorTerm>
     Ok(terms)
 }
 
-/// The full name of a node. kinder's users omit the cluster's name.
+/// The full name of the node that `word` names, with or without the cluster's name before it, as in kinder. `None` if no node has
+/// that name.
 fn find_node_name<'a>(cluster: &'a Cluster, word: &str) -> Option<&'a String> {
     let with_cluster_name = format!("{}-{word}", cluster.name);
     let running = cluster.nodes.iter().map(|node| &node.name);
@@ -127,8 +136,9 @@ fn find_node_name<'a>(cluster: &'a Cluster, word: &str) -> Option<&'a String> {
         .find(|name| *name == word || **name == with_cluster_name)
 }
 
+/// Parses one word of a selector. A word with `@` is in kinder's style, where case does not matter.
 fn parse_term(word: &str) -> Result<SelectorTerm, UsageError> {
-    // kinder's names are not case-sensitive; joinder's own names may be written in the same way
+    // kinder lacks `leader`, `followers` and `learner`, but they may be written with `@` too.
     let lowercase = word.to_ascii_lowercase();
     let normalized: &str = match lowercase.strip_prefix('@') {
         Some(joinder_name @ ("leader" | "followers" | "learner")) => joinder_name,

@@ -13,7 +13,7 @@ use crate::sys::signal::{CaughtSignal, SignalHandlers};
 use crate::sys::stop::Stop;
 
 pub(super) struct Signals {
-    /// The first and the second signal request its two levels.
+    /// The first signal cancels `soft`, which ends the work. The second cancels `hard`, which ends the clean-up too.
     pub(super) stop: Stop,
     first_signal: watch::Receiver<Option<CaughtSignal>>,
     /// Listens until this is dropped.
@@ -21,6 +21,8 @@ pub(super) struct Signals {
 }
 
 impl Signals {
+    /// Starts handling SIGINT and SIGTERM in the background: the first one asks the command to stop and clean up, the second one
+    /// ends the clean-up too.
     pub(super) fn listen() -> Self {
         let stop = Stop::new();
         let (sender, first_signal) = watch::channel(None);
@@ -50,28 +52,33 @@ impl Signals {
         }
     }
 
-    /// Like [`Self::connect_engine`], with [`Self::apply_to_result`] applied.
+    /// Connects to the engine, and returns its client. If a signal arrives first, fails with the signal's exit code.
     pub(super) async fn connect_runtime(&self) -> Result<Arc<dyn ContainerEngine>, Failure> {
         let engine = self.apply_to_result(self.connect_engine().await)?;
         Ok(engine.runtime)
     }
 
-    /// Sets the exit code of a failure to the signal's if one arrived. After an abort, its reason is the only result.
+    /// Converts the result of a command's work, and takes interruptions into account. After a signal, a failure gets the signal's
+    /// exit code. If the work was aborted because the environment is unusable, the reason for that replaces the result, even a
+    /// successful one.
     pub(super) fn apply_to_result<T, E: Into<Failure>>(
         &self,
         result: Result<T, E>,
     ) -> Result<T, Failure> {
-        let mut failure: Failure = match (self.stop.abort.reason(), result) {
-            (Some(reason), _) => EnvironmentError(reason.to_owned()).into(),
-            (None, Err(error)) => error.into(),
-            (None, Ok(value)) => return Ok(value),
+        let mut failure: Failure = if let Some(abort_reason) = self.stop.abort.reason() {
+            EnvironmentError(abort_reason.to_owned()).into()
+        } else {
+            match result {
+                Ok(value) => return Ok(value),
+                Err(error) => error.into(),
+            }
         };
 
         failure.exit = self.apply_to_exit(failure.exit);
         Err(failure)
     }
 
-    /// The signal's exit code if one arrived, else that of an abort, else `exit`.
+    /// Returns `exit`, unless the command was interrupted: then the exit code of the signal, or that for an unusable environment.
     pub(super) fn apply_to_exit(&self, exit: Exit) -> Exit {
         let signal = *self.first_signal.borrow();
         match signal {

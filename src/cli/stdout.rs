@@ -24,7 +24,7 @@ pub(super) struct Printout {
 }
 
 impl Printout {
-    /// The first column has the names.
+    /// A printout whose text is a table. The first column is what `-o name` prints, and `data` is what JSON and YAML show.
     pub(super) fn table<const N: usize>(
         header: [&str; N],
         rows: Vec<[String; N]>,
@@ -47,7 +47,7 @@ impl Printout {
     }
 }
 
-/// Pads each column to its widest cell.
+/// Formats a table with a header line, and pads each column to its widest cell.
 pub(super) fn format_table<const N: usize>(
     header: [&str; N],
     mut rows: Vec<[String; N]>,
@@ -105,7 +105,7 @@ pub(super) fn print_verbatim(text: &str) -> CommandResult {
     check_write(write_to_descriptor(text.as_bytes()))
 }
 
-/// Not through `Stdout`, which ignores errors on a closed descriptor.
+/// Writes to the file descriptor of standard output directly, because Rust's `Stdout` ignores the error of a closed descriptor.
 fn write_to_descriptor(bytes: &[u8]) -> io::Result<()> {
     let descriptor = io::stdout().as_fd().try_clone_to_owned()?;
     File::from(descriptor).write_all(bytes)
@@ -119,11 +119,12 @@ pub(super) fn forward(pipe: Pipe, bytes: &[u8]) -> io::Result<()> {
 
     let mut stdout = io::stdout();
     stdout.write_all(bytes)?;
-    // a prompt has no line end
+    // Flush, because a prompt has no line end and would stay in the buffer.
     stdout.flush()
 }
 
-/// What a write to standard output means for the command. That its reader has stopped (`| head`) is no failure.
+/// Turns the result of a write to standard output into the command's result. A reader that has stopped early, as with `| head`,
+/// is no failure.
 pub(super) fn check_write(result: io::Result<()>) -> CommandResult {
     match result {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {

@@ -19,6 +19,8 @@ const TARGET: &str = env!("JOINDER_TARGET");
 /// Printing versions should not wait long for an engine.
 const ENGINE_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// Prints joinder's version, its default versions, and the engine's. With `-o name` only joinder's own is printed, so the engine
+/// is not asked.
 pub(super) async fn print_version(format: Option<OutputFormat>) -> CommandResult {
     let format = format.unwrap_or(OutputFormat::Table);
     let engine = if format == OutputFormat::Name {

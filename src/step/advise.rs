@@ -35,7 +35,7 @@ pub struct Advise {
     pub within: DurationSpec,
 }
 
-/// Sampling the connections takes a second, and they only count after five.
+/// The default of `within`. It leaves time for etcd's rule that a connection between voters only counts once it is 5 s old.
 fn default_within() -> DurationSpec {
     DurationSpec(Duration::from_secs(10))
 }
@@ -71,27 +71,29 @@ impl RunStep for Advise {
         }
     }
 
+    /// Asks repeatedly whether the next control plane may join, until the advice is the expected one or `within` has passed.
     async fn run(&self, context: &CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let cluster = context.cluster()?;
         let observer = context.observer.as_ref().ok_or(StepError::NoCluster)?;
 
         let condition = format!("advice that is {}", self.describe_expected_advice());
-        let patience = WaitOptions {
-            // at least one sample, however short the time
+        let wait_options = WaitOptions {
+            // However short `within` is, there must be time for one sample.
             limit: self.within.0.max(SAMPLE_INTERVAL),
             interval: SAMPLE_INTERVAL,
             stop: task.stop.soft.clone(),
         };
-        let expected_advice = wait(condition, &patience, || async {
+        let wait_result = wait(condition, &wait_options, || async {
             let advice = probe::advise_now(&cluster.nodes, &cluster.absent, observer).await;
             if self.is_met_by(&advice) {
                 Attempt::Done(advice)
             } else {
                 Attempt::NotYet(advice.summary())
             }
-        });
+        })
+        .await;
 
-        match expected_advice.await {
+        match wait_result {
             Ok(advice) => {
                 context.events.note(format!(
                     "may the next control plane join? {}",
@@ -116,6 +118,7 @@ impl Advise {
         }
     }
 
+    /// Whether the advice has the expected answer, and contains the text of `because` if the step has one.
     fn is_met_by(&self, advice: &Advice) -> bool {
         let expected_answer = match self.is {
             Advised::Yes => Answer::Yes,

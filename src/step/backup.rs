@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::etcdctl::run_etcdctl;
-use super::member::choose_node_to_ask;
+use super::member::named_or_answering_voter;
 use super::{
     CaseContext, Concurrency, PlannedCluster, Prerequisite, Result, RunStep, TaskContext,
     for_each_node, with_prefix,
@@ -48,6 +48,7 @@ impl RunStep for Backup {
         )
     }
 
+    /// Records in the planned `cluster` that a later `restore` has a backup, and checks that `via` names a joined control plane.
     fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
         cluster.has_backup = true;
         if let Some(node) = &self.via {
@@ -60,12 +61,13 @@ impl RunStep for Backup {
         }
     }
 
+    /// Saves a snapshot of etcd on one control plane, and copies the file to all others.
     async fn run(&self, context: &CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let cluster = context.cluster()?;
-        // What is written from now on may be missing in the backup. What was written before is not, unless the user chose the member:
-        // by default, `choose_node_to_ask` waits until it has everything.
+        // The backup may lack writes after this moment. It has all earlier ones, unless `via` names a member that lags: the default
+        // member is chosen by a linearizable request, which it only answers once it has caught up.
         let began = Stamp::now();
-        let source = choose_node_to_ask(&cluster, self.via.as_ref(), None).await?;
+        let source = named_or_answering_voter(&cluster, self.via.as_ref()).await?;
 
         run_etcdctl(&source, &["snapshot", "save", SNAPSHOT_FILE]).await?;
         source

@@ -7,10 +7,10 @@ use serde::Deserialize;
 
 use super::{
     CaseContext, Concurrency, PlannedCluster, Prerequisite, Result, RunStep, TaskContext,
-    for_each_node, with_prefix,
+    for_each_node, select_at_least_one_node, with_prefix,
 };
+use crate::cluster::Cluster;
 use crate::cluster::node::Node;
-use crate::cluster::{Cluster, select_nodes};
 use crate::event::NodeChange;
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
@@ -72,11 +72,12 @@ impl RunStep for Certs {
         );
     }
 
+    /// Renews the certificates of one control plane after the other, and warns of joined ones that the step leaves out.
     async fn run(&self, context: &CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let cluster = context.cluster()?;
         let joined = cluster.nodes_with_api_server().await?;
         let selected = match &self.nodes {
-            Some(selector) => select_nodes(&cluster, selector, false).await?,
+            Some(selector) => select_at_least_one_node(&cluster, selector).await?,
             None => joined.clone(),
         };
 
@@ -104,6 +105,8 @@ impl RunStep for Certs {
     }
 }
 
+/// Runs `kubeadm certs renew all` on a control plane, and stops its static pods, which the kubelet then starts again with the new
+/// files. Waits until they present the new certificates.
 async fn renew_certificates(
     context: &CaseContext,
     cluster: &Cluster,
@@ -112,6 +115,7 @@ async fn renew_certificates(
 ) -> Result<()> {
     node.run_script(RENEW, &[], COMMAND_TIMEOUT).await?;
 
+    // The two events tell the invariants that this outage of etcd is intended.
     let began = Stamp::now();
     context.publish_node_change(node, NodeChange::EtcdStopped { began });
     let stop_result = node

@@ -9,9 +9,9 @@ use serde::Deserialize;
 use super::{CaseContext, PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext};
 use crate::cluster::Topology;
 use crate::event::Event;
-use crate::fault::{EtcdMethod, FaultPoints};
+use crate::fault::{EtcdMethod, StepActivity};
 use crate::sys::process::{self, Pipe, ProcessExit, ProcessResult, Program};
-use crate::sys::redact::Redactor;
+use crate::sys::secret::Redactor;
 use crate::sys::shell;
 use crate::workflow::{ARTIFACTS_PLACEHOLDER, Findings, KeyPath};
 
@@ -53,11 +53,11 @@ impl RunStep for Cmd {
         format!("run {}", shell::abbreviated_command_line(argv))
     }
 
-    fn fault_points(&self, _: &Topology) -> Option<FaultPoints> {
-        // any program may call kubeadm
-        Some(FaultPoints {
+    fn fault_points(&self, _: &Topology) -> Option<StepActivity> {
+        // The program may run kubeadm, so a fault can wait for any call to etcd.
+        Some(StepActivity {
             calls: EtcdMethod::ALL,
-            ..FaultPoints::default()
+            ..StepActivity::default()
         })
     }
 
@@ -71,8 +71,9 @@ impl RunStep for Cmd {
         }
     }
 
+    /// Runs the program on this machine, and publishes each line of its output as an event, without secrets.
     async fn run(&self, context: &CaseContext, task: &TaskContext<'_>) -> Result<()> {
-        let program = self.resolve_program(context);
+        let program = self.program_with_artifacts_dir(context);
         let redactor = context.redactor();
         let mut stdout_redactor = redactor.lines();
         let mut stderr_redactor = redactor.lines();
@@ -108,38 +109,38 @@ impl RunStep for Cmd {
 }
 
 impl Cmd {
-    /// Adds the artifacts folder, which is only known at run time.
-    fn resolve_program(&self, context: &CaseContext) -> Program {
-        let mut program = Program {
+    /// The program to run, with the artifacts folder filled in: in place of its placeholder in the program's path, arguments and
+    /// working folder, and as the variable `ARTIFACTS`. The folder is not known yet when the workflow is planned.
+    fn program_with_artifacts_dir(&self, context: &CaseContext) -> Program {
+        let mut command = Program {
             program: self.program.clone(),
             args: self.args.clone(),
             dir: self.dir.clone(),
             env: context.env.clone(),
             merge_streams: false,
         };
-        let Some(Ok(artifacts)) = context.artifacts_dir().map(absolute) else {
-            return program;
+        let Some(Ok(artifacts_dir)) = context.artifacts_dir().map(absolute) else {
+            return command;
         };
 
-        let artifacts = artifacts.display().to_string();
-        program.program = program.program.replace(ARTIFACTS_PLACEHOLDER, &artifacts);
-        for arg in &mut program.args {
-            *arg = arg.replace(ARTIFACTS_PLACEHOLDER, &artifacts);
+        let artifacts = artifacts_dir.display().to_string();
+        let fill_in = |text: &str| text.replace(ARTIFACTS_PLACEHOLDER, &artifacts);
+        command.program = fill_in(&command.program);
+        for arg in &mut command.args {
+            *arg = fill_in(arg);
         }
-        if let Some(dir) = &mut program.dir {
-            *dir = dir
-                .to_string_lossy()
-                .replace(ARTIFACTS_PLACEHOLDER, &artifacts)
-                .into();
+        if let Some(dir) = &mut command.dir {
+            *dir = fill_in(&dir.to_string_lossy()).into();
         }
 
-        // first, so that a variable from the file overrides it
-        program.env.insert(0, ("ARTIFACTS".to_owned(), artifacts));
-        program
+        // Later variables override earlier ones, so the workflow's `env` can still set another value.
+        command.env.insert(0, ("ARTIFACTS".to_owned(), artifacts));
+        command
     }
 }
 
-/// The step has passed if the exit code is 0 and no process of the program is left.
+/// Turns the way in which the program has ended into the step's result. The step passes if the exit code is 0, and all processes
+/// that the program left in the background could be killed (`survivors` are those that could not).
 fn check_exit(program: &Program, result: ProcessResult, redactor: &Redactor) -> Result<()> {
     let mut argv = program.args.clone();
     argv.insert(0, program.program.clone());

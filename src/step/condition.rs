@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use crate::event::{MemberId, MemberStatus};
+use crate::event::MemberStatus;
 use crate::sys::wait::Attempt;
 
 /// What a check found instead of its condition. The wait goes on, and shows this if its time is up.
@@ -29,8 +29,7 @@ pub(super) fn to_attempt<T>(result: Result<T, NotYet>) -> Attempt<T> {
 }
 
 pub(super) fn check_knows_leader(status: &MemberStatus) -> Result<(), NotYet> {
-    // etcd reports ID 0 while there is no leader
-    if status.leader == MemberId(0) {
+    if !status.knows_leader() {
         return Err("it knows no leader".into());
     }
     Ok(())

@@ -2,7 +2,6 @@
 
 use std::fmt;
 use std::path::{self, PathBuf};
-use std::str::FromStr;
 
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -15,7 +14,7 @@ use super::{
 };
 use crate::cluster::node::Node;
 use crate::cluster::{Cluster, EmptySelection, check_selector, select_nodes, select_one_node};
-use crate::workflow::{Findings, KeyPath, Selector, SelectorTerm};
+use crate::workflow::{Findings, KeyPath, Selector, SelectorError, SelectorTerm};
 
 /// Copies a file or folder into nodes, out of one node, or from one node to others, like `docker cp`.
 ///
@@ -58,18 +57,22 @@ pub enum LocationError {
     )]
     RelativePath(String),
     #[error("{0}")]
-    InvalidSelector(<SelectorTerm as FromStr>::Err),
+    InvalidSelector(SelectorError),
 }
 
 impl TryFrom<String> for Location {
     type Error = LocationError;
 
+    /// Parses `NODES:/PATH` as a path in nodes, and other texts as local paths. A text with only half of that form, valid nodes
+    /// or an absolute path, is taken for a mistake.
     fn try_from(text: String) -> Result<Self, LocationError> {
-        let (nodes, path) = match text.split_once(':') {
-            // ./a:/b is a local path
-            Some((nodes, path)) if !nodes.is_empty() && !nodes.contains('/') => (nodes, path),
-            _ => return Ok(Self::Local(text.into())),
+        let Some((nodes, path)) = text.split_once(':') else {
+            return Ok(Self::Local(text.into()));
         };
+        // In `./a:/b`, the colon is part of a file name.
+        if nodes.is_empty() || nodes.contains('/') {
+            return Ok(Self::Local(text.into()));
+        }
 
         let terms: Result<Vec<SelectorTerm>, _> =
             nodes.split(',').map(|term| term.trim().parse()).collect();
@@ -97,18 +100,18 @@ impl RunStep for Copy {
         format!("copy {} to {}", self.from, self.to)
     }
 
+    /// Reports invalid selectors, a source in several nodes, and a copy in which no node takes part.
     fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
         if let Location::Nodes(selector, _) = &self.from {
             let from_path = path.key("from");
-            let count = check_selector(
+            let selected = check_selector(
                 selector,
                 &cluster.topology,
                 EmptySelection::Never,
                 &from_path,
                 findings,
-            )
-            .nodes
-            .len();
+            );
+            let count = selected.nodes.len();
             if count > 1 {
                 let message = format!(
                     "{selector} selects {count} nodes, and their files would replace each other"
@@ -135,9 +138,10 @@ impl RunStep for Copy {
         }
     }
 
+    /// Brings the source to this machine if it is in a node, and then copies it into each target node.
     async fn run(&self, context: &CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let cluster = context.cluster()?;
-        // holds files on their way from one node to others
+        // A copy from one node to others goes through this folder.
         let staging_dir =
             TempDir::new().map_err(|error| copy_error(&self.from, &self.to, error))?;
 
@@ -145,6 +149,7 @@ impl RunStep for Copy {
             .fetch_source(context, &cluster, staging_dir.path())
             .await?;
         let Location::Nodes(selector, target_path) = &self.to else {
+            // The target is on this machine, and `fetch_source` has written it.
             return Ok(());
         };
 
@@ -169,7 +174,8 @@ impl RunStep for Copy {
 }
 
 impl Copy {
-    /// Copies a source in a node to this machine: to the target if that is here, and otherwise into `staging_dir`.
+    /// Makes the source available on this machine, and returns where it is. A local source stays in place. A source in a node is
+    /// copied out: straight to the target if that is local, and otherwise into `staging_dir`.
     async fn fetch_source(
         &self,
         context: &CaseContext,
@@ -192,6 +198,7 @@ impl Copy {
             Location::Local(target) => target.clone(),
             Location::Nodes(..) => {
                 let file_name = path::Path::new(path_in_node).file_name();
+                // The path `/` has no file name.
                 staging_dir.join(file_name.unwrap_or_else(|| "root".as_ref()))
             }
         };

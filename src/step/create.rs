@@ -53,7 +53,7 @@ pub async fn create_cluster(context: &mut CaseContext, stop: &Stop) -> Result<Ar
     let options = context.create_options(&context.topology, stop);
     let cluster = Arc::new(cluster::create(&options).await?);
 
-    // If the image has no version label, a node was asked. The version is kept after the cluster is deleted.
+    // An image without a version label only shows its version once a node runs. Store it with the images, which outlast the cluster.
     if context.images.kubernetes.is_none() && !cluster.is_etcd_only() {
         context.images.kubernetes = Some(cluster.kubernetes.clone());
     }

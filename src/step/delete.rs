@@ -39,7 +39,8 @@ impl RunStep for Delete {
     }
 }
 
-/// Removes everything with the run's label, including objects that this process does not know about.
+/// Stops watching the cluster, and removes all containers, networks and volumes with the run's label, including those that this
+/// process does not know about. This is clean-up, so only a hard stop (the second Ctrl-C) ends it early.
 ///
 /// # Errors
 /// [`StepError::Failed`] with what could not be removed.

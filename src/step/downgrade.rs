@@ -11,18 +11,16 @@ use serde_json::Value;
 use super::condition::check_knows_leader;
 use super::etcd_image_tag::set_etcd_image_tag;
 use super::etcdctl::run_etcdctl;
-use super::member::{choose_node_to_ask, replace_etcd_binary, start_etcd_again, stop_etcd};
+use super::member::{first_answering_voter, replace_etcd_binary, start_etcd_again, stop_etcd};
 use super::versions::check_etcd_version;
 use super::{
     CaseContext, Ending, ImageNeed, NotYet, PlannedCluster, Prerequisite, Result, RunStep,
-    StepError, TaskContext, list_members, with_prefix,
+    StepError, TaskContext, list_members, select_at_least_one_node, with_prefix,
 };
 use crate::cluster::node::{Node, Role};
-use crate::cluster::{
-    Cluster, EmptySelection, Topology, check_selector, etcd_tag, member_status, select_nodes,
-};
+use crate::cluster::{Cluster, EmptySelection, Topology, check_selector, etcd_tag, member_status};
 use crate::event::{Member, MemberStatus, NodeChange};
-use crate::fault::FaultPoints;
+use crate::fault::StepActivity;
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
 use crate::workflow::{Findings, KeyPath, Selector};
@@ -71,7 +69,7 @@ impl RunStep for Downgrade {
     }
 
     fn image_needs(&self, topology: &Topology) -> Vec<ImageNeed<'_>> {
-        // nodes with Kubernetes must have the image already
+        // With Kubernetes the kubelet starts the older etcd, from an image that the nodes must have already.
         if topology.is_etcd_only() {
             vec![ImageNeed::Etcd {
                 version: self.version(),
@@ -90,10 +88,12 @@ impl RunStep for Downgrade {
         }
     }
 
-    fn fault_points(&self, _: &Topology) -> Option<FaultPoints> {
-        Some(FaultPoints::default())
+    fn fault_points(&self, _: &Topology) -> Option<StepActivity> {
+        Some(StepActivity::default())
     }
 
+    /// Reports a version that the members cannot get to, and selected nodes that have no etcd. If all members are restarted,
+    /// records their new version in the planned `cluster`.
     fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
         let Some(target) = self.check_target_version(&path.key("to"), cluster, findings) else {
             return;
@@ -120,39 +120,40 @@ impl RunStep for Downgrade {
         }
     }
 
+    /// Enables or cancels etcd's downgrade, and restarts the selected members in the target version.
     async fn run_alone(&self, context: &mut CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let cluster = context.cluster()?;
         let version = self.version();
         let voters = find_voters(&cluster).await?;
-        // 3.5 does not answer requests about downgrades
-        let newest = &newest_voter(&voters)?.node;
+        // Requests about the downgrade go to the member with the highest version, because etcd 3.5 does not answer them.
+        let via = &voter_with_highest_version(&voters)?.node;
         if self.cancel {
-            run_etcdctl(newest, &["downgrade", "cancel"]).await?;
+            run_etcdctl(via, &["downgrade", "cancel"]).await?;
         }
 
-        let outdated: Vec<&Voter> = voters
+        let with_other_version: Vec<&Voter> = voters
             .iter()
             .filter(|voter| voter.status.version != version)
             .collect();
-        if outdated.is_empty() {
+        if with_other_version.is_empty() {
             context
                 .events
                 .note(format!("all members run {version} already"));
             return Ok(());
         }
-        let mut to_restart = self.select_among(&outdated, &cluster).await?;
+        let mut to_restart = self.select_among(&with_other_version, &cluster).await?;
         if !cluster.is_etcd_only() {
             self.check_nodes_have_image(&to_restart).await?;
         }
 
         if !self.cancel {
-            self.enable_downgrade(newest).await?;
+            self.enable_downgrade(via).await?;
             self.wait_for_conversion(context, &voters, task.stop)
                 .await?;
         }
         self.record_version(context, &cluster).await?;
 
-        // the leader last, so that it changes once
+        // The leader is sorted last, so that leadership changes only once.
         to_restart.sort_by_key(|voter| voter.is_leader());
         for voter in &to_restart {
             let began = Stamp::now();
@@ -162,8 +163,9 @@ impl RunStep for Downgrade {
             result?;
         }
 
-        // until then, etcd refuses another downgrade
-        if self.cancel && to_restart.len() == outdated.len() {
+        // Once all members run the newer version again, they convert their data back. etcd refuses another downgrade until then.
+        let all_run_target = to_restart.len() == with_other_version.len();
+        if self.cancel && all_run_target {
             self.wait_for_conversion(context, &voters, task.stop)
                 .await?;
         }
@@ -173,7 +175,7 @@ impl RunStep for Downgrade {
 
 impl Downgrade {
     /// The version without a leading `v`.
-    pub fn version(&self) -> &str {
+    fn version(&self) -> &str {
         self.to.trim_start_matches('v')
     }
 
@@ -185,7 +187,8 @@ impl Downgrade {
             .map_or(version, |(minor, _patch)| minor)
     }
 
-    /// Returns the version of `to`, or reports why the members cannot get there.
+    /// Parses `to`, and checks that the members can get from their planned version to that one. Returns the version, or `None`
+    /// after it has reported a mistake.
     fn check_target_version(
         &self,
         path: &KeyPath,
@@ -216,14 +219,15 @@ impl Downgrade {
         }
 
         let is_reachable = match cluster.running_etcd_version() {
+            // The workflow does not name the running version, so there is nothing to compare with.
             None => true,
             Some(running) if self.cancel => check_can_cancel(&running, &target, path, findings),
             Some(running) => check_can_downgrade(&running, &target, path, findings),
         };
-        is_reachable.then_some(target)
+        if is_reachable { Some(target) } else { None }
     }
 
-    /// The voters that `nodes` selects.
+    /// Those of `voters` that the step's key `nodes` selects; all of them if it is not set.
     async fn select_among<'a>(
         &self,
         voters: &[&'a Voter],
@@ -231,12 +235,13 @@ impl Downgrade {
     ) -> Result<Vec<&'a Voter>> {
         let mut voters = voters.to_vec();
         if let Some(selector) = &self.nodes {
-            let selected = select_nodes(cluster, selector, false).await?;
+            let selected = select_at_least_one_node(cluster, selector).await?;
             voters.retain(|voter| selected.iter().any(|node| node.name == voter.node.name));
         }
         Ok(voters)
     }
 
+    /// Fails unless containerd has the etcd image of the target version on the node of each of these voters.
     async fn check_nodes_have_image(&self, voters: &[&Voter]) -> Result<()> {
         let version = self.version();
         let tag = etcd_tag(version);
@@ -254,7 +259,8 @@ impl Downgrade {
         Ok(())
     }
 
-    /// Does nothing if an earlier task has enabled the same downgrade.
+    /// Runs `etcdctl downgrade validate` and `enable` on the node `via`, which makes all members convert their data. Does nothing
+    /// if an earlier task has enabled a downgrade to the same version.
     async fn enable_downgrade(&self, via: &Node) -> Result<()> {
         let minor = self.minor_version();
         let status = endpoint_status(via).await?;
@@ -291,7 +297,8 @@ impl Downgrade {
             .await
     }
 
-    /// Makes the target version that of the cluster, which nodes get that join later.
+    /// Makes the target version the cluster's version of etcd, in kubeadm's configuration and in `context`, so that nodes that
+    /// join later start that version.
     async fn record_version(&self, context: &mut CaseContext, cluster: &Cluster) -> Result<()> {
         let tag = etcd_tag(self.version());
         if !cluster.is_etcd_only() {
@@ -305,7 +312,8 @@ impl Downgrade {
         Ok(())
     }
 
-    /// Restarts one member in the target version, with the same data.
+    /// Restarts one member in the target version with the same data, and waits until it knows a leader. A node with only etcd
+    /// gets another binary; a control plane gets another image tag in its static pod manifest.
     async fn restart_member(&self, context: &CaseContext, node: &Node, stop: &Stop) -> Result<()> {
         let version = self.version();
         if node.role == Role::Etcd {
@@ -334,7 +342,8 @@ fn is_before_3_6(version: &Version) -> bool {
     (version.major, version.minor) < (3, 6)
 }
 
-/// Returns false after it has reported a mistake.
+/// Checks that cancelling a downgrade does not go to an older minor version. Returns true if so; otherwise reports the mistake
+/// and returns false.
 fn check_can_cancel(
     running: &Version,
     target: &Version,
@@ -355,7 +364,8 @@ fn check_can_cancel(
     true
 }
 
-/// Returns false after it has reported a mistake.
+/// Checks etcd's rules for a downgrade: it needs 3.6 or newer, and goes back exactly one minor version. Returns true if they are
+/// met; otherwise reports the mistake and returns false.
 fn check_can_downgrade(
     running: &Version,
     target: &Version,
@@ -393,14 +403,14 @@ struct Voter {
 
 impl Voter {
     fn is_leader(&self) -> bool {
-        self.status.leader == self.status.id
+        self.status.leader == Some(self.status.id)
     }
 }
 
 /// All nodes with a started member. Fails if there is a learner, or a member that does not answer.
 async fn find_voters(cluster: &Cluster) -> Result<Vec<Voter>> {
-    let via = choose_node_to_ask(cluster, None, None).await?;
-    let members = list_members(&via).await.map_err(StepError::Failed)?;
+    let via = first_answering_voter(cluster).await?;
+    let members = list_members(&via).await?;
     if let Some(learner) = members.iter().find(|member| member.is_learner) {
         return Err(StepError::Failed(format!(
             "member {} is a learner; promote or remove it before a downgrade",
@@ -410,9 +420,8 @@ async fn find_voters(cluster: &Cluster) -> Result<Vec<Voter>> {
 
     let mut voters = Vec::new();
     for node in cluster.member_nodes() {
-        if !Member::find_for_node(&members, &node.name, node.address)
-            .is_some_and(Member::has_started)
-        {
+        let member = Member::find_for_node(&members, &node.name, node.address);
+        if !member.is_some_and(Member::has_started) {
             continue;
         }
         let status = member_status(node).await.map_err(|error| {
@@ -429,18 +438,19 @@ async fn find_voters(cluster: &Cluster) -> Result<Vec<Voter>> {
     Ok(voters)
 }
 
-fn newest_voter(voters: &[Voter]) -> Result<&Voter> {
+fn voter_with_highest_version(voters: &[Voter]) -> Result<&Voter> {
     voters
         .iter()
         .max_by_key(|voter| Version::parse(&voter.status.version).ok())
         .ok_or_else(|| StepError::Failed("there is no member".into()))
 }
 
+/// Checks that the node's member stores its data in the format of this minor version, such as `3.6`.
 async fn check_storage_version(node: &Node, minor: &str) -> Result<(), NotYet> {
     let status = endpoint_status(node).await?;
     let storage_version = &status["storageVersion"];
 
-    // 3.5 does not report it
+    // etcd 3.5 does not report a storage version. A member without one passes.
     if storage_version
         .as_str()
         .is_some_and(|version| !version.starts_with(minor))
@@ -450,19 +460,19 @@ async fn check_storage_version(node: &Node, minor: &str) -> Result<(), NotYet> {
     Ok(())
 }
 
-/// What `etcdctl endpoint status` reports of the node's member.
+/// The `Status` object that `etcdctl endpoint status` prints for the node's member.
 async fn endpoint_status(node: &Node) -> Result<Value> {
     let output = run_etcdctl(node, &["endpoint", "status", "--write-out", "json"]).await?;
 
-    match output
-        .lines()
-        .find_map(|line| serde_json::from_str::<Value>(line).ok())
-    {
-        Some(endpoints) => Ok(endpoints[0]["Status"].clone()),
-        None => Err(StepError::Failed(format!(
-            "etcdctl on {}: {}",
-            node.name,
-            output.trim()
-        ))),
+    // The result is the first line that is JSON: a list with one entry for each endpoint.
+    for line in output.lines() {
+        if let Ok(endpoints) = serde_json::from_str::<Value>(line) {
+            return Ok(endpoints[0]["Status"].clone());
+        }
     }
+    Err(StepError::Failed(format!(
+        "etcdctl on {}: {}",
+        node.name,
+        output.trim()
+    )))
 }

@@ -6,7 +6,7 @@ use thiserror::Error;
 
 use crate::agent::AgentError;
 use crate::cluster::node::NodeError;
-use crate::cluster::{CreateError, KubeconfigError, SelectError};
+use crate::cluster::{ApiError, CreateError, EtcdQueryError, KubeconfigError, SelectError};
 use crate::engine::EngineError;
 use crate::event::StepFailure;
 use crate::fault::ArmError;
@@ -28,6 +28,10 @@ pub enum StepError {
     Kubeconfig(#[from] KubeconfigError),
     #[error(transparent)]
     Wait(#[from] WaitError),
+    #[error(transparent)]
+    EtcdQuery(#[from] EtcdQueryError),
+    #[error(transparent)]
+    Api(#[from] ApiError),
     /// Some nodes did not join; the others did.
     #[error("{} of {node_count} nodes did not join{}", failures.len(), list_failures(.failures))]
     Joins {
@@ -87,7 +91,8 @@ impl StepError {
         Self::Failed(format!("{action}: {cause}"))
     }
 
-    /// The errors that this one consists of: one for each node on which the step failed, or itself.
+    /// Splits this error for the record. An error about several nodes gives one entry for each node, whose reason begins with the
+    /// common headline. Any other error gives a single entry.
     pub fn failures(&self) -> Vec<StepFailure> {
         let (headline, errors) = match self {
             Self::Joins {
@@ -141,7 +146,7 @@ fn list_untried(nodes: &[String]) -> String {
     }
 }
 
-/// Each on an indented line.
+/// The errors as text, each on a new, indented line.
 fn list_failures(failures: &[StepError]) -> String {
     let mut text = String::new();
     for failure in failures {

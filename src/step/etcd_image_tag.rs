@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Result, StepError};
+use super::Result;
 use crate::cluster::Cluster;
 use crate::cluster::node::path;
 
@@ -13,12 +13,10 @@ const SET_IMAGE_TAG: &str = r#"kubectl --kubeconfig "$1" -n kube-system get conf
 sed -e '/ dataDir: /,/^    [a-z]/{/ imageTag: /d}' -e "s/^\( *\)dataDir: .*/&${2:+\n\1imageTag: $2}/" |
 kubectl --kubeconfig "$1" replace -f - 2>&1"#;
 
-/// Without a tag, kubeadm chooses it.
+/// Sets etcd's `imageTag` in the `ConfigMap` `kubeadm-config`, which later joins and upgrades read. `None` removes the tag, so
+/// that kubeadm uses its default.
 pub(super) async fn set_etcd_image_tag(cluster: &Cluster, tag: Option<&str>) -> Result<()> {
-    let node = cluster
-        .first_ready_control_plane()
-        .await
-        .map_err(StepError::Failed)?;
+    let node = cluster.first_ready_control_plane().await?;
     let args = [path::ADMIN_CONF, tag.unwrap_or_default()];
     node.run_script(SET_IMAGE_TAG, &args, COMMAND_TIMEOUT)
         .await?;

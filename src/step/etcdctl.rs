@@ -11,7 +11,8 @@ const COMMAND_TIMEOUT: Duration = Duration::from_secs(20);
 const ETCDCTL: &str = r#"if command -v etcdctl >/dev/null; then exec etcdctl "$@" 2>&1; fi
 exec crictl exec "$(crictl ps --name '^etcd$' -q)" etcdctl "$@" 2>&1"#;
 
-/// Runs etcdctl in a node, for its own member; returns the output.
+/// Runs etcdctl in a node against the node's own member, and returns its output. A node with only etcd has the program itself; on
+/// other nodes a script also looks for it in etcd's container.
 pub(super) async fn run_etcdctl(node: &Node, args: &[&str]) -> Result<String> {
     let access = node.etcd_access();
     let endpoint = format!("https://{}", path::ETCD_ADDRESS);
@@ -31,7 +32,9 @@ pub(super) async fn run_etcdctl(node: &Node, args: &[&str]) -> Result<String> {
     let result = match node.role {
         Role::Etcd => {
             let argv = [&["etcdctl"], all_args.as_slice()].concat();
-            node.run_with_error_prefix(&argv, "", COMMAND_TIMEOUT).await
+            let error_prefix = "";
+            node.run_with_error_prefix(&argv, error_prefix, COMMAND_TIMEOUT)
+                .await
         }
         Role::ControlPlane | Role::Worker => {
             node.run_script(ETCDCTL, &all_args, COMMAND_TIMEOUT).await
@@ -44,7 +47,8 @@ pub(super) async fn run_etcdctl(node: &Node, args: &[&str]) -> Result<String> {
     })
 }
 
-/// The error in the output of one of etcd's programs, which also contains log lines.
+/// Picks the text after `Error: ` out of the output of etcdctl or etcdutl, which also contains log lines. Returns the whole
+/// output if there is no such line.
 pub(super) fn extract_error(output: &str) -> &str {
     output
         .lines()

@@ -13,8 +13,8 @@ use crate::agent::{AgentError, Pipe, ProcessEvent};
 use crate::cluster::node::Node;
 use crate::cluster::{EmptySelection, Topology, check_selector, select_nodes};
 use crate::event::Event;
-use crate::fault::{EtcdMethod, FaultPoints};
-use crate::sys::redact::Redactor;
+use crate::fault::{EtcdMethod, StepActivity};
+use crate::sys::secret::Redactor;
 use crate::sys::shell;
 use crate::workflow::{Findings, KeyPath, OrderedMap, Scalar, Selector};
 
@@ -96,11 +96,11 @@ impl RunStep for Exec {
         format!("run {command} in {}{exit_code}", self.nodes)
     }
 
-    fn fault_points(&self, _: &Topology) -> Option<FaultPoints> {
-        // any program may call kubeadm
-        Some(FaultPoints {
+    fn fault_points(&self, _: &Topology) -> Option<StepActivity> {
+        // The command may run kubeadm, so a fault can wait for any call to etcd.
+        Some(StepActivity {
             calls: EtcdMethod::ALL,
-            ..FaultPoints::default()
+            ..StepActivity::default()
         })
     }
 
@@ -147,6 +147,8 @@ impl ExecCommand {
 }
 
 impl Exec {
+    /// Runs the command in one node, and publishes each line of its output as an event, without secrets. Fails if the exit code
+    /// or the output is not what the step expects.
     async fn run_on(
         &self,
         node: &Node,
@@ -160,12 +162,8 @@ impl Exec {
         let mut stdout_redactor = redactor.lines();
         let mut stderr_redactor = redactor.lines();
         let mut search = OutputSearch::new(self.output.as_ref());
-        let wrong_exit = loop {
-            match process
-                .next_or_stop(task.stop)
-                .await
-                .ok_or(StepError::Stopped)?
-            {
+        while let Some(event) = process.next_or_stop(task.stop).await {
+            match event {
                 Ok(ProcessEvent::Line {
                     pipe,
                     text,
@@ -184,25 +182,20 @@ impl Exec {
                         line,
                     });
                 }
-                Ok(ProcessEvent::Exited { .. }) if process.is_stopped() => {
-                    return Err(StepError::Stopped);
-                }
+                Ok(ProcessEvent::Exited { .. }) if process.is_stopped() => break,
                 Ok(ProcessEvent::Exited { code, signal }) => {
-                    break self.describe_wrong_exit(code, signal);
+                    let mut problems = Vec::new();
+                    problems.extend(self.describe_wrong_exit(code, signal));
+                    problems.extend(search.unmet_requirements());
+                    if problems.is_empty() {
+                        return Ok(());
+                    }
+                    return Err(StepError::failed(label, problems.join("; ")));
                 }
-                Err(error) => return Err(self.to_step_error(error, label)),
+                Err(error) => return Err(self.to_step_error(&error, label)),
             }
-        };
-
-        let mut problems = search.unmet_requirements();
-        if let Some(wrong_exit) = wrong_exit {
-            problems.insert(0, wrong_exit);
         }
-        if problems.is_empty() {
-            Ok(())
-        } else {
-            Err(StepError::failed(label, problems.join("; ")))
-        }
+        Err(StepError::Stopped)
     }
 
     fn env_vars(&self) -> BTreeMap<String, String> {
@@ -213,7 +206,8 @@ impl Exec {
             .collect()
     }
 
-    /// `None` if the command has the expected exit code.
+    /// Describes how the command has ended, if that is not with the expected exit code; otherwise `None`. A command that a signal
+    /// has killed has no `code`.
     fn describe_wrong_exit(&self, code: Option<i32>, signal: Option<i32>) -> Option<String> {
         let actual = match code {
             Some(code) if code == i32::from(self.exit_code) => return None,
@@ -227,16 +221,13 @@ impl Exec {
         }
     }
 
-    fn to_step_error(&self, error: AgentError, label: String) -> StepError {
+    /// Converts an error of the node's agent, which runs the command. `label` names the command and the node.
+    fn to_step_error(&self, error: &AgentError, label: String) -> StepError {
         match error {
-            AgentError::Refused {
-                reason: message, ..
-            } => {
-                // The agent's reply names the program, and so does the label. The protocol has no field for the reason alone.
+            AgentError::Refused { reason, .. } => {
+                // The label names the program already, so only the system's reason is taken if the reply has one.
                 let program = self.command.argv().into_iter().next().unwrap_or_default();
-                let reason = message
-                    .strip_prefix(&format!("cannot start {program}: "))
-                    .unwrap_or(&message);
+                let reason = error.start_failure(&program).unwrap_or(reason);
                 StepError::NotStarted {
                     command: label,
                     reason: reason.to_owned(),
@@ -288,7 +279,8 @@ impl<'a> OutputSearch<'a> {
         search
     }
 
-    /// `continues`: this is a piece of a long line, and not its end.
+    /// Searches the next line of output for all required and forbidden texts. `continues` means that `line` is only a piece of a
+    /// long line, whose rest comes with the next call.
     fn scan(&mut self, line: &str, continues: bool) {
         self.tail.push_str(line);
         if !continues {
@@ -301,10 +293,12 @@ impl<'a> OutputSearch<'a> {
             max_length = max_length.max(searched.text.len());
         }
 
+        // Keep only as much output as the longest text needs to be found across the next line break.
         let excess = self.tail.len().saturating_sub(max_length);
         self.tail.drain(..self.tail.floor_char_boundary(excess));
     }
 
+    /// A message for each required text that was not found, and for each forbidden text that was.
     fn unmet_requirements(&self) -> Vec<String> {
         let mut messages = Vec::new();
         for required in &self.required {

@@ -7,7 +7,7 @@ use serde::Deserialize;
 
 use super::{CaseContext, Result, RunStep, StepError, TaskContext};
 use crate::cluster::Topology;
-use crate::fault::FaultPoints;
+use crate::fault::StepActivity;
 
 /// Writes the nodes' journals, the logs of their pods and their manifests to a folder, without secrets.
 ///
@@ -31,10 +31,11 @@ impl RunStep for Export {
         }
     }
 
-    fn fault_points(&self, _: &Topology) -> Option<FaultPoints> {
+    fn fault_points(&self, _: &Topology) -> Option<StepActivity> {
         None
     }
 
+    /// Writes the nodes' logs into `to`, or else into the case's artifacts. Logs that cannot be read only cause a warning.
     async fn run(&self, context: &CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let cluster = context.cluster()?;
         let dir = self

@@ -3,8 +3,9 @@
 use thiserror::Error;
 
 use super::versions::kubernetes_minor;
+use crate::cluster::UpgradeVersions;
 
-/// An image that must be in [`Images`](crate::cluster::Images) before the step runs.
+/// An image that must be in [`ClusterImages`](crate::cluster::ClusterImages) before the step runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ImageNeed<'a> {
     /// An image of etcd, from which a node without Kubernetes gets the program.
@@ -35,12 +36,16 @@ pub struct VersionGapError {
 }
 
 impl UpgradeTarget<'_> {
-    /// Its key in [`Images::upgrades`](crate::cluster::Images::upgrades).
-    pub fn key(self) -> (String, Option<String>) {
-        (self.kubernetes.to_owned(), self.etcd.map(str::to_owned))
+    /// Its key in [`ClusterImages::upgrades`](crate::cluster::ClusterImages::upgrades).
+    pub fn key(self) -> UpgradeVersions {
+        UpgradeVersions {
+            kubernetes: self.kubernetes.to_owned(),
+            etcd: self.etcd.map(str::to_owned),
+        }
     }
 
-    /// Checks that kubeadm can get there from the version `running`. Versions that cannot be parsed pass.
+    /// Checks that the target is at most one minor version away from the Kubernetes version `running`, as kubeadm requires.
+    /// Versions that cannot be parsed pass.
     pub fn check_reachable_from(self, running: &str) -> Result<(), VersionGapError> {
         let (Some(from), Some(to)) = (kubernetes_minor(running), kubernetes_minor(self.kubernetes))
         else {

@@ -15,7 +15,7 @@ use crate::agent::Call;
 use crate::cluster::observe::LoadSettings;
 use crate::cluster::{Cluster, FIRST_CONTROL_PLANE, Topology};
 use crate::event::Operation;
-use crate::fault::FaultPoints;
+use crate::fault::StepActivity;
 use crate::kubeadm::overrides::CopyCerts;
 use crate::kubeadm::{KubeadmError, phases};
 use crate::sys::clock::{Stamp, human_duration};
@@ -45,14 +45,15 @@ impl RunStep for Init {
         "initialize the cluster".into()
     }
 
-    fn fault_points(&self, _: &Topology) -> Option<FaultPoints> {
-        Some(FaultPoints {
+    fn fault_points(&self, _: &Topology) -> Option<StepActivity> {
+        Some(StepActivity {
             phases: true,
             kubeadm_on: Some([FIRST_CONTROL_PLANE].into()),
-            ..FaultPoints::default()
+            ..StepActivity::default()
         })
     }
 
+    /// Reports a second `init`, and records in the planned `cluster` that it is initialized, with the first control plane in it.
     fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
         if cluster.is_initialized() {
             findings.report_with_help(
@@ -80,11 +81,13 @@ impl RunStep for Init {
     }
 }
 
+/// Runs `kubeadm init` on the first control plane, adds the node to the load balancer, and inspects the result.
 async fn init_first_control_plane(
     context: &CaseContext,
     cluster: &Cluster,
     stop: &Stop,
 ) -> Result<()> {
+    // Ends both kubeadm and the wait for its API server, without stopping the whole run.
     let shared_stop = stop.child();
     let kubeadm = KubeadmContext::new(context, cluster, &shared_stop)?;
     let first = cluster.first_node();
@@ -93,30 +96,33 @@ async fn init_first_control_plane(
 
     // kubeadm connects to its own API server through the load balancer, so the node must be added while kubeadm is still running.
     // If one of the two fails, it stops the other.
-    let init = async {
+    let run_init = async {
         let result = run_init_phases(&kubeadm, cluster, &config).await;
         result.inspect_err(|_| shared_stop.soft.cancel())
     };
-    let patience = WaitOptions {
+    let wait_options = WaitOptions {
         limit: FOREVER,
         ..kubeadm.api_server_wait_options()
     };
-    let admission = async {
-        let result = cluster.add_backend_when_ready(first, &patience).await;
+    let add_to_load_balancer = async {
+        let result = cluster.add_backend_when_ready(first, &wait_options).await;
         result.inspect_err(|_| shared_stop.soft.cancel())
     };
-    match tokio::join!(init, admission) {
-        // kubeadm was only waiting for the load balancer, so the load balancer's error is the cause
-        (Err(StepError::Kubeadm(KubeadmError::Stopped { .. })), Err(error))
-            if !stop.soft.is_cancelled() =>
-        {
-            return Err(error.into());
-        }
-        (init_result, admission_result) => {
-            init_result?;
-            admission_result?;
-        }
+    let (init_result, load_balancer_result) = tokio::join!(run_init, add_to_load_balancer);
+
+    // If kubeadm was only stopped because the load balancer failed, the load balancer's error is the one to report.
+    let was_kubeadm_stopped = matches!(
+        init_result,
+        Err(StepError::Kubeadm(KubeadmError::Stopped { .. }))
+    );
+    if was_kubeadm_stopped
+        && !stop.soft.is_cancelled()
+        && let Err(error) = load_balancer_result
+    {
+        return Err(error.into());
     }
+    init_result?;
+    load_balancer_result?;
 
     context
         .events
@@ -135,11 +141,13 @@ async fn run_init_phases(kubeadm: &KubeadmContext, cluster: &Cluster, config: &s
     let upload_certs = overrides.copy_certs == CopyCerts::Auto;
     let has_stacked_etcd = cluster.external_etcd.is_none();
 
-    for (command, args) in phases::init_commands(
+    let invocations = phases::init_commands(
         overrides.run_phases_separately,
         upload_certs,
         has_stacked_etcd,
-    ) {
+    );
+    for phases::Invocation { command, flags } in invocations {
+        // From this phase on, kubeadm needs to reach the API server through the load balancer.
         if command == phases::FIRST_PHASE_WITH_API_SERVER {
             cluster
                 .add_backend_when_ready(first, &kubeadm.api_server_wait_options())
@@ -147,7 +155,7 @@ async fn run_init_phases(kubeadm: &KubeadmContext, cluster: &Cluster, config: &s
         }
         kubeadm
             .runner
-            .run_with_config(first, command, config, args)
+            .run_with_config(first, command, config, flags)
             .await?;
     }
     Ok(())
@@ -165,7 +173,8 @@ pub(super) async fn finish_init(
     start_client_load(context, cluster, stop).await
 }
 
-/// Writes the preload if the workflow has one, and starts joinder's own clients.
+/// Starts joinder's own clients, which keep writing to etcd and reading from it. Before that, fills etcd with the amount of data
+/// that the workflow asks for in `preload`. Does nothing if the load is off.
 async fn start_client_load(
     context: &mut CaseContext,
     cluster: &Cluster,
@@ -190,6 +199,7 @@ async fn start_client_load(
     Ok(())
 }
 
+/// Fills etcd with `size` bytes of data through the first node, so that later members have something to catch up with.
 async fn write_preload(
     context: &CaseContext,
     cluster: &Cluster,

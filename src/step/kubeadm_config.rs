@@ -31,10 +31,11 @@ pub fn kubeadm_init_config(
     .map_err(|reason| config_error(&node.name, reason).into())
 }
 
-/// For `kubeadm init` on the first control plane and `kubeadm join` on the others. Also writes the files that the configuration refers to.
+/// Returns kubeadm's configuration for a node: that for `kubeadm init` on the first control plane, and that for `kubeadm join` on
+/// the others. For a join, also writes the discovery files that the configuration refers to.
 ///
 /// # Errors
-/// As [`init_documents`], or if a node does not answer.
+/// If the cluster's version is invalid, or a node does not answer.
 pub async fn prepare_kubeadm_config(
     context: &CaseContext,
     cluster: &Arc<Cluster>,
@@ -50,10 +51,11 @@ pub async fn prepare_kubeadm_config(
     joiner.prepare_node(node).await
 }
 
-/// For `kubeadm upgrade`; older versions have no such document.
+/// The configuration for `kubeadm upgrade` to `version`. `None` if that version of kubeadm is older than the configuration API
+/// v1beta4, which introduced `UpgradeConfiguration`.
 ///
 /// # Errors
-/// As [`init_documents`].
+/// If the cluster's version or `version` is invalid.
 pub(super) fn kubeadm_upgrade_config(
     context: &CaseContext,
     cluster: &Cluster,
@@ -73,7 +75,7 @@ pub(super) fn kubeadm_upgrade_config(
     Ok(Some(documents))
 }
 
-/// Runs `kubeadm COMMAND` on a node, with this configuration if there is one.
+/// Runs `kubeadm COMMAND ARGS` on a node. If `config` is given, kubeadm gets it as its configuration file.
 ///
 /// # Errors
 /// kubeadm's own error line.

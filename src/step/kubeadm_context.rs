@@ -7,7 +7,7 @@ use super::{CaseContext, Result};
 use crate::cluster::node::Node;
 use crate::cluster::{Cluster, NewControlPlane};
 use crate::event::Operation;
-use crate::kubeadm::config::ClusterSettings;
+use crate::kubeadm::config::{ClusterSettings, ConfigError};
 use crate::kubeadm::version_rules::VersionRules;
 use crate::kubeadm::{Kubeadm, KubeadmError};
 use crate::sys::clock::Stamp;
@@ -28,6 +28,8 @@ pub(super) struct KubeadmContext {
 }
 
 impl KubeadmContext {
+    /// Collects what is needed to configure and run kubeadm in this cluster. The rules that depend on kubeadm's version are
+    /// looked up once for the cluster, and once for each node with another version (`cluster.skew`).
     pub(super) fn new(context: &CaseContext, cluster: &Cluster, stop: &Stop) -> Result<Self> {
         let overrides = &context.kubeadm_overrides;
         let cluster_rules = overrides
@@ -46,12 +48,12 @@ impl KubeadmContext {
             settings: ClusterSettings {
                 kubernetes: cluster.kubernetes.clone(),
                 etcd_tag: cluster.etcd_tag.clone(),
-                settings: cluster.kubeadm_settings.clone(),
+                from_workflow: cluster.kubeadm_settings.clone(),
                 name: cluster.name.clone(),
                 endpoint: cluster.endpoint.clone(),
                 secrets: cluster.secrets.clone(),
                 external_etcd: cluster.external_etcd.clone(),
-                patience: patience_factor(),
+                timeout_factor: patience_factor(),
                 kubeadm_overrides: overrides.clone(),
             },
             runner: Kubeadm {
@@ -73,18 +75,20 @@ impl KubeadmContext {
             .unwrap_or(&self.cluster_rules)
     }
 
-    /// Inspects a control plane on which kubeadm has succeeded, if invariants need that. `began`: when the `work` began.
+    /// Reads the files and processes of a control plane on which kubeadm has succeeded, and publishes them for the invariants to
+    /// check. Does nothing if no invariant needs that. `operation` is the init or join, which started at `began`.
     pub(super) async fn inspect_control_plane(
         &self,
         cluster: &Cluster,
         node: &Node,
-        work: Operation,
+        operation: Operation,
         began: Stamp,
     ) {
         if !self.inspects_nodes {
             return;
         }
 
+        // The user's patches of kubeadm's configuration may name an external etcd, and the node then has no member.
         let external_etcd = self
             .settings
             .kubeadm_overrides
@@ -93,7 +97,7 @@ impl KubeadmContext {
         let control_plane = NewControlPlane {
             cluster,
             node,
-            work,
+            operation,
             began,
             has_member,
         };
@@ -102,10 +106,14 @@ impl KubeadmContext {
             .await;
     }
 
-    /// Waits until the Node object has its `podCIDR`. That is not kubeadm's work, so the step does not fail without it.
+    /// Waits until the node's Node object has its `podCIDR`. Assigning it is not kubeadm's work, so a failure is only a warning.
     pub(super) async fn wait_for_pod_cidr(&self, node: &Node) {
         let stop = &self.runner.stop.soft;
-        if let Some(Err(error)) = stop.run_until_cancelled(node.wait_for_pod_cidr()).await {
+        let Some(result) = stop.run_until_cancelled(node.wait_for_pod_cidr()).await else {
+            return;
+        };
+
+        if let Err(error) = result {
             self.runner.events.warn(format!(
                 "{} has no podCIDR yet ({error}); see `journalctl -u joinder-pod-cidr` there",
                 node.name
@@ -123,9 +131,9 @@ impl KubeadmContext {
 }
 
 /// kubeadm's configuration for this node cannot be made.
-pub(super) fn config_error(node: &str, reason: String) -> KubeadmError {
+pub(super) fn config_error(node: &str, reason: impl Into<ConfigError>) -> KubeadmError {
     KubeadmError::Config {
         node: node.to_owned(),
-        reason,
+        reason: reason.into(),
     }
 }

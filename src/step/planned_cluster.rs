@@ -6,7 +6,7 @@ use semver::Version;
 
 use super::versions::parse_etcd_version;
 use crate::cluster::node::Role;
-use crate::cluster::{EmptySelection, Topology, check_selector, selector_name};
+use crate::cluster::{EmptySelection, NumberedNode, Topology, check_selector};
 use crate::image::default_versions;
 use crate::workflow::{ClusterSpec, Findings, KeyPath, Selector};
 
@@ -45,11 +45,11 @@ pub(crate) struct PlannedCluster {
     pub(super) cluster_api_version: Option<String>,
     pub(crate) has_backup: bool,
     /// Nodes that will have joined.
-    pub(crate) joined: BTreeSet<(Role, u8)>,
+    pub(crate) joined: BTreeSet<NumberedNode>,
     /// Nodes that will have joined or tried to.
-    pub(super) tried_to_join: BTreeSet<(Role, u8)>,
+    pub(super) tried_to_join: BTreeSet<NumberedNode>,
     /// The control planes' versions of Kubernetes, if the file names them.
-    pub(super) kubernetes_versions: BTreeMap<(Role, u8), String>,
+    pub(super) kubernetes_versions: BTreeMap<NumberedNode, String>,
     /// The etcd versions whose images the nodes have; the members run the last one. `None` is a version that the file does not name.
     etcd_versions: Vec<Option<String>>,
 }
@@ -68,11 +68,16 @@ impl PlannedCluster {
             {
                 cluster
                     .kubernetes_versions
-                    .insert((node.role, node.number()), version.clone());
+                    .insert(node.numbered(), version.clone());
             }
         }
 
-        let default_etcd = topology.is_etcd_only().then_some(default_versions::ETCD);
+        // With Kubernetes, the node image decides which etcd is the default.
+        let default_etcd = if topology.is_etcd_only() {
+            Some(default_versions::ETCD)
+        } else {
+            None
+        };
         cluster.record_etcd_version(spec.etcd.version.as_deref().or(default_etcd));
         cluster
     }
@@ -85,18 +90,18 @@ impl PlannedCluster {
         self.stage == Stage::ManagedByClusterApi
     }
 
-    /// `None` if the file does not name it.
+    /// The version of etcd that the members run at this point; `None` if the workflow does not name it.
     pub(super) fn running_etcd_version(&self) -> Option<Version> {
         parse_etcd_version(self.etcd_versions.last()?.as_deref()?)
     }
 
-    /// False only if it is certain that the nodes do not have it.
+    /// Whether the nodes may have the etcd image of this version. False only if it is certain that they do not.
     pub(super) fn may_have_etcd_image(&self, version: &Version) -> bool {
-        let version = version.to_string();
-        self.etcd_versions.iter().any(|installed| {
-            installed
-                .as_ref()
-                .is_none_or(|installed| *installed == version)
+        let wanted = version.to_string();
+        self.etcd_versions.iter().any(|installed| match installed {
+            Some(named_version) => *named_version == wanted,
+            // The workflow does not name this version, so it may be the wanted one.
+            None => true,
         })
     }
 
@@ -105,17 +110,19 @@ impl PlannedCluster {
         self.stage = self.stage.max(stage);
     }
 
-    /// Records that the members run this version from now on.
+    /// Records that the members run this version from now on. `None` or an empty text is a version that the workflow does not
+    /// name.
     pub(super) fn record_etcd_version(&mut self, version: Option<&str>) {
         let named_version = version.filter(|version| !version.is_empty());
         self.etcd_versions.push(named_version.map(str::to_owned));
     }
 
-    pub(super) fn record_joins(&mut self, nodes: &BTreeSet<(Role, u8)>) {
+    pub(super) fn record_joins(&mut self, nodes: &BTreeSet<NumberedNode>) {
         self.joined.extend(nodes);
         self.tried_to_join.extend(nodes);
     }
 
+    /// Forgets all that a deleted cluster had. The planned nodes and the version of Cluster API stay for a later cluster.
     pub(super) fn record_deletion(&mut self) {
         *self = Self {
             topology: self.topology.clone(),
@@ -125,7 +132,8 @@ impl PlannedCluster {
         };
     }
 
-    /// Reports selected nodes that are workers, with `message_for_workers`, or that have not joined.
+    /// Checks that a selector names only control planes that have joined. If it selects workers, `message_for_workers` is
+    /// reported.
     pub(super) fn check_joined_control_planes(
         &self,
         nodes: &Selector,
@@ -144,7 +152,7 @@ impl PlannedCluster {
     /// Reports nodes that no earlier task has let join.
     pub(super) fn check_joined(
         &self,
-        nodes: &BTreeSet<(Role, u8)>,
+        nodes: &BTreeSet<NumberedNode>,
         path: &KeyPath,
         findings: &mut Findings<'_>,
     ) {
@@ -154,8 +162,7 @@ impl PlannedCluster {
 
         let not_joined: Vec<String> = nodes
             .difference(&self.tried_to_join)
-            .copied()
-            .map(selector_name)
+            .map(ToString::to_string)
             .collect();
         if !not_joined.is_empty() {
             let message = format!("{} has not joined at this point", not_joined.join(", "));
@@ -167,7 +174,10 @@ impl PlannedCluster {
         }
     }
 
-    /// Reports what the step `key` needs and does not have. Returns false if it can never run on this cluster.
+    /// Reports it if the cluster at this point lacks what a step needs. `key` is the step's name in the workflow.
+    ///
+    /// Returns false if the step can never run on this kind of cluster, so that its other checks are pointless. Returns true
+    /// otherwise, also if only an earlier `create` or `init` is missing.
     pub(crate) fn check_prerequisite(
         &self,
         prerequisite: Prerequisite,

@@ -10,8 +10,8 @@ use futures_util::future::join_all;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::member::{ChangeRequest, choose_node_to_ask};
-use super::reset::{delete_node_object, run_kubeadm_reset};
+use super::member::{ChangeRequest, first_answering_voter, voter_to_ask_about};
+use super::reset::{delete_node_object, remove_backend_and_reset};
 use super::residue::{find_member, residue_of};
 use super::{
     CaseContext, Concurrency, PlannedCluster, Prerequisite, Result, RunStep, StepError,
@@ -25,7 +25,7 @@ use crate::cluster::{
 };
 use crate::event::upstream::etcd;
 use crate::event::{Member, MemberId};
-use crate::fault::FaultPoints;
+use crate::fault::StepActivity;
 use crate::sys::stop::Stop;
 use crate::workflow::{Findings, KeyPath, Residue, Selector};
 
@@ -61,10 +61,12 @@ impl RunStep for Repair {
         format!("remove the remains of failed joins{nodes}")
     }
 
-    fn fault_points(&self, _: &Topology) -> Option<FaultPoints> {
-        Some(FaultPoints::ANY)
+    fn fault_points(&self, _: &Topology) -> Option<StepActivity> {
+        Some(StepActivity::ANY)
     }
 
+    /// Checks the selector, and records in the planned `cluster` that the selected nodes may join again. The first control plane
+    /// stays, because it never joined.
     fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
         let selected = match &self.nodes {
             Some(nodes) => check_selector(
@@ -82,6 +84,7 @@ impl RunStep for Repair {
             .retain(|node| *node == FIRST_CONTROL_PLANE || !selected.nodes.contains(node));
     }
 
+    /// Repairs each selected node whose last join failed. Without a selector, also removes learners whose nodes no longer exist.
     async fn run(&self, context: &CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let cluster = context.cluster()?;
         let candidates = match &self.nodes {
@@ -89,10 +92,10 @@ impl RunStep for Repair {
             None => cluster.nodes.clone(),
         };
 
-        let mut broken = Vec::new();
+        let mut failed_nodes = Vec::new();
         for node in candidates {
             if has_failed_join(context, &node) {
-                broken.push(node);
+                failed_nodes.push(node);
             } else if self.nodes.is_some() {
                 context.events.note(format!(
                     "nothing to repair on {}: its last join did not fail",
@@ -103,7 +106,7 @@ impl RunStep for Repair {
 
         for_each_node(
             "repair",
-            &broken,
+            &failed_nodes,
             Concurrency::Sequential,
             task.stop,
             async |node| repair_node(context, &cluster, node, task.stop).await,
@@ -112,7 +115,7 @@ impl RunStep for Repair {
 
         if self.nodes.is_none() {
             let orphan_count = remove_orphaned_learners(context, &cluster, task.stop).await?;
-            if broken.is_empty() && orphan_count == 0 {
+            if failed_nodes.is_empty() && orphan_count == 0 {
                 context
                     .events
                     .note("nothing to repair: no failed joins and no orphaned learners");
@@ -129,7 +132,8 @@ fn has_failed_join(context: &CaseContext, node: &Node) -> bool {
         .is_some_and(|observer| observer.read_state(|state| state.join_failed(&node.name)))
 }
 
-/// Removes a node's member from etcd and its Node object, and resets it if it runs.
+/// Undoes a node's join, so that it can join again. A worker is only reset. A control plane also loses its etcd member and its
+/// Node object.
 pub(super) async fn repair_node(
     context: &CaseContext,
     cluster: &Cluster,
@@ -137,7 +141,7 @@ pub(super) async fn repair_node(
     stop: &Stop,
 ) -> Result<()> {
     if node.role == Role::Worker {
-        run_kubeadm_reset(context, cluster, node, stop).await?;
+        remove_backend_and_reset(context, cluster, node, stop).await?;
         context.events.note(format!(
             "repaired {}: kubeadm reset; a worker leaves nothing in etcd",
             node.name
@@ -148,22 +152,24 @@ pub(super) async fn repair_node(
     }
 }
 
+/// Removes a control plane's member from etcd, resets the node, and deletes its Node object. Publishes a note that says what was
+/// done.
 async fn repair_control_plane(
     context: &CaseContext,
     cluster: &Cluster,
     node: &Node,
     stop: &Stop,
 ) -> Result<()> {
-    let via = choose_node_to_ask(cluster, None, Some(node)).await?;
+    let via = voter_to_ask_about(cluster, node).await?;
     let address = node.address.to_string();
     let members_before = list_members(&via)
         .await
         .map_err(|error| repair_error(node, error))?;
     let member = find_member(&members_before, &node.name, &address);
-    let residue = residue_of(member);
+    let member_kind = residue_of(member);
 
-    // A reset without configuration deletes the data but leaves the member. For a learner that is harmless; a voter still counts for
-    // the quorum, and with two voters the quorum would be lost (workflows/bugs/reset-takes-quorum.yaml).
+    // A voter is removed before the reset. After a failed join, `kubeadm reset` may delete etcd's data but leave the member in the
+    // list, and a dead voter can cost the quorum (workflows/bugs/reset-takes-quorum.yaml). A dead learner cannot.
     let mut removed_id = None;
     if let Some(voter) = member
         && !voter.is_learner
@@ -175,7 +181,7 @@ async fn repair_control_plane(
 
     let reset_report = reset_if_running(context, cluster, node, stop).await?;
 
-    // the reset may have removed the member
+    // Remove the member now if it is still listed: the reset may or may not have done that.
     let members_after = list_members(&via)
         .await
         .map_err(|error| repair_error(node, error))?;
@@ -188,11 +194,11 @@ async fn repair_control_plane(
     let etcd_report = match removed_id {
         Some(id) => format!(
             "removed its {} {id} from etcd via {}",
-            residue.as_str(),
+            member_kind.as_str(),
             via.name
         ),
-        None if residue == Residue::None => "it had no member in etcd".to_owned(),
-        None => format!("that also removed its {} from etcd", residue.as_str()),
+        None if member_kind == Residue::None => "it had no member in etcd".to_owned(),
+        None => format!("that also removed its {} from etcd", member_kind.as_str()),
     };
     context.events.note(format!(
         "repaired {}: {reset_report}; {etcd_report}",
@@ -201,29 +207,32 @@ async fn repair_control_plane(
     Ok(())
 }
 
-/// Takes the node out of the load balancer in any case. Returns a report of what was done.
+/// Takes the node out of the load balancer, and runs `kubeadm reset` on it if its container runs. Returns what was done, as words
+/// for the note about the repair.
 async fn reset_if_running(
     context: &CaseContext,
     cluster: &Cluster,
     node: &Node,
     stop: &Stop,
 ) -> Result<String> {
-    let container_state = match node.container_problem().await {
-        Ok(None) => {
-            run_kubeadm_reset(context, cluster, node, stop).await?;
-            return Ok("kubeadm reset".to_owned());
-        }
-        Ok(Some(state)) => state,
-        Err(_) => "is gone".to_owned(),
+    // Completes the sentence "its container …"; `None` if the container runs.
+    let why_not_running = match node.container_problem().await {
+        Ok(problem) => problem.map(|problem| problem.to_string()),
+        Err(_) => Some("is gone".to_owned()),
     };
 
-    cluster.remove_backend(node).await?;
-    Ok(format!(
-        "its container {container_state}, so nothing could be reset"
-    ))
+    if let Some(why_not_running) = why_not_running {
+        cluster.remove_backend(node).await?;
+        Ok(format!(
+            "its container {why_not_running}, so nothing could be reset"
+        ))
+    } else {
+        remove_backend_and_reset(context, cluster, node, stop).await?;
+        Ok("kubeadm reset".to_owned())
+    }
 }
 
-/// Checks that more than half of the other voters answer.
+/// Checks that etcd would still have a quorum without the member of `leaving`: more than half of the other voters must answer.
 async fn check_quorum_without(leaving: &Node, cluster: &Cluster, members: &[Member]) -> Result<()> {
     let leaving_id = member_id(members, leaving);
     let remaining_voters: Vec<MemberId> = members
@@ -232,15 +241,12 @@ async fn check_quorum_without(leaving: &Node, cluster: &Cluster, members: &[Memb
         .map(|member| member.id)
         .collect();
 
-    let requests = cluster
+    let status_requests = cluster
         .member_nodes()
         .filter(|node| member_id(members, node).is_some_and(|id| remaining_voters.contains(&id)))
         .map(|node| member_status(node));
-    let answering = join_all(requests)
-        .await
-        .iter()
-        .filter(|reply| reply.is_ok())
-        .count();
+    let replies = join_all(status_requests).await;
+    let answering = replies.iter().filter(|reply| reply.is_ok()).count();
 
     let total = remaining_voters.len();
     if answering < etcd::quorum(total) {
@@ -262,7 +268,7 @@ async fn remove_orphaned_learners(
     cluster: &Cluster,
     stop: &Stop,
 ) -> Result<usize> {
-    let via = choose_node_to_ask(cluster, None, None).await?;
+    let via = first_answering_voter(cluster).await?;
     let mut orphans = list_members(&via)
         .await
         .map_err(|error| StepError::failed("cannot repair etcd", error))?;
@@ -280,6 +286,7 @@ async fn remove_orphaned_learners(
     Ok(orphans.len())
 }
 
+/// Whether a node of the cluster has this member's address or name.
 fn has_node(cluster: &Cluster, member: &Member) -> bool {
     let only_this_member = std::slice::from_ref(member);
     cluster
@@ -287,7 +294,8 @@ fn has_node(cluster: &Cluster, member: &Member) -> bool {
         .any(|node| find_member(only_this_member, &node.name, &node.address.to_string()).is_some())
 }
 
-/// `label` names the member in errors.
+/// Removes a member from etcd through the node `via`, with retries if etcd refuses temporarily. `label` names the member in
+/// errors.
 async fn remove_member(via: &Node, member: &Member, label: &str, stop: &Stop) -> Result<()> {
     let request = ChangeRequest {
         via,

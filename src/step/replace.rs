@@ -7,13 +7,12 @@ use super::repair::repair_node;
 use super::scale::{add_and_join_nodes, delete_container};
 use super::{
     CaseContext, Order, PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext,
+    select_at_least_one_node,
 };
 use crate::cluster::node::Node;
-use crate::cluster::{
-    EmptySelection, FIRST_CONTROL_PLANE, PlannedNode, Topology, check_selector, select_nodes,
-};
+use crate::cluster::{EmptySelection, FIRST_CONTROL_PLANE, PlannedNode, Topology, check_selector};
 use crate::engine::EngineErrorKind;
-use crate::fault::FaultPoints;
+use crate::fault::StepActivity;
 use crate::workflow::{Findings, KeyPath, Selector};
 
 /// Replaces control planes that are gone for good by new nodes with the same names and addresses.
@@ -44,33 +43,34 @@ impl RunStep for Replace {
         format!("replace {} by new nodes", self.nodes)
     }
 
-    fn fault_points(&self, _: &Topology) -> Option<FaultPoints> {
-        Some(FaultPoints {
+    fn fault_points(&self, _: &Topology) -> Option<StepActivity> {
+        Some(StepActivity {
             phases: true,
-            ..FaultPoints::default()
+            ..StepActivity::default()
         })
     }
 
+    /// Reports selected nodes that cannot be replaced, and records in the planned `cluster` that their replacements have joined.
     fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
-        let path = path.key("nodes");
+        let nodes_path = path.key("nodes");
         let selected = check_selector(
             &self.nodes,
             &cluster.topology,
             EmptySelection::Never,
-            &path,
+            &nodes_path,
             findings,
         );
 
         if selected.worker_count() > 0 {
             findings.report_with_help(
-                &path,
+                &nodes_path,
                 "only control planes can be replaced",
                 "remove workers with `scale`, and add new ones",
             );
         }
         if selected.nodes.contains(&FIRST_CONTROL_PLANE) && !cluster.topology.has_load_balancer {
             findings.report_with_help(
-                &path,
+                &nodes_path,
                 "without a load balancer, the cluster's address is that of cp1",
                 "set `loadBalancer: true` in `cluster`",
             );
@@ -79,9 +79,11 @@ impl RunStep for Replace {
         cluster.record_joins(&selected.nodes);
     }
 
+    /// Removes the dead control planes from etcd and Kubernetes, deletes their containers, and joins new nodes with the same
+    /// names.
     async fn run_alone(&self, context: &mut CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let cluster = context.cluster()?;
-        let nodes = select_nodes(&cluster, &self.nodes, false).await?;
+        let nodes = select_at_least_one_node(&cluster, &self.nodes).await?;
         for node in &nodes {
             check_not_running(node).await?;
         }
@@ -90,7 +92,7 @@ impl RunStep for Replace {
             repair_node(context, &cluster, node, task.stop).await?;
         }
 
-        // copied first, because deleting a container removes its node from the topology
+        // Copy the topology now: `delete_container` removes the nodes from it, and the new nodes take the same places.
         let topology = context.topology.clone();
         let mut replacements: Vec<PlannedNode> = topology.nodes.clone();
         replacements.retain(|planned| nodes.iter().any(|node| node.name == planned.name));
@@ -102,14 +104,19 @@ impl RunStep for Replace {
     }
 }
 
+/// Succeeds if the node's container is stopped, paused or removed, and fails if it runs.
 async fn check_not_running(node: &Node) -> Result<()> {
-    match node.container_problem().await {
-        Ok(None) => Err(StepError::Failed(format!(
+    let is_running = match node.container_problem().await {
+        Ok(problem) => problem.is_none(),
+        Err(error) if error.has_kind(EngineErrorKind::NotFound) => false,
+        Err(error) => return Err(error.into()),
+    };
+
+    if is_running {
+        return Err(StepError::Failed(format!(
             "{} still runs: `reset` it, and let it `join` again",
             node.name
-        ))),
-        Ok(Some(_stopped)) => Ok(()),
-        Err(error) if error.has_kind(EngineErrorKind::NotFound) => Ok(()),
-        Err(error) => Err(error.into()),
+        )));
     }
+    Ok(())
 }

@@ -16,7 +16,7 @@ use crate::cluster::{
     Cluster, EmptySelection, Topology, check_selector, member_list, select_nodes,
 };
 use crate::event::Member;
-use crate::fault::{EtcdMethod, FaultPoints};
+use crate::fault::{EtcdMethod, StepActivity};
 use crate::sys::stop::Stop;
 use crate::workflow::{Findings, KeyPath, Selector};
 
@@ -60,19 +60,16 @@ impl RunStep for Reset {
         format!("kubeadm reset of {}", self.nodes)
     }
 
-    fn fault_points(&self, topology: &Topology) -> Option<FaultPoints> {
+    fn fault_points(&self, topology: &Topology) -> Option<StepActivity> {
         let selected = topology.select(&self.nodes);
-        Some(FaultPoints {
+        Some(StepActivity {
             calls: &[EtcdMethod::MemberList, EtcdMethod::MemberRemove],
             phases: true,
-            kubeadm_on: if selected.depends_on_etcd {
-                None
-            } else {
-                Some(selected.nodes)
-            },
+            kubeadm_on: selected.certain_nodes(),
         })
     }
 
+    /// Checks the selector, and records in the planned `cluster` that the selected nodes may join again.
     fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
         let selected = check_selector(
             &self.nodes,
@@ -83,17 +80,18 @@ impl RunStep for Reset {
         );
 
         if selected.depends_on_etcd {
-            // any node may be among them
+            // Which nodes a selector such as `leader` means is only known at run time, so any node may have been reset.
             cluster.joined.clear();
         } else {
             cluster.joined.retain(|node| !selected.nodes.contains(node));
         }
     }
 
+    /// Resets the selected nodes one after the other, and removes them from the cluster.
     async fn run(&self, context: &CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let cluster = context.cluster()?;
         let mut nodes = select_nodes(&cluster, &self.nodes, self.allow_empty).await?;
-        // the first control plane is reset last
+        // The first control plane is reset last.
         nodes.reverse();
 
         for_each_node(
@@ -107,7 +105,7 @@ impl RunStep for Reset {
 
         if !nodes.is_empty() {
             let names: Vec<&str> = nodes.iter().map(|node| node.name.as_str()).collect();
-            // kubeadm prints the same (`cmd/kubeadm/app/cmd/reset.go`)
+            // kubeadm prints a similar note (`cmd/kubeadm/app/cmd/reset.go`).
             context.events.note(format!("CNI configuration and network rules are still on {}, because kubeadm does not remove them", names.join(", ")));
         }
         Ok(())
@@ -122,7 +120,7 @@ pub(super) async fn remove_from_cluster(
     node: &Node,
     stop: &Stop,
 ) -> Result<()> {
-    run_kubeadm_reset(context, cluster, node, stop).await?;
+    remove_backend_and_reset(context, cluster, node, stop).await?;
     if node.role == Role::ControlPlane && cluster.external_etcd.is_none() {
         check_member_removed(context, cluster, node).await?;
     }
@@ -130,7 +128,7 @@ pub(super) async fn remove_from_cluster(
 }
 
 /// Removes a node from the load balancer, and runs `kubeadm reset` on it.
-pub(super) async fn run_kubeadm_reset(
+pub(super) async fn remove_backend_and_reset(
     context: &CaseContext,
     cluster: &Cluster,
     node: &Node,
@@ -153,7 +151,8 @@ async fn check_member_removed(context: &CaseContext, cluster: &Cluster, node: &N
     check_no_peer_has_data(context, node, &peers).await
 }
 
-/// `source` is the node that has returned the list.
+/// Checks that the member list, which the node `source` has returned after the reset of `node`, no longer has the member of
+/// `node`. A learner that never started only causes a note.
 fn check_not_listed(
     context: &CaseContext,
     node: &Node,
@@ -162,7 +161,7 @@ fn check_not_listed(
 ) -> Result<()> {
     match find_member(members, &node.name, &node.address.to_string()) {
         None => Ok(()),
-        // harmless except that it occupies the learner slot: it has no data that could be missing
+        // Such a learner never had data, so the next join can reuse it. Until then it blocks etcd's only place for a learner.
         Some(member) if member.is_learner && !member.has_started() => {
             context.events.note(format!(
                 "kubeadm reset on {} left its unnamed learner {}, according to {source}; the next join from {} reuses it, and until then no other learner can be added",
@@ -179,8 +178,10 @@ fn check_not_listed(
     }
 }
 
-/// If no other node has etcd data, as after a reset of all, the member does not matter. But a node with data that does not answer
-/// may still list the member, because kubeadm only warns about that.
+/// Decides the result of a reset of `node` when no other control plane (`peers`) has returned a member list.
+///
+/// If no peer has etcd data, as after a reset of all nodes, the cluster is gone and the reset has succeeded. Otherwise it fails:
+/// the peers' data may still list the member, because kubeadm only warns if it cannot remove it.
 async fn check_no_peer_has_data(
     context: &CaseContext,
     node: &Node,
@@ -204,7 +205,7 @@ async fn check_no_peer_has_data(
     Err(leftover_error(node, &leftover))
 }
 
-/// True also for a node that cannot be checked.
+/// Whether the node has a data folder of etcd. Also true if the node cannot be checked.
 async fn may_have_etcd_data(node: &Node) -> bool {
     match node
         .run_script(HAS_ETCD_DATA, &[path::ETCD_DATA], QUERY_TIMEOUT)
@@ -215,7 +216,8 @@ async fn may_have_etcd_data(node: &Node) -> bool {
     }
 }
 
-/// Deletes a node's Node object through the first other control plane whose API server answers.
+/// Deletes a node's Node object through the first other control plane whose API server answers. If there is no such control
+/// plane, the cluster counts as gone, and only a note is published.
 pub(super) async fn delete_node_object(
     context: &CaseContext,
     cluster: &Cluster,
@@ -231,6 +233,7 @@ pub(super) async fn delete_node_object(
     Ok(())
 }
 
+/// Runs `kubectl delete node` for `node` on the control plane `via`, against the API server of `via`.
 async fn delete_node_object_via(via: &Node, cluster: &Cluster, node: &Node) -> Result<()> {
     let object_name = cluster
         .node_object_name(node)

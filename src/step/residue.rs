@@ -3,7 +3,7 @@
 use crate::event::Member;
 use crate::workflow::Residue;
 
-/// What the member list contains of a node.
+/// What the member list has of the node with this name and address: nothing, a learner or a voter.
 pub fn find_join_residue(members: &[Member], node: &str, address: &str) -> Residue {
     residue_of(find_member(members, node, address))
 }
@@ -17,7 +17,8 @@ pub(super) fn residue_of(member: Option<&Member>) -> Residue {
     }
 }
 
-/// Members are matched by their peer URL, because they can have any name, or none. If no URL fits, by the container's name.
+/// Finds the member of the node with this name and address. It first looks for a peer URL with the address or the name as its
+/// host, because a member can have any name, or no name. Then it looks for a member with the node's name.
 pub(super) fn find_member<'a>(
     members: &'a [Member],
     node: &str,

@@ -108,19 +108,20 @@ impl RunStep for Restart {
         format!("{verb} {target}{parallel}")
     }
 
+    /// Checks the selector, and reports workers if the process to restart only runs on control planes.
     fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
-        let path = path.key("nodes");
+        let nodes_path = path.key("nodes");
         let selected = check_selector(
             &self.nodes,
             &cluster.topology,
             EmptySelection::AllowedIf(self.allow_empty),
-            &path,
+            &nodes_path,
             findings,
         );
 
         if selected.worker_count() > 0 && !matches!(self.what, Part::Node | Part::Kubelet) {
             findings.report_with_help(
-                &path,
+                &nodes_path,
                 format!("workers have no {}", self.what.as_str()),
                 "select control planes only",
             );
@@ -148,6 +149,8 @@ struct ProcessScripts {
 }
 
 impl Restart {
+    /// Restarts the container or process on one node, and publishes how long it took. If that stops etcd, events before and after
+    /// tell the invariants that the outage is intended.
     async fn run_on(&self, node: &Node, context: &CaseContext, stop: &Stop) -> Result<()> {
         let began = Stamp::now();
         let stops_etcd = matches!(self.what, Part::Node | Part::Etcd);
@@ -163,15 +166,16 @@ impl Restart {
             context.publish_node_change(node, NodeChange::EtcdStarted);
         }
 
-        let subject = result?;
+        let what_was_restarted = result?;
         let elapsed = human_duration(Stamp::now().since(began));
-        context
-            .events
-            .note(format!("{subject} is running again after {elapsed}"));
+        context.events.note(format!(
+            "{what_was_restarted} is running again after {elapsed}"
+        ));
         Ok(())
     }
 
-    /// Returns the beginning of the note about it.
+    /// Restarts the node's container. Returns the first words of the note about it, which the caller completes with "is running
+    /// again".
     async fn restart_container(
         &self,
         node: &Node,
@@ -182,16 +186,17 @@ impl Restart {
             Ending::Stop => Some(GRACE_PERIOD),
             Ending::Kill => None,
         };
-        let exit = node.restart(grace_period, &stop.soft).await?;
+        let how_it_ended = node.restart(grace_period, &stop.soft).await?;
 
-        // nodes with only etcd have no systemd that would restart it
+        // A node with only etcd has no systemd, so joinder has to start etcd itself.
         if node.role == Role::Etcd {
             start_etcd_again(context, node, stop).await?;
         }
-        Ok(format!("container {} {exit}, and", node.name))
+        Ok(format!("container {} {how_it_ended}, and", node.name))
     }
 
-    /// Returns the beginning of the note about it.
+    /// Restarts the process that the step names, and returns its label for messages, such as "etcd of NODE". On a node with only
+    /// etcd, joinder starts it again. Elsewhere systemd or the kubelet does.
     async fn restart_process(
         &self,
         node: &Node,
@@ -208,7 +213,8 @@ impl Restart {
         Ok(self.process_label(node))
     }
 
-    /// Returns the ID that the process had.
+    /// Stops a process that systemd or the kubelet will start again. Returns its old ID, a PID or a container's ID, by which the
+    /// caller can tell the new process from it.
     async fn stop_supervised_process(&self, node: &Node) -> Result<String> {
         let action = format!("cannot restart {}", self.process_label(node));
         let id = match self.find_process(node).await {
@@ -227,14 +233,15 @@ impl Restart {
         Ok(id)
     }
 
+    /// Waits until the process runs with another ID than `old_id`.
     async fn wait_for_new_process(&self, node: &Node, old_id: &str, stop: &Stop) -> Result<()> {
-        let patience = WaitOptions {
+        let wait_options = WaitOptions {
             limit: RESTART_TIMEOUT,
             interval: POLL_INTERVAL,
             stop: stop.soft.clone(),
         };
 
-        wait(self.process_label(node), &patience, || async {
+        wait(self.process_label(node), &wait_options, || async {
             match self.find_process(node).await {
                 Ok(None) => Attempt::NotYet("it is down".into()),
                 Ok(Some(id)) if id == old_id => Attempt::NotYet("it has not ended yet".into()),
@@ -246,7 +253,8 @@ impl Restart {
         Ok(())
     }
 
-    /// The kubelet's PID or the ID of a container, if it runs.
+    /// The ID of the process that the step names: the kubelet's PID, or the ID of a static pod's container. `None` if it does not
+    /// run.
     async fn find_process(&self, node: &Node) -> Result<Option<String>, AgentError> {
         let output = node
             .run_script(self.scripts().find, &[self.what.as_str()], COMMAND_TIMEOUT)
@@ -257,6 +265,8 @@ impl Restart {
         }
     }
 
+    /// The scripts that find and stop the process: those for systemd if it is the kubelet, and otherwise those for a static pod's
+    /// container.
     fn scripts(&self) -> ProcessScripts {
         match self.what {
             Part::Kubelet => ProcessScripts {

@@ -13,10 +13,10 @@ use super::etcdctl::extract_error;
 use super::reset::delete_node_object;
 use super::{
     CaseContext, Concurrency, NotYet, PlannedCluster, Prerequisite, Result, RunStep, StepError,
-    TaskContext, for_each_node, with_prefix,
+    TaskContext, for_each_node, select_at_least_one_node, with_prefix,
 };
 use crate::cluster::node::{Node, path};
-use crate::cluster::{Cluster, member_status, peer_url, select_nodes};
+use crate::cluster::{Cluster, member_status, peer_url};
 use crate::event::{Event, NodeChange};
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
@@ -130,6 +130,7 @@ impl RunStep for Restore {
         format!("restore etcd{nodes} from the last backup{revisions}{other_members}")
     }
 
+    /// Reports a restore without an earlier backup, and selected nodes that are not joined control planes.
     fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
         if !cluster.has_backup {
             findings.report_with_help(
@@ -149,25 +150,27 @@ impl RunStep for Restore {
         }
     }
 
+    /// Restores the selected control planes from the newest backup. Refuses if that leaves out a control plane with an etcd
+    /// member, unless the step is `unsafe`.
     async fn run(&self, context: &CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let cluster = context.cluster()?;
         let control_planes = inspect_control_planes(context, &cluster).await?;
-        let nodes = self.select_nodes(&cluster, &control_planes).await?;
+        let nodes = self.nodes_to_restore(&cluster, &control_planes).await?;
 
-        let left_out: Vec<&ControlPlane> = control_planes
+        let unselected: Vec<&ControlPlane> = control_planes
             .iter()
             .filter(|other| !nodes.iter().any(|node| node.name == other.node.name))
             .collect();
-        let left_out_members: Vec<&str> = left_out
+        let unselected_with_member: Vec<&str> = unselected
             .iter()
             .filter(|other| other.has_member)
             .map(|other| other.node.name.as_str())
             .collect();
-        let restores_all_members = left_out_members.is_empty();
+        let restores_all_members = unselected_with_member.is_empty();
         if !restores_all_members && !self.r#unsafe {
             return Err(StepError::Failed(format!(
                 "{} would still run the cluster as it was before; restore or reset them too",
-                left_out_members.join(", ")
+                unselected_with_member.join(", ")
             )));
         }
 
@@ -182,13 +185,14 @@ impl RunStep for Restore {
 
         procedure.stop_etcd_and_api_servers().await?;
         if restores_all_members {
+            // Tells the checks that the writes since the backup are gone on purpose.
             context.events.publish(Event::Restored {});
         }
         procedure.start_with_restored_data().await?;
 
         if restores_all_members {
-            // the backup contains them as members of the cluster
-            for other in left_out {
+            // The backup may still have Node objects of the other control planes, which would keep them from joining again.
+            for other in unselected {
                 cluster.remove_backend(&other.node).await?;
                 delete_node_object(context, &cluster, &other.node).await?;
             }
@@ -198,13 +202,14 @@ impl RunStep for Restore {
 }
 
 impl Restore {
-    async fn select_nodes(
+    /// The control planes that the step selects, or by default all that have an etcd member.
+    async fn nodes_to_restore(
         &self,
         cluster: &Cluster,
         control_planes: &[ControlPlane],
     ) -> Result<Vec<Arc<Node>>> {
         if let Some(selector) = &self.nodes {
-            return Ok(select_nodes(cluster, selector, false).await?);
+            return Ok(select_at_least_one_node(cluster, selector).await?);
         }
 
         let with_member = control_planes
@@ -224,6 +229,8 @@ struct ControlPlane {
     backup_time: Option<u64>,
 }
 
+/// Finds out for each control plane whether it has an etcd member, and how old its backup is. A node whose container does not run
+/// causes a warning, and counts as having neither.
 async fn inspect_control_planes(
     context: &CaseContext,
     cluster: &Cluster,
@@ -236,12 +243,13 @@ async fn inspect_control_planes(
             backup_time: None,
         };
 
-        if let Some(state) = node.container_problem().await? {
+        if let Some(problem) = node.container_problem().await? {
             context.events.warn(format!(
-                "{} {state}; never start it again as it is: it has the old data",
+                "{} {problem}; never start it again as it is: it has the old data",
                 node.name
             ));
         } else {
+            // The script prints the line `member` if there is one, and a line with the backup's time if there is one.
             let output = node
                 .run_script(INSPECT, &[BACKUP_FILE, HELD_MANIFESTS_DIR], COMMAND_TIMEOUT)
                 .await?;
@@ -253,6 +261,7 @@ async fn inspect_control_planes(
     Ok(control_planes)
 }
 
+/// Reads the backup file of the control plane that has the most recent one.
 async fn read_newest_backup(control_planes: &[ControlPlane]) -> Result<Bytes> {
     let newest = control_planes
         .iter()
@@ -267,7 +276,7 @@ async fn read_newest_backup(control_planes: &[ControlPlane]) -> Result<Bytes> {
     }
 }
 
-/// The name in the node's manifest of etcd; without one, the container's.
+/// The name of the node's etcd member, read from its static pod manifest. Without a manifest, the node's name.
 async fn member_name(node: &Node) -> Result<String> {
     let output = node
         .run_script(PRINT_MEMBER_NAME, &[HELD_MANIFESTS_DIR], COMMAND_TIMEOUT)
@@ -283,11 +292,14 @@ struct UnpackOptions {
     bump_revision: bool,
 }
 
+/// Copies the backup into a node, and runs `etcdutl snapshot restore` there, into a new folder. The running etcd and its data are
+/// not touched.
 async fn unpack_backup_on(node: &Node, backup: &[u8], options: &UnpackOptions) -> Result<()> {
     node.write_file(BACKUP_COPY, 0o600, backup).await?;
 
     let url = peer_url(node.address);
     let name = member_name(node).await?;
+    // The script takes these five paths, and passes the flags after them on to `snapshot restore`.
     let mut args = vec![
         BACKUP_COPY,
         RESTORED_DATA_DIR,
@@ -322,7 +334,8 @@ struct RestoreProcedure<'a> {
 }
 
 impl RestoreProcedure<'_> {
-    /// Writes the new data next to the old one, while etcd still runs: a bad backup changes nothing.
+    /// Restores the backup into a new data folder on each node, for a new cluster that consists of these nodes. etcd still runs
+    /// on its old data meanwhile, so a damaged backup changes nothing.
     async fn unpack_backup(&self, backup: &[u8], bump_revision: bool) -> Result<()> {
         let mut members = Vec::new();
         for node in self.nodes {
@@ -332,7 +345,7 @@ impl RestoreProcedure<'_> {
 
         let options = UnpackOptions {
             initial_cluster: members.join(","),
-            // another token gives members and cluster other IDs, so that an old member cannot take part
+            // A new token gives the cluster and its members new IDs, so that no old member can take part.
             cluster_token: format!("restored-{}", Stamp::now().wall.as_second()),
             bump_revision,
         };
@@ -346,6 +359,8 @@ impl RestoreProcedure<'_> {
         .await
     }
 
+    /// Moves the manifests of etcd and the API server out of the kubelet's folder on each node, and waits until their containers
+    /// are gone.
     async fn stop_etcd_and_api_servers(&self) -> Result<()> {
         let began = Stamp::now();
         for node in self.nodes {
@@ -367,7 +382,7 @@ impl RestoreProcedure<'_> {
         .await
     }
 
-    /// Replaces the data, and starts first etcd, then the API servers.
+    /// Replaces etcd's data on each node by the restored data. Then starts etcd, waits for a leader, and starts the API servers.
     async fn start_with_restored_data(&self) -> Result<()> {
         let swap_args = [RESTORED_DATA_DIR, BACKUP_COPY, HELD_MANIFESTS_DIR];
         self.run_script(self.nodes, SWAP_DATA, &swap_args).await?;
@@ -388,7 +403,8 @@ impl RestoreProcedure<'_> {
         .await
     }
 
-    /// Restarts what remembers the state from before, on all nodes of the cluster.
+    /// Restarts the kubelets, controller managers and schedulers on all running nodes, because their caches have the state from
+    /// before the restore. Waits until the restored nodes are Ready.
     async fn restart_clients(&self) -> Result<()> {
         let mut running_nodes = Vec::new();
         for node in &self.cluster.nodes {
@@ -406,6 +422,7 @@ impl RestoreProcedure<'_> {
         .await
     }
 
+    /// Runs a script on all these nodes at the same time.
     async fn run_script(&self, nodes: &[Arc<Node>], script: &str, args: &[&str]) -> Result<()> {
         for_each_node(
             "restore",
@@ -420,7 +437,7 @@ impl RestoreProcedure<'_> {
         .await
     }
 
-    /// Waits until a check succeeds on each node that gets the data, and reports it.
+    /// Waits on all restored nodes at the same time until `check` succeeds on each. `condition` says in words what is awaited.
     async fn wait_on_each_node(
         &self,
         condition: &str,
@@ -432,9 +449,9 @@ impl RestoreProcedure<'_> {
             Concurrency::Parallel,
             self.stop,
             async |node| {
-                let condition = format!("{}: {condition}", node.name);
+                let node_condition = format!("{}: {condition}", node.name);
                 self.context
-                    .wait_until(&condition, EFFECT_TIMEOUT, self.stop, async || {
+                    .wait_until(&node_condition, EFFECT_TIMEOUT, self.stop, async || {
                         check(node).await
                     })
                     .await

@@ -11,8 +11,8 @@ use super::{
     CaseContext, Join, Order, PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext,
 };
 use crate::cluster::node::{Node, Role};
-use crate::cluster::{PlannedNode, Topology, remove_node};
-use crate::fault::FaultPoints;
+use crate::cluster::{PlannedNode, ResizedTopology, Topology, remove_node};
+use crate::fault::StepActivity;
 use crate::sys::stop::Stop;
 use crate::workflow::{Findings, KeyPath};
 
@@ -41,7 +41,7 @@ pub struct Scale {
 
 impl Scale {
     /// The nodes after scaling, and which of them are new.
-    fn resized(&self, topology: &Topology) -> Result<(Topology, Vec<PlannedNode>)> {
+    fn resized(&self, topology: &Topology) -> Result<ResizedTopology> {
         let control_planes = self
             .control_planes
             .unwrap_or_else(|| topology.count_nodes(Role::ControlPlane));
@@ -79,16 +79,17 @@ impl RunStep for Scale {
         format!("scale to {}{order}", sizes.join(" and "))
     }
 
-    fn fault_points(&self, _: &Topology) -> Option<FaultPoints> {
-        Some(FaultPoints {
+    fn fault_points(&self, _: &Topology) -> Option<StepActivity> {
+        Some(StepActivity {
             phases: true,
-            ..FaultPoints::default()
+            ..StepActivity::default()
         })
     }
 
+    /// Reports a size that is invalid or unchanged, and updates the planned `cluster` to its nodes after this step.
     fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
         let resized = match self.resized(&cluster.topology) {
-            Ok((topology, _new_nodes)) => topology,
+            Ok(ResizedTopology { topology, .. }) => topology,
             Err(error) => return findings.report(path, error.to_string()),
         };
         if resized.nodes == cluster.topology.nodes {
@@ -102,10 +103,14 @@ impl RunStep for Scale {
         cluster.record_joins(&nodes_after.difference(&nodes_before).copied().collect());
     }
 
-    /// `context` always matches the cluster, even after a failure: removed nodes are gone from it, and created ones are in it, joined or not.
+    /// Resets and deletes the nodes that are too many, and then creates and joins the new ones. `context` matches the real
+    /// cluster even after a failure: removed nodes are gone from it, and created ones are in it, joined or not.
     async fn run_alone(&self, context: &mut CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let cluster = context.cluster()?;
-        let (resized, new_nodes) = self.resized(&context.topology)?;
+        let ResizedTopology {
+            topology: resized,
+            new_nodes,
+        } = self.resized(&context.topology)?;
 
         let mut leaving = cluster.nodes.clone();
         leaving.retain(|node| {
@@ -142,7 +147,8 @@ async fn reset_and_delete_node(context: &mut CaseContext, node: &Node, stop: &St
     Ok(())
 }
 
-/// Deletes a node's container, and removes the node from the context.
+/// Deletes a node's container, and removes the node from the cluster and the topology in `context`. After the last node there is
+/// no cluster, but that node stays in the topology, from which a later task can create a cluster again.
 pub(super) async fn delete_container(context: &mut CaseContext, node: &Node) -> Result<()> {
     if let Some(observer) = &mut context.observer {
         observer.remove_node(&node.name);
@@ -163,7 +169,7 @@ pub(super) async fn delete_container(context: &mut CaseContext, node: &Node) -> 
     Ok(())
 }
 
-/// As [`add_nodes`], and joins them.
+/// Creates the containers of `new_nodes`, and joins them in this order. `topology` is the whole cluster with the new nodes.
 pub(super) async fn add_and_join_nodes(
     context: &mut CaseContext,
     topology: Topology,
@@ -181,7 +187,8 @@ pub(super) async fn add_and_join_nodes(
         .await
 }
 
-/// Creates new nodes, and adds them to the context. `topology` is the cluster with them.
+/// Creates the containers of `new_nodes`, adds them to `context`, starts watching them, and returns them. `topology` is the whole
+/// cluster with the new nodes.
 pub(super) async fn add_nodes(
     context: &mut CaseContext,
     topology: Topology,

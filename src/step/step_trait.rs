@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::{CaseContext, ImageNeed, PlannedCluster, Prerequisite, Result, StepError};
 use crate::cluster::Topology;
-use crate::fault::FaultPoints;
+use crate::fault::StepActivity;
 use crate::sys::stop::Stop;
 use crate::sys::wait::FOREVER;
 use crate::workflow::{Findings, KeyPath};
@@ -41,11 +41,11 @@ pub(crate) trait RunStep {
     fn check(&self, _path: &KeyPath, _cluster: &mut PlannedCluster, _findings: &mut Findings<'_>) {}
 
     /// What faults can wait for during the step; `None` if it does not support faults, as most steps that create or remove nodes.
-    fn fault_points(&self, _topology: &Topology) -> Option<FaultPoints> {
+    fn fault_points(&self, _topology: &Topology) -> Option<StepActivity> {
         if Self::CHANGES_NODES {
             None
         } else {
-            Some(FaultPoints::default())
+            Some(StepActivity::default())
         }
     }
 

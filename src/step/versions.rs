@@ -14,10 +14,10 @@ pub(super) fn kubernetes_minor(version: &str) -> Option<u64> {
 pub(super) fn parse_etcd_version(text: &str) -> Option<Version> {
     let version = Version::parse(text.trim_start_matches('v')).ok()?;
     let is_plausible = version.major == 3 && (1..100).contains(&version.minor);
-    is_plausible.then_some(version)
+    if is_plausible { Some(version) } else { None }
 }
 
-/// As [`parse_etcd_version`], and reports a text that is not one.
+/// Parses a version of etcd from a workflow. If the text is not such a version, reports that and returns `None`.
 pub(super) fn check_etcd_version(
     text: &str,
     path: &KeyPath,

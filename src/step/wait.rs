@@ -99,28 +99,30 @@ impl RunStep for Wait {
         }
     }
 
+    /// Reports selected nodes that cannot reach the awaited state: workers that would need an API server or etcd, and nodes that
+    /// have not joined.
     fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
         let (WaitFor::Until(state), Some(nodes)) = (self.what, &self.nodes) else {
             return;
         };
 
-        let path = path.key("nodes");
+        let nodes_path = path.key("nodes");
         let selected = check_selector(
             nodes,
             &cluster.topology,
             EmptySelection::AllowedIf(self.allow_empty),
-            &path,
+            &nodes_path,
             findings,
         );
 
         if selected.worker_count() > 0 && matches!(state, State::ApiServer | State::Voter) {
             findings.report_with_help(
-                &path,
+                &nodes_path,
                 format!("a worker is never {:?}", state.as_str()),
                 "select control planes only",
             );
         } else if state != State::Running {
-            cluster.check_joined(&selected.nodes, &path, findings);
+            cluster.check_joined(&selected.nodes, &nodes_path, findings);
         }
     }
 
@@ -136,6 +138,7 @@ impl RunStep for Wait {
 }
 
 impl Wait {
+    /// Waits until all selected nodes are in `state`, for at most `within`, or else the task's timeout.
     async fn wait_for_state(
         &self,
         state: State,
@@ -152,14 +155,14 @@ impl Wait {
             return Ok(());
         }
 
-        // The task's timeout also stops this step, a moment later. Ending here first allows to report the last sample.
-        let patience = WaitOptions {
+        // The runner enforces the task's timeout a moment later than this wait, so the error here can still show the last sample.
+        let wait_options = WaitOptions {
             limit: self.within.map_or(task.timeout, |within| within.0),
             interval: POLL_INTERVAL,
             stop: task.stop.soft.clone(),
         };
         let condition = format!("{} {}", nodes.len(), state.as_str());
-        wait(condition, &patience, || {
+        wait(condition, &wait_options, || {
             sample_nodes(&cluster, &nodes, state)
         })
         .await?;
@@ -175,7 +178,7 @@ fn nodes_that_can_reach(state: State, cluster: &Cluster) -> Selector {
     }
 }
 
-/// Unless all nodes are in the state, reports how many are, and what was observed on the others.
+/// Checks once whether all nodes are in `state`. If not, the answer says how many are, and what was observed on the others.
 async fn sample_nodes(cluster: &Cluster, nodes: &[Arc<Node>], state: State) -> Attempt<()> {
     let results = match state {
         State::Running => join_all(nodes.iter().map(|node| check_running(node))).await,
@@ -184,8 +187,11 @@ async fn sample_nodes(cluster: &Cluster, nodes: &[Arc<Node>], state: State) -> A
         }
         State::Voter => join_all(nodes.iter().map(|node| check_voter(node))).await,
         State::Ready => match cluster.node_readiness().await {
-            Ok((ready, _)) => nodes.iter().map(|node| check_ready(node, &ready)).collect(),
-            Err(error) => return Attempt::NotYet(error),
+            Ok(readiness) => nodes
+                .iter()
+                .map(|node| check_ready(node, &readiness.ready))
+                .collect(),
+            Err(error) => return Attempt::NotYet(error.to_string()),
         },
     };
 
@@ -204,9 +210,11 @@ async fn sample_nodes(cluster: &Cluster, nodes: &[Arc<Node>], state: State) -> A
     Attempt::NotYet(format!("{in_state} of {total}, {}", pending.join(", ")))
 }
 
+/// Checks that the node's container runs and answers. With Kubernetes, containerd must answer in it; on a node with only etcd,
+/// joinder's agent is enough.
 async fn check_running(node: &Node) -> Result<(), NotYet> {
-    if let Some(state) = node.container_problem().await? {
-        return Err(format!("the container {state}").into());
+    if let Some(problem) = node.container_problem().await? {
+        return Err(format!("the container {problem}").into());
     }
 
     let reply = match node.role {
@@ -219,7 +227,7 @@ async fn check_running(node: &Node) -> Result<(), NotYet> {
     };
     match reply {
         Ok(()) => Ok(()),
-        // the node was restarted in the meantime
+        // The node was restarted, which ended its agent. Connect to a new one for the next check.
         Err(AgentError::Lost { .. }) => {
             node.reconnect(QUERY_TIMEOUT).await?;
             Err("its agent was lost".into())
@@ -234,7 +242,8 @@ async fn check_api_server(cluster: &Cluster, node: &Node) -> Result<(), NotYet> 
     Ok(cluster.check_api_server(node).await?)
 }
 
-/// A learner refuses to return its list, so a member that returns it is a voter.
+/// Checks that the node's member is a started voter, according to the member list that it returns itself. A learner refuses that
+/// request.
 async fn check_voter(node: &Node) -> Result<(), NotYet> {
     if !node.role.has_member() {
         return Err("a worker has no etcd member".into());

@@ -1,7 +1,8 @@
 //! What is known about the engine and its machine.
 
-use crate::engine::EngineInfo;
 use crate::engine::docker::Endpoint;
+use crate::engine::{EngineError, EngineInfo};
+use crate::image::ImageError;
 use crate::image::lookup::local_images::NodeImageChoice;
 
 /// `None` means unknown.
@@ -10,8 +11,8 @@ pub(super) struct Facts {
     /// Number of nodes that the cluster will have.
     pub(super) nodes: u64,
     pub(super) engine: Option<EngineInfo>,
-    /// The message that says why the engine cannot be reached.
-    pub(super) engine_error: Option<String>,
+    /// Why the engine cannot be reached.
+    pub(super) engine_error: Option<ErrorMessage>,
     /// The engine's address, and why it was chosen.
     pub(super) endpoint: Option<Endpoint>,
     /// The release of the kernel that joinder runs on.
@@ -42,6 +43,31 @@ pub(super) struct Facts {
     pub(super) no_proxy: String,
     /// Does `/dev/kmsg` exist?
     pub(super) has_kmsg: Option<bool>,
-    /// The default node image, or the message that says why it is missing.
-    pub(super) image: Option<Result<NodeImageChoice, String>>,
+    /// The default node image, or why it is missing.
+    pub(super) image: Option<Result<NodeImageChoice, ErrorMessage>>,
+}
+
+/// An error's message, apart from its hint at what to do.
+#[derive(Clone, Debug, Default)]
+pub(super) struct ErrorMessage {
+    pub(super) text: String,
+    pub(super) hint: Option<String>,
+}
+
+impl From<EngineError> for ErrorMessage {
+    fn from(error: EngineError) -> Self {
+        Self {
+            text: error.without_hint(),
+            hint: error.hint().map(str::to_owned),
+        }
+    }
+}
+
+impl From<ImageError> for ErrorMessage {
+    fn from(error: ImageError) -> Self {
+        Self {
+            text: error.message_without_hint(),
+            hint: error.hint(),
+        }
+    }
 }

@@ -6,7 +6,7 @@ use nix::sys::statvfs::statvfs;
 use nix::unistd::{Uid, geteuid};
 use procfs::process::{FDInfo, FDTarget, Process};
 
-use super::facts::Facts;
+use super::facts::{ErrorMessage, Facts};
 use crate::cli::connect::connect_engine;
 use crate::cluster;
 use crate::engine::docker::Endpoint;
@@ -27,7 +27,8 @@ const PROXY_VARIABLES: [&str; 6] = [
 const DOCKER_PID_FILE: &str = "/run/docker.pid";
 const KMSG_DEVICE: &str = "/dev/kmsg";
 
-/// Everything that can be found without creating a container.
+/// Collects what can be found out about the engine and its machine without creating a container. `nodes` is the planned number of
+/// nodes.
 pub(super) async fn gather_facts(nodes: u64) -> Facts {
     let mut facts = Facts {
         nodes,
@@ -49,7 +50,7 @@ pub(super) async fn gather_facts(nodes: u64) -> Facts {
             add_networks_and_images(&mut facts, engine.runtime.as_ref()).await;
             add_engine(&mut facts, engine.info);
         }
-        Err(error) => facts.engine_error = Some(error.to_string()),
+        Err(error) => facts.engine_error = Some(error.into()),
     }
     facts
 }
@@ -70,17 +71,19 @@ async fn add_networks_and_images(facts: &mut Facts, runtime: &dyn ContainerEngin
     }
 
     let image = default_node_image(runtime).await;
-    facts.image = Some(image.map_err(|error| error.to_string()));
+    facts.image = Some(image.map_err(ErrorMessage::from));
 }
 
 async fn default_node_image(runtime: &dyn ContainerEngine) -> Result<NodeImageChoice, ImageError> {
     local_images::choose_default_node_image(runtime, &PublishedImages::load()?).await
 }
 
+/// Adds the engine's description to `facts`, and what `/proc` shows about its machine and its process if they are visible from
+/// here.
 fn add_engine(facts: &mut Facts, engine: EngineInfo) {
     facts.local_kernel = read_trimmed("/proc/sys/kernel/osrelease");
 
-    // The same kernel release means the same machine: an engine in a virtual machine hardly has exactly the same one.
+    // The same kernel release is taken to mean the same machine: a virtual machine rarely has exactly the host's kernel.
     if facts.local_kernel.as_ref() == Some(&engine.host.kernel) {
         add_local_machine(facts, &engine);
     }
@@ -91,7 +94,7 @@ fn add_engine(facts: &mut Facts, engine: EngineInfo) {
     facts.engine = Some(engine);
 }
 
-/// What can be read locally if the engine runs on this machine.
+/// Adds this machine's limits and free resources to `facts`. Only valid if the engine runs on this machine.
 fn add_local_machine(facts: &mut Facts, engine: &EngineInfo) {
     // The limit is per user, and nodes run as the engine's user.
     let engine_user = if engine.host.is_rootless {
@@ -105,17 +108,20 @@ fn add_local_machine(facts: &mut Facts, engine: &EngineInfo) {
 
     facts.files_left = read_files_left();
     facts.available_memory = read_available_memory();
-    // if it is missing here, the engine may still have it in another /dev
-    facts.has_kmsg = Path::new(KMSG_DEVICE).exists().then_some(true);
+    // If the device is missing here, the fact stays unknown: the engine may have another `/dev` than joinder.
+    if Path::new(KMSG_DEVICE).exists() {
+        facts.has_kmsg = Some(true);
+    }
     if let Ok(file_system) = statvfs(engine.host.data_dir.as_str()) {
         facts.free_disk = Some(file_system.blocks_available() * file_system.fragment_size());
     }
 }
 
-/// The engine's process, if it can be seen from here.
+/// The PID of dockerd or podman; `None` if that process is not visible from here. `engine.host.pid` is the process that listens
+/// on the engine's socket.
 fn engine_pid(engine: &EngineInfo) -> Option<i32> {
     let mut pid = engine.host.pid?;
-    // With socket activation systemd is the listener, which says nothing about the engine.
+    // With socket activation, systemd is that listener. Docker's PID file then names the real process.
     if process_name(pid)? == "systemd" {
         pid = read_trimmed(DOCKER_PID_FILE)?.parse().ok()?;
     }
@@ -130,13 +136,13 @@ fn process_name(pid: i32) -> Option<String> {
     read_trimmed(&format!("/proc/{pid}/comm"))
 }
 
-/// The capabilities, limits and devices of the engine's process.
+/// Adds to `facts` the capabilities and the limit of open files of the engine's process, and whether it has `/dev/kmsg`.
 fn add_engine_process(facts: &mut Facts, pid: i32) {
     let capabilities = read_field(&format!("/proc/{pid}/status"), "CapEff:");
     facts.capabilities = capabilities.and_then(|mask| u64::from_str_radix(&mask, 16).ok());
     facts.engine_file_limit = read_open_file_limit(&format!("/proc/{pid}/limits"));
 
-    // In a container or a sandbox, joinder has another /dev than the engine.
+    // joinder's own `/dev` only tells about the engine's if both are the same file system, which is not so in a container or sandbox.
     let joinder_dev = dev_file_system(Process::myself());
     if joinder_dev.is_some() && joinder_dev == dev_file_system(Process::new(pid)) {
         facts.has_kmsg = Some(Path::new(KMSG_DEVICE).exists());
@@ -160,6 +166,7 @@ fn read_files_left() -> Option<u64> {
         .filter_map(|number| number.parse().ok())
         .collect();
 
+    // The kernel lists the allocated file handles, the unused ones among them, and the maximum.
     let [open, _free, max, ..] = numbers[..] else {
         return None;
     };
@@ -181,7 +188,7 @@ fn read_open_file_limit(path: &str) -> Option<u64> {
     }
 }
 
-/// The first word after a line's name.
+/// In a file such as `/proc/meminfo`, finds the line that begins with `name`, and returns the first word after that.
 fn read_field(path: &str, name: &str) -> Option<String> {
     let text = read_trimmed(path)?;
     let rest_of_line = text.lines().find_map(|line| line.strip_prefix(name))?;

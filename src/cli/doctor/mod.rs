@@ -1,10 +1,14 @@
 //! `joinder doctor`: gathers facts, checks them, and prints the result.
 
 mod checks;
-mod command;
+mod diagnosis;
+mod doctor_command;
+mod engine_checks;
 mod facts;
 mod gather;
+mod network_checks;
 mod preflight;
+mod resource_checks;
 
-pub(super) use command::doctor;
+pub(super) use doctor_command::doctor;
 pub(super) use preflight::{inotify_warning, preflight};

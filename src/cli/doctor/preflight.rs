@@ -2,7 +2,8 @@
 
 use std::fmt::Write;
 
-use super::checks::{self, Check};
+use super::checks;
+use super::diagnosis::Check;
 use super::gather::facts_of_engine;
 use crate::cli::EnvironmentError;
 use crate::cluster::Topology;
@@ -12,7 +13,8 @@ use crate::sys::env;
 /// A variable and not a flag, so that it also reaches the commands of kinder's workflows and of `qualify`.
 const SKIP_VARIABLE: &str = "JOINDER_SKIP_PREFLIGHT";
 
-/// Fails with everything that is certain to break this cluster, and with the fixes.
+/// Runs those checks of `joinder doctor` whose failure is certain to break this cluster, and fails with their fixes. The user can
+/// skip this with an environment variable.
 pub(crate) async fn preflight(
     runtime: &dyn ContainerEngine,
     topology: &Topology,

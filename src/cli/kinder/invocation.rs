@@ -58,7 +58,7 @@ impl InvokedAs {
         }
     }
 
-    /// Replaces the program's name in a text that mentions commands.
+    /// If the program is called as `kinder`, replaces `joinder` by `kinder` in the commands that a text mentions.
     pub(crate) fn adapt_text(self, text: &str) -> String {
         let mut text = text.to_owned();
         if self.is_kinder() {
@@ -90,6 +90,8 @@ impl InvokedAs {
     }
 }
 
+/// Changes clap's definition of the command line for use under the name `kinder`: kinder's name, defaults and version, and its
+/// commands are shown in the help.
 fn kinder_grammar(grammar: Command) -> Command {
     adapt_help_and_defaults(grammar)
         .mut_subcommand("create", |create| {
@@ -123,7 +125,7 @@ fn adapt_create_cluster(command: Command) -> Command {
         .mut_arg("order", |arg| arg.hide(true))
 }
 
-/// Flags after the program need `--` before it, as with pflag.
+/// Makes `exec` require `--` before a command that has flags, as kinder's flag parser does.
 fn require_separator_before_flags(exec: Command) -> Command {
     exec.mut_arg("command", |arg| {
         arg.trailing_var_arg(false).allow_hyphen_values(false)
@@ -135,7 +137,7 @@ fn unhide(command: Command) -> Command {
     command.hide(false)
 }
 
-/// Puts kinder's names into a command and all below it.
+/// Replaces joinder's program name and default cluster name by kinder's, in a command and all its subcommands.
 fn adapt_help_and_defaults(mut command: Command) -> Command {
     if let Some(about) = command.get_about().map(adapt_help_text) {
         command = command.about(about);
@@ -154,6 +156,7 @@ fn adapt_help_text(text: &StyledStr) -> String {
         .replace(" joinder-", " kind-")
 }
 
+/// Makes `kind` the default of the flag `--name`, both as its value and in its help.
 fn adapt_default_cluster_name(mut arg: Arg) -> Arg {
     if arg.get_id() == "name" && !arg.get_default_values().is_empty() {
         arg = arg.default_value(DEFAULT_CLUSTER_NAME);

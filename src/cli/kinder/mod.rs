@@ -3,9 +3,9 @@
 pub(super) mod action;
 pub(super) mod e2e;
 mod invocation;
-pub(super) mod output;
-pub(super) mod test;
+pub(super) mod test_workflow;
 pub(super) mod variant;
+pub(super) mod workflow_output;
 
 pub(super) use invocation::{
     DEFAULT_CLUSTER_NAME, InvokedAs, NO_HOME_MESSAGE, kubeconfig_file, print_kubeconfig_path,

@@ -1,6 +1,6 @@
 //! `joinder watch`: a running cluster, live.
 
-mod command;
 mod snapshot;
+mod watcher;
 
-pub(super) use command::watch;
+pub(super) use watcher::watch;

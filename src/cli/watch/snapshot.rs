@@ -5,16 +5,16 @@ use std::time::Duration;
 
 use crate::cluster::TrackedNode;
 use crate::event::{self, MemberId, MemberMilestone, MemberStatus};
-use crate::report::{self, ClusterSnapshot, ComponentUsage, NodeSnapshot, SlotSnapshot};
+use crate::report::{
+    self, ClusterSnapshot, ComponentUsage, NodeSnapshot, NodeStatus, SlotSnapshot,
+};
 use crate::state::ClusterState;
 use crate::sys::clock::{Stamp, human_duration};
 
 /// Samples arrive at least once a second; older ones are out of date.
 const MAX_SAMPLE_AGE: Duration = Duration::from_secs(3);
 
-/// What a member reports if it has no leader, and an older agent in place of the cluster's ID.
-const NO_ID: MemberId = MemberId(0);
-
+/// Builds what `joinder watch` shows at the time `now`, from the tracked containers (`nodes`) and the samples of etcd in `state`.
 pub(super) fn take_snapshot(
     cluster_name: &str,
     kubernetes: &str,
@@ -75,15 +75,14 @@ impl<'a> ClusterView<'a> {
         }
     }
 
-    /// According to the member with the highest term.
+    /// The leader, according to the member with the highest term among those that know one.
     fn leader(&self) -> Option<MemberId> {
-        let with_leader = self
+        let most_recent = self
             .statuses
             .values()
-            .filter(|status| status.leader != NO_ID);
-        with_leader
-            .max_by_key(|status| status.term)
-            .map(|status| status.leader)
+            .filter(|status| status.knows_leader())
+            .max_by_key(|status| status.term)?;
+        most_recent.leader
     }
 
     fn leader_label(&self) -> Option<String> {
@@ -104,7 +103,8 @@ impl<'a> ClusterView<'a> {
         self.members.iter().find(|member| member.id == id)
     }
 
-    /// The member that answers on this node, else the one with its name or address.
+    /// The entry of the member list that belongs to this node: the one whose ID the node's etcd reports, or else the one with the
+    /// node's name or address.
     fn member_on_node(&self, name: &str, tracked: &TrackedNode) -> Option<&event::Member> {
         if let Some(status) = self.statuses.get(name)
             && let Some(member) = self.member_by_id(status.id)
@@ -118,6 +118,7 @@ impl<'a> ClusterView<'a> {
         })
     }
 
+    /// The members in etcd's list that belong to no container of the cluster, such as those of deleted nodes.
     fn members_without_node(&self) -> Vec<report::MemberSnapshot> {
         let with_node: BTreeSet<MemberId> = self
             .nodes
@@ -133,14 +134,17 @@ impl<'a> ClusterView<'a> {
             .collect()
     }
 
+    /// The current learner, and for how long it has been seen in the member list. `None` if there is no learner. etcd allows only
+    /// one at a time, so it holds the "slot" that other joins wait for.
     fn learner_slot(&self) -> Option<SlotSnapshot> {
         let learner = self.members.iter().find(|member| member.is_learner)?;
         let history = self.state.members.get(&learner.id);
-        let held_for =
-            match history.and_then(|history| history.observation_of(MemberMilestone::Announced)) {
-                Some(announcement) => self.now.since(announcement.time),
-                None => Duration::ZERO,
-            };
+        let first_listed =
+            history.and_then(|history| history.observation_of(MemberMilestone::Announced));
+        let held_for = match first_listed {
+            Some(observation) => self.now.since(observation.time),
+            None => Duration::ZERO,
+        };
 
         Some(SlotSnapshot {
             holder: learner.label(),
@@ -158,13 +162,13 @@ impl<'a> ClusterView<'a> {
         distinct.into_iter().cloned().collect()
     }
 
+    /// The different cluster IDs that the members report. More than one means that etcd has split into several clusters.
     fn cluster_ids(&self) -> Vec<String> {
-        let mut ids: BTreeSet<MemberId> = self
+        let ids: BTreeSet<MemberId> = self
             .statuses
             .values()
-            .map(|status| status.cluster_id)
+            .filter_map(|status| status.cluster_id)
             .collect();
-        ids.remove(&NO_ID);
         ids.iter().map(ToString::to_string).collect()
     }
 
@@ -177,9 +181,10 @@ impl<'a> ClusterView<'a> {
             .collect()
     }
 
+    /// Describes one node: whether it answers, its etcd member if it has one, and its resource use.
     fn node_row(&self, name: &str, tracked: &TrackedNode) -> NodeSnapshot {
         let member = self.member_on_node(name, tracked).map(|member| {
-            // the node may answer for a member of another cluster
+            // The node's status only describes this member if the IDs match: its etcd may belong to another cluster.
             let status = self
                 .statuses
                 .get(name)
@@ -198,13 +203,22 @@ impl<'a> ClusterView<'a> {
         }
     }
 
+    /// Describes an entry of the member list. `status` is what that member reports about itself; `None` if it does not answer,
+    /// and then its progress is unknown.
     fn describe_member(
         &self,
         member: &event::Member,
         status: Option<&MemberStatus>,
     ) -> report::MemberSnapshot {
-        let index = status.map(|status| status.raft_index);
-        let with_leader_index = index.zip(self.leader_raft_index());
+        let raft_index = status.map(|status| status.raft_index);
+        let mut lag = None;
+        let mut in_sync = None;
+        if let Some(index) = raft_index
+            && let Some(leader_index) = self.leader_raft_index()
+        {
+            lag = Some(leader_index.saturating_sub(index));
+            in_sync = Some(sync_percent(index, leader_index));
+        }
 
         report::MemberSnapshot {
             id: member.id.to_string(),
@@ -213,10 +227,9 @@ impl<'a> ClusterView<'a> {
             started: member.has_started(),
             is_leader: self.leader() == Some(member.id),
             is_answering: status.is_some(),
-            index,
-            lag: with_leader_index.map(|(index, leader_index)| leader_index.saturating_sub(index)),
-            in_sync: with_leader_index
-                .map(|(index, leader_index)| sync_percent(index, leader_index)),
+            index: raft_index,
+            lag,
+            in_sync,
             db_size: status.map(|status| status.db_size),
             version: status
                 .map(|status| status.version.clone())
@@ -224,10 +237,12 @@ impl<'a> ClusterView<'a> {
         }
     }
 
+    /// Whether a node runs and answers, and if not, why. It looks at the container, then at the connection to the node's agent,
+    /// then at the age of the last sample of etcd.
     fn node_health(&self, name: &str, tracked: &TrackedNode) -> NodeHealth {
         if tracked.state != "running" {
             return NodeHealth {
-                state: tracked.state.clone(),
+                state: NodeStatus::ContainerNotRunning(tracked.state.clone()),
                 problem: None,
             };
         }
@@ -242,7 +257,11 @@ impl<'a> ClusterView<'a> {
             return NodeHealth::not_answering("connecting".to_owned());
         }
         let Some(sample) = self.state.last_sample(name) else {
-            return NodeHealth::running(None);
+            // Workers have no samples of etcd, and other nodes may have had no time for one.
+            return NodeHealth {
+                state: NodeStatus::Running,
+                problem: None,
+            };
         };
 
         let age = self.now.since(sample.observed_at);
@@ -253,7 +272,8 @@ impl<'a> ClusterView<'a> {
         }
     }
 
-    /// By component.
+    /// The latest CPU and memory use of each component on the node, by the component's name. Measurements that are out of date
+    /// are left out.
     fn resource_usage(&self, node: &str) -> BTreeMap<String, ComponentUsage> {
         let mut components = BTreeMap::new();
         for (component, latest) in self.state.measurements.latest_usage(node) {
@@ -271,7 +291,7 @@ impl<'a> ClusterView<'a> {
 }
 
 struct NodeHealth {
-    state: String,
+    state: NodeStatus,
     /// Why the node or its member does not answer.
     problem: Option<String>,
 }
@@ -279,19 +299,20 @@ struct NodeHealth {
 impl NodeHealth {
     fn running(member_error: Option<String>) -> Self {
         Self {
-            state: "running".to_owned(),
+            state: NodeStatus::Running,
             problem: member_error,
         }
     }
 
     fn not_answering(reason: String) -> Self {
         Self {
-            state: "not answering".to_owned(),
+            state: NodeStatus::NotAnswering,
             problem: Some(reason),
         }
     }
 }
 
+/// The status that the node's etcd member last reported; `None` if that is out of date, or the connection to the node is lost.
 fn current_status<'a>(state: &'a ClusterState, node: &str, now: Stamp) -> Option<&'a MemberStatus> {
     let sample = state.last_sample(node)?;
     if state.lost_reason(node).is_some() || now.since(sample.observed_at) > MAX_SAMPLE_AGE {
@@ -300,12 +321,13 @@ fn current_status<'a>(state: &'a ClusterState, node: &str, now: Stamp) -> Option
     sample.status.as_ref()
 }
 
+/// A member's raft index as a percentage of the leader's.
 #[expect(
     clippy::cast_precision_loss,
     reason = "raft indexes are far below 2^53"
 )]
 fn sync_percent(index: u64, leader_index: u64) -> f64 {
-    // the leader's sample may be older
+    // The member can seem to be ahead, because the leader's sample may be older.
     if index >= leader_index {
         100.0
     } else {
@@ -361,8 +383,8 @@ mod tests {
     fn status(id: u64, raft_index: u64) -> MemberStatus {
         MemberStatus {
             id: MemberId(id),
-            cluster_id: MemberId(0xc),
-            leader: MemberId(1),
+            cluster_id: Some(MemberId(0xc)),
+            leader: Some(MemberId(1)),
             term: 2,
             raft_index,
             db_size: 4_096,
@@ -460,7 +482,7 @@ mod tests {
         let first = take_snapshot("c", "", &nodes, &state, at_ms(1_500));
 
         let silent = &first.nodes[1];
-        assert_eq!(silent.state, "not answering");
+        assert_eq!(silent.state, NodeStatus::NotAnswering);
         assert_eq!(silent.error.as_deref(), Some("lost the agent in cp-2"));
         assert!(
             silent
@@ -469,7 +491,10 @@ mod tests {
                 .is_some_and(|member| !member.is_answering),
             "its member stays in the list"
         );
-        assert_eq!(first.nodes[2].state, "exited");
+        assert_eq!(
+            first.nodes[2].state,
+            NodeStatus::ContainerNotRunning("exited".into())
+        );
         assert_eq!(first.nodes[2].member, None);
         assert_eq!(first.members_without_node.len(), 1);
         assert_eq!(first.members_without_node[0].id, "3");
@@ -493,7 +518,7 @@ mod tests {
         let mut state = ClusterState::default();
         let foreign = MemberStatus {
             id: MemberId(9),
-            cluster_id: MemberId(0xd),
+            cluster_id: Some(MemberId(0xd)),
             term: 7,
             ..MemberStatus::default()
         };

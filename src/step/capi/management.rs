@@ -12,7 +12,7 @@ use thiserror::Error;
 
 use super::objects::{CONTROL_PLANE_API, CORE_API, INFRASTRUCTURE_API, copy_machine};
 use crate::cluster::node::{FileOverrides, Node, NodeError, path};
-use crate::cluster::{Cluster, ClusterImages, CreateOptions, KubeadmSettings};
+use crate::cluster::{ApiError, Cluster, ClusterImages, CreateOptions, KubeadmSettings};
 use crate::image::{CLUSTER_API_HOME, CLUSTER_API_MANAGERS};
 use crate::kubeadm::Kubeadm;
 use crate::kubeadm::config::{self, ClusterSettings};
@@ -63,8 +63,8 @@ impl ObjectKind {
 
 #[derive(Debug, Error)]
 pub(super) enum ListError {
-    #[error("{reason}")]
-    NoAnswer { reason: String },
+    #[error(transparent)]
+    NoAnswer(#[from] ApiError),
     #[error(transparent)]
     InvalidJson(#[from] serde_json::Error),
 }
@@ -88,7 +88,8 @@ pub(super) struct ManagementCluster {
 }
 
 impl ManagementCluster {
-    /// A run has only one, which the first call creates.
+    /// Returns the cluster in which Cluster API's managers run. The first call of a run creates it, stores it in `context`, and
+    /// writes its kubeconfig next to that of the tested cluster.
     pub(super) async fn get_or_create(
         context: &mut CaseContext,
         version: &str,
@@ -132,14 +133,14 @@ impl ManagementCluster {
         Ok(management)
     }
 
-    /// Creates the node, and starts Kubernetes and the managers in it.
+    /// Creates the management node in the network of the tested cluster, and starts Kubernetes and Cluster API's managers in it.
     async fn create(
         context: &CaseContext,
         images: &ClusterImages,
         kubeconfig: Option<&Path>,
         stop: &Stop,
     ) -> Result<Self> {
-        // not a part of the cluster that is tested, so nothing is reported about it
+        // The management cluster is not what is tested, so its events go to a bus that nobody reads.
         let discarded_events = Bus::new();
         let options = CreateOptions {
             images,
@@ -162,6 +163,7 @@ impl ManagementCluster {
         Ok(management)
     }
 
+    /// Runs `kubeadm init` on the management node, with default settings and without the add-ons CoreDNS and kube-proxy.
     async fn run_kubeadm_init(&self, events: Bus, stop: &Stop) -> Result<()> {
         let cluster = &self.cluster;
         let node = self.node();
@@ -169,16 +171,17 @@ impl ManagementCluster {
         let settings = ClusterSettings {
             kubernetes: cluster.kubernetes.clone(),
             etcd_tag: cluster.etcd_tag.clone(),
-            settings: KubeadmSettings::default(),
+            from_workflow: KubeadmSettings::default(),
             name: cluster.name.clone(),
             endpoint: cluster.endpoint.clone(),
             secrets: cluster.secrets.clone(),
             external_etcd: None,
-            patience: patience_factor(),
+            timeout_factor: patience_factor(),
             kubeadm_overrides: KubeadmOverrides::default(),
         };
-        let config = VersionRules::for_version(&cluster.kubernetes)
-            .and_then(|rules| config::init_documents(&settings, &rules, &node.name, node.address))
+        let rules = VersionRules::for_version(&cluster.kubernetes)
+            .map_err(|reason| config_error(&node.name, reason))?;
+        let config = config::init_documents(&settings, &rules, &node.name, node.address)
             .map_err(|reason| config_error(&node.name, reason))?;
 
         let kubeadm = Kubeadm {
@@ -200,32 +203,37 @@ impl ManagementCluster {
     /// Runs kubectl as the administrator; returns its output.
     pub(super) async fn kubectl(&self, args: &[&str]) -> Result<String> {
         let argv = [&["kubectl", "--kubeconfig", path::ADMIN_CONF], args].concat();
+        let error_prefix = "";
         Ok(self
             .node()
-            .run_with_error_prefix(&argv, "", COMMAND_TIMEOUT)
+            .run_with_error_prefix(&argv, error_prefix, COMMAND_TIMEOUT)
             .await?)
     }
 
-    /// Reads a Machine's cloud-config from the Secret with this name.
+    /// Reads a Machine's bootstrap data from the Secret with this name. Fails unless its format is cloud-config.
     pub(super) async fn read_bootstrap_data(&self, secret: &str) -> Result<String> {
         let fields = "jsonpath={.data.format} {.data.value}";
         let output = self
             .kubectl(&["get", "secret", secret, "-o", fields])
             .await?;
-        let (format, value) = output.split_once(' ').unwrap_or_default();
+        let (encoded_format, encoded_data) = output.split_once(' ').unwrap_or_default();
 
-        match (decode_base64(format), decode_base64(value)) {
-            (Ok(format), Ok(value)) if format == "cloud-config" => Ok(value),
-            (Ok(format), Ok(_)) => Err(StepError::Failed(format!(
+        let decode = |encoded: &str| {
+            decode_base64(encoded)
+                .map_err(|error| StepError::Failed(format!("the secret {secret}: {error}")))
+        };
+        let format = decode(encoded_format)?;
+        let bootstrap_data = decode(encoded_data)?;
+
+        if format != "cloud-config" {
+            return Err(StepError::Failed(format!(
                 "the bootstrap data of Machine {secret} has the format {format:?}; joinder only supports cloud-config"
-            ))),
-            (Err(error), _) | (_, Err(error)) => {
-                Err(StepError::Failed(format!("the secret {secret}: {error}")))
-            }
+            )));
         }
+        Ok(bootstrap_data)
     }
 
-    /// Creates or changes objects.
+    /// Creates or changes objects with `kubectl apply`.
     pub(super) async fn apply(&self, objects: &Value) -> Result<()> {
         let json = objects.to_string();
         self.node()
@@ -246,35 +254,39 @@ impl ManagementCluster {
         Ok(())
     }
 
-    /// The replicas of the `KubeadmControlPlane`, if there is one.
+    /// The `spec.replicas` of the `KubeadmControlPlane`; `None` if that object does not exist or cannot be read.
     pub(super) async fn replicas(&self) -> Option<u8> {
         let control_planes = self.list(ObjectKind::KubeadmControlPlane).await.ok()?;
         let replicas = control_planes.first()?["spec"]["replicas"].as_u64()?;
         u8::try_from(replicas).ok()
     }
 
-    /// Creates Machines until there are `replicas`. The Cluster is paused until the next `apply`, so that no controller sees a part of them.
-    pub(super) async fn add_machines(&self, cluster: &str, replicas: u8) -> Result<()> {
-        self.patch("cluster", cluster, &json!({"spec": {"paused": true}}))
+    /// Creates all missing Machines at once, as copies of an existing Machine, so that there are `replicas` in total.
+    ///
+    /// It first pauses the Cluster object, so that no controller acts while only some of them exist. The caller ends the pause
+    /// when it applies the Cluster object again.
+    pub(super) async fn add_machines(&self, cluster_name: &str, replicas: u8) -> Result<()> {
+        self.patch("cluster", cluster_name, &json!({"spec": {"paused": true}}))
             .await?;
 
         let control_planes = self.list(ObjectKind::KubeadmControlPlane).await?;
         let machines = self.list(ObjectKind::Machine).await?;
-        let (Some(control_plane), Some(machine)) = (control_planes.first(), machines.first())
+        let (Some(control_plane), Some(original)) = (control_planes.first(), machines.first())
         else {
             return Err(StepError::Failed("there is no Machine yet".into()));
         };
 
-        let names: Vec<String> = (machines.len()..usize::from(replicas))
-            .map(|index| format!("{cluster}-parallel-{}", index + 1))
+        let new_names: Vec<String> = (machines.len()..usize::from(replicas))
+            .map(|index| format!("{cluster_name}-parallel-{}", index + 1))
             .collect();
-        self.apply(&copy_machine(control_plane, machine, &names))
+        self.apply(&copy_machine(control_plane, original, &new_names))
             .await
     }
 
+    /// Fails, with the end of its log, if one of Cluster API's managers has ended.
     pub(super) async fn check_managers_run(&self) -> Result<()> {
         let mut args = vec![CLUSTER_API_HOME];
-        args.extend(CLUSTER_API_MANAGERS.map(|(name, _)| name));
+        args.extend(CLUSTER_API_MANAGERS.map(|manager| manager.name));
 
         self.node()
             .run_script(CHECK_MANAGERS, &args, COMMAND_TIMEOUT)
@@ -283,16 +295,12 @@ impl ManagementCluster {
     }
 
     pub(super) async fn list(&self, kind: ObjectKind) -> Result<Vec<Value>, ListError> {
-        let reply = self
-            .cluster
-            .get_from_api(&kind.api_path())
-            .await
-            .map_err(|reason| ListError::NoAnswer { reason })?;
+        let reply = self.cluster.get_from_api(&kind.api_path()).await?;
         let list: Value = serde_json::from_str(&reply)?;
         Ok(list["items"].as_array().cloned().unwrap_or_default())
     }
 
-    /// False if the API server does not answer.
+    /// Whether the API server confirms that no object of this kind exists. False if it does not answer.
     pub(super) async fn has_no_objects(&self, kind: ObjectKind) -> bool {
         self.list(kind)
             .await
@@ -306,7 +314,7 @@ impl ManagementCluster {
         };
 
         let dir = artifacts.join("cluster-api");
-        for (manager, _) in CLUSTER_API_MANAGERS {
+        for manager in CLUSTER_API_MANAGERS.map(|manager| manager.name) {
             if let Err(error) = self.save_log(manager, &dir).await {
                 context.events.warn(format!(
                     "the log of Cluster API's manager {manager} was not saved: {error}"
@@ -315,6 +323,7 @@ impl ManagementCluster {
         }
     }
 
+    /// Copies one manager's log from the management node into `dir`, without secrets.
     async fn save_log(&self, manager: &str, dir: &Path) -> Result<(), SaveLogError> {
         let log = self
             .node()

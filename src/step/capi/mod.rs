@@ -1,9 +1,9 @@
 //! `capi`: lets Cluster API's own controllers create, replace and remove control planes. joinder is their infrastructure provider.
 
-mod machine;
+mod capi_step;
+mod cloud_init;
 mod management;
 mod objects;
 mod provider;
-mod step;
 
-pub use step::Capi;
+pub use capi_step::Capi;

@@ -26,15 +26,17 @@ pub(super) struct ControlPlaneSettings {
     pub(super) remediate_after: Option<Duration>,
 }
 
-/// All objects of the cluster, as a `List`. kubeadm is configured as in joinder's other clusters.
+/// The Cluster API objects that describe the cluster, as one `List` for `kubectl apply`. They configure kubeadm in the same way
+/// as joinder does without Cluster API.
 pub(super) fn cluster_objects(
     context: &CaseContext,
     cluster: &Cluster,
     settings: &ControlPlaneSettings,
     stop: &Stop,
 ) -> Result<Value> {
-    let documents = kubeadm_init_config(context, cluster, cluster.first_node(), stop)?;
-    let control_plane = control_plane_spec(cluster, settings, &kubeadm_config_spec(&documents)?);
+    let init_documents = kubeadm_init_config(context, cluster, cluster.first_node(), stop)?;
+    let kubeadm_config = kubeadm_config_spec(&init_documents)?;
+    let control_plane = control_plane_spec(cluster, settings, &kubeadm_config);
 
     let name = &cluster.name;
     let mut objects = vec![
@@ -94,6 +96,7 @@ fn joinder_cluster_spec(endpoint: &str) -> Value {
     json!({"controlPlaneEndpoint": {"host": host, "port": port}})
 }
 
+/// The `spec` of the `KubeadmControlPlane`.
 fn control_plane_spec(
     cluster: &Cluster,
     settings: &ControlPlaneSettings,
@@ -114,6 +117,7 @@ fn control_plane_spec(
     });
 
     if settings.rollout {
+        // Cluster API replaces all Machines that were created before this time.
         spec["rollout"]["after"] = json!(Stamp::now().wall.to_string());
     }
     spec
@@ -131,6 +135,7 @@ fn cluster_spec(name: &str, subnets: &PodSubnet) -> Value {
     })
 }
 
+/// The `spec` of a `MachineHealthCheck` that replaces control planes whose Node has not been Ready for `timeout`.
 fn health_check_spec(cluster_name: &str, timeout: Duration) -> Value {
     json!({
         "clusterName": cluster_name,
@@ -144,7 +149,11 @@ fn health_check_spec(cluster_name: &str, timeout: Duration) -> Value {
     })
 }
 
-/// Machines with these names and all that belongs to them, as the `KubeadmControlPlane` writes them. `original`: one that it has written.
+/// Returns a `List` with three objects for each name: a Machine like `original`, its `JoinderMachine` (the infrastructure), and
+/// its `KubeadmConfig` (which makes it join as a control plane).
+///
+/// `original` is a Machine that the `KubeadmControlPlane` `control_plane` has created. The copies get its labels and owner, so
+/// that the `KubeadmControlPlane` treats them as its own.
 pub(super) fn copy_machine(control_plane: &Value, original: &Value, names: &[String]) -> Value {
     let mut join_config = without_key(
         &control_plane["spec"]["kubeadmConfigSpec"],
@@ -154,12 +163,11 @@ pub(super) fn copy_machine(control_plane: &Value, original: &Value, names: &[Str
 
     let mut objects = Vec::new();
     for name in names {
-        let infrastructure = object(INFRASTRUCTURE_API, "JoinderMachine", name, &json!({}));
-        let bootstrap = object(BOOTSTRAP_API, "KubeadmConfig", name, &join_config);
-        for mut object in [infrastructure, bootstrap] {
-            copy_metadata(original, &mut object, &["labels"]);
-            objects.push(object);
-        }
+        let mut infrastructure = object(INFRASTRUCTURE_API, "JoinderMachine", name, &json!({}));
+        copy_metadata(original, &mut infrastructure, &["labels"]);
+
+        let mut kubeadm_config = object(BOOTSTRAP_API, "KubeadmConfig", name, &join_config);
+        copy_metadata(original, &mut kubeadm_config, &["labels"]);
 
         let mut spec = without_key(&original["spec"], "providerID");
         spec["bootstrap"] = json!({"configRef": reference(BOOTSTRAP_API, "KubeadmConfig", name)});
@@ -170,7 +178,8 @@ pub(super) fn copy_machine(control_plane: &Value, original: &Value, names: &[Str
             &mut machine,
             &["labels", "annotations", "ownerReferences"],
         );
-        objects.push(machine);
+
+        objects.extend([infrastructure, kubeadm_config, machine]);
     }
     object_list(&objects)
 }
@@ -192,9 +201,10 @@ pub(super) fn provisioned_status() -> Value {
     json!({"status": {"initialization": {"provisioned": true}}})
 }
 
-/// A `KubeadmConfigSpec` with what these documents for `kubeadm init` say.
-fn kubeadm_config_spec(documents: &str) -> Result<Value> {
-    let documents = parse_documents(documents)?;
+/// Translates the YAML documents for `kubeadm init` into Cluster API's `KubeadmConfigSpec`. Documents that it has no field for,
+/// such as the kubelet's, go into a file that a command appends to kubeadm's configuration.
+fn kubeadm_config_spec(init_yaml: &str) -> Result<Value> {
+    let documents = parse_documents(init_yaml)?;
     let cluster_config = find_document(&documents, "ClusterConfiguration");
     let init_config = find_document(&documents, "InitConfiguration");
 
@@ -243,7 +253,7 @@ fn parse_documents(yaml: &str) -> Result<Vec<Value>> {
     documents.map_err(|error| StepError::Failed(error.to_string()))
 }
 
-/// Null if no object has this kind.
+/// The first document of this kind, or JSON's `null` if there is no such document.
 fn find_document<'a>(documents: &'a [Value], kind: &str) -> &'a Value {
     documents
         .iter()

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::Instant;
 
-use super::machine::bootstrap;
+use super::cloud_init::bootstrap;
 use super::management::{ListError, ManagementCluster, ObjectKind};
 use super::objects::provisioned_status;
 use crate::cluster::node::{Node, Role};
@@ -30,14 +30,14 @@ pub(super) struct Provider<'a> {
     management: &'a ManagementCluster,
     provisioning_delay: Duration,
     stop: &'a Stop,
-    /// They end with the provider.
+    /// One task for each node that runs its bootstrap data. Dropping the provider aborts them.
     running_bootstraps: JoinSet<Result<()>>,
     bootstrap_failures: Vec<StepError>,
     bootstraps_by_machine: BTreeMap<String, Bootstrap>,
     /// When the provider first found each Machine that needs a node.
     requested_at: BTreeMap<String, Instant>,
-    /// Did the cluster have a control plane at the last pass? `None` before the first one.
-    was_initialized: Option<bool>,
+    /// Whether the previous pass found the control plane not initialized yet. False before the first pass.
+    was_uninitialized: bool,
     /// By kind and name of the object.
     last_conditions: BTreeMap<String, Conditions>,
 }
@@ -90,11 +90,12 @@ impl Objects {
         owner["spec"]["bootstrap"]["dataSecretName"].as_str()
     }
 
-    /// What Cluster API still has to do; `None` if it has finished.
+    /// Describes what Cluster API still has to do. `None` if it has finished: either the Cluster object is gone, or there are
+    /// exactly as many Machines as replicas, all available and up to date.
     fn remaining_work(&self) -> Option<String> {
         let machines = self.machines.len() as u64;
         let cluster = self.clusters.first()?;
-        if is_deleted(cluster) {
+        if is_being_deleted(cluster) {
             return Some(format!(
                 "{machines} Machines of the deleted Cluster are left"
             ));
@@ -111,7 +112,10 @@ impl Objects {
 
         let is_status_current =
             status["observedGeneration"] == control_plane["metadata"]["generation"];
-        if is_status_current && [existing, available, up_to_date, machines] == [desired; 4] {
+        let has_desired_counts = [existing, available, up_to_date, machines]
+            .iter()
+            .all(|count| *count == desired);
+        if is_status_current && has_desired_counts {
             return None;
         }
         Some(format!(
@@ -136,12 +140,13 @@ impl<'a> Provider<'a> {
             bootstrap_failures: Vec::new(),
             bootstraps_by_machine: BTreeMap::new(),
             requested_at: BTreeMap::new(),
-            was_initialized: None,
+            was_uninitialized: false,
             last_conditions: BTreeMap::new(),
         }
     }
 
-    /// One pass: reads the objects, and does what they ask for.
+    /// One pass of the infrastructure controller: reads Cluster API's objects, removes the nodes of deleted Machines, and gives
+    /// new Machines a node. Returns whether the cluster is now as the objects ask.
     pub(super) async fn reconcile(&mut self) -> Result<Progress> {
         self.management.check_managers_run().await?;
         let objects = match Objects::read(self.management).await {
@@ -159,50 +164,54 @@ impl<'a> Provider<'a> {
         self.finish_init_if_due(&objects).await?;
 
         for machine in &objects.joinder_machines {
-            if is_deleted(machine) {
+            if is_being_deleted(machine) {
                 self.remove_machine(machine).await?;
             }
         }
         for machine in &objects.joinder_machines {
-            if !is_deleted(machine) && node_name(machine).is_none() {
+            let needs_node = !is_being_deleted(machine) && assigned_node_name(machine).is_none();
+            if needs_node {
                 self.provision_if_due(object_name(machine), &objects)
                     .await?;
             }
         }
 
-        self.check_bootstraps(&objects).await?;
+        self.collect_bootstrap_results(&objects).await?;
         self.progress(&objects).await
     }
 
-    /// Does what follows `kubeadm init`, in the pass that finds the control plane newly initialized.
+    /// Saves the kubeconfig and starts joinder's clients, if Cluster API has initialized the control plane since the previous
+    /// pass.
     async fn finish_init_if_due(&mut self, objects: &Objects) -> Result<()> {
         let is_initialized = objects.is_control_plane_initialized();
-        if is_initialized && self.was_initialized == Some(false) {
+        if is_initialized && self.was_uninitialized {
             let cluster = self.context.cluster()?;
             finish_init(self.context, &cluster, self.stop).await?;
         }
 
-        self.was_initialized = Some(is_initialized);
+        self.was_uninitialized = !is_initialized;
         Ok(())
     }
 
-    /// Fails if bootstraps have failed, no other one runs, and nothing will replace their Machines.
-    async fn check_bootstraps(&mut self, objects: &Objects) -> Result<()> {
+    /// Collects the results of the bootstraps (the runs of kubeadm on new nodes) that have ended. Fails if some have failed, no
+    /// other still runs, and no `MachineHealthCheck` exists: without one, Cluster API would wait for the failed Machines for
+    /// ever.
+    async fn collect_bootstrap_results(&mut self, objects: &Objects) -> Result<()> {
         while let Some(task_result) = self.running_bootstraps.try_join_next() {
-            // a bootstrap that was aborted belongs to a deleted Machine
-            if let Ok(Err(error)) = task_result {
-                self.bootstrap_failures.push(error);
+            // An `Err` of the task itself is no failure: it was aborted because its Machine was deleted.
+            if let Ok(Err(bootstrap_error)) = task_result {
+                self.bootstrap_failures.push(bootstrap_error);
             }
         }
+        if self.bootstrap_failures.is_empty() || !self.running_bootstraps.is_empty() {
+            return Ok(());
+        }
 
-        // without a health check, Cluster API waits for these Machines for ever
-        if self.running_bootstraps.is_empty()
-            && !self.bootstrap_failures.is_empty()
-            && self
-                .management
-                .has_no_objects(ObjectKind::MachineHealthCheck)
-                .await
-        {
+        let lacks_health_check = self
+            .management
+            .has_no_objects(ObjectKind::MachineHealthCheck)
+            .await;
+        if lacks_health_check {
             return Err(StepError::Joins {
                 failures: std::mem::take(&mut self.bootstrap_failures),
                 node_count: objects.machines.len(),
@@ -211,6 +220,7 @@ impl<'a> Provider<'a> {
         Ok(())
     }
 
+    /// The step is finished when Cluster API has nothing left to do, no node is bootstrapping, and all containers run.
     async fn progress(&self, objects: &Objects) -> Result<Progress> {
         if let Some(reason) = objects.remaining_work() {
             return Ok(Progress::Pending { reason });
@@ -221,11 +231,11 @@ impl<'a> Provider<'a> {
             });
         }
 
-        // Kubernetes notices only after 40 s that a node is gone
+        // Ask the engine too: for 40 s after a container has stopped, Kubernetes still reports its Node as Ready.
         if let Some(cluster) = &self.context.cluster {
             for node in &cluster.nodes {
-                if let Some(state) = node.container_problem().await? {
-                    let reason = format!("{} {state}, and its Machine exists", node.name);
+                if let Some(problem) = node.container_problem().await? {
+                    let reason = format!("{} {problem}, and its Machine exists", node.name);
                     return Ok(Progress::Pending { reason });
                 }
             }
@@ -233,6 +243,8 @@ impl<'a> Provider<'a> {
         Ok(Progress::Finished)
     }
 
+    /// Remembers the status conditions of a Cluster API object, and publishes a note with those that have changed since the
+    /// previous pass.
     fn report_changed_conditions(&mut self, object: &Value) {
         let kind = object["kind"].as_str().unwrap_or_default();
         let title = format!("{kind} {}", object_name(object));
@@ -244,7 +256,7 @@ impl<'a> Provider<'a> {
 
         let mut changes = Vec::new();
         for (condition, state) in &current {
-            // a new condition says little: nothing has happened to the object yet
+            // A condition that appears for the first time is not reported as a change.
             if previous
                 .get(condition)
                 .is_some_and(|previous_state| previous_state != state)
@@ -260,7 +272,8 @@ impl<'a> Provider<'a> {
         }
     }
 
-    /// Gives a Machine a node and starts its bootstrap, once it has bootstrap data and its delay is over.
+    /// Gives the `JoinderMachine` with this name a node, and starts kubeadm there. Does nothing while the step's `delay` for new
+    /// machines is not over, or Cluster API has not written the bootstrap data; a later pass tries again.
     async fn provision_if_due(&mut self, machine: &str, objects: &Objects) -> Result<()> {
         let requested_at = *self
             .requested_at
@@ -275,31 +288,38 @@ impl<'a> Provider<'a> {
 
         let node = self.find_or_create_free_node(objects).await?;
         self.assign_node(machine, &node).await?;
-        let data = self.management.read_bootstrap_data(secret).await?;
-        self.start_bootstrap(machine, node, data)
+        let bootstrap_data = self.management.read_bootstrap_data(secret).await?;
+        self.start_bootstrap(machine, node, bootstrap_data)
     }
 
-    /// Writes the node into the `JoinderMachine`, and marks that as provisioned.
+    /// Writes the node's name and address into the `JoinderMachine` with this name, and marks it as provisioned.
     async fn assign_node(&self, machine: &str, node: &Node) -> Result<()> {
-        let patch = json!({
+        let spec_patch = json!({
             "metadata": {"finalizers": [FINALIZER]},
             "spec": {"providerID": format!("{PROVIDER_ID_PREFIX}{}", node.name)},
         });
         self.management
-            .patch(JOINDER_MACHINE, machine, &patch)
+            .patch(JOINDER_MACHINE, machine, &spec_patch)
             .await?;
 
-        let mut patch = provisioned_status();
-        patch["status"]["addresses"] = json!([
+        let mut status_patch = provisioned_status();
+        status_patch["status"]["addresses"] = json!([
             {"type": "InternalIP", "address": node.address},
             {"type": "Hostname", "address": node.name},
         ]);
         self.management
-            .patch(JOINDER_MACHINE, machine, &patch)
+            .patch(JOINDER_MACHINE, machine, &status_patch)
             .await
     }
 
-    fn start_bootstrap(&mut self, machine: &str, node: Arc<Node>, data: String) -> Result<()> {
+    /// Starts a background task that runs the Machine's bootstrap data (a cloud-config with `kubeadm init` or `kubeadm join`) in
+    /// the node.
+    fn start_bootstrap(
+        &mut self,
+        machine: &str,
+        node: Arc<Node>,
+        bootstrap_data: String,
+    ) -> Result<()> {
         let cluster = self.context.cluster()?;
         let events = self.context.events.clone();
         let node_name = node.name.clone();
@@ -313,7 +333,7 @@ impl<'a> Provider<'a> {
         };
         let machine_name = machine.to_owned();
         let task = self.running_bootstraps.spawn(async move {
-            let result = bootstrap(&node, &cluster, kubeadm, &data).await;
+            let result = bootstrap(&node, &cluster, kubeadm, &bootstrap_data).await;
             if let Err(error) = &result {
                 events.warn(format!(
                     "the bootstrap of Machine {machine_name} failed: {error}"
@@ -327,6 +347,7 @@ impl<'a> Provider<'a> {
         Ok(())
     }
 
+    /// Returns a control plane node that no Machine has yet. If all are taken, creates one more container.
     async fn find_or_create_free_node(&mut self, objects: &Objects) -> Result<Arc<Node>> {
         let cluster = self.context.cluster()?;
         if let Some(node) = cluster
@@ -337,22 +358,23 @@ impl<'a> Provider<'a> {
         }
 
         let topology = &self.context.topology;
-        let (grown, new_nodes) = topology
+        let grown = topology
             .resized(
                 topology.count_nodes(Role::ControlPlane) + 1,
                 topology.count_nodes(Role::Worker),
             )
             .map_err(|error| StepError::Failed(error.to_string()))?;
-        let nodes = add_nodes(self.context, grown, &new_nodes, self.stop).await?;
+        let nodes = add_nodes(self.context, grown.topology, &grown.new_nodes, self.stop).await?;
         nodes.into_iter().next().ok_or(StepError::NoCluster)
     }
 
-    /// `objects` lacks the nodes that were assigned in this pass, so the bootstraps count too.
+    /// Whether a Machine has this node. `objects` was read before this pass assigned any nodes, so the bootstraps that were
+    /// started are searched too.
     fn belongs_to_machine(&self, node: &Node, objects: &Objects) -> bool {
         let is_in_objects = objects
             .joinder_machines
             .iter()
-            .filter_map(node_name)
+            .filter_map(assigned_node_name)
             .any(|name| name == node.name);
         let has_bootstrap = self
             .bootstraps_by_machine
@@ -361,7 +383,8 @@ impl<'a> Provider<'a> {
         is_in_objects || has_bootstrap
     }
 
-    /// Removes the node of a deleted Machine, then lets its object go.
+    /// Removes the node of a `JoinderMachine` that is being deleted. Then removes the finalizer, so that Kubernetes deletes the
+    /// object.
     async fn remove_machine(&mut self, joinder_machine: &Value) -> Result<()> {
         let machine = object_name(joinder_machine);
         if let Some(bootstrap) = self.bootstraps_by_machine.remove(machine) {
@@ -369,7 +392,7 @@ impl<'a> Provider<'a> {
         }
 
         if let Some(cluster) = self.context.cluster.clone()
-            && let Some(name) = node_name(joinder_machine)
+            && let Some(name) = assigned_node_name(joinder_machine)
             && let Some(node) = cluster.nodes.iter().find(|node| node.name == name)
         {
             cluster.remove_backend(node).await?;
@@ -390,23 +413,24 @@ fn object_name(object: &Value) -> &str {
     object["metadata"]["name"].as_str().unwrap_or_default()
 }
 
-fn is_deleted(object: &Value) -> bool {
+fn is_being_deleted(object: &Value) -> bool {
     object["metadata"]["deletionTimestamp"].is_string()
 }
 
-/// `None` until it is provisioned.
-fn node_name(joinder_machine: &Value) -> Option<&str> {
+/// The name of the node in a `JoinderMachine`'s `providerID`; `None` until it has got a node.
+fn assigned_node_name(joinder_machine: &Value) -> Option<&str> {
     let provider_id = joinder_machine["spec"]["providerID"].as_str()?;
     provider_id.strip_prefix(PROVIDER_ID_PREFIX)
 }
 
+/// The `status.conditions` of an object by their type, each as `True` or as `STATUS (REASON)`.
 fn conditions(object: &Value) -> Conditions {
     let mut conditions = Conditions::new();
-    for condition in object["status"]["conditions"]
-        .as_array()
-        .into_iter()
-        .flatten()
-    {
+    let Some(entries) = object["status"]["conditions"].as_array() else {
+        return conditions;
+    };
+
+    for condition in entries {
         let condition_type = condition["type"].as_str().unwrap_or_default();
         let status = condition["status"].as_str().unwrap_or_default();
         let reason = condition["reason"].as_str().unwrap_or_default();

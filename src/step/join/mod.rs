@@ -1,10 +1,10 @@
 //! `join`: `kubeadm join` on some nodes, in one of several orders.
 
-mod node;
+mod join_step;
+mod joiner;
 mod parallel;
 mod serial;
 mod staged;
-mod step;
 
-pub(super) use node::Joiner;
-pub use step::{Join, Order, Provision};
+pub use join_step::{Join, Order, Provision};
+pub(super) use joiner::Joiner;

@@ -29,7 +29,8 @@ impl Jitter {
     }
 }
 
-/// Joins all nodes, at most `max_in_flight` in parallel, each after `delay` and its jitter. Returns the failures in the order of the nodes.
+/// Joins the nodes concurrently, at most `max_in_flight` at a time (`None`: all). When it is a node's turn, it first waits for
+/// `delay` plus a random jitter. Returns the failures in the order of the nodes.
 pub(super) async fn join_nodes(
     joiner: &Arc<Joiner>,
     nodes: &[Arc<Node>],
@@ -37,35 +38,39 @@ pub(super) async fn join_nodes(
     delay: Duration,
     mut jitter: Option<Jitter>,
 ) -> Vec<StepError> {
-    let slot_count = max_in_flight.unwrap_or(nodes.len()).min(nodes.len()).max(1);
-    let slots = Arc::new(Semaphore::new(slot_count));
-    // The barrier makes the first joins start at the same moment.
-    let barrier = Arc::new(Barrier::new(slot_count));
+    let batch_size = max_in_flight.unwrap_or(nodes.len()).min(nodes.len()).max(1);
+    let permits = Arc::new(Semaphore::new(batch_size));
+    // Makes the joins of the first batch start at the same moment.
+    let start_barrier = Arc::new(Barrier::new(batch_size));
 
     let mut joins = JoinSet::new();
     for (position, node) in nodes.iter().enumerate() {
-        let delay = delay + jitter.as_mut().map_or(Duration::ZERO, Jitter::next_delay);
-        let is_among_first = position < slot_count;
-        // The first joins get their slots here: if one had to wait for its slot, the others would wait at the barrier.
-        let reserved_slot = if is_among_first {
-            slots.clone().try_acquire_owned().ok()
+        let node_delay = match &mut jitter {
+            Some(jitter) => delay + jitter.next_delay(),
+            None => delay,
+        };
+        // The first batch takes its permits before any task starts. Otherwise a later node could take one, and the rest of the
+        // batch would wait at the barrier for a node that has no permit.
+        let is_in_first_batch = position < batch_size;
+        let reserved_permit = if is_in_first_batch {
+            permits.clone().try_acquire_owned().ok()
         } else {
             None
         };
 
         let joiner = joiner.clone();
         let node = node.clone();
-        let slots = slots.clone();
-        let barrier = barrier.clone();
+        let permits = permits.clone();
+        let start_barrier = start_barrier.clone();
         joins.spawn(async move {
-            let _slot = match reserved_slot {
-                Some(slot) => Some(slot),
-                None => slots.acquire_owned().await.ok(),
+            let _permit = match reserved_permit {
+                Some(permit) => Some(permit),
+                None => permits.acquire_owned().await.ok(),
             };
-            if is_among_first {
-                barrier.wait().await;
+            if is_in_first_batch {
+                start_barrier.wait().await;
             }
-            (node.index, joiner.join_after(delay, &node).await)
+            (node.index, joiner.join_after(node_delay, &node).await)
         });
     }
 

@@ -7,7 +7,8 @@ use super::Joiner;
 use crate::cluster::node::Node;
 use crate::step::StepError;
 
-/// Joins in the order of the nodes, each after this delay; returns the failures.
+/// Joins one node after the other, and waits for `delay` before each. A failed join does not stop the later ones. Returns the
+/// failures.
 pub(super) async fn join_nodes(
     joiner: &Joiner,
     nodes: &[Arc<Node>],

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use tokio::sync::Semaphore;
-use tokio_util::sync::CancellationToken;
 
 use super::Joiner;
 use crate::cluster::node::{Node, Role};
@@ -18,10 +17,11 @@ use crate::sys::wait::{FOREVER, WaitOptions, sample_until};
 /// etcd is sampled at the same rate while there is a learner.
 const PROMOTION_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Joins all nodes; returns the failures in the order of the nodes.
+/// Joins all nodes at the same time, except that control planes take turns in kubeadm's phase `etcd-join`: etcd allows only one
+/// learner at a time. Returns the failed joins in the order of the nodes.
 ///
 /// # Errors
-/// If this kubeadm has no such phases; no node was changed then.
+/// If the kubeadm of a control plane is too old to have that phase. No node was changed then.
 pub(super) async fn join_nodes(
     joiner: &Joiner,
     nodes: &[Arc<Node>],
@@ -41,6 +41,8 @@ pub(super) async fn join_nodes(
     Ok(results.into_iter().filter_map(Result::err).collect())
 }
 
+/// Joins a control plane with three calls of kubeadm: the phases before `etcd-join`, that phase, and the rest. Only the second
+/// call has to wait for `learner_slot`, which lets one node at a time be a learner.
 async fn join_control_plane(
     joiner: &Joiner,
     node: &Node,
@@ -64,7 +66,8 @@ async fn join_control_plane(
     joiner.finish_join(node, began).await
 }
 
-/// Waits for the learner slot, and runs the phase `etcd-join`.
+/// Runs kubeadm's phase `etcd-join`, which adds the node as a learner and promotes it. etcd allows only one learner, so this
+/// holds `learner_slot` from the start of the phase until the promotion, or until the phase ends if that comes first.
 async fn run_etcd_phase(
     joiner: &Joiner,
     node: &Node,
@@ -90,19 +93,16 @@ async fn run_etcd_phase(
     phase.await
 }
 
-/// Waits forever if etcd is not sampled.
+/// Returns once the samples of etcd show that the node's member was promoted after `since`. Without an `observer` there are no
+/// samples, and it never returns.
 async fn wait_for_promotion(observer: Option<&Observer>, node: &str, since: Stamp) {
     let Some(observer) = observer else {
         return std::future::pending().await;
     };
 
-    let patience = WaitOptions {
-        limit: FOREVER,
-        interval: PROMOTION_POLL_INTERVAL,
-        stop: CancellationToken::new(),
-    };
+    let wait_options = WaitOptions::without_stop(FOREVER, PROMOTION_POLL_INTERVAL);
     sample_until(
-        &patience,
+        &wait_options,
         async || observer.was_promoted_since(node, since),
         |is_promoted| *is_promoted,
     )

@@ -5,7 +5,7 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::request::{ChangeRequest, choose_node_to_ask, list_members};
+use super::request::{ChangeRequest, list_members, named_or_answering_voter};
 use crate::agent::MemberChange;
 use crate::cluster::{peer_url, select_one_node};
 use crate::event::Member;
@@ -47,15 +47,16 @@ impl AddMember {
         format!("add {} as a {}{within}", self.node, self.kind.as_str())
     }
 
-    /// Adds the node, and keeps the returned member list, because its etcd needs that to start.
+    /// Adds the node to etcd's member list. Stores the resulting list in the cluster, because the node's etcd later needs it as
+    /// `--initial-cluster`.
     pub(super) async fn run(&self, context: &CaseContext, stop: &Stop) -> Result<()> {
         let cluster = context.cluster()?;
         let node = select_one_node(&cluster, &self.node).await?;
-        let via = choose_node_to_ask(&cluster, self.via.as_ref(), None).await?;
+        let via = named_or_answering_voter(&cluster, self.via.as_ref()).await?;
 
         let members_before = match list_members(&via).await {
             Ok(members) => Some(members),
-            // one more attempt: without the list, a lost answer cannot be told from a refusal
+            // Try once more: if etcd's answer to the change gets lost, only this list can show that the change was made.
             Err(_) => list_members(&via).await.ok(),
         };
 
@@ -74,13 +75,15 @@ impl AddMember {
         let members_after = request.send(stop).await?;
 
         let initial_cluster = initial_cluster(&members_after, &node.name, &url);
-        cluster.begin_membership(&node.name, initial_cluster, false);
+        let is_founder = false;
+        cluster.begin_membership(&node.name, initial_cluster, is_founder);
         context.events.note(format!("added {addition}"));
         Ok(())
     }
 }
 
-/// The entries of `--initial-cluster` for the new member with this name and peer URL.
+/// The `NAME=URL` entries of `--initial-cluster` for a new member. `members` is etcd's list after the addition, in which the new
+/// member has `new_url`, but no name yet.
 fn initial_cluster(members: &[Member], new_name: &str, new_url: &str) -> Vec<String> {
     let mut entries = Vec::new();
     for member in members {
@@ -89,7 +92,7 @@ fn initial_cluster(members: &[Member], new_name: &str, new_url: &str) -> Vec<Str
         } else if member.has_started() {
             member.name.clone()
         } else {
-            // Other members without a name may keep it empty, but must be in the list (kubernetes/kubeadm#2005).
+            // Another member that has not started has no name yet, but must be listed (kubernetes/kubeadm#2005). Its ID stands in.
             member.id.to_string()
         };
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::request::{ChangeRequest, choose_node_to_ask, list_members};
+use super::request::{ChangeRequest, list_members, voter_to_ask_about};
 use crate::agent::MemberChange;
 use crate::cluster::node::Node;
 use crate::cluster::{peer_url, select_one_node};
@@ -61,7 +61,7 @@ impl Operation<'_> {
         }
     }
 
-    /// Follows the node's name in the note after a success.
+    /// The words that follow the node's name in the note about a successful change.
     fn outcome(self) -> &'static str {
         match self {
             Self::Promote => "is promoted",
@@ -70,6 +70,7 @@ impl Operation<'_> {
         }
     }
 
+    /// The request that applies this operation to the member with this ID.
     fn for_member(self, id: MemberId) -> MemberChange {
         match self {
             Self::Promote => MemberChange::Promote { id },
@@ -83,6 +84,7 @@ impl Operation<'_> {
 }
 
 impl UpdateMember {
+    /// Changes the member's peer URL, in the same way as other changes of a member, but without retries.
     pub(super) async fn run(&self, context: &CaseContext, stop: &Stop) -> Result<()> {
         let member = ChangeMember {
             node: self.node.clone(),
@@ -104,19 +106,20 @@ impl ChangeMember {
         format!("{}{}", self.node, with_prefix(", within ", self.within))
     }
 
+    /// Promotes the learner, and waits briefly until joinder's samples of etcd show that.
     pub(super) async fn promote(&self, context: &CaseContext, stop: &Stop) -> Result<()> {
         let began = Stamp::now();
         let node = self.apply(Operation::Promote, context, stop).await?;
 
-        // expectations use samples, so wait until one shows the promotion
+        // The task's expectations are judged by the samples, so one of them should show the promotion before the step ends.
         if let Some(observer) = &context.observer {
-            let patience = WaitOptions {
+            let wait_options = WaitOptions {
                 limit: PROMOTION_SAMPLE_TIMEOUT,
                 interval: PROMOTION_POLL_INTERVAL,
                 stop: stop.soft.clone(),
             };
             sample_until(
-                &patience,
+                &wait_options,
                 async || observer.was_promoted_since(&node.name, began),
                 |is_promoted| *is_promoted,
             )
@@ -130,7 +133,7 @@ impl ChangeMember {
         Ok(())
     }
 
-    /// Returns the node whose member was changed.
+    /// Finds the member of the selected node, and asks etcd to promote, remove or update it. Returns that node.
     async fn apply(
         &self,
         operation: Operation<'_>,
@@ -139,13 +142,16 @@ impl ChangeMember {
     ) -> Result<Arc<Node>> {
         let cluster = context.cluster()?;
         let node = select_one_node(&cluster, &self.node).await?;
-        let via = choose_node_to_ask(&cluster, self.via.as_ref(), Some(&node)).await?;
+        let via = match &self.via {
+            Some(selector) => select_one_node(&cluster, selector).await?,
+            None => voter_to_ask_about(&cluster, &node).await?,
+        };
         let description = format!("{} {} via {}", operation.verb(), node.name, via.name);
 
         let members = list_members(&via)
             .await
             .map_err(|error| StepError::failed(&description, error))?;
-        // also by URL, because a member that has not started has no name
+        // A member that has not started has no name, so its peer URL counts too.
         let url = peer_url(node.address);
         let member = members
             .iter()

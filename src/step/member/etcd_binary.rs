@@ -32,7 +32,8 @@ pub(in crate::step) async fn replace_etcd_binary(
     Ok(())
 }
 
-/// Returns a tar archive with the image's etcd. The engine can only read files from containers, so a labelled one is created for a moment.
+/// Returns a tar archive with the etcd binary of `image`. The engine can only read files from containers, so this creates one
+/// with the name `container`, never starts it, and removes it again.
 async fn archive_etcd_binary(
     context: &CaseContext,
     container: &str,

@@ -3,16 +3,18 @@
 mod add;
 mod change;
 mod etcd_binary;
+mod member_step;
 mod put;
 mod request;
 mod start;
-mod step;
 mod stop;
 
 pub(super) use etcd_binary::replace_etcd_binary;
+pub use member_step::Member;
 pub use request::list_members;
-pub(super) use request::{ChangeRequest, choose_node_to_ask};
+pub(super) use request::{
+    ChangeRequest, first_answering_voter, named_or_answering_voter, voter_to_ask_about,
+};
 pub(super) use start::{start_etcd_again, start_founding_members};
-pub use step::Member;
 pub use stop::Ending;
 pub(super) use stop::stop_etcd;

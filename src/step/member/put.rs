@@ -5,7 +5,7 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::request::{choose_node_to_ask, send_request};
+use super::request::{named_or_answering_voter, send_request};
 use crate::agent::Call;
 use crate::step::{CaseContext, Result};
 use crate::sys::clock::{Stamp, human_duration};
@@ -32,10 +32,11 @@ fn default_size() -> Size {
 }
 
 impl PutEntries {
+    /// Lets the agent of one node write the entries to its member, and publishes how long that took.
     pub(super) async fn run(&self, context: &CaseContext) -> Result<()> {
         let cluster = context.cluster()?;
-        let via = choose_node_to_ask(&cluster, self.via.as_ref(), None).await?;
-        let entries_via = format!("{} entries via {}", self.entries, via.name);
+        let via = named_or_answering_voter(&cluster, self.via.as_ref()).await?;
+        let description = format!("{} entries via {}", self.entries, via.name);
 
         let began = Stamp::now();
         let request = Call::Fill {
@@ -43,14 +44,14 @@ impl PutEntries {
             entries: self.entries,
             size: usize::try_from(self.size.0).unwrap_or(usize::MAX),
         };
-        send_request(&via, &format!("put {entries_via}"), request, PUT_TIMEOUT)
+        send_request(&via, &format!("put {description}"), request, PUT_TIMEOUT)
             .await
             .map_err(|failure| failure.error)?;
 
         let elapsed = human_duration(Stamp::now().since(began));
         context
             .events
-            .note(format!("wrote {entries_via} in {elapsed}"));
+            .note(format!("wrote {description} in {elapsed}"));
         Ok(())
     }
 }

@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::agent::{Call, CallResult, MemberChange};
 use crate::cluster::node::Node;
-use crate::cluster::{Cluster, SelectError, member_list, select_one_node};
+use crate::cluster::{Cluster, EtcdQueryError, SelectError, member_list, select_one_node};
 use crate::event::Member;
 use crate::event::upstream::etcd::{CallFailure, REQUEST_TIMEOUT};
 use crate::step::{Result, StepError};
@@ -19,38 +19,48 @@ use crate::workflow::Selector;
 const REPLY_TIMEOUT: Duration = REQUEST_TIMEOUT.saturating_add(Duration::from_secs(2));
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The node to ask: the named one, else the first voter that answers. The changed node itself is only asked if no other one answers,
-/// because a removed member stops before it has answered.
-pub(in crate::step) async fn choose_node_to_ask(
+/// The node that `named` selects, or without a selector the first one whose member is a voter and answers.
+pub(in crate::step) async fn named_or_answering_voter(
     cluster: &Cluster,
     named: Option<&Selector>,
-    changed: Option<&Node>,
 ) -> Result<Arc<Node>> {
-    if let Some(selector) = named {
-        return Ok(select_one_node(cluster, selector).await?);
+    match named {
+        Some(selector) => Ok(select_one_node(cluster, selector).await?),
+        None => first_answering_voter(cluster).await,
     }
+}
 
+/// The first node whose member is a voter and answers.
+pub(in crate::step) async fn first_answering_voter(cluster: &Cluster) -> Result<Arc<Node>> {
+    first_that_lists_members(cluster.member_nodes().collect()).await
+}
+
+/// The node through which to change the member of `changed`: the first voter that answers. `changed` itself is tried last, because a
+/// member that is removed stops before it has answered.
+pub(in crate::step) async fn voter_to_ask_about(
+    cluster: &Cluster,
+    changed: &Node,
+) -> Result<Arc<Node>> {
     let mut candidates: Vec<&Arc<Node>> = cluster.member_nodes().collect();
-    if let Some(changed) = changed {
-        // false comes before true
-        candidates.sort_by_key(|node| node.name == changed.name);
-    }
+    // `false` sorts before `true`.
+    candidates.sort_by_key(|node| node.name == changed.name);
+    first_that_lists_members(candidates).await
+}
 
+/// The first of the nodes whose member returns the member list. That is a voter, because learners refuse the request.
+async fn first_that_lists_members(candidates: Vec<&Arc<Node>>) -> Result<Arc<Node>> {
     let mut errors = Vec::new();
     for node in candidates {
         match list_members(node).await {
             Ok(_) => return Ok(node.clone()),
-            Err(error) => errors.push(error),
+            Err(error) => errors.push(error.to_string()),
         }
     }
     Err(SelectError::no_etcd_answer("a member with a vote", &errors).into())
 }
 
-/// The member list from a node's own member; linearizable.
-///
-/// # Errors
-/// Why there is no list.
-pub async fn list_members(node: &Node) -> Result<Vec<Member>, String> {
+/// Asks the node's own member for the member list, with a linearizable request.
+pub async fn list_members(node: &Node) -> Result<Vec<Member>, EtcdQueryError> {
     member_list(node, REPLY_TIMEOUT).await
 }
 
@@ -60,7 +70,8 @@ pub(super) struct RequestFailure {
     is_temporary: bool,
 }
 
-/// Sends a request to the member of `via`. Returns the members in the reply, if it has any.
+/// Sends a request to the etcd member of the node `via`, through that node's agent. Returns the member list in the reply, or an
+/// empty list if this kind of reply has no list. `description` names the request in errors.
 pub(super) async fn send_request(
     via: &Node,
     description: &str,
@@ -110,24 +121,19 @@ pub(in crate::step) struct ChangeRequest<'a> {
 }
 
 impl ChangeRequest<'_> {
-    /// Makes the change, and returns the member list after it.
+    /// Sends the change to etcd, and returns the member list after it. If etcd refuses for a temporary reason, tries again until
+    /// `retry_for` has passed since the first refusal.
     pub(in crate::step) async fn send(&self, stop: &Stop) -> Result<Vec<Member>> {
-        let mut deadline = None;
-        loop {
-            let request = Call::ChangeMembers {
-                etcd: self.via.etcd_access(),
-                change: self.change.clone(),
-            };
-            let failure =
-                match send_request(self.via, &self.description, request, REPLY_TIMEOUT).await {
-                    Ok(members) => return Ok(members),
-                    Err(failure) => failure,
-                };
-            // on a slow machine, the first answer alone may take longer than the limit
-            let deadline = *deadline
-                .get_or_insert_with(|| Instant::now() + extend_by_patience(self.retry_for));
+        let mut failure = match self.send_once().await {
+            Ok(members) => return Ok(members),
+            Err(failure) => failure,
+        };
+        // Counted from here, because on a slow machine the first answer alone may take longer than `retry_for`. The flag `--patience`
+        // multiplies the time.
+        let deadline = Instant::now() + extend_by_patience(self.retry_for);
 
-            // the change may have been made although the answer was lost
+        loop {
+            // etcd may have made the change although its answer was lost.
             if let Ok(members) = list_members(self.via).await
                 && was_made(&self.change, self.members_before, &members)
             {
@@ -141,15 +147,30 @@ impl ChangeRequest<'_> {
                 () = stop.soft.cancelled() => return Err(StepError::Stopped),
                 () = sleep(RETRY_INTERVAL) => {}
             }
+
+            failure = match self.send_once().await {
+                Ok(members) => return Ok(members),
+                Err(next_failure) => next_failure,
+            };
         }
+    }
+
+    async fn send_once(&self) -> Result<Vec<Member>, RequestFailure> {
+        let request = Call::ChangeMembers {
+            etcd: self.via.etcd_access(),
+            change: self.change.clone(),
+        };
+        send_request(self.via, &self.description, request, REPLY_TIMEOUT).await
     }
 }
 
-/// Do the lists before and after it prove a change? If the first one already showed it, or is missing, etcd's refusal counts.
+/// Whether the member lists prove that the request has made the change: the list `after` it shows the change, and the list
+/// `before` it does not. Without a list from before, nothing is proven.
 fn was_made(change: &MemberChange, before: Option<&[Member]>, after: &[Member]) -> bool {
     before.is_some_and(|before| !shows_change(before, change)) && shows_change(after, change)
 }
 
+/// Whether the member list is as it would be after the change.
 fn shows_change(members: &[Member], change: &MemberChange) -> bool {
     match change {
         MemberChange::Add { peer_url, .. } => members

@@ -83,6 +83,8 @@ impl StartMember {
         )
     }
 
+    /// Starts the node's etcd, after the delay and with the version that the step names, and waits until it is in the state
+    /// `until`.
     pub(super) async fn run(
         &self,
         context: &CaseContext,
@@ -113,34 +115,32 @@ impl StartMember {
     }
 }
 
-/// Starts the founding members in parallel, and waits until each knows a leader.
+/// Starts the members that form a new cluster with only etcd, all at the same time, and waits until each knows a leader.
 pub(in crate::step) async fn start_founding_members(
     context: &CaseContext,
     cluster: &Cluster,
     stop: &Stop,
 ) -> Result<()> {
     let began = Stamp::now();
-    let count = context
-        .topology
-        .etcd_only
-        .as_ref()
-        .map_or(0, |etcd| usize::from(etcd.members));
-    let founders: Vec<&Arc<Node>> = cluster.member_nodes().take(count).collect();
+    let founder_count = match &context.topology.etcd_only {
+        Some(etcd) => usize::from(etcd.members),
+        None => 0,
+    };
+    let founders: Vec<&Arc<Node>> = cluster.member_nodes().take(founder_count).collect();
 
     let initial_cluster: Vec<String> = founders
         .iter()
         .map(|node| format!("{}={}", node.name, peer_url(node.address)))
         .collect();
+    let is_founder = true;
     for node in &founders {
-        cluster.begin_membership(&node.name, initial_cluster.clone(), true);
+        cluster.begin_membership(&node.name, initial_cluster.clone(), is_founder);
     }
 
-    try_join_all(
-        founders
-            .iter()
-            .map(|node| spawn_etcd(context, cluster, node)),
-    )
-    .await?;
+    let starts = founders
+        .iter()
+        .map(|node| spawn_etcd(context, cluster, node));
+    try_join_all(starts).await?;
     let waits = founders
         .iter()
         .map(|node| wait_for_state(cluster, node, Running::Serving, START_TIMEOUT, stop));
@@ -163,6 +163,8 @@ pub(in crate::step) async fn start_etcd_again(
     wait_for_state(&cluster, node, Running::Serving, START_TIMEOUT, stop).await
 }
 
+/// Lets the node's agent start etcd in the background, and does not wait for it to be ready. Only for clusters without
+/// Kubernetes, and for a node that is a founding member or was added.
 async fn spawn_etcd(context: &CaseContext, cluster: &Cluster, node: &Node) -> Result<()> {
     let action = format!("start etcd of {}", node.name);
     let Some(settings) = &context.topology.etcd_only else {
@@ -200,7 +202,7 @@ async fn check_etcd_runs(node: &Node) -> Result<(), AgentError> {
     Ok(())
 }
 
-/// Waits until a node's etcd reaches a state. Fails at once if it has ended, with the last lines of its log.
+/// Waits until a node's etcd is in `state`. If the process has ended, fails at once with the reason from its log.
 async fn wait_for_state(
     cluster: &Cluster,
     node: &Node,
@@ -209,20 +211,24 @@ async fn wait_for_state(
     stop: &Stop,
 ) -> Result<()> {
     let condition = format!("etcd of {} {}", node.name, state.as_str());
-    let patience = WaitOptions {
+    let wait_options = WaitOptions {
         limit,
         interval: POLL_INTERVAL,
         stop: stop.soft.clone(),
     };
 
-    wait(condition, &patience, || sample_state(cluster, node, state)).await?;
+    wait(condition, &wait_options, || {
+        sample_state(cluster, node, state)
+    })
+    .await?;
     Ok(())
 }
 
+/// Checks once whether the node's etcd is in `state`. The answer is `Never` if its process has ended, so that the wait gives up.
 async fn sample_state(cluster: &Cluster, node: &Node, state: Running) -> Attempt<()> {
     match check_etcd_runs(node).await {
         Ok(()) => {}
-        // the machine may just be busy
+        // No answer in time does not mean that etcd has ended: the machine may be busy.
         Err(error @ AgentError::TimedOut { .. }) => return Attempt::NotYet(error.to_string()),
         Err(error @ (AgentError::Lost { .. } | AgentError::Refused { .. })) => {
             return Attempt::Never(format!("{error}; {}", explain_exit(node).await));
@@ -236,28 +242,25 @@ async fn sample_state(cluster: &Cluster, node: &Node, state: Running) -> Attempt
     }
 }
 
-/// Checks that the node's name is in the list of the first voter that answers.
+/// Checks that the node's member has started, which is when etcd's member list shows its name. The list is that of the first
+/// member that returns one.
 async fn check_started(cluster: &Cluster, node: &Node) -> Result<(), NotYet> {
     let mut errors = Vec::new();
-    for voter in cluster.member_nodes() {
-        let members = match list_members(voter).await {
-            Ok(members) => members,
-            Err(error) => {
-                errors.push(error);
-                continue;
+    for asked_node in cluster.member_nodes() {
+        match list_members(asked_node).await {
+            Ok(members) => {
+                let member = Member::find_for_node(&members, &node.name, node.address);
+                if member.is_some_and(Member::has_started) {
+                    return Ok(());
+                }
+                let observation = format!(
+                    "the member list of {} does not contain its name",
+                    asked_node.name
+                );
+                return Err(observation.into());
             }
-        };
-
-        if Member::find_for_node(&members, &node.name, node.address)
-            .is_some_and(Member::has_started)
-        {
-            return Ok(());
+            Err(error) => errors.push(error.to_string()),
         }
-        return Err(format!(
-            "the member list of {} does not contain its name",
-            voter.name
-        )
-        .into());
     }
     Err(errors.join("; ").into())
 }
@@ -285,15 +288,19 @@ async fn explain_exit(node: &Node) -> String {
     explanation
 }
 
-/// Go's message about an invalid flag or a panic, if that ended the last process. It is followed by the usage text or a stack trace, which
-/// do not contain the reason.
+/// Finds Go's message about an invalid flag or a panic at the end of etcd's log. The usage text or stack trace that follows it
+/// does not contain the reason.
 fn find_fatal_line(log: &str) -> Option<&str> {
-    log.lines()
-        .rev()
-        // what comes before a JSON line has not ended the last process
-        .take_while(|line| !line.starts_with('{'))
-        .find(|line| FATAL_PREFIXES.iter().any(|prefix| line.starts_with(prefix)))
-        .map(str::trim)
+    for line in log.lines().rev() {
+        // A running etcd logs JSON. A fatal message before such a line belongs to an earlier start.
+        if line.starts_with('{') {
+            return None;
+        }
+        if FATAL_PREFIXES.iter().any(|prefix| line.starts_with(prefix)) {
+            return Some(line.trim());
+        }
+    }
+    None
 }
 
 #[cfg(test)]

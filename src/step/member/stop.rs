@@ -46,7 +46,7 @@ impl StopMember {
         let cluster = context.cluster()?;
         let node = select_one_node(&cluster, &self.node).await?;
 
-        // published first, so that invariants do not blame etcd for the outage
+        // The event comes before the stop, so that invariants do not blame etcd for the outage. If the stop fails, a second one undoes it.
         let began = Stamp::now();
         context.publish_node_change(&node, NodeChange::EtcdStopped { began });
         if let Err(error) = stop_etcd(&node, self.how).await {

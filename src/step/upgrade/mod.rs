@@ -1,8 +1,8 @@
 //! `upgrade`: kubeadm's upgrade of Kubernetes and etcd, one node after the other, then all kubelets.
 
 mod procedure;
-mod release;
-mod step;
+mod release_files;
+mod upgrade_step;
 
 pub use procedure::UpgradeProcedure;
-pub use step::Upgrade;
+pub use upgrade_step::Upgrade;

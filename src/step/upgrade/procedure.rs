@@ -55,12 +55,13 @@ pub struct UpgradeProcedure<'a> {
 }
 
 impl UpgradeProcedure<'_> {
-    /// Upgrades these nodes, in this order.
+    /// Upgrades the nodes in the given order, as kubeadm's documentation describes it: first all get the new images and kubeadm,
+    /// then kubeadm upgrades each node, then each gets the new kubelet. Nodes that have not joined only get the new files.
     ///
     /// # Errors
     /// kubeadm's error, or what does not run in the new version.
     pub async fn run(&self, nodes: &[Arc<Node>]) -> Result<()> {
-        // one after the other: unpacking on all disks at once would delay etcd's writes
+        // One node after the other, because unpacking images on all nodes at once would delay etcd's writes to disk.
         for_each_node(
             "upgrade",
             nodes,
@@ -95,20 +96,18 @@ impl UpgradeProcedure<'_> {
         format!("{}/{}", path::UPGRADE_DIR, self.version)
     }
 
-    /// An upgrade that does not wait for effects does not ask the API server either, and takes all `nodes` for joined.
+    /// The names of the nodes that have a Node object, Ready or not. If the upgrade is told not to wait for anything (`--wait
+    /// 0`), the API server is not asked, and all of `nodes` count as joined.
     async fn names_of_joined_nodes(&self, nodes: &[Arc<Node>]) -> Result<Vec<String>> {
         if !self.waits_for_effects() {
             return Ok(nodes.iter().map(|node| node.name.clone()).collect());
         }
 
-        let (ready, not_ready) = self
-            .cluster
-            .node_readiness()
-            .await
-            .map_err(StepError::Failed)?;
-        Ok([ready, not_ready].concat())
+        let readiness = self.cluster.node_readiness().await?;
+        Ok([readiness.ready, readiness.not_ready].concat())
     }
 
+    /// Imports the new release's images into the node's containerd, and links its kubeadm into `/usr/bin`.
     async fn install_images_and_kubeadm(&self, node: &Node) -> Result<()> {
         self.context.events.note(format!(
             "{}: importing images of {}",
@@ -122,6 +121,8 @@ impl UpgradeProcedure<'_> {
             .await
     }
 
+    /// Links the new release's kubelet and kubectl into `/usr/bin`, and updates the node's version file. The kubelet is not
+    /// restarted.
     async fn install_kubelet_and_kubectl(&self, node: &Node) -> Result<()> {
         let dir = self.release_dir();
         self.run_script(
@@ -138,7 +139,8 @@ impl UpgradeProcedure<'_> {
         Ok(())
     }
 
-    /// Runs kubeadm's commands, and waits until the node's static pods are replaced.
+    /// Runs `kubeadm upgrade apply` on the first control plane, or `kubeadm upgrade node` on any other node. On a control plane,
+    /// then waits until the static pods run the new images.
     async fn upgrade_static_pods(&self, node: &Node) -> Result<()> {
         let config =
             kubeadm_upgrade_config(self.context, self.cluster, node, self.version, self.stop)?;
@@ -167,6 +169,8 @@ impl UpgradeProcedure<'_> {
         .await
     }
 
+    /// Runs `kubeadm upgrade plan`, `diff` and `apply`. `config` is `None` for a kubeadm that has no configuration file for
+    /// upgrades.
     async fn upgrade_first_control_plane(&self, node: &Node, config: Option<&str>) -> Result<()> {
         let plan_args = [
             "--allow-experimental-upgrades",
@@ -183,7 +187,8 @@ impl UpgradeProcedure<'_> {
             .await
     }
 
-    /// The arguments are only for versions of kubeadm that have no configuration for upgrades.
+    /// Runs a command of `kubeadm upgrade`, either with the configuration file `config`, or, for an older kubeadm that has no
+    /// such file, with `args_without_config`.
     async fn run_kubeadm(
         &self,
         node: &Node,
@@ -207,27 +212,29 @@ impl UpgradeProcedure<'_> {
         .await
     }
 
+    /// Restarts the node's kubelet in the new version, and waits until the node is Ready. With `drain`, the node is drained
+    /// before and uncordoned afterwards.
     async fn upgrade_kubelet(&self, node: &Node) -> Result<()> {
         if self.drain {
-            self.run_on_node_object(node, DRAIN).await?;
+            self.run_kubectl_script_for(node, DRAIN).await?;
         }
 
         self.install_kubelet_and_kubectl(node).await?;
         self.run_script(node, RESTART_KUBELET, &[], COMMAND_TIMEOUT)
             .await?;
 
-        let condition = format!("{}: kubelet runs {}", node.name, self.version);
-        self.wait_for_effect(&condition, || self.check_kubelet_version(node))
+        let runs_new_version = format!("{}: kubelet runs {}", node.name, self.version);
+        self.wait_for_effect(&runs_new_version, || self.check_kubelet_version(node))
             .await?;
-        // a new kubelet may restart the API server, which the next node's drain needs
-        let condition = format!("{} is Ready", node.name);
-        self.wait_for_effect(&condition, async || {
+        // A new kubelet may restart the API server. Wait for that to end, because draining the next node needs the API server.
+        let is_ready = format!("{} is Ready", node.name);
+        self.wait_for_effect(&is_ready, async || {
             Ok(self.cluster.check_node_settled(node).await?)
         })
         .await?;
 
         if self.drain {
-            self.run_on_node_object(node, UNCORDON).await?;
+            self.run_kubectl_script_for(node, UNCORDON).await?;
         }
         Ok(())
     }
@@ -240,24 +247,18 @@ impl UpgradeProcedure<'_> {
         Ok(())
     }
 
-    /// Runs a script on a control plane whose API server is ready. It gets a kubeconfig, and the name of the node's Node object.
-    async fn run_on_node_object(&self, node: &Node, script: &str) -> Result<()> {
-        let control_plane = self
-            .cluster
-            .first_ready_control_plane()
-            .await
-            .map_err(StepError::Failed)?;
-        let object_name = self
-            .cluster
-            .node_object_name(node)
-            .await
-            .map_err(StepError::Failed)?;
+    /// Runs a script with a kubectl command about `node`, such as `drain`, on a control plane whose API server is ready. The
+    /// script's arguments are a kubeconfig and the name of the Node object.
+    async fn run_kubectl_script_for(&self, node: &Node, script: &str) -> Result<()> {
+        let control_plane = self.cluster.first_ready_control_plane().await?;
+        let object_name = self.cluster.node_object_name(node).await?;
 
         let args = [path::ADMIN_CONF, &object_name];
         self.run_script(control_plane, script, &args, DRAIN_TIMEOUT)
             .await
     }
 
+    /// Runs a script in a node for at most `limit`, and gives up at once if the step is stopped.
     async fn run_script(
         &self,
         node: &Node,
@@ -272,6 +273,8 @@ impl UpgradeProcedure<'_> {
         Ok(())
     }
 
+    /// Waits until `check` succeeds; `condition` says in words what is awaited. Returns at once if the upgrade is told not to
+    /// wait (`--wait 0`).
     async fn wait_for_effect(
         &self,
         condition: &str,
@@ -286,6 +289,8 @@ impl UpgradeProcedure<'_> {
     }
 }
 
+/// Checks that the node's kubelet credentials may read the two `ConfigMap`s that `kubeadm upgrade node` needs. The script prints
+/// `yes` for each.
 async fn check_can_read_config(node: &Node) -> Result<(), NotYet> {
     let output = node
         .run_script(CAN_READ_CONFIG_MAPS, &[], COMMAND_TIMEOUT)

@@ -9,6 +9,7 @@ use clap::{Arg, Args, Subcommand, ValueEnum};
 
 use crate::cli::arg_parsers::parse_patience;
 use crate::cli::args::NameArgs;
+use crate::cluster::node::PatchFile;
 use crate::kinder::action::{ActionOptions, KinderAction};
 use crate::kinder::parse_go_duration;
 use crate::kubeadm::overrides::{CopyCerts, DiscoveryMode, KubeadmOverrides};
@@ -164,9 +165,9 @@ enum NodeOrder {
     Staged,
 }
 
-/// Go's format, as in kinder.
+/// Parses a duration in Go's format, such as `1m30s`, as kinder does.
 fn parse_wait(text: &str) -> anyhow::Result<Duration> {
-    let nanoseconds = parse_go_duration(text).map_err(anyhow::Error::msg)?;
+    let nanoseconds = parse_go_duration(text)?;
     match u64::try_from(nanoseconds) {
         Ok(nanoseconds) => Ok(Duration::from_nanos(nanoseconds)),
         Err(_) => bail!("it cannot be negative"),
@@ -174,6 +175,7 @@ fn parse_wait(text: &str) -> anyhow::Result<Duration> {
 }
 
 impl DoArgs {
+    /// Turns the flags into the options of an action, with kinder's defaults, and reads the files that they name.
     pub(super) fn options(&self) -> anyhow::Result<ActionOptions> {
         let kubeadm_overrides = self.kubeadm_overrides()?;
         let patches = match non_empty(self.patches.as_deref()) {
@@ -199,6 +201,7 @@ impl DoArgs {
         })
     }
 
+    /// Collects the flags that change how kubeadm is configured and run, with kinder's defaults.
     fn kubeadm_overrides(&self) -> anyhow::Result<KubeadmOverrides> {
         let mut overrides = KubeadmOverrides {
             verbosity: Some(self.kubeadm_verbosity.unwrap_or(0)),
@@ -323,7 +326,7 @@ const ACTION_FLAGS: [ActionFlag; 14] = {
     ]
 };
 
-/// Leaves flags that the action ignores out of its help.
+/// Returns a function for clap's `mut_args`, which hides a flag from the help if this action does not read it.
 fn hide_ignored(action: KinderAction) -> impl FnMut(Arg) -> Arg {
     move |arg| {
         let flag = ACTION_FLAGS
@@ -349,7 +352,7 @@ fn split_at_commas(text: &str) -> Vec<String> {
         .collect()
 }
 
-/// Each value is a list such as `A=true,B=false`, perhaps in quotes.
+/// Parses the values of `--kubeadm-feature-gate`. Each is a list such as `A=true,B=false`, perhaps in quotes.
 fn parse_feature_gates(values: &[String]) -> anyhow::Result<Vec<(String, bool)>> {
     let mut gates = Vec::new();
     for value in values {
@@ -379,16 +382,17 @@ fn apply_config_patch(overrides: &mut KubeadmOverrides, file: &Path) -> anyhow::
 }
 
 /// The name and the contents of each file in a folder, sorted by name.
-fn read_patches(dir: &str) -> io::Result<Vec<(String, Vec<u8>)>> {
+fn read_patches(dir: &str) -> io::Result<Vec<PatchFile>> {
     let mut files = Vec::new();
     for entry in fs::read_dir(dir)? {
         let entry = entry?;
         if entry.path().is_file() {
             let name = entry.file_name().to_string_lossy().into_owned();
-            files.push((name, fs::read(entry.path())?));
+            let contents = fs::read(entry.path())?;
+            files.push(PatchFile { name, contents });
         }
     }
-    files.sort();
+    files.sort_by(|left, right| left.name.cmp(&right.name));
     Ok(files)
 }
 
@@ -510,7 +514,7 @@ mod tests {
         let names: Vec<&str> = options
             .patches
             .iter()
-            .map(|(name, _)| name.as_str())
+            .map(|patch| patch.name.as_str())
             .collect();
         assert_eq!(names, ["bad.yaml", "etcd.json"]);
 

@@ -1,8 +1,8 @@
 //! `joinder do ACTION`: flags, actions, and their output.
 
 mod args;
-mod command;
-mod output;
+mod do_command;
+mod printer;
 
 pub(crate) use args::Do;
-pub(crate) use command::run_action;
+pub(crate) use do_command::run_action;

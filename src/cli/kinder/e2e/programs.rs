@@ -16,7 +16,7 @@ use crate::sys::{env, shell};
 /// Time for ginkgo to end its suites cleanly.
 const GRACE_PERIOD: Duration = Duration::from_secs(30);
 
-/// Kubernetes' sources in Go's default place.
+/// Finds Kubernetes' sources in `src/k8s.io/kubernetes` below one of the folders of `GOPATH`.
 pub(super) async fn find_kubernetes_sources(stop: &Stop) -> Result<PathBuf, EnvironmentError> {
     let go_path = match env::var("GOPATH") {
         Some(go_path) if !go_path.is_empty() => go_path,
@@ -33,7 +33,7 @@ pub(super) async fn find_kubernetes_sources(stop: &Stop) -> Result<PathBuf, Envi
     Err(EnvironmentError(message.into()))
 }
 
-/// Empty if Go is not installed.
+/// The output of `go env GOPATH`; empty if Go is not installed.
 async fn ask_go_for_gopath(stop: &Stop) -> String {
     let program = Program {
         program: "go".into(),
@@ -60,7 +60,8 @@ pub(super) struct KubeRoot<'a> {
 }
 
 impl KubeRoot<'_> {
-    /// The path of the program of a target in Kubernetes' Makefile. It is built if it is missing.
+    /// Returns the path of the program that a target of Kubernetes' Makefile builds, and runs `make` first if the program is
+    /// missing. In a dry run nothing is built, so a missing program is returned by its bare name.
     pub(super) async fn provide_program(&self, make_target: &str) -> Result<String, Failure> {
         let name = make_target.rsplit('/').next().unwrap_or(make_target);
         let root = self.path.display().to_string();
@@ -88,7 +89,7 @@ impl KubeRoot<'_> {
         }
     }
 
-    /// Runs a program with visible output, or prints its command.
+    /// Runs a program on this machine and passes on its output. In a dry run, only prints the command.
     pub(super) async fn run(&self, argv: &[String]) -> Result<(), Failure> {
         let command_line = shell::command_line(argv);
         if self.dry_run {
@@ -129,10 +130,12 @@ impl KubeRoot<'_> {
 fn forward_line(pipe: Pipe, line: &str, continues: bool) {
     let line_end = if continues { "" } else { "\n" };
     let text = format!("{line}{line_end}");
-    // the tests continue even if nobody reads their output
+    // An error is ignored, so that the tests continue even if nobody reads their output.
     let _ = stdout::forward(pipe, escape_ci_commands(&mask(&text)).as_bytes());
 }
 
+/// Looks for an executable with this name in the folders below `root` into which Kubernetes' builds put programs, and returns the
+/// newest.
 fn find_newest_program(name: &str, root: &Path) -> Option<PathBuf> {
     let platform_folder = format!("platforms/linux/{}", host_arch());
     let folders = [

@@ -49,6 +49,8 @@ impl ArtifactsArgs {
     }
 }
 
+/// Copies the programs and images of a Kubernetes release into a folder. The engine is only needed if they come from a node
+/// image.
 pub(crate) async fn get_artifacts(args: &ArtifactsArgs) -> CommandResult {
     let signals = Signals::listen();
     let runtime = match &args.source {

@@ -11,9 +11,9 @@ use super::management::{ManagementCluster, ObjectKind};
 use super::objects::{ControlPlaneSettings, cluster_objects, provisioned_status};
 use super::provider::{Progress, Provider};
 use crate::cluster::node::Role;
-use crate::cluster::{Cluster, Topology, TopologyError};
+use crate::cluster::{Cluster, NumberedNode, Topology, TopologyError};
 use crate::fault::EtcdMethod::{MemberAdd, MemberList, MemberPromote, Status};
-use crate::fault::FaultPoints;
+use crate::fault::StepActivity;
 use crate::image::default_versions::CLUSTER_API;
 use crate::step::planned_cluster::Stage;
 use crate::step::{
@@ -104,11 +104,11 @@ impl RunStep for Capi {
         format!("Cluster API{version}: {}", actions.join(", "))
     }
 
-    fn fault_points(&self, _: &Topology) -> Option<FaultPoints> {
-        Some(FaultPoints {
+    fn fault_points(&self, _: &Topology) -> Option<StepActivity> {
+        Some(StepActivity {
             calls: &[MemberAdd, MemberList, MemberPromote, Status],
             phases: true,
-            ..FaultPoints::default()
+            ..StepActivity::default()
         })
     }
 
@@ -116,6 +116,8 @@ impl RunStep for Capi {
         self.provisioning_delay()
     }
 
+    /// Reports settings that Cluster API would refuse, and updates the planned `cluster` to the nodes that it has after this
+    /// step.
     fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
         if cluster.topology.is_etcd_only() {
             findings.report(
@@ -148,6 +150,7 @@ impl RunStep for Capi {
         }
     }
 
+    /// Writes Cluster API's objects, and then acts as their infrastructure provider until the cluster is as they ask.
     async fn run_alone(&self, context: &mut CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let began = Instant::now();
         let cluster = create_cluster(context, task.stop).await?;
@@ -157,24 +160,27 @@ impl RunStep for Capi {
         self.write_objects(context, &cluster, &management, task.stop)
             .await?;
 
-        // The task's timeout also stops this step, a moment later. Ending here first allows to report what is pending.
-        let patience = WaitOptions {
+        // Give up shortly before the task's timeout would end this step, so that the error can say what is still pending.
+        let wait_options = WaitOptions {
             limit: task.timeout.saturating_sub(began.elapsed() + WRAP_UP_TIME),
             interval: RECONCILE_INTERVAL,
             stop: task.stop.soft.clone(),
         };
         let mut provider =
             Provider::new(context, &management, self.provisioning_delay(), task.stop);
-        let progress = sample_until(
-            &patience,
+        let is_finished_or_failed =
+            |result: &Result<Progress>| matches!(result, Ok(Progress::Finished) | Err(_));
+        let last_result = sample_until(
+            &wait_options,
             async || provider.reconcile().await,
-            |progress| !matches!(progress, Ok(Progress::Pending { .. })),
+            is_finished_or_failed,
         )
         .await;
         management.save_logs(context).await;
 
-        match progress? {
+        match last_result? {
             Progress::Finished => {
+                // Cluster API also has nothing left to do if somebody else has deleted the Cluster.
                 if !self.delete && management.has_no_objects(ObjectKind::Cluster).await {
                     return Err(StepError::Failed(format!(
                         "the Cluster {} was deleted during the step",
@@ -193,7 +199,7 @@ impl RunStep for Capi {
 
 impl Capi {
     /// The version of the managers.
-    pub fn version(&self) -> &str {
+    fn version(&self) -> &str {
         self.version.as_deref().unwrap_or(CLUSTER_API)
     }
 
@@ -205,6 +211,7 @@ impl Capi {
         self.delay.map_or(Duration::ZERO, |delay| delay.0)
     }
 
+    /// Reports a cluster that Cluster API cannot manage, and invalid uses of `parallel` and `maxSurge`.
     fn check_settings(
         &self,
         path: &KeyPath,
@@ -243,6 +250,8 @@ impl Capi {
         }
     }
 
+    /// Reports a `version` that is invalid, or differs from that of an earlier `capi` step. The first such step records its
+    /// version in `cluster`, because a run has only one set of managers.
     fn check_version(
         &self,
         path: &KeyPath,
@@ -250,13 +259,13 @@ impl Capi {
         findings: &mut Findings<'_>,
     ) {
         let version = self.version();
-        let running = cluster
+        let version_of_run = cluster
             .cluster_api_version
             .get_or_insert_with(|| version.to_owned());
-        if self.version.is_some() && version != running {
+        if self.version.is_some() && version != version_of_run {
             findings.report_with_help(
                 path,
-                format!("the managers of this run are {running}"),
+                format!("the managers of this run are {version_of_run}"),
                 "use another version in a run of its own",
             );
         }
@@ -270,6 +279,7 @@ impl Capi {
         }
     }
 
+    /// For a step with `delete`: reports that there is no Cluster object to delete, and keys that contradict `delete`.
     fn check_delete(&self, path: &KeyPath, cluster: &PlannedCluster, findings: &mut Findings<'_>) {
         if !cluster.is_managed_by_cluster_api() {
             findings.report_with_help(
@@ -293,6 +303,8 @@ impl Capi {
         }
     }
 
+    /// The number of control planes after this step: `replicas`, else the number of Machines so far, else the size of the cluster
+    /// in the workflow.
     fn planned_replicas(&self, cluster: &PlannedCluster) -> u8 {
         match self.replicas {
             Some(replicas) => replicas,
@@ -301,6 +313,7 @@ impl Capi {
         }
     }
 
+    /// Reports a number of replicas that `KubeadmControlPlane` would refuse.
     fn check_replicas(&self, replicas: u8, path: &KeyPath, findings: &mut Findings<'_>) {
         if replicas.is_multiple_of(2) {
             let message = format!(
@@ -320,54 +333,58 @@ impl Capi {
         }
     }
 
-    /// Records which nodes have Machines after the step.
+    /// Updates the planned `cluster` to what it is after this step: the oldest control planes leave, and new ones join until
+    /// there are `replicas`. In a rollout all old ones leave.
     fn plan_machines(
         &self,
         replicas: u8,
         cluster: &mut PlannedCluster,
     ) -> Result<(), TopologyError> {
-        let existing = machine_count(cluster);
-        let surviving = if self.rollout {
+        let existing_count = machine_count(cluster);
+        let staying_count = if self.rollout {
             0
         } else {
-            existing.min(replicas)
+            existing_count.min(replicas)
         };
-        let added = replicas - surviving;
-        let removed = existing - surviving;
+        let joining_count = replicas - staying_count;
+        let leaving_count = existing_count - staying_count;
 
-        // nodes that no Machine has are used first
-        let control_planes = cluster
+        // New Machines first get the nodes that have not joined. The topology only grows if those are too few.
+        let needed_count = existing_count.saturating_add(joining_count);
+        let control_plane_count =
+            needed_count.max(cluster.topology.count_nodes(Role::ControlPlane));
+        let worker_count = cluster.topology.count_nodes(Role::Worker);
+        let resized = cluster
             .topology
-            .count_nodes(Role::ControlPlane)
-            .max(existing.saturating_add(added));
-        (cluster.topology, _) = cluster
-            .topology
-            .resized(control_planes, cluster.topology.count_nodes(Role::Worker))?;
+            .resized(control_plane_count, worker_count)?;
+        cluster.topology = resized.topology;
+
         let all_nodes = cluster.topology.numbered_nodes();
-        let free_control_planes = all_nodes
+        let joining: Vec<NumberedNode> = all_nodes
             .difference(&cluster.joined)
-            .filter(|(role, _)| *role == Role::ControlPlane);
-        let joining: Vec<_> = free_control_planes.take(added.into()).copied().collect();
-
-        // the oldest leave first
-        let leaving: Vec<_> = cluster
-            .joined
-            .iter()
-            .take(removed.into())
+            .filter(|node| node.role == Role::ControlPlane)
+            .take(joining_count.into())
             .copied()
             .collect();
+        // `joined` is sorted by number, so the oldest nodes come first.
+        let leaving: Vec<NumberedNode> = cluster
+            .joined
+            .iter()
+            .take(leaving_count.into())
+            .copied()
+            .collect();
+
         cluster
             .topology
             .nodes
-            .retain(|node| !leaving.contains(&(node.role, node.number())));
+            .retain(|node| !leaving.contains(&node.numbered()));
         cluster.joined.retain(|node| !leaving.contains(node));
-
         cluster.joined.extend(joining);
         cluster.tried_to_join.extend(&cluster.joined);
         Ok(())
     }
 
-    /// Tells Cluster API what the step asks for.
+    /// Tells Cluster API what the step asks for: deletes the Cluster object, or applies all objects with the step's settings.
     async fn write_objects(
         &self,
         context: &CaseContext,
@@ -401,6 +418,8 @@ impl Capi {
         };
         let objects = cluster_objects(context, cluster, &settings, stop)?;
         management.apply(&objects).await?;
+
+        // The cluster's infrastructure, its network and load balancer, exists already.
         management
             .patch("joindercluster", &cluster.name, &provisioned_status())
             .await

@@ -75,6 +75,7 @@ pub(crate) struct VariantArgs {
     with_path: Vec<CopiedPath>,
 }
 
+/// Runs `joinder build node-image-variant`. An invalid version or image name counts as a mistake in the command line.
 pub(crate) async fn build_variant(args: VariantArgs, invoked_as: InvokedAs) -> CommandResult {
     let signals = Signals::listen();
     let runtime = signals.connect_runtime().await?;
@@ -89,6 +90,7 @@ pub(crate) async fn build_variant(args: VariantArgs, invoked_as: InvokedAs) -> C
     Ok(stderr::report_leftovers(&image.leftovers))
 }
 
+/// Fills in the default names of the base image and the new image, and builds the variant that the flags describe.
 async fn build_image(
     args: VariantArgs,
     invoked_as: InvokedAs,
@@ -126,6 +128,8 @@ async fn build_image(
     image::build_variant(&request, runtime, &env::cache_dir(), stop, &stderr::print).await
 }
 
+/// The image to start from without `--base-image`: kinder's base image if called as `kinder`, and otherwise the default node
+/// image.
 async fn default_base_image(
     invoked_as: InvokedAs,
     runtime: &dyn ContainerEngine,
@@ -136,6 +140,9 @@ async fn default_base_image(
     }
 
     let provider = ImageProvider::new(runtime, stop, &stderr::print)?;
-    let image = provider.node_image(None, None).await?;
+    let (requested_kubernetes, requested_etcd) = (None, None);
+    let image = provider
+        .node_image(requested_kubernetes, requested_etcd)
+        .await?;
     Ok(image_reference(&image).to_owned())
 }

@@ -3,13 +3,14 @@
 use tokio::task::JoinSet;
 
 use super::args::Do;
-use super::output::ActionPrinter;
+use super::printer::ActionPrinter;
 use crate::cli::{CommandResult, Exit, Signals, stderr};
 use crate::kinder::action::{self, KinderAction};
 use crate::state::Bus;
 use crate::step::Order;
 use crate::sys::wait::set_patience_factor;
 
+/// Runs one of kinder's actions on an existing cluster, while a background task prints its events.
 pub(crate) async fn run_action(command: Do) -> CommandResult {
     let (action, args) = command.into_parts();
     set_patience_factor(args.patience);
@@ -24,17 +25,17 @@ pub(crate) async fn run_action(command: Do) -> CommandResult {
     let runtime = signals.connect_runtime().await?;
     let events = Bus::new();
     let printer = ActionPrinter {
-        names_nodes: action == KinderAction::KubeadmJoin && options.order != Order::Serial,
+        prefixes_node_name: action == KinderAction::KubeadmJoin && options.order != Order::Serial,
         dry_run: options.dry_run,
     };
     let mut printer_task = JoinSet::new();
     printer_task.spawn(printer.print_events(events.subscribe()));
 
-    let result = action::run_action(action, options, &runtime, &events, &signals.stop).await;
+    let action_result = action::run_action(action, options, &runtime, &events, &signals.stop).await;
     events.close();
     printer_task.join_all().await;
 
-    let result = result.map_err(|error| {
+    let result = action_result.map_err(|error| {
         let exit = if error.is_bad_request() {
             Exit::BadEnvironment
         } else {

@@ -67,7 +67,7 @@ pub enum Change {
 
 impl Member {
     /// The etcd version whose image it needs.
-    pub fn etcd_version(&self) -> Option<&str> {
+    fn etcd_version(&self) -> Option<&str> {
         if let Change::Start(start) = &self.change {
             start.version.as_deref()
         } else {
@@ -108,6 +108,7 @@ impl RunStep for Member {
         }
     }
 
+    /// Makes the change. If the step has `fails`, it only passes when etcd refuses the change with that text.
     async fn run(&self, context: &CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let result = match &self.change {
             Change::Add(add) => add.run(context, task.stop).await,

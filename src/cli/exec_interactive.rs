@@ -14,9 +14,9 @@ use tokio::task::JoinSet;
 
 use super::args::ExecArgs;
 use super::{OutputError, stdout};
-use crate::engine::docker::DockerEngine;
+use crate::engine::docker::{DockerEngine, TerminalSize};
 use crate::engine::timeouts::{QUERY_TIMEOUT, call_with_timeout};
-use crate::engine::{ContainerEngine, Exec, ExecOutputStream};
+use crate::engine::{ContainerEngine, Exec, ExecOutputStream, OutputChunk};
 use crate::sys::stop::Stop;
 
 /// Makes the terminal pass every key on, such as Ctrl-C, until this is dropped.
@@ -39,7 +39,8 @@ impl Drop for RawMode {
     }
 }
 
-/// Runs the command and returns its exit code.
+/// Runs the command in a container with joinder's standard input, as `docker exec -i` does, and returns its exit code. With
+/// `--tty`, the local terminal is in raw mode meanwhile, and changes of its size are passed on.
 pub(super) async fn run_interactively(
     container: &str,
     args: &ExecArgs,
@@ -53,11 +54,11 @@ pub(super) async fn run_interactively(
     };
 
     let engine = Arc::new(DockerEngine::connect().await?);
-    let env = env
+    let env_assignments = env
         .into_iter()
         .map(|(name, value)| format!("{name}={value}"))
         .collect();
-    let starting = engine.start_exec(container, &args.command, env, args.tty);
+    let starting = engine.start_exec(container, &args.command, env_assignments, args.tty);
     let Exec { id, input, output } = call_with_timeout(
         QUERY_TIMEOUT,
         "run a command in container",
@@ -78,15 +79,17 @@ pub(super) async fn run_interactively(
 
 async fn forward_input(mut input: impl AsyncWrite + Unpin) {
     let _ = copy(&mut tokio::io::stdin(), &mut input).await;
-    // the command sees the end of a pipe or a file
+    // Closing the input lets the command see the end of a pipe or a file.
     let _ = input.shutdown().await;
 }
 
+/// Gives the command's terminal the size of the local one, now and after each resize. Runs until its task is aborted.
 async fn forward_terminal_size(engine: Arc<DockerEngine>, exec_id: String, mut resizes: Signal) {
     loop {
-        // fails when the command has ended
+        let (rows, columns) = Term::stdout().size();
+        // This fails once the command has ended, which does not matter.
         let _ = engine
-            .resize_terminal(&exec_id, Term::stdout().size())
+            .resize_terminal(&exec_id, TerminalSize { rows, columns })
             .await;
         resizes.recv().await;
     }
@@ -106,7 +109,7 @@ pub(super) async fn forward_output(
             () = stop.soft.cancelled() => anyhow::bail!("stopped, but the command in {container} continues"),
         };
         let Some(chunk) = chunk else { break };
-        let (pipe, bytes) = chunk?;
+        let OutputChunk { pipe, bytes } = chunk?;
         stdout::forward(pipe, &bytes).map_err(OutputError)?;
     }
 

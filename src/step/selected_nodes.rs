@@ -1,4 +1,4 @@
-//! Runs the same work on several nodes.
+//! Selects the nodes of a step, and runs the same work on each.
 
 use std::sync::Arc;
 
@@ -6,7 +6,18 @@ use futures_util::future::join_all;
 
 use super::{Result, StepError};
 use crate::cluster::node::Node;
+use crate::cluster::{Cluster, SelectError, select_nodes};
 use crate::sys::stop::Stop;
+use crate::workflow::Selector;
+
+/// The nodes that `selector` selects. Fails if it selects no node.
+pub(super) async fn select_at_least_one_node(
+    cluster: &Cluster,
+    selector: &Selector,
+) -> Result<Vec<Arc<Node>>, SelectError> {
+    let allow_empty = false;
+    select_nodes(cluster, selector, allow_empty).await
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Concurrency {
@@ -25,7 +36,8 @@ impl Concurrency {
     }
 }
 
-/// Runs `work` on the nodes. `step` is the name in the error.
+/// Runs `work` on each node: on all at once, or on one after the other until the first failure. `step` is the step's name for the
+/// error.
 ///
 /// # Errors
 /// [`StepError::Nodes`] with a failure for each node, and the nodes that were not tried. For a single node, its own error.

@@ -9,13 +9,13 @@ use semver::Version;
 use serde::Deserialize;
 
 use super::procedure::UpgradeProcedure;
-use super::release::copy_release_to_nodes;
-use crate::cluster::node::{Node, Role};
+use super::release_files::copy_release_to_nodes;
+use crate::cluster::node::Node;
 use crate::cluster::{
-    Cluster, ClusterImages, EmptySelection, FIRST_CONTROL_PLANE, Topology, check_selector,
-    member_status, select_nodes, selector_name,
+    Cluster, ClusterImages, EmptySelection, FIRST_CONTROL_PLANE, NumberedNode, Topology,
+    check_selector, member_status,
 };
-use crate::fault::FaultPoints;
+use crate::fault::StepActivity;
 use crate::image::version::VersionRequest;
 use crate::kubeadm::version_rules::VersionRules;
 use crate::step::describe::describe_expected_failure;
@@ -23,7 +23,7 @@ use crate::step::etcd_image_tag::set_etcd_image_tag;
 use crate::step::versions::{check_etcd_version, kubernetes_minor};
 use crate::step::{
     CaseContext, ImageNeed, PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext,
-    UpgradeTarget, with_prefix,
+    UpgradeTarget, select_at_least_one_node, with_prefix,
 };
 use crate::sys::stop::Stop;
 use crate::sys::wait::{Attempt, WaitOptions, wait};
@@ -86,19 +86,17 @@ impl RunStep for Upgrade {
         )
     }
 
-    fn fault_points(&self, topology: &Topology) -> Option<FaultPoints> {
+    fn fault_points(&self, topology: &Topology) -> Option<StepActivity> {
         let selected = topology.select(&self.selector());
-        Some(FaultPoints {
+        Some(StepActivity {
             phases: true,
-            kubeadm_on: if selected.depends_on_etcd {
-                None
-            } else {
-                Some(selected.nodes)
-            },
-            ..FaultPoints::default()
+            kubeadm_on: selected.certain_nodes(),
+            ..StepActivity::default()
         })
     }
 
+    /// Reports invalid versions, and upgrades that break kubeadm's order or Kubernetes' version skew policy. Records the new
+    /// versions in the planned `cluster`.
     fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
         let Some(target_minor) = self.check_kubernetes_version(&path.key("to"), findings) else {
             return;
@@ -134,7 +132,7 @@ impl RunStep for Upgrade {
         if selected.worker_count() > 0 {
             check_control_planes_are_upgraded(cluster, target_minor, &nodes_path, findings);
         }
-        // by default, the node image decides
+        // Without `etcd`, the node image decides, and the version is recorded as unknown.
         cluster.record_etcd_version(
             self.etcd
                 .as_deref()
@@ -142,9 +140,10 @@ impl RunStep for Upgrade {
         );
     }
 
+    /// Copies the new release into the selected nodes, records its versions in `context`, and runs kubeadm's upgrade.
     async fn run_alone(&self, context: &mut CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let old_cluster = context.cluster()?;
-        let mut nodes = select_nodes(&old_cluster, &self.selector(), false).await?;
+        let mut nodes = select_at_least_one_node(&old_cluster, &self.selector()).await?;
         nodes.sort_by_key(|node| (node.role, node.index));
         let release = self.find_release(&context.images)?;
         check_begins_with_first(&old_cluster, &nodes, &release.kubernetes)?;
@@ -163,24 +162,25 @@ impl RunStep for Upgrade {
             release.etcd.as_deref(),
         ));
 
-        let mut newer_etcd = None;
+        // kubeadm never installs an older etcd. If the running one is newer than the release's, it stays, and no image tag is awaited.
+        let mut kept_etcd_version = None;
         if old_cluster.external_etcd.is_none() {
-            newer_etcd = self
+            kept_etcd_version = self
                 .find_newer_running_etcd(context, &old_cluster, &release, task.stop)
                 .await?;
             set_etcd_image_tag(&old_cluster, cluster.etcd_tag.as_deref()).await?;
         }
-        let expected_etcd_tag = if newer_etcd.is_some() {
+        let expected_etcd_tag = if kept_etcd_version.is_some() {
             None
         } else {
             cluster.etcd_tag.as_deref()
         };
 
-        // also if kubeadm fails: it may have changed the cluster's version, and its next run starts from there
+        // Record the new versions before kubeadm runs: even if it fails, it may have changed the cluster's version.
         context.cluster = Some(cluster.clone());
         context.images.node = release.node_image;
         context.images.kubernetes = Some(release.kubernetes.clone());
-        context.images.etcd = newer_etcd.or(release.etcd);
+        context.images.etcd = kept_etcd_version.or(release.etcd);
 
         let procedure = UpgradeProcedure {
             context,
@@ -211,26 +211,12 @@ impl Upgrade {
         }
     }
 
-    /// Checks that kubeadm can upgrade a cluster of the version `running`.
-    ///
-    /// # Errors
-    /// Why it cannot, and what to do.
-    pub fn check_reachable_from(&self, running: &str) -> Result<(), String> {
-        self.target()
-            .check_reachable_from(running)
-            .map_err(|error| error.to_string())
-    }
-
-    /// The versions that it names, of Kubernetes and of etcd.
-    pub fn versions(&self) -> (String, Option<String>) {
-        self.target().key()
-    }
-
     fn selector(&self) -> Selector {
         self.nodes.clone().unwrap_or_else(Selector::all)
     }
 
-    /// Returns the minor version of `to`, or reports that it is not a version.
+    /// Returns the minor version of the step's `to`, such as 37 for `v1.37.3`. If `to` is not a version, reports that and returns
+    /// `None`.
     fn check_kubernetes_version(&self, path: &KeyPath, findings: &mut Findings<'_>) -> Option<u64> {
         if let Some(minor) = kubernetes_minor(&self.to)
             && VersionRequest::parse(&self.to).is_ok()
@@ -246,7 +232,8 @@ impl Upgrade {
         None
     }
 
-    /// Checks the version of etcd that it names.
+    /// If the step names a version of etcd, reports it if kubeadm cannot start that version, or if it is older than the running
+    /// one or skips a minor version.
     fn check_etcd(&self, path: &KeyPath, cluster: &PlannedCluster, findings: &mut Findings<'_>) {
         let Some(text) = &self.etcd else { return };
         let Some(target) = check_etcd_version(text, path, findings) else {
@@ -262,7 +249,7 @@ impl Upgrade {
         if let Err(reason) = VersionRules::for_version(&kubernetes)
             .and_then(|rules| rules.check_can_start_etcd(&target.to_string()))
         {
-            findings.report(path, reason);
+            findings.report(path, reason.to_string());
         }
 
         let Some(running) = cluster.running_etcd_version() else {
@@ -282,11 +269,12 @@ impl Upgrade {
         }
     }
 
-    /// Reports the first control plane that is more than one minor version from the target, and returns false then.
+    /// Checks that every control plane, selected or not, is at most one minor version away from the target. Returns true if so.
+    /// Otherwise reports the first one that is not, and returns false.
     fn check_version_skew(
         &self,
         cluster: &PlannedCluster,
-        selected: &BTreeSet<(Role, u8)>,
+        selected: &BTreeSet<NumberedNode>,
         path: &KeyPath,
         findings: &mut Findings<'_>,
     ) -> bool {
@@ -299,8 +287,7 @@ impl Upgrade {
                 findings.report(path, gap.to_string());
             } else {
                 let message = format!(
-                    "{} is still {running}: API servers may differ by one minor version only",
-                    selector_name(*node)
+                    "{node} is still {running}: API servers may differ by one minor version only"
                 );
                 findings.report_with_help(path, message, "upgrade it in a task before this one");
             }
@@ -309,6 +296,7 @@ impl Upgrade {
         true
     }
 
+    /// Looks up the node image that was provided for this upgrade before the run began, with its exact versions.
     fn find_release(&self, images: &ClusterImages) -> Result<Release> {
         if let Some(image) = images.upgrades.get(&self.target().key())
             && let Some(kubernetes) = &image.kubernetes
@@ -325,8 +313,8 @@ impl Upgrade {
         )))
     }
 
-    /// The version of the running etcd if it is newer than the release's, so that kubeadm keeps it. That is an error if the step names
-    /// a version of etcd, and a warning otherwise.
+    /// Returns the version of the running etcd if it is newer than the release's, and otherwise `None`. kubeadm keeps a newer
+    /// etcd: that is an error if the step names a version of etcd, and a warning otherwise.
     async fn find_newer_running_etcd(
         &self,
         context: &CaseContext,
@@ -335,11 +323,11 @@ impl Upgrade {
         stop: &Stop,
     ) -> Result<Option<String>> {
         let running = running_etcd_version(cluster.first_node(), stop).await?;
-        if !release
+        let release_has_older_etcd = release
             .etcd
             .as_ref()
-            .is_some_and(|etcd| is_older(etcd, &running))
-        {
+            .is_some_and(|etcd| is_older(etcd, &running));
+        if !release_has_older_etcd {
             return Ok(None);
         }
 
@@ -355,7 +343,8 @@ impl Upgrade {
         Ok(Some(running))
     }
 
-    /// With `fails`, that error is a success, and a success is an error.
+    /// Turns the result of the upgrade into that of the step. If the step has `fails`, it passes only when the upgrade has failed
+    /// with that text.
     fn apply_expected_failure(&self, result: Result<()>, context: &CaseContext) -> Result<()> {
         let Some(expected_error) = self.fails.as_deref() else {
             return result;
@@ -374,6 +363,7 @@ impl Upgrade {
     }
 }
 
+/// For an upgrade that leaves out the first control plane: reports it if that node does not have the target's minor version yet.
 fn check_first_is_upgraded(
     cluster: &PlannedCluster,
     target_minor: u64,
@@ -394,7 +384,8 @@ fn check_first_is_upgraded(
     }
 }
 
-/// Workers may only be upgraded after all control planes that have joined.
+/// For an upgrade of workers: reports a joined control plane that is still older than the target, because a kubelet must not be
+/// newer than any API server.
 fn check_control_planes_are_upgraded(
     cluster: &PlannedCluster,
     target_minor: u64,
@@ -406,13 +397,12 @@ fn check_control_planes_are_upgraded(
             && kubernetes_minor(running).is_some_and(|minor| minor < target_minor)
     });
 
-    // `check_first_is_upgraded` reports cp1
+    // An outdated first control plane is not reported twice: `check_first_is_upgraded` has done it.
     if let Some((node, running)) = first_outdated
         && *node != FIRST_CONTROL_PLANE
     {
         let message = format!(
-            "{} is still {running}, and a worker's kubelet must not be newer than any API server",
-            selector_name(*node)
+            "{node} is still {running}, and a worker's kubelet must not be newer than any API server"
         );
         findings.report_with_help(
             path,
@@ -422,7 +412,8 @@ fn check_control_planes_are_upgraded(
     }
 }
 
-/// The first control plane must be among the nodes, unless it has the version already.
+/// Fails unless the first control plane is among `nodes`, or the cluster has `version` already. `kubeadm upgrade apply` must run
+/// there before any other node is upgraded.
 fn check_begins_with_first(cluster: &Cluster, nodes: &[Arc<Node>], version: &str) -> Result<()> {
     let first = cluster.first_node();
     if cluster.kubernetes == version || nodes.iter().any(|node| node.index == first.index) {
@@ -434,24 +425,25 @@ fn check_begins_with_first(cluster: &Cluster, nodes: &[Arc<Node>], version: &str
     )))
 }
 
+/// Asks the node's etcd member for its version, and tries again for a while if it does not answer.
 async fn running_etcd_version(node: &Node, stop: &Stop) -> Result<String> {
     let subject = format!("the version of etcd on {}", node.name);
-    let patience = WaitOptions {
+    let wait_options = WaitOptions {
         limit: ETCD_STATUS_TIMEOUT,
         interval: POLL_INTERVAL,
         stop: stop.soft.clone(),
     };
 
-    let version = wait(subject, &patience, || async {
+    let version = wait(subject, &wait_options, || async {
         match member_status(node).await {
             Ok(status) => Attempt::Done(status.version),
-            Err(error) => Attempt::NotYet(error),
+            Err(error) => Attempt::NotYet(error.to_string()),
         }
     });
     Ok(version.await?)
 }
 
-/// False if one of them is not a version.
+/// Whether `version` is older than `other`. False if one of them cannot be parsed.
 fn is_older(version: &str, other: &str) -> bool {
     match (Version::parse(version), Version::parse(other)) {
         (Ok(version), Ok(other)) => version < other,

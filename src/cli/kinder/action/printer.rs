@@ -11,13 +11,13 @@ use crate::sys::shell;
 #[derive(Clone, Copy)]
 pub(super) struct ActionPrinter {
     /// Several nodes run at once, so each line begins with its node's name.
-    pub(super) names_nodes: bool,
+    pub(super) prefixes_node_name: bool,
     /// Only the plan is printed.
     pub(super) dry_run: bool,
 }
 
 impl ActionPrinter {
-    /// Returns when the bus is closed.
+    /// Prints each event as it arrives, until the event bus is closed.
     pub(super) async fn print_events(self, mut events: mpsc::UnboundedReceiver<EventRecord>) {
         while let Some(entry) = events.recv().await {
             if self.dry_run {
@@ -28,12 +28,13 @@ impl ActionPrinter {
         }
     }
 
+    /// Prints the output of commands in nodes to standard output, and all other events to standard error.
     fn print_event(self, entry: &EventRecord) {
         match &entry.event {
-            // phases also arrive as output lines
+            // kubeadm's line that announces the phase is printed already, as a `KubeadmLine`.
             Event::KubeadmPhase { .. } => {}
             Event::KubeadmLine { node, line, .. } | Event::Output { node, line, .. } => {
-                let text = if self.names_nodes {
+                let text = if self.prefixes_node_name {
                     format!("{node}: {line}\n")
                 } else {
                     format!("{line}\n")
@@ -52,6 +53,7 @@ impl ActionPrinter {
     }
 }
 
+/// In a dry run, an action publishes what it would do as notes and warnings. This prints those, and ignores other events.
 fn print_plan_line(entry: &EventRecord) {
     let is_part_of_plan = matches!(entry.event, Event::Note { .. } | Event::Warning { .. });
     if is_part_of_plan && let Some(text) = report::verbose_event_text(entry) {

@@ -12,6 +12,8 @@ use crate::image::{ReleaseSource, RequestedFiles, get_artifacts};
 use crate::step::{CaseContext, Result, StepError};
 use crate::sys::stop::Stop;
 
+/// Extracts the programs and images of Kubernetes `version` from the node image `image`, and uploads them into each node's folder
+/// for upgrades.
 pub(super) async fn copy_release_to_nodes(
     context: &CaseContext,
     nodes: &[Arc<Node>],
@@ -39,7 +41,8 @@ pub(super) async fn copy_release_to_nodes(
     Ok(())
 }
 
-/// The file `version` goes into the folder for upgrades itself, and all others into a folder for their version.
+/// Packs the files in `dir` into a tar archive with their paths in a node. kinder's layout is used: the file named `version` is
+/// directly in the folder for upgrades, and all other files are in a subfolder that is named after the version.
 fn archive_release(dir: &Path, version: &str) -> io::Result<Tar> {
     let mut archive = TarBuilder::default();
     for entry in dir.read_dir()? {

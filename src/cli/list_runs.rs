@@ -79,7 +79,7 @@ fn find_runs(dir: &Path) -> anyhow::Result<Vec<RecordedRun>> {
     let entries =
         fs::read_dir(dir).with_context(|| format!("cannot read folder {}", dir.display()))?;
     for entry in entries.flatten() {
-        // skips the link `latest`
+        // Links are skipped too, so that `latest` does not list a run twice.
         if !entry.file_type().is_ok_and(|kind| kind.is_dir()) {
             continue;
         }
@@ -93,7 +93,7 @@ fn find_runs(dir: &Path) -> anyhow::Result<Vec<RecordedRun>> {
     Ok(runs)
 }
 
-/// `None` if the folder has no events.
+/// Describes the run in `folder`, and gives it this name. `None` if the folder has no events file, and so is no run.
 fn read_run_folder(folder: &Path, name: String) -> anyhow::Result<Option<RecordedRun>> {
     let events = events_file(folder);
     if !events.is_file() {
@@ -105,6 +105,7 @@ fn read_run_folder(folder: &Path, name: String) -> anyhow::Result<Option<Recorde
     Ok(Some(run))
 }
 
+/// Describes a run by its events file. Only the first lines and the last one are read, because the file can be very large.
 fn read_run(events: &Path, name: String) -> io::Result<RecordedRun> {
     let mut run = RecordedRun {
         name,
@@ -137,7 +138,8 @@ fn string_field(event: &Value, key: &str) -> Option<String> {
     event[key].as_str().map(str::to_owned)
 }
 
-/// `None` unless the last line is the end of the run.
+/// The exit code in the last event of the file. `None` if that is not `run-finished`, because the run is still going or was
+/// killed.
 fn read_exit_code(events: &Path) -> io::Result<Option<u64>> {
     let tail = read_tail(events)?;
     let last_line = tail
@@ -154,11 +156,11 @@ fn read_exit_code(events: &Path) -> io::Result<Option<u64>> {
     }
 }
 
-/// The end of a text, with at least its last line.
+/// Reads the end of a file, enough to contain its last line.
 fn read_tail(path: &Path) -> io::Result<Vec<u8>> {
     let mut file = File::open(path)?;
     if !input::is_plain_utf8(&file)? {
-        // a compressed file can only be read from its start
+        // A compressed file cannot be read from the middle, so it is read from its start.
         return read_last_line(input::open(path)?);
     }
 

@@ -95,7 +95,7 @@ pub(crate) struct E2eKubeadmArgs {
     automatic_copy_certs: bool,
 }
 
-/// `test e2e`.
+/// Runs `joinder test e2e`: Kubernetes' e2e suite, with kinder's defaults for ginkgo's flags.
 pub(crate) async fn run_kubernetes_suite(args: &E2eArgs) -> CommandResult {
     let mut suite = Suite::new(&args.suite, "test/e2e/e2e.test")?;
     if args.conformance {
@@ -110,13 +110,13 @@ pub(crate) async fn run_kubernetes_suite(args: &E2eArgs) -> CommandResult {
         }
         suite.ginkgo_flags.add_pattern("skip", r"\[Serial\]");
     }
-    // otherwise it tries to reach the nodes by ssh
+    // Without this flag, the suite tries to fetch logs from the nodes by ssh.
     suite.test_flags.set_default("disable-log-dump", "true");
 
     suite.run().await
 }
 
-/// `test e2e-kubeadm`.
+/// Runs `joinder test e2e-kubeadm`: kubeadm's e2e suite, without the tests that the cluster cannot pass.
 pub(crate) async fn run_kubeadm_suite(args: &E2eKubeadmArgs) -> CommandResult {
     let mut suite = Suite::new(&args.suite, "test/e2e_kubeadm/e2e_kubeadm.test")?;
     if args.single_node {
@@ -138,6 +138,7 @@ struct Suite<'a> {
 }
 
 impl<'a> Suite<'a> {
+    /// Parses the user's flags for ginkgo and for the suite. `make_target` is the suite's target in Kubernetes' Makefile.
     fn new(args: &'a SuiteArgs, make_target: &'static str) -> Result<Self, Failure> {
         let mut ginkgo_flags = parse_flags("--ginkgo-flags", &args.ginkgo_flags)?;
         let test_flags = parse_flags("--test-flags", &args.test_flags)?;
@@ -157,6 +158,8 @@ impl<'a> Suite<'a> {
         Ok(signals.apply_to_exit(Exit::Passed))
     }
 
+    /// Finds the kubeconfig, ginkgo and the suite's binary, builds the two programs if they are missing, and runs `ginkgo FLAGS
+    /// SUITE -- TEST_FLAGS`. As in kinder, an empty flag counts as not set.
     async fn run_ginkgo(mut self, signals: &Signals) -> Result<(), Failure> {
         if !self.test_flags.contains("kubeconfig") {
             let file = match self.args.kubeconfig.as_deref() {
@@ -193,7 +196,8 @@ fn parse_flags(option: &'static str, value: &str) -> Result<Flags, Failure> {
         .map_err(|error| Exit::BadCommandLine.because(error))
 }
 
-/// The kubeconfig file, stored where the program that created the cluster keeps it.
+/// The path of the cluster's kubeconfig file: the one in the label of its first node, or else the one where kinder keeps it.
+/// Fails if the file does not exist.
 async fn find_kubeconfig(cluster_name: &str, signals: &Signals) -> anyhow::Result<PathBuf> {
     let engine = signals.connect_engine().await?;
     let cluster = cluster::find_cluster(engine.runtime.as_ref(), cluster_name).await?;

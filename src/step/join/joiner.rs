@@ -26,26 +26,29 @@ pub(in crate::step) struct Joiner {
 }
 
 impl Joiner {
-    /// Reads the CA from a control plane whose API server is ready.
+    /// Collects what nodes need to discover the cluster: the CA, and for some discovery modes the administrator's kubeconfig.
+    /// Both are read from a control plane. A discovery mode from the command line overrides that of the workflow.
     pub(in crate::step) async fn prepare(
         cluster: Arc<Cluster>,
         kubeadm: KubeadmContext,
         workflow_discovery: workflow::Discovery,
     ) -> Result<Self> {
         let overrides = &kubeadm.settings.kubeadm_overrides;
-        let mode = overrides.discovery.unwrap_or(match workflow_discovery {
+        let workflow_mode = match workflow_discovery {
             workflow::Discovery::File => DiscoveryMode::File,
             workflow::Discovery::Token => DiscoveryMode::Token,
-        });
+        };
+        let mode = overrides.discovery.unwrap_or(workflow_mode);
 
-        // the first one may have been replaced, and joins itself
+        // Prefer a ready control plane: the first node may have been replaced, and then has no such files yet.
         let source = cluster
             .first_ready_control_plane()
             .await
             .unwrap_or(cluster.first_node());
-        let ca = read_file(source, path::CLUSTER_CA, overrides.allow_no_ca).await?;
+        let may_be_missing = overrides.allow_no_ca;
+        let ca = read_file(source, path::CLUSTER_CA, may_be_missing).await?;
         let admin_conf = if mode.needs_admin_kubeconfig() {
-            read_file(source, path::ADMIN_CONF, overrides.allow_no_ca).await?
+            read_file(source, path::ADMIN_CONF, may_be_missing).await?
         } else {
             Bytes::new()
         };
@@ -70,7 +73,7 @@ impl Joiner {
         &self.kubeadm.runner.stop.soft
     }
 
-    /// Joins one node after a delay, unless the step is stopped first.
+    /// Waits for `delay`, and then joins the node. If the step is stopped first, returns `Ok` without joining.
     pub(super) async fn join_after(&self, delay: Duration, node: &Node) -> Result<()> {
         let was_interrupted = pause(&node.name, delay, self.soft_stop()).await.is_err();
         if was_interrupted || self.soft_stop().is_cancelled() {
@@ -79,6 +82,7 @@ impl Joiner {
         self.join(node).await
     }
 
+    /// Runs `kubeadm join` on a node, as one command or phase by phase, and adds a control plane to the load balancer.
     pub(super) async fn join(&self, node: &Node) -> Result<()> {
         let began = Stamp::now();
         let config = self.prepare_node(node).await?;
@@ -92,8 +96,8 @@ impl Joiner {
             self.kubeadm.version_rules(node),
             has_stacked_etcd,
         );
-        for (command, args) in commands {
-            self.run_kubeadm(node, command, &config, args).await?;
+        for phases::Invocation { command, flags } in commands {
+            self.run_kubeadm(node, command, &config, flags).await?;
         }
 
         self.finish_join(node, began).await
@@ -135,8 +139,9 @@ impl Joiner {
         )
         .map_err(|reason| config_error(&node.name, reason))?;
 
-        for (path, contents) in &self.discovery.files {
-            node.write_file(path, 0o600, contents).await?;
+        for file in &self.discovery.files {
+            node.write_file(&file.path, file.mode, &file.contents)
+                .await?;
         }
         Ok(config)
     }
@@ -162,7 +167,7 @@ impl Joiner {
     }
 }
 
-/// If `may_be_missing`, a missing file counts as empty.
+/// Reads a file in a node. If `may_be_missing` is set, a missing file counts as empty.
 async fn read_file(node: &Node, path: &str, may_be_missing: bool) -> Result<Bytes, NodeError> {
     if may_be_missing {
         Ok(node.read_file_if_exists(path).await?.unwrap_or_default())

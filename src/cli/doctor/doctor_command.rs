@@ -1,15 +1,18 @@
-//! Gathers, checks and prints.
+//! Runs `joinder doctor`: gathers the facts, checks them, and prints the result.
 
 use std::fmt::Write as _;
 
 use serde_json::json;
 
-use super::checks::{Check, Verdict, run_all_checks};
+use super::checks::run_all_checks;
+use super::diagnosis::{Check, Verdict};
 use super::gather::gather_facts;
 use crate::cli::stdout::Printout;
 use crate::cli::{CommandResult, Exit, OutputFormat, Signals};
 use crate::text::make_printable;
 
+/// Checks whether this machine can run a cluster of `nodes` nodes, and prints the result. With `-o name`, only the names of the
+/// checks that are not ok are printed.
 pub(crate) async fn doctor(nodes: u8, format: Option<OutputFormat>) -> CommandResult {
     let signals = Signals::listen();
     let facts = tokio::select! {

@@ -14,7 +14,7 @@ pub(super) fn list_cases(plans: &[&Plan], format: OutputFormat) -> CommandResult
 }
 
 /// The matrix values, as `--case` accepts them.
-pub(super) fn format_choice(plan: &Plan) -> String {
+pub(super) fn format_matrix_values(plan: &Plan) -> String {
     let pairs: Vec<String> = plan
         .matrix_values
         .iter()
@@ -28,7 +28,7 @@ fn case_row(plan: &Plan) -> [String; 4] {
     [
         plan.case.clone(),
         plan.file.clone(),
-        format_choice(plan),
+        format_matrix_values(plan),
         task_count.to_string(),
     ]
 }

@@ -1,4 +1,4 @@
-//! The environment of the steps.
+//! What all steps of a case share: its settings, the engine, and the cluster.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use crate::event::{Event, NodeChange};
 use crate::fault::FaultManager;
 use crate::kubeadm::overrides::KubeadmOverrides;
 use crate::state::Bus;
-use crate::sys::redact::Redactor;
+use crate::sys::secret::Redactor;
 use crate::sys::stop::Stop;
 use crate::sys::wait::{WaitOptions, wait};
 use crate::workflow::Load;
@@ -76,14 +76,15 @@ impl CaseContext {
             .unwrap_or_default()
     }
 
-    /// The Kubernetes version, if it is known before the nodes are created.
+    /// The cluster's version of Kubernetes, or that of the node image before the nodes exist. `None` if it is not known yet, or
+    /// the cluster has only etcd.
     pub fn kubernetes_version(&self) -> Option<&str> {
         let version = match &self.cluster {
             Some(cluster) => &cluster.kubernetes,
             None => self.images.kubernetes.as_ref()?,
         };
 
-        // empty for clusters with only etcd
+        // A cluster with only etcd has an empty version.
         if version.is_empty() {
             None
         } else {
@@ -104,13 +105,14 @@ impl CaseContext {
             run_id: &self.run_id,
             lifetime: self.lifetime,
             kubeconfig: self.kubeconfig.as_deref(),
-            runtime: &self.engine,
+            engine: &self.engine,
             events: &self.events,
             stop,
         }
     }
 
-    /// Waits until a check succeeds, and then publishes the name of its condition as a note.
+    /// Calls `check` repeatedly until it succeeds, and then publishes `condition`, which says in words what was awaited, as a
+    /// note. Fails when `limit` has passed or the step is stopped.
     pub(super) async fn wait_until(
         &self,
         condition: &str,
@@ -118,12 +120,15 @@ impl CaseContext {
         stop: &Stop,
         check: impl AsyncFn() -> Result<(), NotYet>,
     ) -> Result<()> {
-        let patience = WaitOptions {
+        let wait_options = WaitOptions {
             limit,
             interval: POLL_INTERVAL,
             stop: stop.soft.clone(),
         };
-        wait(condition, &patience, || async { to_attempt(check().await) }).await?;
+        wait(condition, &wait_options, || async {
+            to_attempt(check().await)
+        })
+        .await?;
 
         self.events.note(condition);
         Ok(())

@@ -41,8 +41,10 @@ impl KinderConsole {
     }
 }
 
+/// Prints kinder's lines about the tasks until the event bus is closed, and returns how many tasks passed, failed and were
+/// skipped.
 async fn print_events(mut events: mpsc::UnboundedReceiver<EventRecord>) -> TaskCounts {
-    // on a terminal, joinder's own view is shown instead
+    // On a terminal these lines are left out, because joinder's own progress view is shown there.
     let is_terminal = std::io::stdout().is_terminal();
     let mut lines = KinderLines::default();
     let mut counts = TaskCounts::default();
@@ -66,23 +68,26 @@ struct TaskCounts {
 }
 
 impl TaskCounts {
+    /// Counts the tasks that a case announces, and the result of each finished task. As in kinder, a task whose failure is
+    /// ignored counts as passed.
     fn add(&mut self, event: &Event) {
         match event {
             Event::CaseStarted { tasks, .. } => self.total += tasks.len(),
             Event::TaskFinished {
                 outcome,
-                counts_as_failure: fails_case,
+                counts_as_failure,
                 ..
             } => match outcome {
                 Outcome::Skipped { .. } => self.skipped += 1,
                 Outcome::Stopped => self.failed += 1,
-                _ if *fails_case => self.failed += 1,
+                _ if *counts_as_failure => self.failed += 1,
                 _ => self.passed += 1,
             },
             _ => {}
         }
     }
 
+    /// kinder's closing lines. A run whose artifacts could not all be written (`has_complete_record` is false) is no success.
     fn summary(&self, took: Duration, has_complete_record: bool) -> String {
         let Self {
             total,

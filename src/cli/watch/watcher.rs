@@ -23,14 +23,16 @@ const UPDATE_INTERVAL: Duration = Duration::from_secs(1);
 /// How long the first output waits for nodes to answer.
 const FIRST_OUTPUT_TIMEOUT: Duration = Duration::from_secs(4);
 
+/// Runs `joinder watch`: shows the state of a running cluster until a signal arrives or the cluster is deleted.
 pub(crate) async fn watch(args: &WatchArgs) -> CommandResult {
     let name = &args.cluster.name;
     let signals = Signals::listen();
     let runtime = signals.connect_runtime().await?;
-    // here an unknown name is an error with suggestions; later a missing cluster means that it was deleted
+    // A cluster that is missing at the start is an error. If it goes missing later, it was deleted, and the command just ends.
     signals.apply_to_result(cluster::find_cluster(runtime.as_ref(), name).await)?;
 
-    let mut screen = WatchDisplay::detect(args.output == Some(WatchOutput::Json), args.once);
+    let is_json = args.output == Some(WatchOutput::Json);
+    let mut screen = WatchDisplay::detect(is_json, args.once);
     let mut watcher = Watcher::new(args, runtime);
     let result = watcher.run(&mut screen, &signals.stop).await;
     screen.close();
@@ -39,6 +41,7 @@ pub(crate) async fn watch(args: &WatchArgs) -> CommandResult {
         stderr::print(&format!("cluster {name:?} was deleted"));
     }
     stdout::check_write(result.map(drop))?;
+    // This fails if the watch was aborted, because the nodes have another clock than this machine.
     signals.apply_to_result(CommandResult::Ok(signals.apply_to_exit(Exit::Passed)))
 }
 
@@ -76,13 +79,18 @@ impl<'a> Watcher<'a> {
         }
     }
 
-    /// Runs until a signal comes, the requested output is shown, or the cluster is deleted.
+    /// Once a second, looks up the cluster's containers and shows a snapshot. In between, starts watching each node as soon as
+    /// the connection to it is made.
+    ///
+    /// Returns when a signal arrives, the cluster is deleted, or with `--once` after the first snapshot. Fails if standard output
+    /// is closed.
     async fn run(&mut self, screen: &mut WatchDisplay, stop: &Stop) -> io::Result<ClusterStatus> {
         let mut updates = interval(UPDATE_INTERVAL);
         updates.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut output_closed = pin!(wait_for_closed_stdout());
 
         loop {
+            // Wait for the next tick, and handle whatever happens before it.
             tokio::select! {
                 biased;
                 () = stop.soft.cancelled() => return Ok(ClusterStatus::Exists),
@@ -110,7 +118,8 @@ impl<'a> Watcher<'a> {
         }
     }
 
-    /// `node` is `None` if the attempt has failed.
+    /// Handles the end of an attempt to connect to a node; `node` is `None` if it has failed. Starts watching the node, and reads
+    /// the Kubernetes version from the first control plane. Aborts the command if a node's clock is not this machine's.
     async fn on_connection_attempt(&mut self, node: Option<Arc<Node>>, stop: &Stop) {
         if let Some(mismatch) = self.tracker.clock_mismatch() {
             stop.abort.request(mismatch);
@@ -127,6 +136,8 @@ impl<'a> Watcher<'a> {
         }
     }
 
+    /// Asks the engine for the cluster's containers, and updates which nodes are watched. If the engine does not answer, warns
+    /// and assumes that the cluster still exists.
     async fn refresh_nodes(&mut self) -> ClusterStatus {
         match cluster::find_cluster(self.runtime.as_ref(), &self.args.cluster.name).await {
             Ok(containers) => {
@@ -139,11 +150,13 @@ impl<'a> Watcher<'a> {
         ClusterStatus::Exists
     }
 
+    /// Tells the tracker which containers exist now, so that it connects to new nodes and to those whose connection was lost.
+    /// Stops watching the nodes that it drops.
     fn track_containers(&mut self, containers: &ExistingCluster) {
         let observer = &mut self.observer;
-        let removed_nodes = self.tracker.update(containers, |node| {
-            observer.read_state(|state| state.lost_reason(node).is_some())
-        });
+        let has_lost_connection =
+            |node: &str| observer.read_state(|state| state.lost_reason(node).is_some());
+        let removed_nodes = self.tracker.update(containers, has_lost_connection);
         for node in &removed_nodes {
             observer.remove_node(node);
         }
@@ -180,7 +193,8 @@ impl<'a> Watcher<'a> {
     }
 }
 
-/// Do all connected nodes have a sample, and two measurements of their resource use?
+/// Whether there is enough data for a complete first snapshot: a connection to each node was tried, and each connected node has
+/// reported its CPU use and, unless it is a worker, a sample of etcd.
 fn all_nodes_have_answered(tracker: &ClusterTracker, state: &ClusterState) -> bool {
     if !tracker.has_tried_all_nodes() {
         return false;

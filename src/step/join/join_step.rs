@@ -11,11 +11,10 @@ use super::{Joiner, serial, staged};
 use crate::cluster::node::Node;
 use crate::cluster::{
     Cluster, EmptySelection, FIRST_CONTROL_PLANE, Topology, check_selector, select_nodes,
-    selector_name,
 };
 use crate::event::Operation;
 use crate::fault::EtcdMethod::{MemberAdd, MemberList, MemberPromote, Status};
-use crate::fault::FaultPoints;
+use crate::fault::StepActivity;
 use crate::step::{
     CaseContext, KubeadmContext, PlannedCluster, Prerequisite, Result, RunStep, StepError,
     TaskContext, with_prefix,
@@ -111,6 +110,8 @@ impl RunStep for Join {
         format!("kubeadm join of {nodes}, {order}{in_flight}{provision}{jitter}{seed}{calls}")
     }
 
+    /// The time that the step at least waits for its machines to arrive (`provision`). A delay for each machine adds up once for
+    /// each batch of nodes that join together.
     fn min_duration(&self, cluster: &PlannedCluster) -> Duration {
         let selected = cluster.topology.select(&self.selector());
         let node_count = selected
@@ -128,21 +129,19 @@ impl RunStep for Join {
         delays.before_all + delays.before_each.saturating_mul(batches)
     }
 
-    fn fault_points(&self, topology: &Topology) -> Option<FaultPoints> {
+    /// Faults can wait for kubeadm's phases and its calls to etcd, on the nodes that join.
+    fn fault_points(&self, topology: &Topology) -> Option<StepActivity> {
         let mut selected = topology.select(&self.selector());
         selected.nodes.remove(&FIRST_CONTROL_PLANE);
 
-        Some(FaultPoints {
+        Some(StepActivity {
             calls: &[MemberAdd, MemberList, MemberPromote, Status],
             phases: true,
-            kubeadm_on: if selected.depends_on_etcd {
-                None
-            } else {
-                Some(selected.nodes)
-            },
+            kubeadm_on: selected.certain_nodes(),
         })
     }
 
+    /// Reports nodes that cannot join, and keys that only have a meaning for parallel joins.
     fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
         self.check_nodes(&path.key("nodes"), cluster, findings);
 
@@ -159,6 +158,7 @@ impl RunStep for Join {
         }
     }
 
+    /// Joins the selected nodes, except for the first control plane, which `init` has set up.
     async fn run(&self, context: &CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let cluster = context.cluster()?;
         let first = cluster.first_node();
@@ -198,6 +198,7 @@ impl Join {
         self.nodes.clone().unwrap_or_else(Selector::all)
     }
 
+    /// Decides where the delay of `provision` is waited for: once before all joins, or before each node's join.
     fn provisioning_delays(&self) -> ProvisioningDelays {
         let mut delays = ProvisioningDelays::default();
         if let Some(Provision { delay, up_front }) = self.provision {
@@ -210,7 +211,8 @@ impl Join {
         delays
     }
 
-    /// Reports selected nodes that cannot join, and records that the others do.
+    /// Reports selected nodes that cannot join, and records in the planned `cluster` that the others have joined. The first
+    /// control plane is left out, because `init` sets it up.
     fn check_nodes(
         &self,
         path: &KeyPath,
@@ -247,8 +249,7 @@ impl Join {
         let already_joined: Vec<String> = selected
             .nodes
             .intersection(&cluster.joined)
-            .copied()
-            .map(selector_name)
+            .map(ToString::to_string)
             .collect();
         if !already_joined.is_empty() {
             let message = format!("{} joined in an earlier task", already_joined.join(", "));
@@ -259,7 +260,8 @@ impl Join {
         cluster.record_joins(&selected.nodes);
     }
 
-    /// Joins exactly these nodes, whatever the step selects.
+    /// Joins `nodes` in the step's order and with its delays; the step's own selector is not used. Fails with the error of each
+    /// node that did not join.
     pub(in crate::step) async fn join_nodes(
         &self,
         context: &CaseContext,
@@ -280,7 +282,7 @@ impl Join {
         let failures = match self.order {
             Order::Serial => serial::join_nodes(&joiner, nodes, delays.before_each).await,
             Order::Parallel => {
-                let jitter = self.seed_jitter(context);
+                let jitter = self.create_jitter(context);
                 parallel::join_nodes(&joiner, nodes, self.in_flight, delays.before_each, jitter)
                     .await
             }
@@ -288,7 +290,7 @@ impl Join {
         };
         context
             .events
-            .publish_operation(Operation::Joins, &cluster.name, began);
+            .publish_operation(Operation::AllJoins, &cluster.name, began);
 
         if failures.is_empty() {
             Ok(())
@@ -300,8 +302,9 @@ impl Join {
         }
     }
 
-    /// Also publishes the seed, so that the run can be repeated.
-    fn seed_jitter(&self, context: &CaseContext) -> Option<Jitter> {
+    /// The source of random start delays; `None` if the step has no `jitter`. Publishes the seed as a note, so that the run can
+    /// be repeated.
+    fn create_jitter(&self, context: &CaseContext) -> Option<Jitter> {
         let max = self.jitter?;
         let seed = self.seed.unwrap_or(context.seed);
 

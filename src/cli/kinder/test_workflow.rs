@@ -8,8 +8,9 @@ use crate::cli::args::{RunArgs, WorkflowArgs};
 use crate::cli::run::{self, OutputStyle};
 use crate::cli::{CommandResult, Exit, stderr};
 
+/// Runs one workflow file as `joinder run` does, but with kinder's output and exit codes.
 pub(crate) async fn run_workflow(args: WorkflowArgs) -> CommandResult {
-    // kinder would stop without cleanup and without JUnit files, which is of no use
+    // This flag is accepted and ignored. With it, kinder exits without clean-up and without JUnit files, which helps nobody.
     let _ = args.exit_on_task_error;
     if args.config.is_dir() {
         let error = anyhow!(

@@ -46,36 +46,43 @@ struct CloudConfigFile {
     content: String,
 }
 
-/// Writes the files and runs the commands. The node gets connections from the load balancer as soon as its API server is ready.
+/// Does in a node what cloud-init would do with a Machine's bootstrap data: writes its files, and runs its commands. Meanwhile it
+/// adds the node to the load balancer as soon as its API server is ready, because kubeadm connects through the load balancer.
 pub(super) async fn bootstrap(
     node: &Node,
     cluster: &Arc<Cluster>,
     kubeadm: Kubeadm,
-    data: &str,
+    bootstrap_data: &str,
 ) -> Result<()> {
-    let config = parse_cloud_config(data, &node.name)?;
+    let config = parse_cloud_config(bootstrap_data, &node.name)?;
     for file in &config.write_files {
         write_file(node, file).await?;
     }
 
-    // If a command fails, the API server is not waited for.
-    let admission_stop = kubeadm.stop.child();
-    let commands = async {
+    let load_balancer_stop = kubeadm.stop.child();
+    let run_all_commands = async {
         let result = run_commands(node, &kubeadm, &config.runcmd).await;
-        result.inspect_err(|_| admission_stop.soft.cancel())
+        if result.is_err() {
+            // The API server will never be ready, so end the wait for it.
+            load_balancer_stop.soft.cancel();
+        }
+        result
     };
-    let patience = WaitOptions {
+    let wait_options = WaitOptions {
         limit: FOREVER,
         interval: API_SERVER_POLL_INTERVAL,
-        stop: admission_stop.soft.clone(),
+        stop: load_balancer_stop.soft.clone(),
     };
+    let add_to_load_balancer = cluster.add_backend_when_ready(node, &wait_options);
 
-    let (commands_result, admission_result) =
-        tokio::join!(commands, cluster.add_backend_when_ready(node, &patience));
+    let (commands_result, load_balancer_result) =
+        tokio::join!(run_all_commands, add_to_load_balancer);
     commands_result?;
-    Ok(admission_result?)
+    load_balancer_result?;
+    Ok(())
 }
 
+/// Parses a cloud-config, after filling in the templates that stand for the machine's name.
 fn parse_cloud_config(data: &str, node_name: &str) -> Result<CloudConfig> {
     let mut text = data.to_owned();
     for template in NAME_TEMPLATES {
@@ -85,6 +92,7 @@ fn parse_cloud_config(data: &str, node_name: &str) -> Result<CloudConfig> {
     serde_saphyr::from_str(&text).map_err(|error| StepError::failed("invalid cloud-config", error))
 }
 
+/// Writes one of a cloud-config's `write_files` into the node. Only plain contents are supported.
 async fn write_file(node: &Node, file: &CloudConfigFile) -> Result<()> {
     if let Some(encoding) = &file.encoding {
         return Err(StepError::Failed(format!(
@@ -100,7 +108,8 @@ async fn write_file(node: &Node, file: &CloudConfigFile) -> Result<()> {
     Ok(())
 }
 
-/// `kubeadm init` and `kubeadm join` are run as in other steps, so that their output becomes events. The rest goes to a shell.
+/// Runs the `runcmd` lines of a cloud-config in order. `kubeadm init` and `kubeadm join` go through joinder's runner for kubeadm,
+/// so that their output becomes events. Each other line is run by a shell.
 async fn run_commands(node: &Node, kubeadm: &Kubeadm, commands: &[String]) -> Result<()> {
     for command in commands {
         let Some(call) = KubeadmCall::parse(command) else {
@@ -114,7 +123,7 @@ async fn run_commands(node: &Node, kubeadm: &Kubeadm, commands: &[String]) -> Re
             .await?;
         kubeadm
             .events
-            .publish_operation(call.work, &node.name, began);
+            .publish_operation(call.operation, &node.name, began);
         node.run_script(call.on_success, &[], COMMAND_TIMEOUT)
             .await?;
     }
@@ -124,19 +133,22 @@ async fn run_commands(node: &Node, kubeadm: &Kubeadm, commands: &[String]) -> Re
 /// A line of the form `kubeadm SUBCOMMAND ARGS && ON_SUCCESS`.
 struct KubeadmCall<'a> {
     subcommand: &'static str,
-    work: Operation,
+    operation: Operation,
     args: Vec<&'a str>,
     on_success: &'a str,
 }
 
 impl<'a> KubeadmCall<'a> {
+    /// Parses `kubeadm init …` or `kubeadm join …`; `None` for any other command.
     fn parse(command: &'a str) -> Option<Self> {
-        for (subcommand, work) in [("init", Operation::Init), ("join", Operation::Join)] {
+        /// The shell command that does nothing, for a line without `&&`.
+        const DO_NOTHING: &str = "true";
+        for (subcommand, operation) in [("init", Operation::Init), ("join", Operation::Join)] {
             if let Some(rest) = command.strip_prefix(&format!("kubeadm {subcommand} ")) {
-                let (args, on_success) = rest.split_once("&&").unwrap_or((rest, "true"));
+                let (args, on_success) = rest.split_once("&&").unwrap_or((rest, DO_NOTHING));
                 return Some(Self {
                     subcommand,
-                    work,
+                    operation,
                     args: args.split_whitespace().collect(),
                     on_success,
                 });

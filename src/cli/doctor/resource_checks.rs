@@ -1,0 +1,157 @@
+//! Checks that the machine has enough memory, disk, inotify instances and open files for the nodes.
+
+use super::diagnosis::{Diagnosis, MACHINE_NOT_VISIBLE};
+use super::facts::Facts;
+use crate::engine::label;
+use crate::image::lookup::local_images::NodeImageChoice;
+
+pub(super) const MIB: u64 = 1 << 20;
+pub(super) const GIB: u64 = 1 << 30;
+
+/// Free memory fell by 2.5 GB while three control planes joined. The measurements for this and the values below are in
+/// docs/results/performance.md.
+const MEMORY_PER_NODE: u64 = 850 * MIB;
+/// A node's files are little more than joinder's program, but etcd allocates two write-ahead log segments of 64 MB in advance
+/// (`SegmentSizeBytes` and its file pipeline), and logs and events need space too.
+const DISK_PER_NODE: u64 = 200 * MIB;
+/// A node of kind's image has a copy of the component images, and unpacks them. Stand-ins with two releases took 905 to 1,105 MiB.
+const DISK_PER_NODE_OF_KIND: u64 = 1024 * MIB;
+/// kind's image in the engine.
+const DISK_FOR_PULL: u64 = 1024 * MIB;
+/// A node's systemd, containerd, kubelet and pods used 24; the limit applies to all processes of root together.
+const INOTIFY_INSTANCES_PER_NODE: u64 = 25;
+/// On cgroup v2, containerd opens one more per container (`MemoryEventFD` in containerd/cgroups): 14 on a control-plane node
+/// with CoreDNS, plus one for the node itself.
+const INOTIFY_INSTANCES_PER_NODE_V2: u64 = 40;
+/// In use on a machine without nodes.
+const INOTIFY_INSTANCES_BASE: u64 = 10;
+/// A node's processes used 210 watches, mostly for cgroups and mounted volumes; more pods need more.
+const INOTIFY_WATCHES_PER_NODE: u64 = 500;
+/// All processes of a node together had 880 files open.
+const FILES_PER_NODE: u64 = 2000;
+/// joinder's connections to the engine.
+const JOINDER_FILES_BASE: u64 = 64;
+/// joinder's connections to each node.
+const JOINDER_FILES_PER_NODE: u64 = 8;
+/// A container's processes inherit the engine's limit; etcd and kube-apiserver need a file for each connection.
+const CONTAINER_FILES: u64 = 4096;
+
+/// The file in which fixes keep the kernel's settings for the next boot.
+const SYSCTL_FILE: &str = "/etc/sysctl.d/99-joinder.conf";
+
+pub(super) fn check_memory(facts: &Facts) -> Diagnosis {
+    let needed = MEMORY_PER_NODE * facts.nodes;
+    check_amount(
+        facts.available_memory,
+        needed,
+        format_bytes,
+        "stop other programs, or use fewer nodes",
+    )
+}
+
+/// Checks that the engine's disk has room for the nodes. A node of kind's image needs much more than one of joinder's own,
+/// because it unpacks the images of its pods.
+pub(super) fn check_disk(facts: &Facts) -> Diagnosis {
+    let needed = match &facts.image {
+        // Images that are pulled are kind's, and so are those without joinder's label.
+        Some(Ok(NodeImageChoice::ToPull(_))) => DISK_PER_NODE_OF_KIND * facts.nodes + DISK_FOR_PULL,
+        Some(Ok(NodeImageChoice::Present(image) | NodeImageChoice::PresentByName(image)))
+            if !image.labels.contains_key(label::IMAGE) =>
+        {
+            DISK_PER_NODE_OF_KIND * facts.nodes
+        }
+        _ => DISK_PER_NODE * facts.nodes,
+    };
+    let fix = "joinder gc; docker system prune (see `docker system df` first), or move the engine's data-root";
+    check_amount(facts.free_disk, needed, format_bytes, fix)
+}
+
+/// Checks that enough inotify instances are left for the nodes. The suggested limit has plenty of room for more clusters.
+pub(super) fn check_inotify_instances(facts: &Facts) -> Diagnosis {
+    let per_node = match &facts.engine {
+        Some(engine) if engine.cgroup_version == "2" => INOTIFY_INSTANCES_PER_NODE_V2,
+        _ => INOTIFY_INSTANCES_PER_NODE,
+    };
+    let needed = INOTIFY_INSTANCES_BASE + per_node * facts.nodes;
+    let available = facts
+        .inotify_limit
+        .map(|limit| limit.saturating_sub(facts.inotify_in_use));
+
+    let fix = sysctl_command("fs.inotify.max_user_instances", (4 * needed).max(8192));
+    check_amount(available, needed, format_count, &fix)
+}
+
+pub(super) fn check_inotify_watches(facts: &Facts) -> Diagnosis {
+    let needed = INOTIFY_WATCHES_PER_NODE * facts.nodes;
+    let fix = sysctl_command("fs.inotify.max_user_watches", needed.max(524_288));
+    check_amount(facts.inotify_watches, needed, format_count, &fix)
+}
+
+pub(super) fn check_system_files(facts: &Facts) -> Diagnosis {
+    let needed = FILES_PER_NODE * facts.nodes;
+    let fix = sysctl_command("fs.file-max", (10 * needed).max(1_000_000));
+    check_amount(facts.files_left, needed, format_count, &fix)
+}
+
+pub(super) fn check_joinder_files(facts: &Facts) -> Diagnosis {
+    if facts.joinder_file_limit.is_none() {
+        return Diagnosis::not_known("/proc/self/limits does not say");
+    }
+
+    let needed = JOINDER_FILES_BASE + JOINDER_FILES_PER_NODE * facts.nodes;
+    let fix = format!("ulimit -n {}", (4 * needed).max(1024));
+    check_amount(facts.joinder_file_limit, needed, format_count, &fix)
+}
+
+pub(super) fn check_container_files(facts: &Facts) -> Diagnosis {
+    let fix = "raise the engine's limit: LimitNOFILE=1048576 in its systemd unit, or `ulimit -n 1048576` before dockerd";
+    check_amount(facts.engine_file_limit, CONTAINER_FILES, format_count, fix)
+}
+
+/// Compares what is available of a resource with what is needed: fails if it is less, and warns if it is less than 1.5 times as
+/// much. `available` is `None` if it cannot be measured from here.
+fn check_amount(
+    available: Option<u64>,
+    needed: u64,
+    format_amount: fn(u64) -> String,
+    fix: &str,
+) -> Diagnosis {
+    let Some(available) = available else {
+        return Diagnosis::not_known(MACHINE_NOT_VISIBLE);
+    };
+
+    let detail = format!(
+        "{}, needed {}",
+        format_amount(available),
+        format_amount(needed)
+    );
+    if available < needed {
+        Diagnosis::fail(detail, fix)
+    } else if available < needed + needed / 2 {
+        Diagnosis::warn(detail, fix)
+    } else {
+        Diagnosis::ok(detail)
+    }
+}
+
+fn format_bytes(bytes: u64) -> String {
+    if bytes < GIB {
+        return format!("{} MiB", bytes / MIB);
+    }
+    let tenths = bytes % GIB * 10 / GIB;
+    format!("{}.{tenths} GiB", bytes / GIB)
+}
+
+/// Formats a number. One that is too large to be a real limit is shown as "unlimited".
+fn format_count(count: u64) -> String {
+    if count > u64::from(u32::MAX) {
+        "unlimited".into()
+    } else {
+        count.to_string()
+    }
+}
+
+/// Changes a setting of the kernel now and at each boot. `sysctl -w` prints a line in the file's format.
+fn sysctl_command(setting: &str, value: u64) -> String {
+    format!("sudo sysctl -w {setting}={value} | sudo tee -a {SYSCTL_FILE}")
+}
