@@ -1,8 +1,13 @@
 //! The layout of the sources: which folder may import which, and what belongs in one place only.
 
+#[path = "common/files.rs"]
+mod files;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
+
+use crate::files::files_below;
 
 /// The folders below `src/`, lowest first: each imports only from those above it in this list.
 const FOLDERS: [&str; 22] = [
@@ -89,7 +94,8 @@ impl Source {
             .collect()
     }
 
-    /// All paths that begin with one of the markers, or follow the marker `use`, written from the crate's root.
+    /// The paths that this file's code names at one of the markers (`crate::`, `super::`, or after `use`), made absolute and with
+    /// `{…}` expanded. `use super::{a, b}` in `cluster/node/boot.rs` gives `cluster::node::a` and `cluster::node::b`.
     fn paths_at(&self, markers: &[&str]) -> Vec<String> {
         let code = self.compact_code();
         let mut rest = code.as_str();
@@ -135,19 +141,8 @@ fn find_first<'a>(text: &str, markers: &[&'a str]) -> Option<(usize, &'a str)> {
 
 fn sources() -> Vec<Source> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
-    let mut unread_dirs = vec![root.clone()];
-    let mut files = Vec::new();
-    while let Some(dir) = unread_dirs.pop() {
-        for entry in fs::read_dir(&dir).expect("a folder of sources") {
-            let path = entry.expect("an entry").path();
-            if path.is_dir() {
-                unread_dirs.push(path);
-            } else if path.extension().is_some_and(|extension| extension == "rs") {
-                files.push(path);
-            }
-        }
-    }
-    files.sort();
+    let mut files = files_below(&root);
+    files.retain(|path| path.extension().is_some_and(|extension| extension == "rs"));
 
     files
         .iter()
@@ -186,6 +181,7 @@ fn assert_no_violations(violations: &[String], rule: &str) {
 #[test]
 fn a_folder_imports_only_from_lower_ones() {
     let mut violations = Vec::new();
+
     for source in sources() {
         let Some(folder) = source.folder() else {
             continue;
@@ -197,6 +193,7 @@ fn a_folder_imports_only_from_lower_ones() {
             ));
             continue;
         };
+
         for (number, line) in source.code() {
             if folders_in(line)
                 .any(|imported| level_of(imported).is_none_or(|level| level > max_level))
@@ -205,6 +202,7 @@ fn a_folder_imports_only_from_lower_ones() {
             }
         }
     }
+
     assert_no_violations(
         &violations,
         "is the line in the wrong folder? Name one folder a line, as in `use crate::sys::stop`:",
@@ -229,7 +227,7 @@ fn leading_path_tree(text: &str) -> &str {
     text
 }
 
-/// `a::{b,c::d}` as `a::b` and `a::c::d`.
+/// Expands `a::{b,c::d}` into `a::b` and `a::c::d`, each with `prefix` in front.
 fn expand_path_tree(prefix: &str, tree: &str) -> Vec<String> {
     let mut paths = Vec::new();
     let mut depth = 0;
@@ -282,7 +280,7 @@ impl<'a> ModuleTree<'a> {
         Self { modules, reexports }
     }
 
-    /// The module of the file that defines what a path names.
+    /// The module of the file that defines the item at `path`. Follows re-exports of `mod.rs` files; `None` if no file is found.
     fn defining_module(&self, path: &str) -> Option<String> {
         let mut module = path;
         while !self.modules.contains_key(module) {
@@ -330,7 +328,8 @@ fn imports_between_files(sources: &[Source]) -> BTreeSet<Import> {
     imports
 }
 
-/// A module that only imports, or is only imported, is in no cycle.
+/// Removes imports until only those on a cycle, or between two cycles, remain. A module that only imports, or is only
+/// imported, is on no cycle.
 fn retain_cycles(imports: &mut BTreeSet<Import>) {
     loop {
         let importers: BTreeSet<String> =
@@ -394,12 +393,14 @@ fn super_stays_within_a_folder() {
 #[test]
 fn files_are_small() {
     let mut violations = Vec::new();
+
     for source in sources() {
         let line_count = source.text.lines().count();
         if line_count > MAX_LINES {
             violations.push(format!("src/{}: {line_count} lines", source.path));
         }
     }
+
     assert_no_violations(&violations, "does this file have more than one job?");
 }
 

@@ -1,64 +1,41 @@
 //! The binary from outside: help, bad files, exit codes. Needs no engine.
 
+use std::io::ErrorKind;
+use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::{Child, Stdio};
 
-fn joinder(args: &[&str]) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_joinder"))
-        .args(args)
-        .current_dir(env!("CARGO_MANIFEST_DIR"))
-        // nothing here may reach an engine
-        .env("DOCKER_HOST", "unix:///nonexistent/engine.sock")
-        .env("COLUMNS", "100")
-        .output()
-        .expect("joinder starts")
-}
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use serde_json::Value;
 
-fn stderr_of(output: &Output) -> String {
-    String::from_utf8_lossy(&output.stderr).into_owned()
-}
+use crate::assertions::assert_contains;
+use crate::files::files_below;
+use crate::support::{assert_exit_code, command, joinder, path_arg, stderr_of, stdout_of};
 
-fn files(dir: &str) -> Vec<PathBuf> {
-    let mut open = vec![Path::new(env!("CARGO_MANIFEST_DIR")).join(dir)];
-    let mut found = Vec::new();
-    while let Some(dir) = open.pop() {
-        for path in std::fs::read_dir(dir)
-            .expect("a folder")
-            .map(|e| e.expect("an entry").path())
-        {
-            if path.is_dir() {
-                open.push(path);
-            } else {
-                found.push(path);
-            }
-        }
-    }
-    found.sort();
-    found
+fn root() -> &'static Path {
+    Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
 #[test]
 fn every_bad_file_is_refused_with_one_clear_text() {
-    let (parts, bad): (Vec<PathBuf>, Vec<PathBuf>) = files("tests/bad")
+    // Files in a folder `parts` are only imported by the bad files.
+    let (parts, bad_files): (Vec<PathBuf>, Vec<PathBuf>) = files_below(&root().join("tests/bad"))
         .into_iter()
-        .partition(|file| file.parent().is_some_and(|p| p.ends_with("parts")));
-    assert!(
-        !parts.is_empty() && bad.len() >= 40,
-        "{} bad files",
-        bad.len()
-    );
-    for file in bad {
-        let shown = file
-            .strip_prefix(env!("CARGO_MANIFEST_DIR"))
-            .expect("below the root")
-            .display()
-            .to_string();
-        // those in kinder's language are in a folder of their own
-        let name = shown
+        .partition(|file| file.parent().is_some_and(|dir| dir.ends_with("parts")));
+    assert!(!parts.is_empty());
+    assert!(bad_files.len() >= 40, "{} bad files", bad_files.len());
+
+    for file in bad_files {
+        let relative_path = path_arg(file.strip_prefix(root()).expect("below the root"));
+        // `tests/bad/v1/NAME.yaml`, in kinder's language, gets the snapshot `bad__v1_NAME`.
+        let name = relative_path
             .trim_start_matches("tests/bad/")
             .trim_end_matches(".yaml")
             .replace('/', "_");
-        let output = joinder(&["lint", &shown]);
+
+        let output = joinder(&["lint", relative_path]);
+
         assert_eq!(
             output.status.code(),
             Some(3),
@@ -74,54 +51,61 @@ fn files_that_are_none_are_refused() {
     let dir = tempfile::tempdir().expect("a folder");
     std::fs::create_dir(dir.path().join(".github")).expect("a folder");
     std::fs::write(dir.path().join(".github/ci.yaml"), "on: push").expect("written");
-    for (path, want) in [
+
+    for (path, expected_error) in [
         ("no/such.yaml", "No such file"),
-        (dir.path().to_str().expect("a path"), "has no *.yaml file"),
+        (path_arg(dir.path()), "has no *.yaml file"),
     ] {
         let output = joinder(&["run", path]);
-        assert_eq!(output.status.code(), Some(3));
-        assert!(stderr_of(&output).contains(want), "{}", stderr_of(&output));
+
+        assert_exit_code(&output, 3);
+        assert_contains(&stderr_of(&output), expected_error);
     }
+}
+
+const STAMP: &str = r#""mono_ns":1,"wall":"2030-01-01T00:00:00Z""#;
+
+/// The event that begins case `index` of two of [`MATRIX`], as a line of `events.jsonl`.
+fn case_started(index: usize, order: &str) -> String {
+    format!(
+        r#"{{"seq":{index},{STAMP},"type":"case-started","index":{index},"of":2,"case":"matrix","choice":[["order","{order}"],["controlPlanes","2"],["discovery","file"],["workers","0"]],"repeat":"","folder":"{index}","file":"workflows/join/matrix.yaml","summary":"","tasks":[],"round":1,"rounds":1,"seed":41,"image":"","kubernetes":"","etcd":""}}"#
+    )
 }
 
 #[test]
 fn what_failed_is_run_again_from_its_events() {
     let dir = tempfile::tempdir().expect("a folder");
-    let at = dir.path().to_str().expect("a path");
-    let rerun = || joinder(&["run", "--list", "--rerun-failed", at]);
-    assert_eq!(rerun().status.code(), Some(3));
-    assert!(
-        stderr_of(&rerun()).contains("name the artifacts folder of a run"),
-        "{}",
-        stderr_of(&rerun())
+    let rerun_args = ["run", "--list", "--rerun-failed", path_arg(dir.path())];
+
+    let without_record = joinder(&rerun_args);
+    assert_exit_code(&without_record, 3);
+    assert_contains(
+        &stderr_of(&without_record),
+        "name the artifacts folder of a run",
     );
 
-    let stamp = r#""mono_ns":1,"wall":"2030-01-01T00:00:00Z""#;
-    let case = |index: usize, order: &str| {
-        format!(
-            r#"{{"seq":{index},{stamp},"type":"case-started","index":{index},"of":2,"case":"matrix","choice":[["order","{order}"],["controlPlanes","2"],["discovery","file"],["workers","0"]],"repeat":"","folder":"{index}","file":"workflows/join/matrix.yaml","summary":"","tasks":[],"round":1,"rounds":1,"seed":41,"image":"","kubernetes":"","etcd":""}}"#
-        )
-    };
-    let passed = format!(
-        r#"{{"seq":3,{stamp},"type":"case-finished","index":1,"failed":null,"inconclusive":false,"left":false,"took":{{"secs":1,"nanos":0}}}}"#
+    // The first case has passed, and the second never finished.
+    let first_passed = format!(
+        r#"{{"seq":3,{STAMP},"type":"case-finished","index":1,"failed":null,"inconclusive":false,"left":false,"took":{{"secs":1,"nanos":0}}}}"#
     );
-    std::fs::write(
-        dir.path().join("events.jsonl"),
-        [case(1, "serial"), case(2, "staged"), passed].join("\n") + "\n",
-    )
-    .expect("written");
-    let output = rerun();
-    assert_eq!(output.status.code(), Some(0), "{}", stderr_of(&output));
-    let listed = String::from_utf8_lossy(&output.stdout).into_owned();
-    assert!(
-        listed.contains("order=staged") && listed.lines().count() == 1,
-        "{listed}"
-    );
+    let events = [
+        case_started(1, "serial"),
+        case_started(2, "staged"),
+        first_passed,
+    ];
+    std::fs::write(dir.path().join("events.jsonl"), events.join("\n") + "\n").expect("written");
+
+    let output = joinder(&rerun_args);
+
+    assert_exit_code(&output, 0);
+    let listed = stdout_of(&output);
+    assert_contains(&listed, "order=staged");
+    assert_eq!(listed.lines().count(), 1, "{listed}");
 }
 
 #[test]
 fn every_shipped_workflow_plans_and_touches_nothing() {
-    for file in files("workflows") {
+    for file in files_below(&root().join("workflows")) {
         let output = joinder(&["run", "--dry-run", &file.display().to_string()]);
         assert_eq!(
             output.status.code(),
@@ -136,63 +120,55 @@ fn every_shipped_workflow_plans_and_touches_nothing() {
 /// A file with a matrix of 60 cases.
 const MATRIX: &str = "workflows/join/matrix.yaml";
 
-fn listed(args: &[&str]) -> serde_json::Value {
-    let output = joinder(&[&["run", "--list", "-o", "json"], args].concat());
-    assert_eq!(
-        output.status.code(),
-        Some(0),
-        "{args:?}: {}",
-        stderr_of(&output)
-    );
-    serde_json::from_slice(&output.stdout).expect("JSON")
+/// The cases that `joinder run --list` prints for this file or folder with these options.
+fn list_cases(path: &str, options: &[&str]) -> Vec<Value> {
+    let output = joinder(&[&["run", "--list", "-o", "json", path], options].concat());
+    assert_exit_code(&output, 0);
+    serde_json::from_slice(&output.stdout).expect("a list")
 }
 
 #[test]
 fn cases_are_listed_and_chosen() {
-    let count = |args: &[&str]| {
-        listed(&[&[MATRIX], args].concat())
-            .as_array()
-            .expect("a list")
-            .len()
-    };
-    assert_eq!(count(&[]), 60);
-    assert_eq!(count(&["--case", "order=parallel"]), 20);
-    assert_eq!(count(&["--case", "order=parallel,controlPlanes=3"]), 4);
-    assert_eq!(
-        count(&[
-            "--case",
-            "order=parallel,controlPlanes=3",
-            "--case",
-            "order=serial,controlPlanes=3"
-        ]),
-        8
-    );
-    assert_eq!(
-        count(&["--var", "order=serial"]),
-        20,
-        "a variable replaces an axis"
-    );
-    let parts: Vec<usize> = (1..=7)
-        .map(|part| count(&["--partition", &format!("{part}/7")]))
+    for (options, expected_count) in [
+        (&[][..], 60),
+        (&["--case", "order=parallel"], 20),
+        (&["--case", "order=parallel,controlPlanes=3"], 4),
+        (
+            &[
+                "--case",
+                "order=parallel,controlPlanes=3",
+                "--case",
+                "order=serial,controlPlanes=3",
+            ],
+            8,
+        ),
+        // A variable replaces an axis.
+        (&["--var", "order=serial"], 20),
+    ] {
+        assert_eq!(
+            list_cases(MATRIX, options).len(),
+            expected_count,
+            "{options:?}"
+        );
+    }
+
+    let partition_sizes: Vec<usize> = (1..=7)
+        .map(|number| list_cases(MATRIX, &["--partition", &format!("{number}/7")]).len())
         .collect();
+    assert_eq!(partition_sizes.iter().sum::<usize>(), 60);
+    assert_eq!(partition_sizes[0], 9);
+
+    let all_axes = "order=serial,controlPlanes=3,discovery=file,workers=0";
+    let case = &list_cases(MATRIX, &["--case", all_axes])[0];
     assert_eq!(
-        (parts.iter().sum::<usize>(), parts[0]),
-        (60, 9),
-        "{parts:?}"
-    );
-    let one = listed(&[
-        MATRIX,
-        "--case",
-        "order=serial,controlPlanes=3,discovery=file,workers=0",
-    ]);
-    assert_eq!(
-        one[0]["case"],
+        case["case"],
         "matrix order=serial controlPlanes=3 discovery=file workers=0"
     );
-    assert_eq!(one[0]["choice"]["controlPlanes"], "3");
-    assert_eq!(one[0]["tasks"][0]["step"], "init");
+    assert_eq!(case["choice"]["controlPlanes"], "3");
+    assert_eq!(case["tasks"][0]["step"], "init");
+
     assert!(
-        listed(&["workflows"]).as_array().expect("a list").len() > 60,
+        list_cases("workflows", &[]).len() > 60,
         "all files of a folder"
     );
 }
@@ -220,6 +196,7 @@ fn choosing_what_is_not_there_is_a_bad_command_line() {
         (&["--partition", "3/2"], "write it as PART/PARTS"),
     ] {
         let output = joinder(&[&["run", "--list", MATRIX], args].concat());
+
         assert_eq!(
             output.status.code(),
             Some(2),
@@ -240,28 +217,25 @@ fn faults_are_shown_with_the_plan() {
     let file = dir.path().join("fault.yaml");
     let text = "version: 2\ncluster: {controlPlanes: 2}\ntasks:\n- {name: init, init: {}}\n- name: join\n  join: {}\n  faults:\n  - {id: lost, on: {call: MemberPromote, node: cp2}, do: {dropAnswer: {times: 1}}}\n";
     std::fs::write(&file, text).expect("written");
-    let file = file.to_str().expect("a path");
-    assert_eq!(joinder(&["lint", file]).status.code(), Some(0));
+    let file = path_arg(&file);
+
+    assert_exit_code(&joinder(&["lint", file]), 0);
+
     let plan = joinder(&["run", "--dry-run", file]);
-    let shown = String::from_utf8_lossy(&plan.stdout).into_owned();
-    assert!(
-        shown.contains(
-            "fault lost: drop the answer to the call when kubeadm on cp2 calls MemberPromote"
-        ),
-        "{shown}"
+
+    let printed = stdout_of(&plan);
+    assert_contains(
+        &printed,
+        "fault lost: drop the answer to the call when kubeadm on cp2 calls MemberPromote",
     );
 }
 
 #[test]
 fn lint_prints_what_is_fine_on_standard_output() {
     let output = joinder(&["lint", MATRIX]);
-    assert_eq!(
-        String::from_utf8_lossy(&output.stdout),
-        format!("{MATRIX}: 60 cases, 3 tasks\n")
-    );
-    let committed =
-        std::fs::read(Path::new(env!("CARGO_MANIFEST_DIR")).join("schema/workflow.v2.json"))
-            .expect("read");
+
+    assert_eq!(stdout_of(&output), format!("{MATRIX}: 60 cases, 3 tasks\n"));
+    let committed = std::fs::read(root().join("schema/workflow.v2.json")).expect("read");
     assert!(
         joinder(&["schema"]).stdout == committed,
         "joinder schema prints what is committed"
@@ -278,11 +252,9 @@ fn help_is_as_documented() {
         ("exec", &["exec", "--help"]),
     ] {
         let output = joinder(args);
-        assert_eq!(output.status.code(), Some(0));
-        insta::assert_snapshot!(
-            format!("help__{name}"),
-            String::from_utf8_lossy(&output.stdout)
-        );
+
+        assert_exit_code(&output, 0);
+        insta::assert_snapshot!(format!("help__{name}"), stdout_of(&output));
     }
 }
 
@@ -290,13 +262,15 @@ fn help_is_as_documented() {
 fn no_engine_is_exit_4_with_a_remedy_and_leaves_no_files() {
     let dir = tempfile::tempdir().expect("a folder");
     let artifacts = dir.path().join("a");
+
     let output = joinder(&[
         "run",
         "workflows/join/single.yaml",
         "--artifacts",
-        artifacts.to_str().expect("a path"),
+        path_arg(&artifacts),
     ]);
-    assert_eq!(output.status.code(), Some(4));
+
+    assert_exit_code(&output, 4);
     insta::assert_snapshot!("no_engine", stderr_of(&output));
     assert!(
         !artifacts.exists(),
@@ -310,6 +284,7 @@ fn no_engine_is_exit_4_with_a_remedy_and_leaves_no_files() {
         &["exec", "x", "--", "true"],
     ] {
         let output = joinder(args);
+
         assert_eq!(output.status.code(), Some(4), "{args:?}");
         assert!(
             stderr_of(&output).contains("hint: is the engine running?"),
@@ -345,6 +320,7 @@ fn a_bad_command_line_is_exit_2() {
         &["qualify", "v1.36.3", "--against", "1.36.3"],
     ] {
         let output = joinder(args);
+
         assert_eq!(
             output.status.code(),
             Some(2),
@@ -361,11 +337,14 @@ fn a_bad_command_line_is_exit_2() {
 
 #[test]
 fn versions_are_compared_by_ledgers_of_other_machines() {
-    let all = std::fs::read_to_string("docs/results/rounds/parallel.jsonl").expect("read");
+    let all_rounds = std::fs::read_to_string("docs/results/rounds/parallel.jsonl").expect("read");
     let ledger = tempfile::NamedTempFile::new().expect("a file");
     std::fs::write(
         &ledger,
-        all.split_inclusive('\n').take(15).collect::<String>(),
+        all_rounds
+            .split_inclusive('\n')
+            .take(15)
+            .collect::<String>(),
     )
     .expect("written");
 
@@ -375,29 +354,27 @@ fn versions_are_compared_by_ledgers_of_other_machines() {
         "--against",
         "v1.35.4",
         "--merge",
-        ledger.path().to_str().expect("UTF-8"),
+        path_arg(ledger.path()),
     ]);
 
     // one of these rounds failed, and the old version has none
-    assert_eq!(output.status.code(), Some(102), "{}", stderr_of(&output));
-    let page = String::from_utf8_lossy(&output.stdout).into_owned();
+    assert_exit_code(&output, 102);
+    let page = stdout_of(&output);
     assert!(
-        page.starts_with("# Kubernetes v1.36.3 compared with v1.35.4\n")
-            && page.contains("failed in 1 of 15 rounds"),
+        page.starts_with("# Kubernetes v1.36.3 compared with v1.35.4\n"),
         "{page}"
     );
+    assert_contains(&page, "failed in 1 of 15 rounds");
 }
 
 #[test]
 fn qualify_lists_its_tests_and_plans_without_an_engine() {
-    let listed = String::from_utf8_lossy(&joinder(&["qualify", "--list"]).stdout).into_owned();
-    assert!(
-        listed.starts_with("join/parallel\n") && listed.contains("\nlifecycle/upgrade\n"),
-        "{listed}"
-    );
+    let listed = stdout_of(&joinder(&["qualify", "--list"]));
+    assert!(listed.starts_with("join/parallel\n"), "{listed}");
+    assert_contains(&listed, "\nlifecycle/upgrade\n");
     let without_upgrade = joinder(&["qualify", "v1.37.3", "--against", "v1.35.4", "--list"]);
     assert_eq!(
-        String::from_utf8_lossy(&without_upgrade.stdout),
+        stdout_of(&without_upgrade),
         listed.replace("lifecycle/upgrade\n", "")
     );
 
@@ -408,7 +385,7 @@ fn qualify_lists_its_tests_and_plans_without_an_engine() {
         "my/node:fix",
         "--dry-run",
         "--artifacts",
-        folder.to_str().expect("UTF-8"),
+        path_arg(&folder),
     ];
     let output = joinder(
         &[
@@ -418,18 +395,16 @@ fn qualify_lists_its_tests_and_plans_without_an_engine() {
         .concat(),
     );
 
-    let plan = String::from_utf8_lossy(&output.stdout);
-    assert_eq!(output.status.code(), Some(0), "{}", stderr_of(&output));
-    assert!(
-        plan.contains("next:   join/parallel with v1.37.3 (my/node:fix)\n") && !folder.exists(),
-        "{plan}"
-    );
+    let plan = stdout_of(&output);
+    assert_exit_code(&output, 0);
+    assert_contains(&plan, "next:   join/parallel with v1.37.3 (my/node:fix)\n");
+    assert!(!folder.exists(), "{plan}");
 }
 
 #[test]
 fn merged_ledgers_that_lack_tests_are_inconclusive() {
-    let all = std::fs::read_to_string("docs/results/rounds/parallel.jsonl").expect("read");
-    let passed = all
+    let all_rounds = std::fs::read_to_string("docs/results/rounds/parallel.jsonl").expect("read");
+    let passed = all_rounds
         .lines()
         .find(|line| line.contains(r#""outcome":"passed""#) && line.contains("v1.36.3"))
         .expect("a round");
@@ -441,7 +416,7 @@ fn merged_ledgers_that_lack_tests_are_inconclusive() {
         "--against",
         "v1.35.4",
         "--merge",
-        ledger.path().to_str().expect("UTF-8"),
+        path_arg(ledger.path()),
     ];
 
     for (options, code) in [
@@ -450,62 +425,54 @@ fn merged_ledgers_that_lack_tests_are_inconclusive() {
         (&["--inconclusive", "fail"], 100),
     ] {
         let output = joinder(&[&merge, options].concat());
+
         assert_eq!(
             output.status.code(),
             Some(code),
             "{options:?}: {}",
             stderr_of(&output)
         );
-        assert!(String::from_utf8_lossy(&output.stdout).contains("only 1 of "));
+        assert!(stdout_of(&output).contains("only 1 of "));
     }
 }
 
-/// An engine that accepts and never answers.
+/// The engine here accepts connections and never answers.
 #[test]
 fn a_signal_ends_the_wait_for_a_mute_engine() {
-    use nix::sys::signal::{Signal, kill};
-    use nix::unistd::Pid;
     let dir = tempfile::tempdir().expect("a folder");
     let socket = dir.path().join("engine.sock");
-    let engine = std::os::unix::net::UnixListener::bind(&socket).expect("bound");
-    for (signal, code) in [(Signal::SIGINT, 130), (Signal::SIGTERM, 143)] {
-        let child = Command::new(env!("CARGO_BIN_EXE_joinder"))
-            .args(["run", "workflows/join/single.yaml"])
-            .current_dir(env!("CARGO_MANIFEST_DIR"))
+    let engine = UnixListener::bind(&socket).expect("bound");
+
+    for (signal, exit_code) in [(Signal::SIGINT, 130), (Signal::SIGTERM, 143)] {
+        let mut child = command(&["run", "workflows/join/single.yaml"])
             .env("DOCKER_HOST", format!("unix://{}", socket.display()))
             .env("ARTIFACTS", dir.path().join("a"))
-            .stderr(std::process::Stdio::null())
-            .spawn();
-        let mut child = child.expect("joinder starts");
-        // It has connected, so it listens to signals by now.
-        let _both = [accept(&engine, &mut child), accept(&engine, &mut child)];
-        kill(
-            Pid::from_raw(i32::try_from(child.id()).expect("a pid")),
-            signal,
-        )
-        .expect("sent");
-        assert_eq!(child.wait().expect("ended").code(), Some(code));
+            .stderr(Stdio::null())
+            .spawn()
+            .expect("joinder starts");
+        // joinder tries the socket once, and then sends its first request. By then it handles signals.
+        let _trial = accept_from(&engine, &mut child);
+        let _request = accept_from(&engine, &mut child);
+
+        let pid = i32::try_from(child.id()).expect("a process id");
+        kill(Pid::from_raw(pid), signal).expect("sent");
+
+        assert_eq!(child.wait().expect("ended").code(), Some(exit_code));
     }
 }
 
-/// The next connection; a child that ends without one fails the test, which would wait for ever.
-fn accept(
-    engine: &std::os::unix::net::UnixListener,
-    child: &mut std::process::Child,
-) -> std::os::unix::net::UnixStream {
+/// Waits for the child's next connection. Panics if the child ends first, where a blocking `accept` would wait for ever.
+fn accept_from(engine: &UnixListener, child: &mut Child) -> UnixStream {
     engine.set_nonblocking(true).expect("set");
     loop {
         match engine.accept() {
             Ok((stream, _)) => return stream,
-            Err(e) if e.kind() == std::io::ErrorKind::WouldBlock => {
-                assert_eq!(
-                    child.try_wait().expect("asked"),
-                    None,
-                    "joinder ended before it connected"
-                );
+            Err(error) if error.kind() == ErrorKind::WouldBlock => {
+                let exit_status = child.try_wait().expect("queried");
+                assert_eq!(exit_status, None, "joinder ended before it connected");
                 std::thread::yield_now();
             }
-            Err(e) => panic!("{e}"),
+            Err(error) => panic!("{error}"),
         }
     }
 }
@@ -514,21 +481,19 @@ fn accept(
 fn folders_that_link_to_themselves_are_read_once() {
     let dir = tempfile::tempdir().expect("a folder");
     std::fs::copy(
-        Path::new(env!("CARGO_MANIFEST_DIR")).join("workflows/join/single.yaml"),
+        root().join("workflows/join/single.yaml"),
         dir.path().join("one.yaml"),
     )
     .expect("copied");
+
     for link in ["a", "b"] {
         std::os::unix::fs::symlink(".", dir.path().join(link)).expect("linked");
     }
-    let output = joinder(&["run", "--dry-run", dir.path().to_str().expect("a path")]);
-    assert_eq!(output.status.code(), Some(0));
-    assert_eq!(
-        String::from_utf8_lossy(&output.stdout)
-            .matches("one.yaml")
-            .count(),
-        1
-    );
+
+    let output = joinder(&["run", "--dry-run", path_arg(dir.path())]);
+
+    assert_exit_code(&output, 0);
+    assert_eq!(stdout_of(&output).matches("one.yaml").count(), 1);
 }
 
 #[test]
@@ -540,13 +505,15 @@ fn what_could_command_a_terminal_is_made_visible() {
         "version: 2\nsummary: \"a\\e[2Jred\"\ncluster: {}\ntasks: [{name: init, init: {}}]\n",
     )
     .expect("written");
-    let output = joinder(&["run", "--dry-run", file.to_str().expect("a path")]);
-    let shown = String::from_utf8_lossy(&output.stdout);
-    assert!(shown.contains("a\\u{1b}[2Jred"), "{shown}");
+
+    let output = joinder(&["run", "--dry-run", path_arg(&file)]);
+
+    let printed = stdout_of(&output);
+    assert_contains(&printed, "a\\u{1b}[2Jred");
 }
 
 #[test]
 fn the_plan_of_a_dry_run_is_shown() {
     let output = joinder(&["run", "--dry-run", "workflows/join/five-parallel.yaml"]);
-    insta::assert_snapshot!("dry_run", String::from_utf8_lossy(&output.stdout));
+    insta::assert_snapshot!("dry_run", stdout_of(&output));
 }

@@ -2,31 +2,11 @@
 
 use std::fs::{self, File};
 use std::path::Path;
-use std::process::{Command, Output};
 
 use serde_json::Value;
 
-fn command(args: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_joinder"));
-    // nothing here may reach an engine
-    command
-        .args(args)
-        .current_dir(env!("CARGO_MANIFEST_DIR"))
-        .env("DOCKER_HOST", "unix:///nonexistent/engine.sock");
-    command
-}
-
-fn joinder(args: &[&str]) -> Output {
-    command(args).output().expect("joinder starts")
-}
-
-fn stdout_of(output: &Output) -> String {
-    String::from_utf8_lossy(&output.stdout).into_owned()
-}
-
-fn stderr_of(output: &Output) -> String {
-    String::from_utf8_lossy(&output.stderr).into_owned()
-}
+use crate::assertions::assert_contains;
+use crate::support::{assert_exit_code, command, joinder, json_of, path_arg, stderr_of, stdout_of};
 
 #[test]
 fn output_that_cannot_be_written_is_exit_1() {
@@ -36,96 +16,77 @@ fn output_that_cannot_be_written_is_exit_1() {
         &["completion", "bash"],
         &["run", "--dry-run", "workflows/join/single.yaml"],
     ] {
-        let full = File::options()
+        let full_disk = File::options()
             .write(true)
             .open("/dev/full")
-            .expect("there");
-        let output = command(args).stdout(full).output().expect("joinder starts");
-        assert_eq!(
-            output.status.code(),
-            Some(1),
-            "{args:?}: {}",
-            stderr_of(&output)
-        );
-        assert!(
-            stderr_of(&output).contains("No space left on device"),
-            "{args:?}: {}",
-            stderr_of(&output)
-        );
-        let output = command(args)
-            .stdout(File::open("/dev/null").expect("there"))
-            .output()
-            .expect("joinder starts");
-        assert_eq!(
-            output.status.code(),
-            Some(1),
-            "{args:?}: {}",
-            stderr_of(&output)
-        );
-        assert!(
-            stderr_of(&output).contains("Bad file descriptor"),
-            "{args:?}: {}",
-            stderr_of(&output)
-        );
+            .expect("opened");
+        let read_only = File::open("/dev/null").expect("opened");
+
+        for (stdout, expected_error) in [
+            (full_disk, "No space left on device"),
+            (read_only, "Bad file descriptor"),
+        ] {
+            let output = command(args)
+                .stdout(stdout)
+                .output()
+                .expect("joinder starts");
+
+            let stderr = stderr_of(&output);
+            assert_eq!(output.status.code(), Some(1), "{args:?}: {stderr}");
+            assert_contains(&stderr, expected_error);
+        }
     }
 }
 
 #[test]
 fn the_version_is_printed_in_each_form_without_an_engine() {
-    let number = env!("CARGO_PKG_VERSION");
-    let document: Value =
-        serde_json::from_str(&stdout_of(&joinder(&["version", "-o", "json"]))).expect("JSON");
-    assert_eq!(
-        (&document["version"], &document["engine"]),
-        (&number.into(), &Value::Null)
-    );
+    let version = env!("CARGO_PKG_VERSION");
+
+    let json = json_of(&joinder(&["version", "-o", "json"]));
+    assert_eq!(json["version"], version);
+    assert_eq!(json["engine"], Value::Null);
+    assert!(json["events"].as_u64().expect("a format number") > 0);
     assert!(
-        document["events"].as_u64().is_some_and(|n| n > 0)
-            && document["kubernetes"]
-                .as_str()
-                .is_some_and(|v| v.starts_with('v')),
-        "{document}"
+        json["kubernetes"]
+            .as_str()
+            .expect("a version")
+            .starts_with('v'),
+        "{json}"
     );
-    let yaml: Value =
-        serde_saphyr::from_str(&stdout_of(&joinder(&["version", "-o", "yaml"]))).expect("YAML");
-    assert_eq!(yaml, document);
-    assert_eq!(
-        stdout_of(&joinder(&["version", "-o", "name"])),
-        format!("{number}\n")
-    );
+
+    let yaml = stdout_of(&joinder(&["version", "-o", "yaml"]));
+    assert_eq!(serde_saphyr::from_str::<Value>(&yaml).expect("YAML"), json);
+
+    let name = stdout_of(&joinder(&["version", "-o", "name"]));
+    assert_eq!(name, format!("{version}\n"));
+
     let output = joinder(&["version"]);
-    assert_eq!(output.status.code(), Some(0));
-    assert!(
-        stdout_of(&output).starts_with(&format!("joinder {number}, "))
-            && stdout_of(&output).ends_with("engine: not reached\n"),
-        "{}",
-        stdout_of(&output)
-    );
+    assert_exit_code(&output, 0);
+    let text = stdout_of(&output);
+    assert!(text.starts_with(&format!("joinder {version}, ")), "{text}");
+    assert!(text.ends_with("engine: not reached\n"), "{text}");
+}
+
+/// The check of this name in the output of `doctor -o json`.
+fn find_check<'a>(diagnosis: &'a Value, name: &str) -> &'a Value {
+    let checks = diagnosis["checks"].as_array().expect("a list");
+    checks
+        .iter()
+        .find(|check| check["name"] == name)
+        .expect(name)
 }
 
 #[test]
 fn the_doctor_without_an_engine_fails_with_the_remedy_and_guesses_nothing() {
     let output = joinder(&["doctor", "--nodes", "5", "-o", "json"]);
-    assert_eq!(output.status.code(), Some(4));
-    let document: Value = serde_json::from_str(&stdout_of(&output)).expect("JSON");
-    assert_eq!(
-        (&document["nodes"], &document["ok"]),
-        (&5.into(), &false.into())
-    );
-    let checks = document["checks"].as_array().expect("a list");
-    let verdict = |name: &str| {
-        checks
-            .iter()
-            .find(|c| c["name"] == name)
-            .map(|c| c["verdict"].clone())
-    };
-    assert_eq!(verdict("engine"), Some("fail".into()));
-    assert!(
-        checks[0]["fix"]
-            .as_str()
-            .is_some_and(|fix| fix.contains("systemctl start docker")),
-        "{checks:?}"
-    );
+
+    assert_exit_code(&output, 4);
+    let diagnosis = json_of(&output);
+    assert_eq!(diagnosis["nodes"], 5);
+    assert_eq!(diagnosis["ok"], false);
+    assert_eq!(find_check(&diagnosis, "engine")["verdict"], "fail");
+    let first_fix = diagnosis["checks"][0]["fix"].as_str().expect("a fix");
+    assert_contains(first_fix, "systemctl start docker");
     for name in [
         "cgroups",
         "capabilities",
@@ -135,20 +96,26 @@ fn the_doctor_without_an_engine_fails_with_the_remedy_and_guesses_nothing() {
         "subnets",
         "images",
     ] {
-        assert_eq!(verdict(name), Some("not-known".into()), "{name}");
+        assert_eq!(
+            find_check(&diagnosis, name)["verdict"],
+            "not-known",
+            "{name}"
+        );
     }
-    let shown = joinder(&["doctor"]);
-    assert_eq!(shown.status.code(), Some(4));
+
+    let as_table = joinder(&["doctor"]);
+    assert_exit_code(&as_table, 4);
+    let table = stdout_of(&as_table);
     assert!(
-        stdout_of(&shown)
+        table
             .lines()
-            .any(|l| l.starts_with("fail       engine "))
-            && stdout_of(&shown).contains("fix: "),
-        "{}",
-        stdout_of(&shown)
+            .any(|line| line.starts_with("fail       engine ")),
+        "{table}"
     );
+    assert_contains(&table, "fix: ");
+
     assert!(stdout_of(&joinder(&["doctor", "-o", "name"])).starts_with("engine\n"));
-    assert_eq!(joinder(&["doctor", "--nodes", "0"]).status.code(), Some(2));
+    assert_exit_code(&joinder(&["doctor", "--nodes", "0"]), 2);
 }
 
 #[test]
@@ -156,19 +123,15 @@ fn proxy_variables_that_would_catch_the_clusters_are_reported() {
     let output = command(&["doctor", "-o", "json"])
         .env("https_proxy", "http://proxy:3128")
         .env("NO_PROXY", "localhost")
-        .output();
-    let document: Value =
-        serde_json::from_str(&stdout_of(&output.expect("joinder starts"))).expect("JSON");
-    let check = document["checks"]
-        .as_array()
-        .and_then(|all| all.iter().find(|c| c["name"] == "proxy variables"))
-        .expect("there");
+        .output()
+        .expect("joinder starts");
+
+    let diagnosis = json_of(&output);
+    let check = find_check(&diagnosis, "proxy variables");
     assert_eq!(check["verdict"], "warn");
-    assert!(
-        check["fix"]
-            .as_str()
-            .is_some_and(|fix| fix.contains("export NO_PROXY=localhost,")),
-        "{check}"
+    assert_contains(
+        check["fix"].as_str().expect("a fix"),
+        "export NO_PROXY=localhost,",
     );
     assert!(
         !check.to_string().contains("3128"),
@@ -184,10 +147,14 @@ fn completions_and_man_pages_know_every_verb() {
             assert!(script.contains(word), "{shell}: {word}");
         }
     }
-    assert_eq!(joinder(&["completion", "tcsh"]).status.code(), Some(2));
+
+    assert_exit_code(&joinder(&["completion", "tcsh"]), 2);
+
     let dir = tempfile::tempdir().expect("a folder");
+
     let output = joinder(&["man", &dir.path().join("man1").display().to_string()]);
-    assert_eq!(output.status.code(), Some(0), "{}", stderr_of(&output));
+
+    assert_exit_code(&output, 0);
     for page in [
         "joinder.1",
         "joinder-run.1",
@@ -198,148 +165,109 @@ fn completions_and_man_pages_know_every_verb() {
         let text = fs::read_to_string(dir.path().join("man1").join(page)).expect(page);
         assert!(text.contains(".SH SYNOPSIS"), "{page}");
     }
-    assert_eq!(joinder(&["man", "/dev/null/man"]).status.code(), Some(4));
+
+    assert_exit_code(&joinder(&["man", "/dev/null/man"]), 4);
 }
 
 #[test]
 fn a_verb_with_a_typo_gets_the_closest_one() {
     for (typo, verb) in [("doctr", "doctor"), ("compleiton", "completion")] {
         let output = joinder(&[typo]);
-        assert_eq!(output.status.code(), Some(2));
+
+        assert_exit_code(&output, 2);
+
         // more than one may be similar
         let message = stderr_of(&output);
-        assert!(
-            message.contains("similar subcommand") && message.contains(&format!("'{verb}'")),
-            "{message}"
-        );
+        assert_contains(&message, "similar subcommand");
+        assert_contains(&message, &format!("'{verb}'"));
     }
+}
+
+/// Writes the record of a run that began at this time, and whose last line is `end`.
+fn write_run(dir: &Path, began: &str, end: &str) {
+    let run_started =
+        format!(r#"{{"seq":1,"mono_ns":1,"wall":"{began}","type":"run-started","run":"r"}}"#);
+    let case_started = r#"{"seq":2,"mono_ns":1,"wall":"2026-12-01T00:00:00Z","type":"case-started","file":"a.yaml"}"#;
+
+    fs::create_dir_all(dir).expect("made");
+    fs::write(
+        dir.join("events.jsonl"),
+        [&run_started, case_started, end].join("\n"),
+    )
+    .expect("written");
 }
 
 #[test]
 fn artifacts_are_listed_as_they_are() {
     let dir = tempfile::tempdir().expect("a folder");
-    let run = |name: &str, lines: &[&str]| {
-        fs::create_dir_all(dir.path().join(name)).expect("made");
-        fs::write(dir.path().join(name).join("events.jsonl"), lines.join("\n")).expect("written");
-    };
-    let started = |wall: &str| {
-        format!(r#"{{"seq":1,"mono_ns":1,"wall":"{wall}","type":"run-started","run":"r"}}"#)
-    };
-    let case = r#"{"seq":2,"mono_ns":1,"wall":"2026-12-01T00:00:00Z","type":"case-started","file":"a.yaml"}"#;
-    run(
-        "later",
-        &[
-            &started("2026-12-02T10:00:00.5Z"),
-            case,
-            r#"{"type":"run-finished","exit":102}"#,
-            "",
-        ],
+    let finished = "{\"type\":\"run-finished\",\"exit\":102}\n";
+    let truncated = r#"{"type":"task-st"#;
+    write_run(
+        &dir.path().join("later"),
+        "2026-12-02T10:00:00.5Z",
+        finished,
     );
-    run(
-        "sooner",
-        &[
-            &started("2026-12-01T10:00:00Z"),
-            case,
-            r#"{"type":"task-st"#,
-        ],
+    write_run(
+        &dir.path().join("sooner"),
+        "2026-12-01T10:00:00Z",
+        truncated,
     );
     fs::create_dir(dir.path().join("none")).expect("made");
-    let path = dir.path().display().to_string();
+    let runs = path_arg(dir.path());
+
     assert_eq!(
-        stdout_of(&joinder(&["get", "runs", &path])),
+        stdout_of(&joinder(&["get", "runs", runs])),
         "sooner\nlater\n"
     );
+
     let table = "NAME    BEGAN                 WORKFLOW  EXIT\nsooner  2026-12-01T10:00:00Z  a.yaml    unfinished\nlater   2026-12-02T10:00:00Z  a.yaml    102\n";
     assert_eq!(
-        stdout_of(&joinder(&["get", "runs", &path, "-o", "wide"])),
+        stdout_of(&joinder(&["get", "runs", runs, "-o", "wide"])),
         table
     );
-    let document: Value =
-        serde_json::from_str(&stdout_of(&joinder(&["get", "runs", &path, "-o", "json"])))
-            .expect("JSON");
-    assert_eq!(
-        (&document[1]["exit"], &document[0]["exit"]),
-        (&102.into(), &Value::Null)
-    );
-    assert_eq!(
-        joinder(&[
-            "get",
-            "runs",
-            Path::new(&path)
-                .join("later/events.jsonl")
-                .to_str()
-                .expect("a path")
-        ])
-        .status
-        .code(),
-        Some(4)
-    );
+
+    let json = json_of(&joinder(&["get", "runs", runs, "-o", "json"]));
+    assert_eq!(json[0]["exit"], Value::Null);
+    assert_eq!(json[1]["exit"], 102);
+
+    let no_folder = dir.path().join("later/events.jsonl");
+    assert_exit_code(&joinder(&["get", "runs", path_arg(&no_folder)]), 4);
 }
 
 #[test]
 fn a_kubeconfig_of_a_cluster_needs_an_engine_and_touches_nothing_without() {
     let dir = tempfile::tempdir().expect("a folder");
     let file = dir.path().join("config");
-    let output = joinder(&[
-        "export",
-        "kubeconfig",
-        "--kubeconfig",
-        file.to_str().expect("a path"),
-    ]);
-    assert_eq!(output.status.code(), Some(4));
-    assert!(
-        stderr_of(&output).contains("hint: is the engine running?"),
-        "{}",
-        stderr_of(&output)
-    );
+
+    let output = joinder(&["export", "kubeconfig", "--kubeconfig", path_arg(&file)]);
+
+    assert_exit_code(&output, 4);
+    assert_contains(&stderr_of(&output), "hint: is the engine running?");
     assert_eq!(fs::read_dir(dir.path()).expect("listed").count(), 0);
 }
 
 #[test]
 fn a_run_is_reported_from_its_events_with_a_warning_if_they_are_truncated() {
     let dir = tempfile::tempdir().expect("a folder");
-    let at = dir.path().to_str().expect("UTF-8");
-    let missing = joinder(&["report", at]);
-    assert_eq!(missing.status.code(), Some(4), "{}", stderr_of(&missing));
-    assert!(
-        stderr_of(&missing).contains("events.jsonl"),
-        "{}",
-        stderr_of(&missing)
-    );
-    let events = std::fs::read(concat!(
-        env!("CARGO_MANIFEST_DIR"),
-        "/tests/data/failed/events.jsonl"
-    ))
-    .expect("recorded");
-    let (path, page) = (
-        dir.path().join("events.jsonl"),
-        dir.path().join("report.html"),
-    );
-    std::fs::write(&path, &events).expect("written");
-    let whole = joinder(&["report", at]);
-    assert_eq!(
-        (whole.status.code(), stdout_of(&whole).trim()),
-        (Some(0), page.to_str().expect("UTF-8")),
-        "{}",
-        stderr_of(&whole)
-    );
-    assert!(
-        stderr_of(&whole).contains("exit code 100"),
-        "{}",
-        stderr_of(&whole)
-    );
-    std::fs::write(&path, &events[..events.len() / 2]).expect("written");
-    let torn = joinder(&["report", at]);
-    assert_eq!(torn.status.code(), Some(0));
-    assert!(
-        stderr_of(&torn).contains("the last line is incomplete"),
-        "{}",
-        stderr_of(&torn)
-    );
-    assert!(
-        std::fs::read_to_string(&page)
-            .expect("a page")
-            .contains(">Stopped<"),
-        "nothing is claimed of the rest"
-    );
+    let record = dir.path().join("events.jsonl");
+    let page = dir.path().join("report.html");
+    let report_args = ["report", path_arg(dir.path())];
+    let events = include_bytes!("../data/failed/events.jsonl");
+
+    let missing = joinder(&report_args);
+    assert_exit_code(&missing, 4);
+    assert_contains(&stderr_of(&missing), "events.jsonl");
+
+    fs::write(&record, events).expect("written");
+    let complete = joinder(&report_args);
+    assert_exit_code(&complete, 0);
+    assert_eq!(stdout_of(&complete).trim(), path_arg(&page));
+    assert_contains(&stderr_of(&complete), "exit code 100");
+
+    fs::write(&record, &events[..events.len() / 2]).expect("written");
+    let truncated = joinder(&report_args);
+    assert_exit_code(&truncated, 0);
+    assert_contains(&stderr_of(&truncated), "the last line is incomplete");
+    let html = fs::read_to_string(&page).expect("a page");
+    assert!(html.contains(">Stopped<"), "nothing is claimed of the rest");
 }

@@ -14,7 +14,9 @@ use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use tempfile::TempDir;
 
-/// In standard base64 it has `+` and `/`, wherever it stands.
+use crate::assertions::assert_contains;
+
+/// Its standard base64 has `+` and `/` at any offset, so it shows whether the URL-safe alphabet is used.
 const PASSWORD: &str = "s3cret~~~???>>>";
 const IMAGE: &str = "registry.test/node:1";
 
@@ -33,6 +35,7 @@ struct Machine {
 }
 
 impl Machine {
+    /// Starts the mock, which answers `/info` with this value.
     fn new(info: Value) -> Self {
         let machine = Self {
             home: tempfile::tempdir().expect("a folder"),
@@ -67,12 +70,13 @@ impl Machine {
         fs::set_permissions(&path, Permissions::from_mode(0o755)).expect("set");
     }
 
+    /// Writes Docker's `config.json`, with the mock as the current context.
     fn configure(&self, mut config: Value) {
         config["currentContext"] = "mock".into();
         self.write(".docker/config.json", &config.to_string());
     }
 
-    /// The exit code and all output.
+    /// Runs joinder with only these variables besides `HOME` and `PATH`. Returns the exit code and all output.
     fn joinder(&self, args: &[&str], env: &[(&str, &str)]) -> (Option<i32>, String) {
         let home = self.home.path();
         let mut command = Command::new(env!("CARGO_BIN_EXE_joinder"));
@@ -96,16 +100,17 @@ impl Machine {
     /// Lets the program pull [`IMAGE`]; returns its output, and the credentials of each attempt.
     fn pull(&self) -> (String, Vec<Value>) {
         let (_, output) = self.joinder(&["create", "cluster", "--image", IMAGE], &[]);
-        (
-            output,
-            self.take("/images/create")
-                .into_iter()
-                .map(|request| request.credentials)
-                .collect(),
-        )
+
+        let pulls = self.take_requests("/images/create");
+        let credentials = pulls
+            .into_iter()
+            .map(|request| request.credentials)
+            .collect();
+        (output, credentials)
     }
 
-    fn take(&self, path: &str) -> Vec<Request> {
+    /// Returns the recorded requests whose path ends with `path`, and forgets all recorded requests.
+    fn take_requests(&self, path: &str) -> Vec<Request> {
         self.requests
             .lock()
             .expect("not poisoned")
@@ -115,6 +120,7 @@ impl Machine {
     }
 }
 
+/// Reads one HTTP request. `None` if the client closes the connection without a complete one.
 fn read_request(stream: &UnixStream) -> Option<Request> {
     let mut reader = BufReader::new(stream);
     let head: Vec<String> = reader
@@ -131,12 +137,10 @@ fn read_request(stream: &UnixStream) -> Option<Request> {
         .decode(header(&head, "x-registry-auth: "))
         .unwrap_or_default();
 
-    let [credentials, body] =
-        [credentials, body].map(|bytes| serde_json::from_slice(&bytes).unwrap_or_default());
     Some(Request {
         path,
-        credentials,
-        body,
+        credentials: serde_json::from_slice(&credentials).unwrap_or_default(),
+        body: serde_json::from_slice(&body).unwrap_or_default(),
     })
 }
 
@@ -146,6 +150,7 @@ fn header<'a>(head: &'a [String], prefix: &str) -> &'a str {
         .unwrap_or_default()
 }
 
+/// Records one request and answers it as a Docker without containers would. Every pull is refused.
 fn serve(mut stream: &UnixStream, info: &Value, requests: &Mutex<Vec<Request>>) {
     // joinder's first connection only tries the socket
     let Some(request) = read_request(stream) else {
@@ -166,7 +171,7 @@ fn serve(mut stream: &UnixStream, info: &Value, requests: &Mutex<Vec<Request>>) 
             200,
             json!({"Id": "sha256:1", "RepoTags": ["mine:1"], "Config": {"Labels": {"io.joinder.kubernetes": "v1.36.3", "io.joinder.etcd": "3.6.16"}}}),
         ),
-        // a registry that repeats what it was sent
+        // The refusal repeats the password, as a careless registry might.
         path if path.ends_with("/images/create") => (
             500,
             json!({"message": format!("unauthorized: {}", request.credentials["password"])}),
@@ -195,19 +200,17 @@ fn the_doctor_names_the_engine_of_the_current_context() {
     let machine = Machine::new(json!({}));
 
     let (_, output) = machine.joinder(&["doctor"], &[]);
-    assert!(
-        output.contains("Docker 20.10.24")
-            && output.contains("engine.sock (from the current Docker context \"mock\")"),
-        "{output}"
+    assert_contains(&output, "Docker 20.10.24");
+    assert_contains(
+        &output,
+        "engine.sock (from the current Docker context \"mock\")",
     );
 
     fs::remove_file(machine.home.path().join("engine.sock")).expect("removed");
     let (code, output) = machine.joinder(&["get", "clusters"], &[]);
     assert_eq!(code, Some(4));
-    assert!(
-        output.contains("context \"mock\"") && output.contains("docker context use default"),
-        "{output}"
-    );
+    assert_contains(&output, "context \"mock\"");
+    assert_contains(&output, "docker context use default");
 }
 
 #[test]
@@ -227,20 +230,15 @@ fn a_stored_login_is_sent_first_and_never_shown() {
         machine.configure(config.clone());
         let (output, sent) = machine.pull();
 
-        assert_eq!(
-            (&sent[0]["username"], &sent[0]["password"]),
-            (&json!("me"), &json!(PASSWORD)),
-            "{config}"
-        );
+        assert_eq!(sent[0]["username"], "me", "{config}");
+        assert_eq!(sent[0]["password"], PASSWORD, "{config}");
         assert_eq!(
             sent[1..],
             [Value::Null],
             "a refused login is not repeated, and a public image needs none"
         );
-        assert!(
-            output.contains("to log in: docker login registry.test") && !output.contains("s3cret"),
-            "{output}"
-        );
+        assert_contains(&output, "to log in: docker login registry.test");
+        assert!(!output.contains("s3cret"), "{output}");
     }
 }
 
@@ -276,10 +274,8 @@ fn without_a_usable_login_the_pull_is_anonymous() {
         let (output, sent) = machine.pull();
 
         assert_eq!(sent, [Value::Null], "{reason}");
-        assert!(
-            output.contains(reason) && !output.contains("s3cret"),
-            "{output}"
-        );
+        assert_contains(&output, reason);
+        assert!(!output.contains("s3cret"), "{output}");
     }
 }
 
@@ -292,7 +288,7 @@ fn the_network_gets_the_mtu_of_the_default_bridge() {
     );
 
     let options: Vec<Value> = machine
-        .take("/networks/create")
+        .take_requests("/networks/create")
         .iter()
         .map(|request| request.body["Options"].clone())
         .collect();
@@ -323,25 +319,19 @@ fn an_engine_that_cannot_work_is_refused_before_the_pull() {
             &["qualify", "v1.37.0", "--against", "v1.36.4"],
         ] {
             let (code, output) = machine.joinder(args, &[]);
-            assert_eq!(
-                (code, output.matches("error: ").count()),
-                (Some(4), 1),
-                "{output}"
-            );
-            assert!(
-                output.contains(problem)
-                    && output.contains("fix: ")
-                    && output.contains("JOINDER_SKIP_PREFLIGHT=1"),
-                "{output}"
-            );
-            assert!(machine.take("/create").is_empty(), "{args:?}");
+            assert_eq!(code, Some(4), "{output}");
+            assert_eq!(output.matches("error: ").count(), 1, "{output}");
+            assert_contains(&output, problem);
+            assert_contains(&output, "fix: ");
+            assert_contains(&output, "JOINDER_SKIP_PREFLIGHT=1");
+            assert!(machine.take_requests("/create").is_empty(), "{args:?}");
         }
 
         machine.joinder(
             &["create", "cluster", "--image", IMAGE],
             &[("JOINDER_SKIP_PREFLIGHT", "1")],
         );
-        assert_eq!(machine.take("/images/create").len(), 1);
+        assert_eq!(machine.take_requests("/images/create").len(), 1);
     }
 }
 

@@ -1,6 +1,5 @@
 //! Files as people save them are read as they are meant, and files above a limit are refused by its name. Needs no engine.
 
-use std::fmt::Write as _;
 use std::fs;
 use std::io::Write as _;
 use std::process::{Command, Stdio};
@@ -8,6 +7,9 @@ use std::process::{Command, Stdio};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use tempfile::TempDir;
+
+use crate::assertions::assert_contains;
+use crate::support::{stderr_of, stdout_of};
 
 const ECHO: &str = "tasks:\n- {name: a, cmd: echo}\n";
 /// For all of the program, whose debug build alone has 100 MB.
@@ -41,33 +43,28 @@ impl Project {
         fs::read_to_string(self.0.path().join(name)).expect(name)
     }
 
-    /// Runs a shell command, in which `joinder` is the program.
+    /// Runs a shell command in which `joinder` is the program under test, with a limit on its memory.
     fn run(&self, command: &str) -> Output {
         let script = format!(
             "ulimit -v {MAX_ADDRESS_SPACE_KIB}; joinder() {{ \"$JOINDER\" \"$@\"; }}; {command}"
         );
-        let mut shell = Command::new("bash");
-        shell
+        let output = Command::new("bash")
             .args(["-c", &script])
             .current_dir(&self.0)
-            .stdin(Stdio::null());
-        shell
+            .stdin(Stdio::null())
             .env_clear()
             .env("PATH", "/usr/bin:/bin")
-            .env("JOINDER", env!("CARGO_BIN_EXE_joinder"));
-        // each thread reserves address space, and the number of threads follows that of the processors
-        let output = shell
+            .env("JOINDER", env!("CARGO_BIN_EXE_joinder"))
+            // Each thread reserves address space, so their number must not depend on the machine.
             .env("TOKIO_WORKER_THREADS", "2")
             .env("MALLOC_ARENA_MAX", "2")
             .output()
             .expect("bash runs");
 
-        let [stdout, stderr] = [output.stdout, output.stderr]
-            .map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
         Output {
             code: output.status.code(),
-            stdout,
-            stderr,
+            stdout: stdout_of(&output),
+            stderr: stderr_of(&output),
         }
     }
 
@@ -79,7 +76,7 @@ impl Project {
     }
 
     #[track_caller]
-    fn lint_refuses_with(&self, message: &str) {
+    fn assert_lint_refuses_with(&self, message: &str) {
         let output = self.run("joinder lint w.yaml");
         assert_eq!(output.code, Some(3), "{message}: {output:?}");
         assert!(
@@ -96,7 +93,7 @@ fn gzip(bytes: &[u8]) -> Vec<u8> {
     encoder.finish().expect("finished")
 }
 
-/// As editors on Windows, PowerShell's `>` and CI systems save a text.
+/// The bytes of a text as CI systems, PowerShell's `>` and editors on Windows save it: gzipped, as UTF-16, with a BOM and CRLF.
 fn saved_forms(text: &str) -> [Vec<u8>; 4] {
     let windows = format!("\u{feff}{}", text.replace('\n', "\r\n"));
     let utf16: Vec<u8> = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
@@ -108,17 +105,20 @@ fn saved_forms(text: &str) -> [Vec<u8>; 4] {
     ]
 }
 
-fn lines(count: usize, line: impl Fn(usize) -> String) -> String {
-    (0..count).fold(String::new(), |mut text, index| {
-        let _ = writeln!(text, "{}", line(index));
-        text
-    })
+/// A text of `count` lines, each made from its index.
+fn numbered_lines(count: usize, make_line: impl Fn(usize) -> String) -> String {
+    let mut text = String::new();
+    for index in 0..count {
+        text.push_str(&make_line(index));
+        text.push('\n');
+    }
+    text
 }
 
 fn matrix_of_10000_cases() -> String {
     format!(
         "version: 2\nmatrix:\n{}",
-        lines(4, |index| format!("  a{index}: [0,1,2,3,4,5,6,7,8,9]"))
+        numbered_lines(4, |index| format!("  a{index}: [0,1,2,3,4,5,6,7,8,9]"))
     )
 }
 
@@ -161,7 +161,8 @@ fn a_ledger_and_a_record_give_the_same_report_however_they_are_saved() {
     let table = project.succeeds("joinder report --rounds l").stdout;
     let summary = project.succeeds("joinder report a").stderr;
     let runs = project.succeeds("joinder get runs a -o json").stdout;
-    let [ledger, events] = ["l", "a/events.jsonl"].map(|name| project.read(name));
+    let ledger_forms = saved_forms(&project.read("l"));
+    let record_forms = saved_forms(&project.read("a/events.jsonl"));
 
     for command in [
         "joinder report --rounds - <l",
@@ -169,9 +170,10 @@ fn a_ledger_and_a_record_give_the_same_report_however_they_are_saved() {
     ] {
         assert_eq!(project.succeeds(command).stdout, table);
     }
-    for (ledger, events) in saved_forms(&ledger).into_iter().zip(saved_forms(&events)) {
+    for (ledger, events) in ledger_forms.into_iter().zip(record_forms) {
         project.write("l", ledger);
         project.write("a/events.jsonl", events);
+
         assert_eq!(project.succeeds("joinder report --rounds l").stdout, table);
         assert_eq!(project.succeeds("joinder report a").stderr, summary);
         assert_eq!(project.succeeds("joinder get runs a -o json").stdout, runs);
@@ -194,10 +196,8 @@ fn rounds_are_not_appended_to_a_compressed_ledger() {
     project.succeeds("joinder run w.yaml --artifacts a --ledger l && gzip l");
 
     let output = project.run("joinder run w.yaml --artifacts b --ledger l.gz");
-    assert!(
-        output.code != Some(0) && output.stderr.contains("name a new file"),
-        "{output:?}"
-    );
+    assert_ne!(output.code, Some(0), "{output:?}");
+    assert!(output.stderr.contains("name a new file"), "{output:?}");
     project.succeeds("gzip --test l.gz");
 }
 
@@ -207,10 +207,8 @@ fn rounds_are_not_appended_to_what_is_no_ledger() {
     let project = Project::new(&text);
 
     let output = project.run("joinder run w.yaml --artifacts a --ledger w.yaml");
-    assert!(
-        output.code != Some(0) && output.stderr.contains("is not a ledger"),
-        "{output:?}"
-    );
+    assert_ne!(output.code, Some(0), "{output:?}");
+    assert!(output.stderr.contains("is not a ledger"), "{output:?}");
     assert_eq!(project.read("w.yaml"), text);
 }
 
@@ -218,10 +216,9 @@ fn rounds_are_not_appended_to_what_is_no_ledger() {
 fn a_dry_run_of_a_cluster_checks_its_versions() {
     for option in ["--kubernetes banana", "--etcd-version latest"] {
         let output = Project::new("").run(&format!("joinder create cluster --dry-run {option}"));
-        assert!(
-            output.code != Some(0) && output.stderr.contains("write it like"),
-            "{output:?}"
-        );
+
+        assert_ne!(output.code, Some(0), "{output:?}");
+        assert!(output.stderr.contains("write it like"), "{output:?}");
     }
 }
 
@@ -242,15 +239,19 @@ fn workflows_with_the_same_file_name_are_counted_apart() {
         "w (a/ci/w.yaml): 3 of 3 rounds passed",
         "w (b/ci/w.yaml): 0 of 3 rounds passed",
     ] {
-        assert!(together.stderr.contains(line), "{}", together.stderr);
+        assert_contains(&together.stderr, line);
     }
     project.run("for folder in a b; do joinder run $folder --repeat 3 --artifacts out-$folder --ledger apart; done");
 
     for ledger in ["together", "apart"] {
         let report = project.succeeds(&format!("joinder report --rounds {ledger}"));
+
         assert!(
-            report.stdout.contains("| a/ci/w | – | – | 3 | 0 |")
-                && report.stdout.contains("| b/ci/w | – | – | 3 | 3 |"),
+            report.stdout.contains("| a/ci/w | – | – | 3 | 0 |"),
+            "{report:?}"
+        );
+        assert!(
+            report.stdout.contains("| b/ci/w | – | – | 3 | 3 |"),
             "{report:?}"
         );
         assert_eq!(report.stderr, "");
@@ -266,7 +267,7 @@ fn one_workflow_has_one_row_from_whichever_folder_it_is_run() {
     );
 
     let table = project.succeeds("joinder report --rounds l").stdout;
-    assert!(table.contains("| ci/w | – | – | 2 | 0 |"), "{table}");
+    assert_contains(&table, "| ci/w | – | – | 2 | 0 |");
 }
 
 #[test]
@@ -328,7 +329,7 @@ fn a_refusal_names_the_cause() {
             "a second document begins here",
         ),
     ] {
-        Project::new(text).lint_refuses_with(message);
+        Project::new(text).assert_lint_refuses_with(message);
     }
 }
 
@@ -340,25 +341,24 @@ fn lint_warns_of_what_kinder_reads_differently() {
     let warnings = project.succeeds("joinder lint w.yaml").stderr;
 
     assert_eq!(warnings.lines().count(), 2, "{warnings}");
-    assert!(
-        warnings.contains("warning: w.yaml:2: 1.30 is read as 1.3") && warnings.contains("90 ns"),
-        "{warnings}"
-    );
+    assert_contains(&warnings, "warning: w.yaml:2: 1.30 is read as 1.3");
+    assert_contains(&warnings, "90 ns");
 }
 
 #[test]
 fn a_file_above_a_limit_is_refused_by_its_name() {
-    let aliases = lines(4, |index| {
+    // Each alias holds the previous one nine times.
+    let aliases = numbered_lines(4, |index| {
         format!(
             "  a{0}: &a{0} [{1}]",
             index + 1,
             vec![format!("*a{index}"); 9].join(",")
         )
     });
-    let var_chain = lines(20_000, |index| {
+    let var_chain = numbered_lines(20_000, |index| {
         format!("  a{index:05}: '{{{{ .vars.a{:05} }}}}'", index + 1)
     });
-    let large_templates = lines(40, |index| {
+    let large_templates = numbered_lines(40, |index| {
         format!("  v{index}: '{{{{ .vars.half }}}}{{{{ .vars.half }}}}'")
     });
 
@@ -374,7 +374,7 @@ fn a_file_above_a_limit_is_refused_by_its_name() {
             format!(
                 "{}tasks:\n{}",
                 matrix_of_10000_cases(),
-                lines(200, |index| format!("- {{name: t{index}, cmd: echo}}"))
+                numbered_lines(200, |index| format!("- {{name: t{index}, cmd: echo}}"))
             ),
             "cases times tasks",
         ),
@@ -394,7 +394,7 @@ fn a_file_above_a_limit_is_refused_by_its_name() {
         (
             format!(
                 "version: 2\nmatrix:\n  a:\n{}{ECHO}",
-                lines(90_000, |index| format!("  - {index}"))
+                numbered_lines(90_000, |index| format!("  - {index}"))
             ),
             "limit \"cases\" of",
         ),
@@ -406,56 +406,55 @@ fn a_file_above_a_limit_is_refused_by_its_name() {
             "output of all templates",
         ),
     ] {
-        Project::new(text).lint_refuses_with(limit);
+        Project::new(text).assert_lint_refuses_with(limit);
     }
+}
+
+/// A project whose workflow imports `part.yaml` this many times.
+fn project_with_imports(count: usize) -> Project {
+    let imports = "- import: part.yaml\n".repeat(count);
+    Project::new(format!("version: 2\ntasks:\n{imports}"))
 }
 
 #[test]
 fn imports_count_together() {
-    let importing = |count| {
-        Project::new(format!(
-            "version: 2\ntasks:\n{}",
-            "- import: part.yaml\n".repeat(count)
-        ))
-    };
     let small_part = &format!("version: 2\n{ECHO}");
 
-    let at_the_limit = importing(1_000);
+    let at_the_limit = project_with_imports(1_000);
     at_the_limit.write("part.yaml", small_part);
     at_the_limit.succeeds("joinder lint w.yaml");
 
-    let too_many = importing(1_001);
+    let too_many = project_with_imports(1_001);
     too_many.write("part.yaml", small_part);
-    too_many.lint_refuses_with("limit \"imports\" of");
+    too_many.assert_lint_refuses_with("limit \"imports\" of");
 
-    let too_large = importing(999);
+    let too_large = project_with_imports(999);
     too_large.write(
         "part.yaml",
         format!(
             "{small_part}{}",
-            lines(90_000, |_| format!("# {}", "x".repeat(98)))
+            numbered_lines(90_000, |_| format!("# {}", "x".repeat(98)))
         ),
     );
-    too_large.lint_refuses_with("size with aliases and imports");
+    too_large.assert_lint_refuses_with("size with aliases and imports");
 }
 
 #[test]
 fn too_many_rounds_of_too_many_cases_are_a_wrong_command_line() {
     let output =
         Project::new(matrix_of_10000_cases() + ECHO).run("joinder run w.yaml --repeat 10000");
-    assert!(
-        output.code == Some(2) && output.stderr.contains("cases times rounds"),
-        "{output:?}"
-    );
+
+    assert_eq!(output.code, Some(2), "{output:?}");
+    assert!(output.stderr.contains("cases times rounds"), "{output:?}");
 }
 
 #[test]
 fn checking_ends_after_a_hundred_mistakes() {
-    let tasks = lines(2_000, |index| {
+    let tasks = numbered_lines(2_000, |index| {
         format!("- {{name: t{index}, cmd: echo, arg: [x]}}")
     });
     Project::new(format!("version: 2\ntasks:\n{tasks}"))
-        .lint_refuses_with("after 100 mistakes, the rest is not checked");
+        .assert_lint_refuses_with("after 100 mistakes, the rest is not checked");
 }
 
 #[test]
@@ -472,6 +471,7 @@ fn a_ledger_or_record_that_another_program_has_changed_is_refused_with_the_cause
             .lines()
             .map(|line| serde_json::from_str(line).expect("JSON"))
             .collect();
+
         for (changed, cause) in [
             (
                 serde_json::to_string_pretty(&objects).expect("JSON"),
@@ -488,9 +488,12 @@ fn a_ledger_or_record_that_another_program_has_changed_is_refused_with_the_cause
             ),
         ] {
             project.write(file, changed);
+
             let output = project.run(command);
+
+            assert_ne!(output.code, Some(0), "{command}: {cause}: {output:?}");
             assert!(
-                output.code != Some(0) && output.stderr.contains(cause),
+                output.stderr.contains(cause),
                 "{command}: {cause}: {output:?}"
             );
         }
@@ -505,8 +508,6 @@ fn a_folder_is_searched_for_compressed_workflows_too() {
     project.write("all/B.YAML", &text);
 
     let output = project.succeeds("joinder lint all").stdout;
-    assert!(
-        output.contains("a.yaml.gz") && output.contains("B.YAML"),
-        "{output}"
-    );
+    assert_contains(&output, "a.yaml.gz");
+    assert_contains(&output, "B.YAML");
 }

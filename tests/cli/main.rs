@@ -1,7 +1,12 @@
 //! The program from outside: its command line, its input and output, and its choice of an engine. Needs no engine.
 
+#[path = "../common/assertions.rs"]
+mod assertions;
 mod command_line;
 mod commands;
 mod engine_choice;
+#[path = "../common/files.rs"]
+mod files;
 mod input;
 mod output_safety;
+mod support;

@@ -6,6 +6,8 @@ use std::process::Command;
 
 use tempfile::TempDir;
 
+use crate::assertions::assert_contains;
+
 const TOKEN: &str = "vartok.0123456789abcdef";
 const CERTIFICATE_KEY: &str = "bbbbbbbbbbbbbbbb0123456789abcdef0123456789abcdef0123456789abcdef";
 const PROCESS_SECRET: &str = "from-the-process-17";
@@ -51,35 +53,35 @@ impl Project {
 
     /// Runs `w.yaml`, which must fail, and returns what was printed.
     fn run_failing(&self, options: &[&str]) -> String {
-        let output = self.joinder(
-            &[
-                &[
-                    "run",
-                    "w.yaml",
-                    "-v",
-                    "--artifacts",
-                    "out",
-                    "--ledger",
-                    "out/ledger",
-                ],
-                options,
-            ]
-            .concat(),
-        );
+        let mut args = vec![
+            "run",
+            "w.yaml",
+            "-v",
+            "--artifacts",
+            "out",
+            "--ledger",
+            "out/ledger",
+        ];
+        args.extend(options);
+
+        let output = self.joinder(&args);
         assert_eq!(output.code, Some(100), "{}", output.text);
         output.text
     }
 
     /// What the three forms of `report` print.
     fn reports(&self) -> String {
-        let forms: [&[&str]; 3] = [
-            &["report", "out"],
+        let mut printed = String::new();
+        for args in [
+            &["report", "out"][..],
             &["report", "out", "--issue"],
             &["report", "--rounds", "out/ledger"],
-        ];
-        let outputs = forms.map(|args| self.joinder(args));
-        assert!(outputs.iter().all(|output| output.code == Some(0)));
-        outputs.map(|output| output.text).concat()
+        ] {
+            let output = self.joinder(args);
+            assert_eq!(output.code, Some(0), "{args:?}: {}", output.text);
+            printed += &output.text;
+        }
+        printed
     }
 }
 
@@ -95,7 +97,7 @@ fn read_all(path: &Path) -> String {
 }
 
 fn assert_masked(text: &str, secrets: &[&str]) {
-    assert!(text.contains("[redacted]"), "{text}");
+    assert_contains(text, "[redacted]");
     for secret in secrets {
         assert_eq!(
             text.lines().find(|line| line.contains(secret)),
@@ -152,6 +154,7 @@ tasks:
 
 #[test]
 fn secrets_in_an_unmasked_record_are_not_reported() {
+    // Harmless values are recorded, and then replaced by secrets, as if an older joinder had not masked them.
     let project = Project::new(FAILS);
     project.run_failing(&["--var", "v=FIRST", "--var", "dbPassword=OTHER"]);
     for file in ["out/events.jsonl", "out/ledger"] {
@@ -204,11 +207,8 @@ fn a_masked_variable_must_be_given_again_for_a_rerun() {
 
     let refused = project.joinder(&["run", "--list", "--rerun-failed", "out"]);
 
-    assert!(
-        refused.code == Some(2) && refused.text.contains("give it again with --var v=VALUE"),
-        "{}",
-        refused.text
-    );
+    assert_eq!(refused.code, Some(2), "{}", refused.text);
+    assert_contains(&refused.text, "give it again with --var v=VALUE");
     assert_eq!(
         project
             .joinder(&["run", "--list", "--rerun-failed", "out", "--var", &var])
@@ -234,13 +234,11 @@ fn the_command_in_an_issue_is_that_of_the_terminal_and_passes_the_same_value() {
 
         let issue = project.joinder(&["report", "out", "--issue"]).stdout;
         for markdown in [issue, read_all(&project.0.path().join("out/summary.md"))] {
-            assert!(
-                markdown.contains(&format!("```\n{command}\n```"))
-                    && !markdown.contains("\n# heading"),
-                "{markdown}"
-            );
+            assert_contains(&markdown, &format!("```\n{command}\n```"));
+            assert!(!markdown.contains("\n# heading"), "{markdown}");
         }
 
+        // When the command is pasted into a shell, its fourth argument is the value of `--var`.
         let script = format!("joinder() {{ printf %s \"$4\"; }}; {command}");
         let pasted = Command::new("bash")
             .args(["-c", &script])
@@ -267,13 +265,13 @@ fn no_text_of_a_user_is_a_command_for_github_or_the_terminal() {
         &["report", "x\r::error::user\x1b[2J"],
     ] {
         let text = project.joinder(args).text;
-        let is_command =
-            |line: &str| line.trim_start().starts_with("::error::") || line.contains("##[");
-        assert!(
-            text.contains("user")
-                && !text.split(['\n', '\r']).any(is_command)
-                && !text.contains('\x1b'),
-            "{args:?}: {text}"
-        );
+
+        assert!(text.contains("user"), "{args:?}: {text}");
+        assert!(!text.contains('\x1b'), "{args:?}: {text}");
+        for line in text.split(['\n', '\r']) {
+            let is_github_command =
+                line.trim_start().starts_with("::error::") || line.contains("##[");
+            assert!(!is_github_command, "{args:?}: {text}");
+        }
     }
 }

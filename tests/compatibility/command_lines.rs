@@ -7,7 +7,7 @@ use clap::error::ErrorKind;
 
 use super::support::{RELEASES, split_words};
 
-/// What a command line means, as text. `Err` if it is refused.
+/// The parsed command line as text, so that two can be compared; for `--help` and `--version`, what they print. `Err` if it is refused.
 pub(crate) fn meaning(line: &str) -> Result<String, clap::Error> {
     let words: Vec<OsString> = split_words(line).into_iter().map(OsString::from).collect();
     match joinder::cli::parse(&words) {
@@ -25,12 +25,13 @@ pub(crate) fn meaning(line: &str) -> Result<String, clap::Error> {
 }
 
 pub(crate) fn assert_same_meaning(line: &str, other: &str) {
-    let [first, second] =
-        [line, other].map(|line| meaning(line).unwrap_or_else(|error| panic!("{line}: {error}")));
+    let first = meaning(line).unwrap_or_else(|error| panic!("{line}: {error}"));
+    let second = meaning(other).unwrap_or_else(|error| panic!("{other}: {error}"));
     assert_eq!(first, second, "{line}");
 }
 
-/// Each command of a block alone, and with each of the block's flags.
+/// Expands a paragraph of `command-lines.txt` into each command alone and with each flag. Indented lines are the flags.
+/// A command that names no program is meant for both `joinder` and `kinder`.
 fn expand_block(block: &str) -> Vec<String> {
     let lines = block.lines().filter(|line| !line.starts_with('#'));
     let (flags, commands): (Vec<&str>, Vec<&str>) = lines.partition(|line| line.starts_with(' '));

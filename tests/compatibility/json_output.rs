@@ -2,14 +2,14 @@
 
 use joinder::kubeadm::predict::{Advice, Answer, Finding};
 use joinder::report::{
-    ClusterSnapshot, ComponentUsage, MemberSnapshot, NodeSnapshot, SlotSnapshot,
+    ClusterSnapshot, ComponentUsage, MemberSnapshot, NodeSnapshot, NodeStatus, SlotSnapshot,
 };
 use serde_json::{Value, json};
 
 use super::mock_engine;
 use super::support::{FIRST, Folder, SECOND, lost_fields, parse_json};
 
-/// Compares with what 3386907 printed.
+/// Asserts that `today` has all fields of the output that the release 3386907 printed, which is stored under this name.
 fn assert_keeps_fields(name: &str, today: &Value) {
     let released = parse_json(&SECOND.read(&format!("json/{name}.json")));
     let lost = lost_fields(&released, today);
@@ -68,28 +68,23 @@ fn watch_keeps_its_fields() {
         db_size: Some(1),
         version: "3.6.16".into(),
     };
-    let usage = |component: &str| {
-        (
-            component.to_owned(),
-            ComponentUsage {
-                cores: Some(0.5),
-                rss: 1,
-                working_set: 1,
-            },
-        )
-    };
-    let used = ["etcd", "kube-apiserver", "kubelet", "node"]
-        .map(usage)
-        .into();
-    let row = NodeSnapshot {
+    let component_usage = ["etcd", "kube-apiserver", "kubelet", "node"].map(|component| {
+        let usage = ComponentUsage {
+            cores: Some(0.5),
+            rss: 1,
+            working_set: 1,
+        };
+        (component.to_owned(), usage)
+    });
+    let node = NodeSnapshot {
         name: "cp-1".into(),
         role: "control-plane".into(),
-        state: "running".into(),
+        state: NodeStatus::Running,
         error: None,
         member: Some(member),
-        usage: used,
+        usage: component_usage.into(),
     };
-    let board = ClusterSnapshot {
+    let snapshot = ClusterSnapshot {
         time: jiff::Timestamp::UNIX_EPOCH,
         cluster: "demo".into(),
         kubernetes: "v1.36.3".into(),
@@ -104,11 +99,11 @@ fn watch_keeps_its_fields() {
         }),
         alarms: Vec::new(),
         cluster_ids: vec!["1".into()],
-        nodes: vec![row],
+        nodes: vec![node],
         members_without_node: Vec::new(),
     };
 
-    let printed = json!(board);
+    let printed = json!(snapshot);
 
     assert_keeps_fields("watch", &printed);
     // the recorded cluster had no learner
@@ -121,7 +116,7 @@ fn watch_keeps_its_fields() {
     );
 }
 
-/// As for `watch`.
+/// `advise` needs running nodes too, so this checks the type that it prints.
 #[test]
 fn advise_keeps_its_fields_and_answers() {
     let rule = Finding {

@@ -69,6 +69,7 @@ fn version_after_a_command_never_swallows_a_value() {
 #[test]
 fn help_and_completions_show_no_old_spelling() {
     let folder = Folder::new();
+
     for arguments in [
         "--help",
         "report --help",
@@ -82,6 +83,7 @@ fn help_and_completions_show_no_old_spelling() {
             assert!(!text.contains(old), "joinder {arguments} shows {old}");
         }
     }
+
     assert!(
         folder
             .joinder("watch --help", 0)

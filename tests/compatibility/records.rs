@@ -18,7 +18,7 @@ const LEDGERS: [&str; 2] = [
     "docs/results/rounds/2026-12-25-late-machines.jsonl",
 ];
 
-/// Reads a record as `T`, and writes it again.
+/// Asserts that a JSON record still has all its keys after it is read as `T` and written again.
 fn assert_no_key_is_lost<T: Serialize + DeserializeOwned>(record: &str) {
     let read: T = serde_json::from_str(record).unwrap_or_else(|error| panic!("{error}: {record}"));
     let written = serde_json::to_value(read).expect("JSON");
@@ -217,17 +217,13 @@ fn a_qualify_folder_continues_with_its_etcd_and_its_results() {
         2,
         "{output:?}"
     );
-    let new_results = output
+    // Cells are separated by two or more spaces, and the second one is the result with the new version.
+    let finished_tests = output
         .stdout
         .lines()
-        .filter_map(|line| line.split("  ").filter(|cell| !cell.is_empty()).nth(1));
-    assert_eq!(
-        new_results
-            .filter(|result| result.contains("passed") || result.contains("failed"))
-            .count(),
-        37,
-        "{output:?}"
-    );
+        .filter_map(|line| line.split("  ").filter(|cell| !cell.is_empty()).nth(1))
+        .filter(|result| result.contains("passed") || result.contains("failed"));
+    assert_eq!(finished_tests.count(), 37, "{output:?}");
 }
 
 /// The workflows in a section of the page of `qualify`, one for each case.

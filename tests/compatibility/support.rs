@@ -30,7 +30,7 @@ impl Release {
         read_text(&self.path(name))
     }
 
-    /// A folder with files of its repository.
+    /// Unpacks the files that were kept from this release's repository into a new folder.
     pub(crate) fn unpack(self) -> Folder {
         let folder = Folder::new();
         let archive = File::open(self.path("files.tar.gz")).expect("an archive");
@@ -74,12 +74,14 @@ pub(crate) fn split_words(line: &str) -> Vec<String> {
 
 /// The fields of `old` that `new` lacks, or has with another type, as in `.nodes[].name: string`.
 pub(crate) fn lost_fields(old: &Value, new: &Value) -> Vec<String> {
-    let (mut old_fields, mut new_fields) = (BTreeSet::new(), BTreeSet::new());
+    let mut old_fields = BTreeSet::new();
+    let mut new_fields = BTreeSet::new();
     collect_fields(old, "", &mut old_fields);
     collect_fields(new, "", &mut new_fields);
     old_fields.difference(&new_fields).cloned().collect()
 }
 
+/// Adds the path of this value and of everything in it to `fields`. A boolean, number or string is also added with its type.
 fn collect_fields(value: &Value, path: &str, fields: &mut BTreeSet<String>) {
     fields.insert(path.to_owned());
     match value {
@@ -141,8 +143,8 @@ impl Folder {
             .output()
             .expect("joinder starts");
 
-        let [stdout, stderr] = [&output.stdout, &output.stderr]
-            .map(|bytes| String::from_utf8_lossy(bytes).into_owned());
+        let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
+        let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
         assert_eq!(
             output.status.code(),
             Some(exit_code),
@@ -162,5 +164,6 @@ pub(crate) struct Output {
 fn a_field_is_lost_if_it_is_missing_or_has_another_type() {
     let old = parse_json(r#"{"kept": 1, "gone": null, "list": [{"count": 1}]}"#);
     let new = parse_json(r#"{"kept": 2, "added": 1, "list": [{"count": "1"}]}"#);
+
     assert_eq!(lost_fields(&old, &new), [".gone", ".list[].count: number"]);
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use super::support::{Folder, RELEASES, SECOND, parse_json, read_text};
 
@@ -65,11 +65,13 @@ fn workflows_in_the_style_of_kinders_ci_are_planned() {
 #[test]
 fn every_released_example_runs_by_its_name() {
     let folder = Folder::new();
+
     for release in RELEASES {
         let names = release.read("examples.txt");
         assert!(names.lines().count() > 50);
         folder.joinder(&format!("run --dry-run {names}"), 0);
     }
+
     folder.joinder("run faults/crash-all --var kubernetes=v1.36.3 --dry-run", 0);
 }
 
@@ -105,59 +107,54 @@ struct SchemaWalker<'a> {
 }
 
 impl<'a> SchemaWalker<'a> {
+    /// Collects the keys and words that `schema` allows at `path` of a workflow, and below it.
     fn walk(&mut self, schema: &'a Value, path: &str) {
-        if let Some(reference) = schema["$ref"]
-            .as_str()
-            .filter(|reference| !self.open_references.contains(reference))
+        if let Some(reference) = schema["$ref"].as_str()
+            && !self.open_references.contains(&reference)
         {
+            let definition = self
+                .root
+                .pointer(reference.trim_start_matches('#'))
+                .expect("a definition");
             self.open_references.push(reference);
-            self.walk(
-                self.root
-                    .pointer(reference.trim_start_matches('#'))
-                    .expect("a definition"),
-                path,
-            );
+            self.walk(definition, path);
             self.open_references.pop();
         }
 
-        let alternatives = ["anyOf", "oneOf", "allOf"]
-            .into_iter()
-            .filter_map(|key| schema[key].as_array())
-            .flatten();
-        for inner in alternatives
-            .chain(schema.get("items"))
-            .chain(schema.get("additionalProperties"))
-        {
-            self.walk(inner, path);
+        // Alternatives, the items of a list and the values of a free map add nothing to the path.
+        for keyword in ["anyOf", "oneOf", "allOf"] {
+            for alternative in schema[keyword].as_array().into_iter().flatten() {
+                self.walk(alternative, path);
+            }
+        }
+        for keyword in ["items", "additionalProperties"] {
+            if let Some(inner) = schema.get(keyword) {
+                self.walk(inner, path);
+            }
         }
 
-        for (key, inner) in schema["properties"].as_object().into_iter().flatten() {
-            let path = format!("{path}.{key}");
-            self.walk(inner, &path);
-            self.keys.insert(path);
+        for (key, property) in schema["properties"].as_object().into_iter().flatten() {
+            let key_path = format!("{path}.{key}");
+            self.walk(property, &key_path);
+            self.keys.insert(key_path);
         }
 
-        for word in schema["enum"]
-            .as_array()
-            .into_iter()
-            .flatten()
-            .chain(schema.get("const"))
-        {
+        let enum_words = schema["enum"].as_array().into_iter().flatten();
+        for word in enum_words.chain(schema.get("const")) {
             self.keys.insert(format!("{path}={word}"));
         }
     }
 }
 
+fn action_inputs(action_yaml: &str) -> Map<String, Value> {
+    let action: Value = serde_saphyr::from_str(action_yaml).expect("YAML");
+    action["inputs"].as_object().expect("inputs").clone()
+}
+
 #[test]
 fn the_action_keeps_its_inputs_and_requires_no_new_one() {
-    let inputs = |text: String| {
-        serde_saphyr::from_str::<Value>(&text).expect("YAML")["inputs"]
-            .as_object()
-            .cloned()
-            .expect("inputs")
-    };
-    let released = inputs(SECOND.unpack().read("action.yml"));
-    let today = inputs(read_text(
+    let released = action_inputs(&SECOND.unpack().read("action.yml"));
+    let today = action_inputs(&read_text(
         &Path::new(env!("CARGO_MANIFEST_DIR")).join("action.yml"),
     ));
 

@@ -1,6 +1,9 @@
 //! The documentation and the JSON Schema agree with the program. `JOINDER_UPDATE=1` rewrites the generated files.
 
+#[path = "../common/files.rs"]
+mod files;
 mod language;
+mod markdown;
 mod pages;
 mod reference;
 mod schema;

@@ -12,24 +12,29 @@
 //!
 //! A comment `# parts/say.yaml` among the first lines names the file that the block is; others can import it. What is below
 //! `parts/` is planned only where it is imported.
-//! A ```` ```console ```` block is commands behind `$ ` with what they print; they run in the folder of the named files.
+//! A ```` ```console ```` block is commands after `$ ` with what they print; they run in the folder of the named files.
 //! A ```` ```text ```` block that begins with `error:` is a piece of a snapshot of `tests/bad`.
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::path::Path;
+use std::process::{Command, Output};
 
 use joinder::kinder::{plan_workflow_file, plan_workflow_text};
 use joinder::ledger::merge_ledgers;
 use joinder::plan::PlanOptions;
 use serde_json::Value;
 
+use crate::files::files_below;
 use crate::language;
+use crate::markdown::{
+    Block, anchors, blocks, blocks_of_all_pages, inline_code_words, local_links, pages, read, root,
+    unfenced,
+};
 
 /// The description of the language, below the root.
 const REFERENCE: &str = "docs/workflows.md";
-/// Its pages that are made of the sources.
-const PAGES: [&str; 5] = [
+/// The pages of the reference that are generated from the sources.
+const GENERATED_PAGES: [&str; 5] = [
     "docs/reference/invariants.md",
     "docs/reference/file.md",
     "docs/reference/steps.md",
@@ -37,200 +42,144 @@ const PAGES: [&str; 5] = [
     "docs/reference/faults.md",
 ];
 
-/// A fenced block.
-#[derive(Debug)]
-struct Block {
-    /// The file that it stands in.
-    doc: String,
-    /// Line of its first line, from 1.
-    line: usize,
-    kind: String,
-    text: String,
-}
+const DEFAULT_TASKS: &str = "tasks:\n- {name: init, init: {}}\n- {name: join, join: {allowEmpty: true}}\n- {name: delete, delete: {}}\n";
 
 impl Block {
-    /// The name that a comment among its first lines gives it.
+    /// The file name that a comment among the block's first lines gives it, as in `# parts/say.yaml`.
     fn name(&self) -> Option<&str> {
         let comments = self.text.lines().map_while(|line| line.strip_prefix("# "));
-        comments.map(str::trim).find(|word| {
-            Path::new(word).extension().is_some_and(|e| e == "yaml") && !word.contains(' ')
+        comments.map(str::trim).find(|comment| {
+            let is_yaml = Path::new(comment)
+                .extension()
+                .is_some_and(|extension| extension == "yaml");
+            is_yaml && !comment.contains(' ')
         })
     }
 
+    /// Whether the block is only meant to be imported by others.
     fn is_part(&self) -> bool {
         self.name().is_some_and(|name| name.starts_with("parts/"))
     }
 
-    /// The block as a whole file. Its lines have the numbers that they have in the documentation, so that errors point there.
-    fn whole(&self) -> String {
+    /// Whether the block has this key, such as `init:`, at the start of a line or in a `{…}` map.
+    fn has_key(&self, key: &str) -> bool {
+        self.text.lines().any(|line| {
+            line.trim_start_matches(['-', ' ', '{']).starts_with(key)
+                || line.contains(&format!(", {key}"))
+        })
+    }
+
+    /// What must stand before a block of tasks to make it a workflow: a cluster, and `init` unless the block creates the cluster.
+    fn head_for_tasks(&self) -> String {
+        let uses_cluster_api = self.has_key("capi:");
+        let workers = if uses_cluster_api { 0 } else { 2 };
+
+        let mut head =
+            format!("version: 2\ncluster: {{controlPlanes: 3, workers: {workers}}}\ntasks:\n");
+        if !uses_cluster_api && !self.has_key("init:") && !self.has_key("create:") {
+            head.push_str("- {name: init, init: {}}\n");
+        }
+        head
+    }
+
+    /// The block, completed to a whole workflow. Blank lines in front give its lines the numbers that they have on the page,
+    /// so that errors point there.
+    fn to_workflow(&self) -> String {
         let text = &self.text;
-        let has = |key: &str| {
-            text.lines().any(|line| {
-                line.trim_start_matches(['-', ' ', '{']).starts_with(key)
-                    || line.contains(&format!(", {key}"))
-            })
+        let (head, tail) = if text.starts_with("version:") || text.starts_with('#') {
+            (String::new(), "")
+        } else if text.starts_with("- ") {
+            (self.head_for_tasks(), "")
+        } else if self.has_key("tasks:") {
+            ("version: 2\n".to_owned(), "")
+        } else {
+            ("version: 2\n".to_owned(), DEFAULT_TASKS)
         };
-        let (before, behind) = match text.lines().next().unwrap_or_default() {
-            first if first.starts_with("version:") || first.starts_with('#') => (String::new(), ""),
-            first if first.starts_with("- ") => {
-                let init = if has("init:") || has("create:") || has("capi:") {
-                    ""
-                } else {
-                    "\n- {name: init, init: {}}"
-                };
-                let workers = if has("capi:") { 0 } else { 2 };
-                (
-                    format!(
-                        "version: 2\ncluster: {{controlPlanes: 3, workers: {workers}}}\ntasks:{init}\n"
-                    ),
-                    "",
-                )
-            }
-            _ if has("tasks:") => ("version: 2\n".to_owned(), ""),
-            _ => {
-                let tasks = "tasks:\n- {name: init, init: {}}\n- {name: join, join: {allowEmpty: true}}\n- {name: delete, delete: {}}\n";
-                ("version: 2\n".to_owned(), tasks)
-            }
-        };
-        let lines = before.matches('\n').count();
-        format!(
-            "{}{before}{text}{behind}",
-            "\n".repeat((self.line - 1).saturating_sub(lines))
-        )
+
+        let blank_lines = "\n".repeat((self.line - 1).saturating_sub(head.lines().count()));
+        format!("{blank_lines}{head}{text}{tail}")
     }
 }
 
-fn root() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-}
-
-fn read(path: &str) -> String {
-    std::fs::read_to_string(root().join(path)).unwrap_or_else(|e| panic!("{path}: {e}"))
-}
-
-/// All pages, below the root.
-fn pages() -> Vec<String> {
-    let tops = [
-        "README.md",
-        "ARCHITECTURE.md",
-        "CHANGELOG.md",
-        "CONTRIBUTING.md",
-        "SECURITY.md",
-        "docs",
-    ];
-    let (mut open, mut found) = (tops.map(|name| root().join(name)).to_vec(), Vec::new());
-    while let Some(path) = open.pop() {
-        if path.is_dir() {
-            open.extend(
-                std::fs::read_dir(&path)
-                    .expect("a folder")
-                    .map(|entry| entry.expect("an entry").path()),
-            );
-        } else if path.extension().is_some_and(|end| end == "md") {
-            found.push(
-                path.strip_prefix(root())
-                    .expect("below the root")
-                    .display()
-                    .to_string(),
-            );
-        }
-    }
-    found.sort();
-    found
-}
-
-fn blocks(doc: &str) -> Vec<Block> {
-    let (mut all, mut open) = (Vec::new(), None::<Block>);
-    for (at, line) in read(doc).lines().enumerate() {
-        match (&mut open, line.strip_prefix("```")) {
-            (None, Some(kind)) => {
-                open = Some(Block {
-                    doc: doc.to_owned(),
-                    line: at + 2,
-                    kind: kind.trim().to_owned(),
-                    text: String::new(),
-                });
-            }
-            (Some(_), Some(_)) => all.extend(open.take()),
-            (Some(block), None) => block.text.extend([line, "\n"]),
-            (None, None) => {}
-        }
-    }
-    assert!(open.is_none(), "{doc}: a block does not end");
-    all
-}
-
-fn yaml() -> Vec<Block> {
-    let mut all: Vec<Block> = pages().iter().flat_map(|page| blocks(page)).collect();
-    all.retain(|block| {
-        block.kind == "yaml"
-            && (block.doc == REFERENCE
-                || PAGES.contains(&block.doc.as_str())
-                || block.text.lines().any(|line| line == "version: 2"))
+/// All YAML blocks of the reference, and those on other pages that have a line `version: 2`.
+fn workflow_blocks() -> Vec<Block> {
+    let mut blocks = blocks_of_all_pages();
+    blocks.retain(|block| {
+        let is_in_reference =
+            block.page == REFERENCE || GENERATED_PAGES.contains(&block.page.as_str());
+        let has_version = block.text.lines().any(|line| line == "version: 2");
+        block.language == "yaml" && (is_in_reference || has_version)
     });
-    all
+    blocks
 }
 
-/// A folder with all blocks that have a name.
-fn folder(blocks: &[Block]) -> tempfile::TempDir {
+/// Writes each block that has a name into a new folder, so that others can import it.
+fn write_named_blocks(blocks: &[Block]) -> tempfile::TempDir {
     let dir = tempfile::tempdir().expect("a folder");
-    for (name, block) in blocks
-        .iter()
-        .filter_map(|block| Some((block.name()?, block)))
-    {
+    for block in blocks {
+        let Some(name) = block.name() else {
+            continue;
+        };
         let path = dir.path().join(name);
-        std::fs::create_dir_all(path.parent().expect("a folder")).expect("made");
         assert!(
             !path.exists(),
-            "{}:{}: an earlier block is {name} too",
-            block.doc,
-            block.line
+            "{}: an earlier block is {name} too",
+            block.place()
         );
+
+        std::fs::create_dir_all(path.parent().expect("a folder")).expect("made");
         std::fs::write(path, &block.text).expect("written");
     }
     dir
 }
 
+fn run_joinder(args: &[&str], dir: &Path) -> Output {
+    Command::new(env!("CARGO_BIN_EXE_joinder"))
+        .args(args)
+        .current_dir(dir)
+        .output()
+        .expect("joinder starts")
+}
+
 #[test]
 fn every_block_is_planned() {
-    let blocks = yaml();
+    let blocks = workflow_blocks();
     assert!(blocks.len() > 25, "{} blocks", blocks.len());
-    let dir = folder(&blocks);
-    let request = PlanOptions {
+    let dir = write_named_blocks(&blocks);
+    let (parts, workflows): (Vec<&Block>, Vec<&Block>) =
+        blocks.iter().partition(|block| block.is_part());
+    let options = PlanOptions {
         env: [("HOME".to_owned(), "/root".to_owned())].into(),
         ..PlanOptions::default()
     };
-    let mut wrong = Vec::new();
-    for block in blocks.iter().filter(|block| !block.is_part()) {
-        // The path is the documentation's, in the folder of what can be imported.
+
+    let mut refusals = Vec::new();
+    for block in &workflows {
+        // The block has its page's name in errors, and finds its imports next to it.
         let path = dir
             .path()
-            .join(Path::new(&block.doc).file_name().expect("a name"));
-        if let Err(problems) = plan_workflow_text(&path, &block.whole(), &request) {
-            wrong.push(
+            .join(Path::new(&block.page).file_name().expect("a name"));
+        if let Err(problems) = plan_workflow_text(&path, &block.to_workflow(), &options) {
+            refusals.push(
                 problems
                     .to_string()
                     .replace(&dir.path().display().to_string(), "…"),
             );
         }
     }
-    assert!(wrong.is_empty(), "{}", wrong.join("\n\n"));
-    let imported: String = blocks.iter().map(|block| block.text.as_str()).collect();
-    for part in blocks.iter().filter(|block| block.is_part()) {
-        let name = part.name().expect("a name");
-        assert!(
-            imported.contains(&format!("import: {name}")),
-            "{}:{}: nobody imports {name}",
-            part.doc,
-            part.line
-        );
+    assert!(refusals.is_empty(), "{}", refusals.join("\n\n"));
+
+    // A part is planned by the block that imports it.
+    for part in parts {
+        let import = format!("import: {}", part.name().expect("a name"));
+        let is_imported = blocks.iter().any(|block| block.text.contains(&import));
+
+        assert!(is_imported, "{}: nobody imports it", part.place());
     }
-    for name in blocks
-        .iter()
-        .filter(|block| !block.is_part())
-        .filter_map(Block::name)
-    {
-        plan_workflow_file(&dir.path().join(name), &request)
+
+    // A block that is shown as a file must work without any additions.
+    for name in workflows.into_iter().filter_map(Block::name) {
+        plan_workflow_file(&dir.path().join(name), &options)
             .unwrap_or_else(|problems| panic!("{problems}"));
     }
 }
@@ -238,50 +187,65 @@ fn every_block_is_planned() {
 #[test]
 fn every_block_is_valid_by_the_schema() {
     let validator = jsonschema::validator_for(&language::schema()).expect("a schema");
-    for block in yaml() {
-        let at = format!("{}:{}", block.doc, block.line);
-        let value: Value =
-            serde_saphyr::from_str(&block.whole()).unwrap_or_else(|e| panic!("{at}: {e}"));
+    for block in workflow_blocks() {
+        let place = block.place();
+        let value: Value = serde_saphyr::from_str(&block.to_workflow())
+            .unwrap_or_else(|error| panic!("{place}: {error}"));
         let errors: Vec<String> = validator
             .iter_errors(&value)
-            .map(|e| format!("{}: {e}", e.instance_path()))
+            .map(|error| format!("{}: {error}", error.instance_path()))
             .collect();
-        assert!(errors.is_empty(), "{at}: {errors:#?}");
+
+        assert!(errors.is_empty(), "{place}: {errors:#?}");
     }
 }
 
 #[test]
 fn every_command_prints_what_is_shown() {
-    let dir = folder(&yaml());
-    let consoles: Vec<Block> = blocks(REFERENCE)
-        .into_iter()
-        .filter(|block| block.kind == "console")
-        .collect();
+    let dir = write_named_blocks(&workflow_blocks());
+    let mut consoles = blocks(REFERENCE);
+    consoles.retain(|block| block.language == "console");
     assert!(!consoles.is_empty());
+
     for block in consoles {
-        let at = format!("{}:{}", block.doc, block.line);
-        for shown in format!("\n{}", block.text).split("\n$ ").skip(1) {
-            let (command, wanted) = shown.split_once('\n').expect("a line");
+        let place = block.place();
+        for command_and_output in format!("\n{}", block.text).split("\n$ ").skip(1) {
+            let (command, shown_output) = command_and_output.split_once('\n').expect("a line");
             let args: Vec<&str> = command
                 .strip_prefix("joinder ")
                 .expect("joinder")
                 .split(' ')
                 .collect();
-            let harmless = matches!(args[0], "lint" | "schema")
-                || args
-                    .iter()
-                    .any(|arg| matches!(*arg, "--dry-run" | "--list"));
-            assert!(harmless, "{at}: {command} would do something");
-            let output = Command::new(env!("CARGO_BIN_EXE_joinder"))
-                .args(&args)
-                .current_dir(dir.path())
-                .output()
-                .expect("joinder starts");
+            let is_harmless = matches!(args[0], "lint" | "schema")
+                || args.contains(&"--dry-run")
+                || args.contains(&"--list");
+            assert!(is_harmless, "{place}: {command} would do something");
+
+            let output = run_joinder(&args, dir.path());
+
             let printed =
                 String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
-            assert_eq!(printed.trim_end(), wanted.trim_end(), "{at}: {command}");
+            assert_eq!(
+                printed.trim_end(),
+                shown_output.trim_end(),
+                "{place}: {command}"
+            );
         }
     }
+}
+
+/// The arguments of each `joinder run` in a text, up to the end of its line or inline code, a comment, or a `&`.
+fn run_arguments_in(text: &str) -> BTreeSet<&str> {
+    let mut commands = BTreeSet::new();
+    for (offset, command) in text.match_indices("joinder run ") {
+        let rest = &text[offset + command.len()..];
+        let end = ["`", "\n", " #", " &"]
+            .iter()
+            .filter_map(|terminator| rest.find(terminator))
+            .min();
+        commands.insert(&rest[..end.unwrap_or(rest.len())]);
+    }
+    commands
 }
 
 #[test]
@@ -297,42 +261,24 @@ fn every_shown_run_of_an_example_can_be_planned() {
         "workflows/",
     ];
     let texts: String = pages().iter().map(|page| read(page)).collect();
-    let ends = |text: &str| {
-        text.find(['`', '\n'])
-            .into_iter()
-            .chain(text.find(" #"))
-            .chain(text.find(" &"))
-            .min()
-            .unwrap_or(text.len())
-    };
-    let commands: BTreeSet<&str> = texts
-        .match_indices("joinder run ")
-        .map(|(at, _)| &texts[at..at + ends(&texts[at..])])
-        .collect();
-    // a command that ends with an ellipsis is the head of a column
-    let commands: Vec<&str> = commands
-        .into_iter()
-        .filter(|command| {
-            !command.ends_with('…')
-                && FOLDERS
-                    .iter()
-                    .any(|folder| command[12..].starts_with(folder))
-        })
-        .collect();
+    let mut commands = run_arguments_in(&texts);
+    commands.retain(|arguments| FOLDERS.iter().any(|folder| arguments.starts_with(folder)));
+    // A command that ends with an ellipsis is the heading of a column.
+    commands.retain(|arguments| !arguments.ends_with('…'));
     assert!(commands.len() > 30, "{commands:?}");
-    for command in commands {
-        let mut args: Vec<&str> = command.split_whitespace().skip(1).collect();
+
+    for arguments in commands {
+        let mut args = vec!["run"];
+        args.extend(arguments.split_whitespace());
         if !args.contains(&"--list") {
             args.push("--dry-run");
         }
-        let output = Command::new(env!("CARGO_BIN_EXE_joinder"))
-            .args(&args)
-            .current_dir(root())
-            .output()
-            .expect("joinder starts");
+
+        let output = run_joinder(&args, root());
+
         assert!(
             output.status.success(),
-            "{command}: {}",
+            "{args:?}: {}",
             String::from_utf8_lossy(&output.stderr)
         );
     }
@@ -345,7 +291,7 @@ fn the_published_table_has_every_round_of_the_ledgers() {
     let merged = merge_ledgers(&ledgers).expect("read");
     assert_eq!(merged.warnings, [""; 0]);
 
-    // the same rows, without etcd and the times
+    // The page has the same rows, without etcd's version and the times. Two lines of the table are its header.
     let summary = read("docs/results/parallel-joins.md");
     let rows: Vec<&str> = merged
         .table
@@ -370,38 +316,36 @@ fn the_published_table_has_every_round_of_the_ledgers() {
         else {
             panic!("not a row of the table: {row}")
         };
-        let nodes = if case.ends_with("five-parallel") {
+        let joining_nodes = if case.ends_with("five-parallel") {
             "four"
         } else {
             "two"
         };
-        let row = format!(
-            "| {nodes} | {} | {conclusive} | {failed} | {bound} | {inconclusive}",
+        let expected_row = format!(
+            "| {joining_nodes} | {} | {conclusive} | {failed} | {bound} | {inconclusive}",
             version.trim_start_matches('v')
         );
+
         assert!(
-            summary.contains(&row),
-            "docs/results/parallel-joins.md lacks this row:\n{row}"
+            summary.contains(&expected_row),
+            "docs/results/parallel-joins.md lacks this row:\n{expected_row}"
         );
     }
 }
 
-/// The fragments by which GitHub and mdBook link to headings.
-fn anchors(page: &str) -> BTreeSet<String> {
-    let headings = unfenced(page)
-        .filter(|(_, line)| line.starts_with('#'))
-        .map(|(_, line)| line.trim_start_matches('#').trim());
-    let kept = |c: &char| c.is_alphanumeric() || " -_".contains(*c);
-    headings
-        .map(|heading| {
-            heading
-                .to_lowercase()
-                .chars()
-                .filter(kept)
-                .collect::<String>()
-                .replace(' ', "-")
-        })
-        .collect()
+/// Whether a link on this page leads to a file that exists, and, if it has a `#fragment`, to a heading of that file.
+fn link_target_exists(page: &str, link: &str) -> bool {
+    let (path, anchor) = link.split_once('#').unwrap_or((link, ""));
+    let mut target = root().join(page);
+    if !path.is_empty() {
+        target.pop();
+        target.push(path);
+    }
+
+    if anchor.is_empty() {
+        return target.exists();
+    }
+    std::fs::read_to_string(&target).is_ok_and(|text| anchors(&text).contains(anchor))
 }
 
 #[test]
@@ -409,40 +353,29 @@ fn every_link_to_a_file_or_heading_leads_there() {
     let mut broken = Vec::new();
     for page in pages() {
         for (number, line) in unfenced(&read(&page)) {
-            let without_code: String = line.split('`').step_by(2).collect();
-            let links = without_code
-                .split("](")
-                .skip(1)
-                .filter_map(|rest| rest.split(')').next());
-            for link in links.filter(|link| !link.contains("://")) {
-                let (path, anchor) = link.split_once('#').unwrap_or((link, ""));
-                let target = if path.is_empty() {
-                    root().join(&page)
-                } else {
-                    root().join(&page).with_file_name("").join(path)
-                };
-                let there = target.exists()
-                    && (anchor.is_empty()
-                        || std::fs::read_to_string(&target)
-                            .is_ok_and(|text| anchors(&text).contains(anchor)));
-                if !there {
+            for link in local_links(line) {
+                if !link_target_exists(&page, &link) {
                     broken.push(format!("{page}:{number}: {link}"));
                 }
             }
         }
     }
+
     assert!(broken.is_empty(), "{}", broken.join("\n"));
 }
 
 #[test]
 fn the_index_lists_every_page() {
     let index = read("docs/SUMMARY.md");
-    let mut pages = pages();
-    pages.retain(|page| {
-        page.strip_prefix("docs/")
-            .is_some_and(|page| page != "SUMMARY.md" && !index.contains(&format!("]({page})")))
-    });
-    assert!(pages.is_empty(), "add to docs/SUMMARY.md: {pages:?}");
+    let pages = pages();
+
+    let unlisted: Vec<&str> = pages
+        .iter()
+        .filter_map(|page| page.strip_prefix("docs/"))
+        .filter(|page| *page != "SUMMARY.md" && !index.contains(&format!("]({page})")))
+        .collect();
+
+    assert!(unlisted.is_empty(), "add to docs/SUMMARY.md: {unlisted:?}");
 }
 
 /// The address of the repository is a placeholder until a release is published.
@@ -474,22 +407,21 @@ fn is_date(digits_and_dashes: &str) -> bool {
 /// `joinder run lifecycle/NAME` must work where there is no repository.
 #[test]
 fn workflows_that_pages_name_without_a_file_are_in_the_program() {
-    let listed = Command::new(env!("CARGO_BIN_EXE_joinder"))
-        .args(["get", "workflows"])
-        .output()
-        .expect("joinder starts");
-    let listed = String::from_utf8(listed.stdout).expect("text");
+    let output = run_joinder(&["get", "workflows"], root());
+    let examples = String::from_utf8(output.stdout).expect("text");
+
     for page in pages() {
-        let text = read(&page);
-        let folders = text
-            .split("joinder run ")
-            .skip(1)
-            .filter_map(|rest| rest.split_once('/').map(|(folder, _)| folder));
-        for folder in folders.filter(|name| {
-            *name != "workflows" && !name.is_empty() && name.chars().all(|c| c.is_ascii_lowercase())
-        }) {
+        for arguments in read(&page).split("joinder run ").skip(1) {
+            let Some((folder, _)) = arguments.split_once('/') else {
+                continue;
+            };
+            let is_one_word = !folder.is_empty() && folder.chars().all(|c| c.is_ascii_lowercase());
+            if !is_one_word || folder == "workflows" {
+                continue;
+            }
+
             assert!(
-                listed
+                examples
                     .lines()
                     .any(|name| name.starts_with(&format!("{folder}/"))),
                 "{page} names {folder}/: add it to EXAMPLES in build.rs"
@@ -515,90 +447,62 @@ fn the_versions_that_kind_publishes_are_listed() {
 
 #[test]
 fn every_quoted_error_is_one_that_joinder_prints() {
-    let dir = root().join("tests/cli/snapshots");
-    let snapshots: Vec<String> = std::fs::read_dir(dir)
-        .expect("a folder")
-        .map(|entry| entry.expect("an entry").path())
-        .filter(|path: &PathBuf| {
-            path.display()
-                .to_string()
-                .contains("cli__command_line__bad__")
-        })
-        .map(|path| {
-            std::fs::read_to_string(path)
-                .expect("read")
-                .replace("tests/bad/", "")
-        })
-        .collect();
-    let errors: Vec<Block> = blocks(REFERENCE)
-        .into_iter()
-        .filter(|block| block.text.starts_with("error:"))
-        .collect();
-    assert!(!errors.is_empty());
-    for block in errors {
-        assert!(
-            snapshots
-                .iter()
-                .any(|printed| printed.contains(block.text.trim_end())),
-            "{}:{}: nobody says so",
-            block.doc,
-            block.line
-        );
-    }
-}
-
-/// Lines outside of fenced blocks, with their numbers from 1.
-fn unfenced(text: &str) -> impl Iterator<Item = (usize, &str)> {
-    let mut fenced = false;
-    (1..).zip(text.lines()).filter(move |(_, line)| {
-        let fence = line.trim_start().starts_with("```");
-        fenced ^= fence;
-        !fenced && !fence
-    })
-}
-
-/// Words in the inline code of a text; what is fenced does not describe.
-fn described(text: &str) -> BTreeSet<String> {
-    let code = unfenced(text).flat_map(|(_, line)| line.split('`').skip(1).step_by(2));
-    code.flat_map(|code| code.split(|c: char| !(c.is_alphanumeric() || c == '-')))
-        .map(str::to_owned)
-        .collect()
-}
-
-/// Names of properties, and words that can be values, wherever they stand.
-fn words(schema: &Value, found: &mut BTreeSet<String>) {
-    match schema {
-        Value::Object(map) => {
-            for (key, value) in map {
-                match (key.as_str(), value) {
-                    ("properties", Value::Object(properties)) => {
-                        found.extend(properties.keys().cloned());
-                    }
-                    ("const", Value::String(word)) => drop(found.insert(word.clone())),
-                    ("enum", Value::Array(all)) => {
-                        found.extend(all.iter().filter_map(Value::as_str).map(str::to_owned));
-                    }
-                    _ => {}
-                }
-                words(value, found);
-            }
+    let mut messages = Vec::new();
+    for path in files_below(&root().join("tests/cli/snapshots")) {
+        if path.to_string_lossy().contains("cli__command_line__bad__") {
+            let snapshot = std::fs::read_to_string(path).expect("read");
+            messages.push(snapshot.replace("tests/bad/", ""));
         }
-        Value::Array(list) => list.iter().for_each(|value| words(value, found)),
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
     }
+    let mut quoted_errors = blocks(REFERENCE);
+    quoted_errors.retain(|block| block.text.starts_with("error:"));
+    assert!(!quoted_errors.is_empty());
+
+    for block in quoted_errors {
+        let is_printed = messages
+            .iter()
+            .any(|message| message.contains(block.text.trim_end()));
+        assert!(is_printed, "{}: no snapshot has this error", block.place());
+    }
+}
+
+/// Adds the names of all properties in a JSON Schema, and all words that it allows as values, to `words`.
+fn collect_keys_and_words(schema: &Value, words: &mut BTreeSet<String>) {
+    if let Some(properties) = schema["properties"].as_object() {
+        words.extend(properties.keys().cloned());
+    }
+    if let Some(word) = schema["const"].as_str() {
+        words.insert(word.to_owned());
+    }
+    if let Some(variants) = schema["enum"].as_array() {
+        words.extend(variants.iter().filter_map(Value::as_str).map(str::to_owned));
+    }
+
+    let children: Vec<&Value> = match schema {
+        Value::Object(map) => map.values().collect(),
+        Value::Array(list) => list.iter().collect(),
+        _ => Vec::new(),
+    };
+    for child in children {
+        collect_keys_and_words(child, words);
+    }
+}
+
+fn trim_lines(text: &str) -> String {
+    text.lines().map(str::trim).collect::<Vec<_>>().join("\n")
 }
 
 /// Commands for people in trouble must work: a workflow runs each block of the guide.
 #[test]
 fn workflows_run_every_command_of_the_guides_without_joinder() {
-    let trimmed = |text: &str| text.lines().map(str::trim).collect::<Vec<_>>().join("\n");
     for (guide, workflow) in [("recovery", "runbook"), ("replace-ca", "ca-rotated")] {
-        let workflow = trimmed(&read(&format!("workflows/lifecycle/{workflow}.yaml")));
+        let workflow = trim_lines(&read(&format!("workflows/lifecycle/{workflow}.yaml")));
         let blocks = blocks(&format!("docs/guides/{guide}.md"));
+
         assert!(blocks.len() > 3);
         for block in blocks {
             // the workflow has another name for the lost node
-            let text = trimmed(
+            let text = trim_lines(
                 block
                     .text
                     .strip_prefix("lost=NAME\n")
@@ -616,22 +520,19 @@ fn workflows_run_every_command_of_the_guides_without_joinder() {
 /// `kubeadm reset` alone can take etcd's quorum, or the member of another machine.
 #[test]
 fn pages_that_advise_a_reset_link_to_the_safe_way() {
-    let is_advice = |page: &String| {
-        page.starts_with("docs/findings/")
-            || [
-                "docs/errors.md",
-                "docs/reference/fault-injection.md",
-                "docs/guides/recovery.md",
-            ]
-            .contains(&&**page)
-    };
+    let other_advice = [
+        "docs/errors.md",
+        "docs/reference/fault-injection.md",
+        "docs/guides/recovery.md",
+    ];
 
-    for page in pages().into_iter().filter(is_advice) {
+    for page in pages() {
+        let gives_advice =
+            page.starts_with("docs/findings/") || other_advice.contains(&page.as_str());
         let text = read(&page);
-        assert!(
-            !text.contains("kubeadm reset") || text.contains("#reset-a-control-plane)"),
-            "{page}"
-        );
+        if gives_advice && text.contains("kubeadm reset") {
+            assert!(text.contains("#reset-a-control-plane)"), "{page}");
+        }
     }
 }
 
@@ -644,14 +545,11 @@ fn commands_in_the_docs_have_their_safeguards() {
         // bugs/restore-keeps-identity
         ("snapshot restore", "--initial-cluster-token"),
     ];
-    let all: Vec<Block> = pages()
-        .iter()
-        .flat_map(|page| blocks(page))
-        .filter(|block| block.kind == "sh")
-        .collect();
+    let mut shell_blocks = blocks_of_all_pages();
+    shell_blocks.retain(|block| block.language == "sh");
 
     for (command, safeguard) in safeguards {
-        let with_command: Vec<&Block> = all
+        let with_command: Vec<&Block> = shell_blocks
             .iter()
             .filter(|block| block.text.contains(command))
             .collect();
@@ -659,9 +557,8 @@ fn commands_in_the_docs_have_their_safeguards() {
         for block in with_command {
             assert!(
                 block.text.contains(safeguard),
-                "{}:{}: `{command}` without `{safeguard}`",
-                block.doc,
-                block.line
+                "{}: `{command}` without `{safeguard}`",
+                block.place()
             );
         }
     }
@@ -676,6 +573,7 @@ fn each_workflow_that_breaks_something_states_how_it_fails() {
         let stated = text
             .lines()
             .filter_map(|line| line.strip_prefix("# fails: ")?.split_once(": "));
+
         assert_eq!(
             stated
                 .filter(|(judgement, text)| !judgement.is_empty() && !text.is_empty())
@@ -690,11 +588,12 @@ fn each_workflow_that_breaks_something_states_how_it_fails() {
 #[test]
 fn every_key_and_word_of_the_language_is_described() {
     let schema = language::schema();
-    let mut wanted = BTreeSet::new();
-    words(&schema, &mut wanted);
-    assert!(wanted.len() > 100, "{wanted:?}");
-    let described = described(&(read(REFERENCE) + &PAGES.map(read).concat()));
-    let missing: Vec<&String> = wanted.difference(&described).collect();
+    let mut expected = BTreeSet::new();
+    collect_keys_and_words(&schema, &mut expected);
+
+    assert!(expected.len() > 100, "{expected:?}");
+    let described = inline_code_words(&(read(REFERENCE) + &GENERATED_PAGES.map(read).concat()));
+    let missing: Vec<&String> = expected.difference(&described).collect();
     assert!(
         missing.is_empty(),
         "{REFERENCE} does not describe {missing:?}"

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use joinder::expect::Expectations;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::language;
 
@@ -18,7 +18,7 @@ const FAULTS_HEAD: &str = "# Faults
 What can be broken on purpose while a task of a [workflow](../workflows.md) runs. See also [how faults are injected](fault-injection.md).
 ";
 
-const HEAD: &str = "# Steps
+const STEPS_HEAD: &str = "# Steps
 
 <!-- Made from the comments in src/step: JOINDER_UPDATE=1 cargo test --test docs up_to_date -->
 
@@ -45,62 +45,70 @@ const FILE_HEAD: &str = "# The workflow file
 The keys of a [workflow](../workflows.md). A duration has its unit, as `500ms`, `20s` or `1h30m`; so has a size, as `512B` or `300MiB`.
 ";
 
+/// The keys of a map of which exactly one is required, such as the steps of a task.
+fn alternative_keys(definition: &Value) -> Vec<&str> {
+    let alternatives = definition["oneOf"].as_array().expect("alternatives");
+    alternatives
+        .iter()
+        .filter_map(|alternative| alternative["required"][0].as_str())
+        .collect()
+}
+
+/// One line with a link to the section of each key.
+fn links_to_sections(keys: &[&str]) -> String {
+    let links: Vec<String> = keys
+        .iter()
+        .map(|key| format!("[`{key}`](#{})", key.to_lowercase()))
+        .collect();
+    links.join(" · ")
+}
+
 #[test]
 fn the_page_of_the_file_is_up_to_date() {
     let types = language::types();
     let defs = &types["$defs"];
-    let steps = defs["Task"]["oneOf"]
-        .as_array()
-        .expect("steps")
-        .iter()
-        .filter_map(|way| way["required"][0].as_str());
-    let mut task = defs["Task"].clone();
-    let keys = task["properties"].as_object_mut().expect("keys");
-    // `args` and `dir` belong to the step `cmd`
-    for key in steps.filter(|key| *key != "expect").chain(["args", "dir"]) {
-        keys.remove(key);
+
+    // Steps have their own page, and so have `args` and `dir`, which belong to the step `cmd`.
+    let mut step_keys = alternative_keys(&defs["Task"]);
+    step_keys.retain(|key| *key != "expect");
+    step_keys.extend(["args", "dir"]);
+    let mut task_without_steps = defs["Task"].clone();
+    let properties = task_without_steps["properties"]
+        .as_object_mut()
+        .expect("keys");
+    for key in step_keys {
+        properties.remove(key);
     }
-    task["oneOf"] = json!([]);
-    let tables = language::table(&types, defs)
-        + "\nKeys of a task in `tasks`, next to its [step](steps.md):\n"
-        + &language::table(&task, defs);
-    up_to_date(FILE, &format!("{FILE_HEAD}{tables}"));
+    task_without_steps["oneOf"] = json!([]);
+
+    let file_table = language::table(&types, defs);
+    let task_table = language::table(&task_without_steps, defs);
+    let page = format!(
+        "{FILE_HEAD}{file_table}\nKeys of a task in `tasks`, next to its [step](steps.md):\n{task_table}"
+    );
+    assert_page_is_up_to_date(FILE, &page);
 }
 
 #[test]
 fn the_page_of_steps_is_up_to_date() {
     let types = language::types();
-    let steps = types["$defs"]["Task"]["oneOf"].as_array().expect("steps");
-    let keys: Vec<&str> = steps
-        .iter()
-        .filter_map(|way| way["required"][0].as_str())
-        .filter(|key| !matches!(*key, "import" | "expect"))
-        .collect();
-    let list: Vec<String> = keys
-        .iter()
-        .map(|key| format!("[`{key}`](#{key})"))
-        .collect();
-    up_to_date(
-        STEPS,
-        &format!(
-            "{HEAD}\n{}\n{}",
-            list.join(" · "),
-            language::sections(&types, "Task", &keys)
-        ),
-    );
+    let mut keys = alternative_keys(&types["$defs"]["Task"]);
+    keys.retain(|key| !matches!(*key, "import" | "expect"));
+
+    let links = links_to_sections(&keys);
+    let sections = language::sections(&types, "Task", &keys);
+
+    assert_page_is_up_to_date(STEPS, &format!("{STEPS_HEAD}\n{links}\n{sections}"));
 }
 
 #[test]
 fn the_page_of_expectations_is_up_to_date() {
-    let keys = Expectations::KEYS;
-    let list: Vec<String> = keys
-        .iter()
-        .map(|key| format!("[`{key}`](#{})", key.to_lowercase()))
-        .collect();
-    let sections = language::sections(&language::types(), "Expectations", keys);
-    up_to_date(
+    let links = links_to_sections(Expectations::KEYS);
+    let sections = language::sections(&language::types(), "Expectations", Expectations::KEYS);
+
+    assert_page_is_up_to_date(
         EXPECTATIONS,
-        &format!("{EXPECTATIONS_HEAD}\n{}\n{sections}", list.join(" · ")),
+        &format!("{EXPECTATIONS_HEAD}\n{links}\n{sections}"),
     );
 }
 
@@ -108,42 +116,33 @@ fn the_page_of_expectations_is_up_to_date() {
 fn the_page_of_faults_is_up_to_date() {
     let types = language::types();
     let defs = &types["$defs"];
-    let ways = defs["Action"]["oneOf"].as_array().expect("faults");
-    let keys: Vec<&str> = ways
-        .iter()
-        .filter_map(|way| way["required"][0].as_str())
-        .collect();
-    let list: Vec<String> = keys
-        .iter()
-        .map(|key| format!("[`{key}`](#{})", key.to_lowercase()))
-        .collect();
-    let (fault, trigger) = (
-        language::table(&defs["Fault"], defs),
-        language::table(&defs["Trigger"], defs),
-    );
+    let keys = alternative_keys(&defs["Action"]);
+
+    let fault_table = language::table(&defs["Fault"], defs);
+    let links = links_to_sections(&keys);
+    let trigger_table = language::table(&defs["Trigger"], defs);
     let sections = language::sections(&types, "Action", &keys);
-    up_to_date(
-        FAULTS,
-        &format!(
-            "{FAULTS_HEAD}{fault}\nKeys of `do`: {}\n\n## Triggers\n{trigger}{sections}",
-            list.join(" · ")
-        ),
+
+    let page = format!(
+        "{FAULTS_HEAD}{fault_table}\nKeys of `do`: {links}\n\n## Triggers\n{trigger_table}{sections}"
     );
+    assert_page_is_up_to_date(FAULTS, &page);
 }
 
+/// Asserts that a page has this text. With `JOINDER_UPDATE` it writes the page first.
 #[expect(
     clippy::disallowed_methods,
     reason = "JOINDER_UPDATE makes the test write the file"
 )]
-fn up_to_date(page: &str, text: &str) {
+fn assert_page_is_up_to_date(page: &str, text: &str) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(page);
     if std::env::var_os("JOINDER_UPDATE").is_some() {
         std::fs::create_dir_all(path.parent().expect("a folder")).expect("made");
         std::fs::write(&path, text).expect("written");
     }
-    let there = std::fs::read_to_string(&path).unwrap_or_default();
+    let committed = std::fs::read_to_string(&path).unwrap_or_default();
     assert!(
-        there == text,
+        committed == text,
         "{page} is out of date: JOINDER_UPDATE=1 cargo test --test docs up_to_date"
     );
 }

@@ -4,40 +4,23 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
+use crate::files::files_below;
 use crate::language;
+use crate::markdown::root;
 
 /// Where the schema is committed, below the root.
 const SCHEMA: &str = "schema/workflow.v2.json";
 
-fn root() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-}
-
+/// All shipped workflows, except those in kinder's language.
 fn workflows() -> Vec<PathBuf> {
-    let mut open = vec![root().join("workflows")];
-    let mut found = Vec::new();
-    while let Some(dir) = open.pop() {
-        for path in std::fs::read_dir(dir)
-            .expect("a folder")
-            .map(|e| e.expect("an entry").path())
-        {
-            // those are in kinder's own language
-            if path.ends_with("workflows/kinder") {
-                continue;
-            }
-            if path.is_dir() {
-                open.push(path);
-            } else {
-                found.push(path);
-            }
-        }
-    }
-    found
+    let mut files = files_below(&root().join("workflows"));
+    files.retain(|path| !path.starts_with(root().join("workflows/kinder")));
+    files
 }
 
-fn yaml(path: &Path) -> Value {
+fn read_yaml(path: &Path) -> Value {
     let text = std::fs::read_to_string(path).expect("read");
-    serde_saphyr::from_str(&text).unwrap_or_else(|e| panic!("{}: {e}", path.display()))
+    serde_saphyr::from_str(&text).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
 fn validator() -> jsonschema::Validator {
@@ -51,13 +34,14 @@ fn validator() -> jsonschema::Validator {
 )]
 fn the_committed_schema_is_up_to_date() {
     let path = root().join(SCHEMA);
-    let new = language::schema_text();
+    let generated = language::schema_text();
     if std::env::var_os("JOINDER_UPDATE").is_some() {
-        std::fs::write(&path, &new).expect("written");
+        std::fs::write(&path, &generated).expect("written");
     }
     let committed = std::fs::read_to_string(&path).unwrap_or_default();
+
     assert!(
-        committed == new,
+        committed == generated,
         "{SCHEMA} is out of date: JOINDER_UPDATE=1 cargo test --test docs up_to_date"
     );
 }
@@ -67,18 +51,17 @@ fn every_shipped_workflow_is_valid_and_names_the_schema_for_editors() {
     let validator = validator();
     for path in workflows() {
         let errors: Vec<String> = validator
-            .iter_errors(&yaml(&path))
-            .map(|e| format!("{}: {e}", e.instance_path()))
+            .iter_errors(&read_yaml(&path))
+            .map(|error| format!("{}: {error}", error.instance_path()))
             .collect();
         assert!(errors.is_empty(), "{}: {errors:#?}", path.display());
+
         let text = std::fs::read_to_string(&path).expect("read");
-        let named = text
-            .lines()
-            .next()
-            .and_then(|line| line.strip_prefix("# yaml-language-server: $schema="));
-        let target = path.parent().expect("a folder").join(
-            named.unwrap_or_else(|| panic!("{}: no schema in its first line", path.display())),
-        );
+        let first_line = text.lines().next().unwrap_or_default();
+        let Some(schema_path) = first_line.strip_prefix("# yaml-language-server: $schema=") else {
+            panic!("{}: no schema in its first line", path.display())
+        };
+        let target = path.with_file_name(schema_path);
         assert_eq!(
             target.canonicalize().expect("there"),
             root().join(SCHEMA).canonicalize().expect("there"),
@@ -112,7 +95,7 @@ fn files_that_the_schema_can_know_to_be_bad_are_refused_by_it() {
         "unknown-bound",
     ] {
         assert!(
-            !validator.is_valid(&yaml(&root().join(format!("tests/bad/{name}.yaml")))),
+            !validator.is_valid(&read_yaml(&root().join(format!("tests/bad/{name}.yaml")))),
             "{name}"
         );
     }
@@ -124,7 +107,8 @@ fn a_template_may_stand_wherever_a_value_is_typed() {
     let workflow: Value = serde_saphyr::from_str(text).expect("YAML");
     let errors: Vec<String> = validator()
         .iter_errors(&workflow)
-        .map(|e| format!("{}: {e}", e.instance_path()))
+        .map(|error| format!("{}: {error}", error.instance_path()))
         .collect();
+
     assert!(errors.is_empty(), "{errors:#?}");
 }

@@ -1,8 +1,9 @@
-//! kinder's actions on a cluster whose nodes are made and not joined.
+//! kinder's actions on a cluster whose nodes are created and not joined.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use joinder::cluster::node::PatchFile;
 use joinder::engine::ContainerEngine;
 use joinder::engine::label::Labels;
 use joinder::event::Event;
@@ -12,9 +13,11 @@ use joinder::state::Bus;
 use joinder::step::Order;
 use joinder::sys::stop::Stop;
 
-use crate::support::{Rig, plan};
+use crate::assertions::assert_contains;
+use crate::support::engine::EngineCall;
+use crate::support::{Rig, image_file, plan};
 
-const ALL: [KinderAction; 10] = [
+const ALL_ACTIONS: [KinderAction; 10] = [
     KinderAction::ClusterInfo,
     KinderAction::CopyCerts,
     KinderAction::KubeadmConfig,
@@ -26,7 +29,9 @@ const ALL: [KinderAction; 10] = [
     KinderAction::SetupExternalCa,
     KinderAction::SmokeTest,
 ];
-const FILES: [&str; 8] = [
+
+/// The files in `/etc/kubernetes/pki` that all control planes share.
+const SHARED_PKI_FILES: [&str; 8] = [
     "ca.crt",
     "ca.key",
     "front-proxy-ca.crt",
@@ -37,43 +42,57 @@ const FILES: [&str; 8] = [
     "etcd/ca.key",
 ];
 
-/// Nodes only, with all that kubeadm would have made on the first.
-pub(crate) async fn nodes() -> Rig {
-    let create = "{version: 2, cluster: {name: one, controlPlanes: 3, workers: 1}, tasks: [{name: create, create: {}}]}";
-    nodes_of(create, &[], 1).await
-}
+const SKEWED_WORKFLOW: &str =
+    "{version: 2, cluster: {name: one, controlPlanes: 3, workers: 1, versions: [{nodes: [cp3, workers], kubernetes: v1.30.4}]},
+    tasks: [{name: create, create: {}}, {name: init, init: {}}, {name: join, join: {}}]}";
 
-/// The same by a workflow's first tasks, with images of these versions beside it.
-async fn nodes_of(workflow: &str, versions: &[&str], tasks: usize) -> Rig {
-    let rig = Rig::new();
-    for version in versions {
-        programs(&rig, version);
-    }
-    let pki = FILES.map(|file| {
-        (
-            format!("/etc/kubernetes/pki/{file}"),
-            format!("{file} of the image").into_bytes(),
-        )
-    });
-    let more = [
-        ("/kind/version", "v1.36.3\n"),
-        ("/kinder/upgrade/version", "v1.37.2\n"),
-        (
+/// A rig whose node image already has the files that `kubeadm init` would write, and a version to upgrade to.
+fn rig_with_kubeadm_files() -> Rig {
+    let mut files = vec![
+        image_file("/kind/version", "v1.36.3\n"),
+        image_file("/kinder/upgrade/version", "v1.37.2\n"),
+        image_file(
             "/etc/kubernetes/admin.conf",
             "server: https://10.213.0.2:6443\n",
         ),
-        (
+        image_file(
             "/etc/kubernetes/manifests/kube-apiserver.yaml",
             "kind: Pod\n",
         ),
     ];
-    let more = more.map(|(path, text)| (path.to_owned(), text.as_bytes().to_vec()));
+    for name in SHARED_PKI_FILES {
+        let path = format!("/etc/kubernetes/pki/{name}");
+        files.push(image_file(&path, &format!("{name} of the image")));
+    }
+
+    let rig = Rig::new();
+    rig.engine.add_image("node", Labels::new(), files);
+    rig
+}
+
+/// Creates the containers of three control planes and a worker, without running kubeadm.
+pub(crate) async fn create_nodes() -> Rig {
+    let workflow = "{version: 2, cluster: {name: one, controlPlanes: 3, workers: 1}, tasks: [{name: create, create: {}}]}";
+    let rig = rig_with_kubeadm_files();
+    rig.run_and_retain(&plan(workflow))
+        .await
+        .assert_no_failure();
+    rig
+}
+
+/// Runs the first `task_count` tasks of [`SKEWED_WORKFLOW`], and keeps the cluster.
+async fn create_skewed_cluster(task_count: usize) -> Rig {
+    let rig = rig_with_kubeadm_files();
+    let old_programs = [
+        image_file("/usr/bin/kubeadm", "kubeadm v1.30.4"),
+        image_file("/usr/bin/kubelet", "kubelet v1.30.4"),
+    ];
     rig.engine
-        .add_image("node", Labels::new(), pki.into_iter().chain(more));
-    let mut plan = plan(workflow);
-    plan.tasks.truncate(tasks);
-    let ran = rig.run_with_retain(&plan, "r1", &Stop::new(), true).await;
-    assert_eq!(ran.result.first_failure, None, "{}", ran.reason());
+        .add_image("node-v1.30.4", Labels::new(), old_programs);
+    let mut plan = plan(SKEWED_WORKFLOW);
+    plan.tasks.truncate(task_count);
+
+    rig.run_and_retain(&plan).await.assert_no_failure();
     rig
 }
 
@@ -85,7 +104,10 @@ pub(crate) fn options() -> ActionOptions {
         wait: Duration::ZERO,
         order: Order::Serial,
         upgrade_version: Some("v1.37.2".into()),
-        patches: vec![("etcd.json".into(), b"{}".to_vec())],
+        patches: vec![PatchFile {
+            name: "etcd.json".into(),
+            contents: b"{}".to_vec(),
+        }],
         kubeadm_overrides: KubeadmOverrides {
             verbosity: Some(3),
             copy_certs: CopyCerts::Manual,
@@ -96,103 +118,114 @@ pub(crate) fn options() -> ActionOptions {
     }
 }
 
-pub(crate) async fn done(
+fn dry_run() -> ActionOptions {
+    ActionOptions {
+        dry_run: true,
+        ..options()
+    }
+}
+
+fn only_node(node: &str) -> ActionOptions {
+    ActionOptions {
+        only_node: Some(node.into()),
+        ..options()
+    }
+}
+
+fn wait_up_to(wait: Duration) -> ActionOptions {
+    ActionOptions { wait, ..options() }
+}
+
+/// Runs an action, and returns its result and the events that it published.
+pub(crate) async fn try_action(
     rig: &Rig,
     action: KinderAction,
     options: ActionOptions,
 ) -> (Result<(), ActionError>, Vec<Event>) {
-    let (runtime, events): (Arc<dyn ContainerEngine>, Bus) =
-        (Arc::new(rig.engine.clone()), Bus::new());
-    let mut subscription = events.subscribe();
-    let done = run_action(action, options, &runtime, &events, &Stop::new()).await;
-    events.close();
-    let mut all = Vec::new();
-    while let Some(entry) = subscription.recv().await {
-        all.push(entry.event);
+    let engine: Arc<dyn ContainerEngine> = Arc::new(rig.engine.clone());
+    let bus = Bus::new();
+    let mut subscription = bus.subscribe();
+
+    let result = run_action(action, options, &engine, &bus, &Stop::new()).await;
+
+    bus.close();
+    let mut events = Vec::new();
+    while let Some(record) = subscription.recv().await {
+        events.push(record.event);
     }
-    (done, all)
+    (result, events)
 }
 
-/// `NODE: words of the command line`.
-fn commands(events: &[Event]) -> Vec<String> {
-    let command = |event: &Event| {
-        if let Event::KubeadmStarted { node, argv } = event {
-            Some(format!("{node}: {}", argv[1..].join(" ")))
-        } else {
-            None
-        }
-    };
-    events.iter().filter_map(command).collect()
-}
-
-fn notes(events: &[Event]) -> String {
-    let note = |event: &Event| {
-        if let Event::Note { text } | Event::Warning { text } = event {
-            Some(text.clone())
-        } else {
-            None
-        }
-    };
+/// Runs an action that must succeed, and returns the events that it published.
+pub(crate) async fn do_action(
+    rig: &Rig,
+    action: KinderAction,
+    options: ActionOptions,
+) -> Vec<Event> {
+    let (result, events) = try_action(rig, action, options).await;
+    if let Err(error) = result {
+        panic!("{action:?}: {error}\n{}", messages(&events));
+    }
     events
+}
+
+/// Each call of kubeadm, as `NODE: ARGUMENTS`.
+fn kubeadm_commands(events: &[Event]) -> Vec<String> {
+    let mut commands = Vec::new();
+    for event in events {
+        if let Event::KubeadmStarted { node, argv } = event {
+            commands.push(format!("{node}: {}", argv[1..].join(" ")));
+        }
+    }
+    commands
+}
+
+/// Notes and warnings, one a line.
+fn messages(events: &[Event]) -> String {
+    let mut lines = Vec::new();
+    for event in events {
+        if let Event::Note { text } | Event::Warning { text } = event {
+            lines.push(text.as_str());
+        }
+    }
+    lines.join("\n")
+}
+
+/// The version of kubeadm's API in the node's configuration, such as `v1beta4`.
+fn kubeadm_api_version(rig: &Rig, node: &str) -> String {
+    let config = rig.read_file(node, "/kind/kubeadm.conf");
+    let version = config.lines().find_map(|line| {
+        line.trim_start_matches("apiVersion: ")
+            .strip_prefix("kubeadm.k8s.io/")
+    });
+    version.unwrap_or_default().to_owned()
+}
+
+/// Whether a call only asks the engine something. An `exec` does not count: it starts an agent, which can do anything.
+fn is_read_only(call: &EngineCall) -> bool {
+    ["list", "inspect", "read", "look", "ask"]
         .iter()
-        .filter_map(note)
-        .collect::<Vec<_>>()
-        .join("\n")
-}
-
-pub(crate) fn file(rig: &Rig, container: &str, path: &str) -> String {
-    String::from_utf8(rig.engine.file(container, path).unwrap_or_default()).expect("text")
-}
-
-fn backends(rig: &Rig) -> Vec<String> {
-    let text = file(rig, "one-lb", "/kind/backends");
-    text.lines()
-        .filter_map(|line| Some(line.split_once(":6443 ")?.1.to_owned()))
-        .collect()
+        .any(|verb| call.action.starts_with(verb))
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_dry_run_of_any_action_touches_nothing_and_prints_what_it_would_do() {
-    let rig = nodes().await;
-    // questions, and no start of an agent, through which anything can be done
-    let is_change = |op: &str| {
-        !["list", "inspect", "read", "look", "ask"]
-            .iter()
-            .any(|word| op.starts_with(word))
-    };
-    for action in ALL {
-        let before = rig.engine.calls().len();
-        let (done, events) = done(
-            &rig,
-            action,
-            ActionOptions {
-                dry_run: true,
-                ..options()
-            },
-        )
-        .await;
-        done.unwrap_or_else(|e| panic!("{action:?}: {e}"));
-        let changes: Vec<String> = rig.engine.calls()[before..]
-            .iter()
-            .filter(|call| is_change(call.action))
-            .map(|call| format!("{} {}", call.action, call.target))
-            .collect();
-        assert!(changes.is_empty(), "{action:?}: {changes:?}");
+    let rig = create_nodes().await;
+
+    for action in ALL_ACTIONS {
+        let earlier_call_count = rig.engine.calls().len();
+
+        let events = do_action(&rig, action, dry_run()).await;
+
+        let calls = rig.engine.calls().split_off(earlier_call_count);
+        assert!(calls.iter().all(is_read_only), "{action:?}: {calls:?}");
         assert!(
-            !notes(&events).is_empty() || action == KinderAction::LoadBalancer,
-            "{action:?} says nothing"
+            !messages(&events).is_empty() || action == KinderAction::LoadBalancer,
+            "{action:?} prints nothing"
         );
     }
-    let (_, events) = done(
-        &rig,
-        KinderAction::KubeadmJoin,
-        ActionOptions {
-            dry_run: true,
-            ..options()
-        },
-    )
-    .await;
-    let text = notes(&events);
+
+    let printed = messages(&do_action(&rig, KinderAction::KubeadmJoin, dry_run()).await);
     for part in [
         "one-control-plane-3: write /kinder/patches/etcd.json (2 bytes)",
         "one-control-plane-2: write /etc/kubernetes/pki/etcd/ca.key",
@@ -200,54 +233,49 @@ async fn a_dry_run_of_any_action_touches_nothing_and_prints_what_it_would_do() {
         "one-worker-1: run kubeadm join --config /kind/kubeadm.conf --v=3",
         "one-lb: write /kind/backends",
     ] {
-        assert!(text.contains(part), "{part} in\n{text}");
+        assert_contains(&printed, part);
     }
     assert!(
-        !text.contains("abcdef.0123456789abcdef"),
-        "a token is shown\n{text}"
+        !printed.contains("abcdef.0123456789abcdef"),
+        "a token is shown\n{printed}"
     );
 }
 
 #[tokio::test(start_paused = true)]
 async fn control_planes_join_before_workers_and_the_balancer_follows_the_cluster() {
-    let rig = nodes().await;
-    assert_eq!(backends(&rig), Vec::<String>::new());
-    let (init, events) = done(&rig, KinderAction::KubeadmInit, options()).await;
-    init.expect("it works");
+    let rig = create_nodes().await;
+    assert_eq!(rig.load_balancer_backends(), Vec::<String>::new());
+
+    let events = do_action(&rig, KinderAction::KubeadmInit, options()).await;
     assert_eq!(
-        commands(&events),
+        kubeadm_commands(&events),
         ["one-control-plane-1: init --config /kind/kubeadm.conf --v=3"]
     );
-    assert_eq!(backends(&rig), ["one-control-plane-1"]);
-    let document = file(&rig, "one-control-plane-1", "/kind/kubeadm.conf");
-    assert!(
-        document.contains("directory: /kinder/patches") && !document.contains("certificateKey"),
-        "{document}"
-    );
+    assert_eq!(rig.load_balancer_backends(), ["one-control-plane-1"]);
+    let config = rig.read_file("one-control-plane-1", "/kind/kubeadm.conf");
+    assert_contains(&config, "directory: /kinder/patches");
+    assert!(!config.contains("certificateKey"), "{config}");
 
-    // one by one, by processes that know nothing of each other
-    let third = ActionOptions {
-        only_node: Some("one-control-plane-3".into()),
-        ..options()
-    };
-    done(&rig, KinderAction::KubeadmJoin, third)
-        .await
-        .0
-        .expect("it works");
+    // Each action starts without knowing of the earlier ones, as a new process does.
+    do_action(
+        &rig,
+        KinderAction::KubeadmJoin,
+        only_node("one-control-plane-3"),
+    )
+    .await;
     assert_eq!(
-        backends(&rig),
+        rig.load_balancer_backends(),
         ["one-control-plane-1", "one-control-plane-3"]
     );
-    let second = ActionOptions {
-        only_node: Some("one-control-plane-2".into()),
-        ..options()
-    };
-    done(&rig, KinderAction::KubeadmJoin, second)
-        .await
-        .0
-        .expect("it works");
+
+    do_action(
+        &rig,
+        KinderAction::KubeadmJoin,
+        only_node("one-control-plane-2"),
+    )
+    .await;
     assert_eq!(
-        backends(&rig),
+        rig.load_balancer_backends(),
         [
             "one-control-plane-1",
             "one-control-plane-2",
@@ -255,313 +283,213 @@ async fn control_planes_join_before_workers_and_the_balancer_follows_the_cluster
         ]
     );
     assert_eq!(
-        file(&rig, "one-control-plane-2", "/kinder/patches/etcd.json"),
+        rig.read_file("one-control-plane-2", "/kinder/patches/etcd.json"),
         "{}"
     );
 }
 
-/// A node image of a version, with just what is taken out of it.
-fn programs(rig: &Rig, version: &str) {
-    let files = [
-        ("/usr/bin/kubeadm", "kubeadm"),
-        ("/usr/bin/kubelet", "kubelet"),
-    ];
-    let files =
-        files.map(|(path, text)| (path.to_owned(), format!("{text} {version}").into_bytes()));
-    rig.engine
-        .add_image(&format!("node-{version}"), Labels::new(), files);
-}
-
-const SKEWED: &str =
-    "{version: 2, cluster: {name: one, controlPlanes: 3, workers: 1, versions: [{nodes: [cp3, workers], kubernetes: v1.30.4}]},
-    tasks: [{name: create, create: {}}, {name: init, init: {}}, {name: join, join: {}}]}";
-
-fn api(rig: &Rig, node: &str) -> String {
-    let document = file(rig, node, "/kind/kubeadm.conf");
-    document
-        .lines()
-        .find_map(|line| {
-            line.trim_start_matches("apiVersion: ")
-                .strip_prefix("kubeadm.k8s.io/")
-        })
-        .unwrap_or_default()
-        .to_owned()
-}
-
 #[tokio::test(start_paused = true)]
 async fn nodes_of_another_version_have_its_programs_and_documents_that_it_reads() {
-    let rig = nodes_of(SKEWED, &["v1.30.4"], 1).await;
+    let rig = create_skewed_cluster(1).await;
+
     for (node, version, kubeadm) in [
         ("one-control-plane-2", "v1.36.3\n", ""),
         ("one-control-plane-3", "v1.30.4\n", "kubeadm v1.30.4"),
         ("one-worker-1", "v1.30.4\n", "kubeadm v1.30.4"),
     ] {
-        assert_eq!(
-            (
-                file(&rig, node, "/kind/version").as_str(),
-                file(&rig, node, "/usr/bin/kubeadm").as_str()
-            ),
-            (version, kubeadm)
-        );
+        assert_eq!(rig.read_file(node, "/kind/version"), version);
+        assert_eq!(rig.read_file(node, "/usr/bin/kubeadm"), kubeadm);
     }
     assert_eq!(
-        file(&rig, "one-worker-1", "/usr/bin/kubelet"),
+        rig.read_file("one-worker-1", "/usr/bin/kubelet"),
         "kubelet v1.30.4"
     );
-    let names: Vec<String> = rig
-        .engine
-        .list_containers(&[])
-        .await
-        .expect("listed")
-        .into_iter()
-        .map(|c| c.name)
-        .collect();
+
+    // The container from which the old programs were copied is gone.
+    let containers = rig.engine.list_containers(&[]).await.expect("listed");
+    assert_eq!(containers.len(), 5, "{containers:?}");
     assert!(
-        names.len() == 5 && names.iter().all(|name| name.starts_with("one-")),
-        "{names:?}"
+        containers
+            .iter()
+            .all(|container| container.name.starts_with("one-")),
+        "{containers:?}"
     );
-    // each action is a process of its own, which finds the versions in the nodes
-    done(&rig, KinderAction::KubeadmInit, options())
-        .await
-        .0
-        .expect("it works");
-    done(&rig, KinderAction::KubeadmJoin, options())
-        .await
-        .0
-        .expect("it works");
-    let found = [
-        "control-plane-1",
-        "control-plane-2",
-        "control-plane-3",
-        "worker-1",
-    ]
-    .map(|node| api(&rig, &format!("one-{node}")));
-    assert_eq!(found, ["v1beta4", "v1beta4", "v1beta3", "v1beta3"]);
-    // a run knows them from its plan
-    let rig = nodes_of(SKEWED, &["v1.30.4"], 3).await;
+
+    // An action has no plan, so it reads the versions from the nodes.
+    do_action(&rig, KinderAction::KubeadmInit, options()).await;
+    do_action(&rig, KinderAction::KubeadmJoin, options()).await;
+    assert_eq!(kubeadm_api_version(&rig, "one-control-plane-1"), "v1beta4");
+    assert_eq!(kubeadm_api_version(&rig, "one-control-plane-2"), "v1beta4");
+    assert_eq!(kubeadm_api_version(&rig, "one-control-plane-3"), "v1beta3");
+    assert_eq!(kubeadm_api_version(&rig, "one-worker-1"), "v1beta3");
+
+    // A run takes them from its plan.
+    let joined_by_run = create_skewed_cluster(3).await;
     assert_eq!(
-        [api(&rig, "one-control-plane-2"), api(&rig, "one-worker-1")],
-        ["v1beta4", "v1beta3"]
+        kubeadm_api_version(&joined_by_run, "one-control-plane-2"),
+        "v1beta4"
+    );
+    assert_eq!(
+        kubeadm_api_version(&joined_by_run, "one-worker-1"),
+        "v1beta3"
     );
 }
 
 #[tokio::test(start_paused = true)]
 async fn all_join_in_kinders_order_or_all_at_once() {
-    for (order, first) in [
-        (Order::Serial, "one-control-plane-2"),
-        (Order::Parallel, ""),
+    for (order, first_node, expected_at_once) in [
+        (Order::Serial, "one-control-plane-2", 1),
+        (Order::Parallel, "", 3),
     ] {
-        let rig = nodes().await;
-        done(&rig, KinderAction::KubeadmInit, options())
-            .await
-            .0
-            .expect("it works");
-        let (join, events) = done(
-            &rig,
-            KinderAction::KubeadmJoin,
-            ActionOptions { order, ..options() },
-        )
-        .await;
-        join.expect("it works");
-        let commands = commands(&events);
-        assert_eq!(commands.len(), 3, "{commands:?}");
-        assert!(commands[0].starts_with(first), "{commands:?}");
-        let finished = events
+        let rig = create_nodes().await;
+        do_action(&rig, KinderAction::KubeadmInit, options()).await;
+
+        let join_options = ActionOptions { order, ..options() };
+        let events = do_action(&rig, KinderAction::KubeadmJoin, join_options).await;
+
+        let joins = kubeadm_commands(&events);
+        assert_eq!(joins.len(), 3, "{joins:?}");
+        assert!(joins[0].starts_with(first_node), "{joins:?}");
+        let first_end = events
             .iter()
             .position(|event| matches!(event, Event::KubeadmFinished { .. }))
-            .expect("one ended");
-        let begun = events[..finished]
-            .iter()
-            .filter(|event| matches!(event, Event::KubeadmStarted { .. }))
-            .count();
-        assert_eq!(
-            begun,
-            if order == Order::Serial { 1 } else { 3 },
-            "{order:?}"
+            .expect("a join has ended");
+        let started_at_once = kubeadm_commands(&events[..first_end]).len();
+        assert_eq!(started_at_once, expected_at_once, "{order:?}");
+        assert_eq!(rig.load_balancer_backends().len(), 3);
+
+        let (_, reset_events) = try_action(&rig, KinderAction::KubeadmReset, options()).await;
+
+        let resets = kubeadm_commands(&reset_events);
+        let last_reset = resets.last().expect("a reset");
+        assert!(
+            last_reset.starts_with("one-control-plane-1:"),
+            "the first node is reset last: {resets:?}"
         );
-        assert_eq!(backends(&rig).len(), 3);
-        let reset = done(&rig, KinderAction::KubeadmReset, options()).await;
-        let nodes: Vec<String> = self::commands(&reset.1)
-            .iter()
-            .filter_map(|line| Some(line.split_once(':')?.0.to_owned()))
-            .collect();
-        assert_eq!(
-            nodes.last().map(String::as_str),
-            Some("one-control-plane-1"),
-            "the first stays as long as any: {nodes:?}"
-        );
-        assert_eq!(backends(&rig), Vec::<String>::new());
+        assert_eq!(rig.load_balancer_backends(), Vec::<String>::new());
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn certificates_are_copied_from_the_first_and_a_key_may_be_missing() {
-    let rig = nodes().await;
-    let (copied, events) = done(&rig, KinderAction::CopyCerts, options()).await;
-    copied.expect("it works");
-    assert!(
-        notes(&events).contains("to one-control-plane-2, one-control-plane-3"),
-        "{}",
-        notes(&events)
+    let rig = create_nodes().await;
+
+    let events = do_action(&rig, KinderAction::CopyCerts, options()).await;
+
+    assert_contains(
+        &messages(&events),
+        "to one-control-plane-2, one-control-plane-3",
     );
-    assert_eq!(
-        file(
-            &rig,
-            "one-control-plane-3",
-            "/etc/kubernetes/pki/etcd/ca.key"
-        ),
-        "etcd/ca.key of the image"
-    );
+    let key = rig.read_file("one-control-plane-3", "/etc/kubernetes/pki/etcd/ca.key");
+    assert_eq!(key, "etcd/ca.key of the image");
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_upgrade_ends_when_each_node_is_whole_again() {
-    let rig = nodes().await;
-    done(&rig, KinderAction::KubeadmInit, options())
-        .await
-        .0
-        .expect("it works");
-    done(&rig, KinderAction::KubeadmJoin, options())
-        .await
-        .0
-        .expect("it works");
-    let patient = || ActionOptions {
-        wait: Duration::from_secs(30),
-        ..options()
-    };
-    let (upgraded, events) = done(&rig, KinderAction::KubeadmUpgrade, patient()).await;
-    upgraded.unwrap_or_else(|e| panic!("{e}\n{}", notes(&events)));
-    assert!(
-        notes(&events).contains("one-control-plane-3 is Ready"),
-        "{}",
-        notes(&events)
-    );
-    // its kubelet has told its version, and its pod is not Ready any more
+    let rig = create_nodes().await;
+    do_action(&rig, KinderAction::KubeadmInit, options()).await;
+    do_action(&rig, KinderAction::KubeadmJoin, options()).await;
+    let wait = Duration::from_secs(30);
+
+    let events = do_action(&rig, KinderAction::KubeadmUpgrade, wait_up_to(wait)).await;
+    assert_contains(&messages(&events), "one-control-plane-3 is Ready");
+
+    // It is not enough that the kubelet reports the new version: the static pods must be Ready too.
     rig.nodes
-        .unready("one-control-plane-1", "kube-apiserver-one-control-plane-2");
-    let (upgraded, _) = done(&rig, KinderAction::KubeadmUpgrade, patient()).await;
-    let why = upgraded.expect_err("it is not whole").to_string();
-    assert!(
-        why.contains("one-control-plane-2 is Ready: not within")
-            && why.contains("kube-apiserver: its pod is not Ready"),
-        "{why}"
-    );
+        .set_pod_unready("one-control-plane-1", "kube-apiserver-one-control-plane-2");
+    let (result, _) = try_action(&rig, KinderAction::KubeadmUpgrade, wait_up_to(wait)).await;
+    let error = result.expect_err("a pod is not Ready").to_string();
+    assert_contains(&error, "one-control-plane-2 is Ready: not within");
+    assert_contains(&error, "kube-apiserver: its pod is not Ready");
 }
 
 #[tokio::test(start_paused = true)]
 async fn init_waits_until_the_controller_manager_signs_tokens() {
     for is_signed in [true, false] {
-        let rig = nodes().await;
+        let rig = create_nodes().await;
         if !is_signed {
-            rig.nodes.unready("one-control-plane-1", "bootstrap-signer");
+            rig.nodes
+                .set_pod_unready("one-control-plane-1", "bootstrap-signer");
         }
         let began = tokio::time::Instant::now();
 
-        let (result, events) = done(
+        let events = do_action(
             &rig,
             KinderAction::KubeadmInit,
-            ActionOptions {
-                wait: Duration::from_mins(5),
-                ..options()
-            },
+            wait_up_to(Duration::from_mins(5)),
         )
         .await;
 
-        result.expect("it works");
-        // the wait gives up one interval before its minute is over
+        // The wait for a signature gives up one interval before its minute is over.
         assert_eq!(began.elapsed() < Duration::from_secs(50), is_signed);
-        assert_eq!(
-            notes(&events).contains("has signed none"),
-            !is_signed,
-            "{}",
-            notes(&events)
-        );
+        let printed = messages(&events);
+        assert_eq!(printed.contains("has signed none"), !is_signed, "{printed}");
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_workers_kubelet_finds_the_cluster_without_the_authoritys_key() {
-    let rig = nodes().await;
-    let (_, events) = done(
-        &rig,
-        KinderAction::SetupExternalCa,
-        ActionOptions {
-            dry_run: true,
-            ..options()
-        },
-    )
-    .await;
-    let text = notes(&events);
-    let (_, after) = text
+    let rig = create_nodes().await;
+
+    let (_, events) = try_action(&rig, KinderAction::SetupExternalCa, dry_run()).await;
+
+    // kubeadm writes the worker's own address into the kubeconfig, so a later command must replace it by the load balancer's.
+    let printed = messages(&events);
+    let (_, later_commands) = printed
         .split_once("one-worker-1: run kubeadm init phase kubeconfig kubelet")
-        .unwrap_or_else(|| panic!("{text}"));
-    // kubeadm has written the worker's own address, where nobody answers
-    assert!(
-        after.contains("set-cluster")
-            && after.contains("/etc/kubernetes/kubelet.conf https://10.213.0.2:6443"),
-        "{after}"
+        .unwrap_or_else(|| panic!("{printed}"));
+    assert_contains(later_commands, "set-cluster");
+    assert_contains(
+        later_commands,
+        "/etc/kubernetes/kubelet.conf https://10.213.0.2:6443",
     );
+}
+
+fn upgrade_to(version: Option<&str>) -> ActionOptions {
+    ActionOptions {
+        upgrade_version: version.map(Into::into),
+        ..options()
+    }
 }
 
 #[tokio::test(start_paused = true)]
 async fn what_cannot_be_done_is_refused_before_anything_is_tried() {
-    let rig = nodes().await;
+    use KinderAction::{KubeadmInit, KubeadmJoin, KubeadmUpgrade};
+    let rig = create_nodes().await;
+    let other_cluster = ActionOptions {
+        cluster_name: "two".into(),
+        ..options()
+    };
+
     for (action, options, expected_error) in [
         (
-            KinderAction::KubeadmJoin,
-            ActionOptions {
-                only_node: Some("one-worker-7".into()),
-                ..options()
-            },
+            KubeadmJoin,
+            only_node("one-worker-7"),
             "no node \"one-worker-7\"",
         ),
+        (KubeadmJoin, only_node("one-control-plane-1"), "cannot join"),
+        (KubeadmInit, other_cluster, "no cluster \"two\""),
         (
-            KinderAction::KubeadmJoin,
-            ActionOptions {
-                only_node: Some("one-control-plane-1".into()),
-                ..options()
-            },
-            "cannot join",
-        ),
-        (
-            KinderAction::KubeadmInit,
-            ActionOptions {
-                cluster_name: "two".into(),
-                ..options()
-            },
-            "no cluster \"two\"",
-        ),
-        (
-            KinderAction::KubeadmUpgrade,
-            ActionOptions {
-                upgrade_version: None,
-                ..options()
-            },
+            KubeadmUpgrade,
+            upgrade_to(None),
             "--upgrade-version is needed",
         ),
         (
-            KinderAction::KubeadmUpgrade,
-            ActionOptions {
-                upgrade_version: Some("ci/latest".into()),
-                ..options()
-            },
+            KubeadmUpgrade,
+            upgrade_to(Some("ci/latest")),
             "is no version",
         ),
         (
-            KinderAction::KubeadmUpgrade,
-            ActionOptions {
-                upgrade_version: Some("v1.37.3".into()),
-                ..options()
-            },
+            KubeadmUpgrade,
+            upgrade_to(Some("v1.37.3")),
             "says v1.37.2, and not v1.37.3",
         ),
     ] {
-        let (done, events) = done(&rig, action, options).await;
-        let why = done.expect_err("it cannot be done");
-        assert!(
-            why.is_bad_request() && why.to_string().contains(expected_error),
-            "{why}"
-        );
-        assert!(commands(&events).is_empty());
+        let (result, events) = try_action(&rig, action, options).await;
+
+        let error = result.expect_err("it cannot be done");
+        assert!(error.is_bad_request(), "{error}");
+        assert_contains(&error.to_string(), expected_error);
+        assert!(kubeadm_commands(&events).is_empty());
     }
 }

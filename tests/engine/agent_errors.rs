@@ -2,7 +2,6 @@
 
 use joinder::agent::Call;
 use joinder::event::{Event, NodeChange};
-use joinder::sys::stop::Stop;
 
 use crate::support::{Rig, plan};
 
@@ -12,19 +11,15 @@ async fn the_reason_why_measuring_ended_is_recorded() {
     rig.nodes
         .refuse_calls(|call| matches!(call, Call::SampleNode { .. }));
 
-    let ran = rig
-        .run(
-            &plan("{version: 2, tasks: [{name: init, init: {}}]}"),
-            "r1",
-            &Stop::new(),
-        )
+    let run = rig
+        .run(&plan("{version: 2, tasks: [{name: init, init: {}}]}"))
         .await;
 
-    let reason = ran.events.iter().find_map(|event| match event {
+    let reason = run.events.iter().find_map(|event| match event {
         Event::NodeChanged {
-            change: NodeChange::AgentLost { reason: why },
+            change: NodeChange::AgentLost { reason },
             ..
-        } => Some(why.as_str()),
+        } => Some(reason.as_str()),
         _ => None,
     });
     assert_eq!(reason, Some("out of file descriptors"));
@@ -37,7 +32,7 @@ async fn a_client_that_cannot_run_is_reported_once() {
         .refuse_calls(|call| matches!(call, Call::Load { .. }));
     let text = "{version: 2, cluster: {workers: 1}, load: {rate: 1}, tasks: [{name: init, init: {}}, {name: join, join: {}}]}";
 
-    let warnings = rig.run(&plan(text), "r1", &Stop::new()).await.messages();
+    let warnings = rig.run(&plan(text)).await.messages();
 
     assert_eq!(
         warnings

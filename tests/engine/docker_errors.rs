@@ -1,6 +1,6 @@
 //! Docker's API, scripted: errors reach the user with the engine's message, the operation and its object.
 
-use std::io::{BufRead, BufReader, Read, Write};
+use std::io::{BufRead, BufReader, Write};
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
@@ -17,14 +17,16 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tempfile::TempDir;
 
-/// Method, part of the path, status, body.
+use crate::assertions::assert_contains;
+
+/// The method of a request, the end of its path, and the status and body of the answer.
 type Answer = (&'static str, &'static str, u16, &'static str);
 
 /// In place of a status: the answer begins with its body, and then nothing follows.
 const NEVER_ENDS: u16 = 0;
 
-/// What an engine says that has nothing and is asked nothing hard.
-const EMPTY: &[Answer] = &[
+/// The answers of an engine without containers, networks or volumes. They apply where a test's script has no answer.
+const EMPTY_ENGINE: &[Answer] = &[
     (
         "GET",
         "/version",
@@ -55,22 +57,22 @@ const EMPTY: &[Answer] = &[
     ),
 ];
 
-/// An engine that answers by its script, first fit; it ends with the test's process.
-struct Scripted {
+/// A mock of Docker's API on a socket in a temporary folder. It gives the first answer of its script that matches a request.
+struct ScriptedEngine {
     dir: TempDir,
     host: String,
 }
 
-impl Scripted {
+impl ScriptedEngine {
     fn new(script: &[Answer]) -> Self {
         let dir = tempfile::tempdir().expect("a folder");
         let path = dir.path().join("engine.sock");
         let listener = UnixListener::bind(&path).expect("bound");
-        let script: Arc<[Answer]> = script.iter().chain(EMPTY).copied().collect();
+        let script: Arc<[Answer]> = script.iter().chain(EMPTY_ENGINE).copied().collect();
         thread::spawn(move || {
             for stream in listener.incoming().flatten() {
                 let script = script.clone();
-                thread::spawn(move || answer(&stream, &script));
+                thread::spawn(move || serve_one_request(&stream, &script));
             }
         });
         Self {
@@ -96,60 +98,67 @@ impl Scripted {
     }
 }
 
-/// One request and its answer; the connection is not used again.
-fn answer(stream: &UnixStream, script: &[Answer]) {
-    let mut reader = BufReader::new(stream);
-    let mut line = String::new();
-    if reader.read_line(&mut line).is_err() {
-        return;
-    }
-    let mut words = line.split(' ');
-    let (method, path) = (
-        words.next().unwrap_or_default().to_owned(),
-        words.next().unwrap_or_default().to_owned(),
-    );
-    let mut length = 0;
+/// Reads an HTTP request with its body, and returns its method and its path without the query.
+fn read_request(reader: &mut impl BufRead) -> Option<(String, String)> {
+    let mut request_line = String::new();
+    reader.read_line(&mut request_line).ok()?;
+    let mut words = request_line.split(' ');
+    let method = words.next().unwrap_or_default();
+    let target = words.next().unwrap_or_default();
+    let path = target.split('?').next().unwrap_or_default();
+
+    let mut body_length = 0;
     loop {
         let mut header = String::new();
-        if reader.read_line(&mut header).unwrap_or(0) <= 2 {
+        let is_end_of_headers = reader.read_line(&mut header).unwrap_or(0) <= "\r\n".len();
+        if is_end_of_headers {
             break;
         }
         if let Some(value) = header.to_ascii_lowercase().strip_prefix("content-length:") {
-            length = value.trim().parse().unwrap_or(0);
+            body_length = value.trim().parse().unwrap_or(0);
         }
     }
-    let mut body = vec![0; length];
-    let _ = reader.read_exact(&mut body);
-    let found = script.iter().find(|(m, part, ..)| {
-        *m == method
-            && path
-                .split('?')
-                .next()
-                .is_some_and(|path| path.ends_with(part))
-    });
-    let (status, body) = found.map_or(
-        (404, r#"{"message":"page not found"}"#),
-        |(_, _, status, body)| (*status, *body),
-    );
+    let _ = reader.read_exact(&mut vec![0; body_length]);
+
+    Some((method.to_owned(), path.to_owned()))
+}
+
+/// The status and body of the script's first answer to this request, or Docker's 404.
+fn find_answer(script: &[Answer], method: &str, path: &str) -> (u16, &'static str) {
+    for &(script_method, path_end, status, body) in script {
+        if script_method == method && path.ends_with(path_end) {
+            return (status, body);
+        }
+    }
+    (404, r#"{"message":"page not found"}"#)
+}
+
+/// Answers one request; the connection is not used again.
+fn serve_one_request(mut stream: &UnixStream, script: &[Answer]) {
+    let mut reader = BufReader::new(stream);
+    let Some((method, path)) = read_request(&mut reader) else {
+        return;
+    };
+    let (status, body) = find_answer(script, &method, &path);
+
     if status == NEVER_ENDS {
-        let mut stream = stream;
         let _ = write!(
             stream,
             "HTTP/1.1 200 OK\r\nContent-Type: application/json\r\n\r\n{body}"
         );
-        // until the client hangs up
-        let _ = reader.read_line(&mut line);
+        // This blocks until the client hangs up.
+        let _ = reader.read_line(&mut String::new());
         return;
     }
+
     let head = format!(
         "HTTP/1.1 {status} X\r\nContent-Type: application/json\r\nConnection: close\r\nContent-Length: {}\r\n\r\n",
         body.len()
     );
-    let mut stream = stream;
     let _ = stream.write_all(format!("{head}{body}").as_bytes());
 }
 
-fn text(output: &Output) -> String {
+fn combined_output(output: &Output) -> String {
     format!(
         "{}{}",
         String::from_utf8_lossy(&output.stdout),
@@ -157,21 +166,27 @@ fn text(output: &Output) -> String {
     )
 }
 
-async fn called<T>(
-    script: &[Answer],
+/// Makes a call with the real client to an engine that gives this answer, and returns the error.
+async fn error_of<T>(
+    answer: Answer,
     call: impl AsyncFnOnce(TimeoutEngine) -> Result<T, EngineError>,
 ) -> EngineError {
-    let scripted = Scripted::new(script);
-    let engine = DockerEngine::connect_to_address(&scripted.host)
+    let scripted = ScriptedEngine::new(&[answer]);
+    let client = DockerEngine::connect_to_address(&scripted.host)
         .await
         .expect("it answers");
-    match call(TimeoutEngine::new(Arc::new(engine))).await {
-        Ok(_) => panic!("the engine refused it"),
-        Err(e) => e,
-    }
+
+    let result = call(TimeoutEngine::new(Arc::new(client))).await;
+    result.err().expect("the engine refuses the call")
 }
 
-fn spec() -> ContainerSpec {
+#[track_caller]
+fn assert_error(error: &EngineError, kind: EngineErrorKind, text: &str) {
+    assert_eq!(error.to_string(), text);
+    assert_eq!(error.kind, kind);
+}
+
+fn container() -> ContainerSpec {
     ContainerSpec {
         name: "x".into(),
         image: "none:1".into(),
@@ -193,67 +208,65 @@ async fn an_error_has_the_engines_own_words() {
         subnet: Subnet([10, 213, 0]),
         labels: Labels::new(),
     };
-    let cases = [
-        (
-            called(
-                &[("POST", "/containers/create", 404, NO_IMAGE)],
-                async |e| e.create_container(&spec()).await,
-            )
-            .await,
-            EngineErrorKind::NotFound,
-            "cannot create container x: No such image: none:1",
-        ),
-        (
-            called(&[("POST", "/containers/x/start", 500, PORT)], async |e| {
-                e.start_container("x").await
-            })
-            .await,
-            EngineErrorKind::PortTaken,
-            "cannot start container x: driver failed programming external connectivity on endpoint x: Bind for 127.0.0.1:80 failed: port is already allocated",
-        ),
-        (
-            called(&[("POST", "/containers/create", 500, SPACE)], async |e| {
-                e.create_container(&spec()).await
-            })
-            .await,
-            EngineErrorKind::Other,
-            "cannot create container x: mkdir /var/lib/docker/overlay2/ab: no space left on device",
-        ),
-        (
-            called(&[("POST", "/networks/create", 403, POOL)], async |e| {
-                e.create_network(&network).await
-            })
-            .await,
-            EngineErrorKind::SubnetTaken,
-            "cannot create network n: Pool overlaps with other one on this address space",
-        ),
-        (
-            called(
-                &[("POST", "/containers/x/start", 400, RUNTIME)],
-                async |e| e.start_container("x").await,
-            )
-            .await,
-            EngineErrorKind::Other,
-            "cannot start container x: OCI runtime create failed: unable to apply caps: operation not permitted",
-        ),
-        (
-            called(
-                &[("GET", "/containers/x/json", 500, "<html>no JSON</html>")],
-                async |e| e.inspect_container("x").await,
-            )
-            .await,
-            EngineErrorKind::Other,
-            "cannot inspect container x: <html>no JSON</html>",
-        ),
-    ];
-    for (error, fault, words) in cases {
-        assert_eq!((error.to_string().as_str(), error.kind), (words, fault));
-    }
+
+    let answer = ("POST", "/containers/create", 404, NO_IMAGE);
+    let error = error_of(answer, async |engine| {
+        engine.create_container(&container()).await
+    })
+    .await;
+    assert_error(
+        &error,
+        EngineErrorKind::NotFound,
+        "cannot create container x: No such image: none:1",
+    );
+
+    let answer = ("POST", "/containers/x/start", 500, PORT);
+    let error = error_of(answer, async |engine| engine.start_container("x").await).await;
+    assert_error(
+        &error,
+        EngineErrorKind::PortTaken,
+        "cannot start container x: driver failed programming external connectivity on endpoint x: Bind for 127.0.0.1:80 failed: port is already allocated",
+    );
+
+    let answer = ("POST", "/containers/create", 500, SPACE);
+    let error = error_of(answer, async |engine| {
+        engine.create_container(&container()).await
+    })
+    .await;
+    assert_error(
+        &error,
+        EngineErrorKind::Other,
+        "cannot create container x: mkdir /var/lib/docker/overlay2/ab: no space left on device",
+    );
+
+    let answer = ("POST", "/networks/create", 403, POOL);
+    let error = error_of(answer, async |engine| engine.create_network(&network).await).await;
+    assert_error(
+        &error,
+        EngineErrorKind::SubnetTaken,
+        "cannot create network n: Pool overlaps with other one on this address space",
+    );
+
+    let answer = ("POST", "/containers/x/start", 400, RUNTIME);
+    let error = error_of(answer, async |engine| engine.start_container("x").await).await;
+    assert_error(
+        &error,
+        EngineErrorKind::Other,
+        "cannot start container x: OCI runtime create failed: unable to apply caps: operation not permitted",
+    );
+
+    let answer = ("GET", "/containers/x/json", 500, "<html>no JSON</html>");
+    let error = error_of(answer, async |engine| engine.inspect_container("x").await).await;
+    assert_error(
+        &error,
+        EngineErrorKind::Other,
+        "cannot inspect container x: <html>no JSON</html>",
+    );
 }
 
 #[tokio::test]
 async fn an_engine_that_is_too_old_is_reported_as_such() {
-    let old = Scripted::new(&[(
+    let old = ScriptedEngine::new(&[(
         "GET",
         "/version",
         200,
@@ -263,21 +276,20 @@ async fn an_engine_that_is_too_old_is_reported_as_such() {
         .await
         .err()
         .expect("too old");
+
+    assert!(error.has_kind(EngineErrorKind::TooOld), "{error}");
     assert!(
-        error.has_kind(EngineErrorKind::TooOld)
-            && error
-                .to_string()
-                .contains("it speaks API 1.40\nhint: joinder needs Docker 20.10"),
+        error
+            .to_string()
+            .contains("it speaks API 1.40\nhint: joinder needs Docker 20.10"),
         "{error}"
     );
+
     let output = old.joinder(&["doctor", "-o", "json"]);
+
     assert_eq!(output.status.code(), Some(4));
-    assert!(
-        text(&output).contains("it speaks API 1.40")
-            && text(&output).contains("joinder needs Docker 20.10"),
-        "{}",
-        text(&output)
-    );
+    assert_contains(&combined_output(&output), "it speaks API 1.40");
+    assert_contains(&combined_output(&output), "joinder needs Docker 20.10");
 }
 
 #[tokio::test]
@@ -287,19 +299,22 @@ async fn a_pull_ends_wherever_the_registry_hangs() {
         "{\"status\":\"Pulling fs layer\",\"id\":\"a\"}\n",
         "{\"status\":\"Downloading\",\"id\":\"a\"}\n",
     ] {
-        let scripted = Scripted::new(&[("POST", "/images/create", NEVER_ENDS, message)]);
+        let scripted = ScriptedEngine::new(&[("POST", "/images/create", NEVER_ENDS, message)]);
         let engine = TimeoutEngine::new(Arc::new(
             DockerEngine::connect_to_address(&scripted.host)
                 .await
                 .expect("it answers"),
         ));
         let mut progress = |_| ();
+
+        // The request needs real time to reach the mock. Then the paused clock jumps to the timeout.
         let skip_time = async {
             tokio::time::sleep(Duration::from_millis(500)).await;
             tokio::time::pause();
         };
         let (pulled, ()) = tokio::join!(engine.pull_image("none:1", &mut progress), skip_time);
         tokio::time::resume();
+
         assert_eq!(
             pulled.expect_err("it hangs").message,
             "no data for 3m",
@@ -310,7 +325,7 @@ async fn a_pull_ends_wherever_the_registry_hangs() {
 
 #[test]
 fn a_signal_during_a_pull_is_recorded_as_the_exit_code() {
-    let engine = Scripted::new(&[("POST", "/images/create", NEVER_ENDS, "")]);
+    let engine = ScriptedEngine::new(&[("POST", "/images/create", NEVER_ENDS, "")]);
     let mut run = engine
         .command(&["run", "join/first", "--artifacts", "out"])
         .stderr(Stdio::piped())
@@ -320,33 +335,42 @@ fn a_signal_during_a_pull_is_recorded_as_the_exit_code() {
         .lines()
         .map_while(Result::ok);
     assert!(lines.any(|line| line.contains("pulling")));
+
     kill(Pid::from_raw(run.id().cast_signed()), Signal::SIGTERM).expect("sent");
+
     assert_eq!(run.wait().expect("it ends").code(), Some(143));
     let events =
         std::fs::read_to_string(engine.dir.path().join("out/events.jsonl")).expect("written");
-    assert!(events.contains(r#""exit":143"#), "{events}");
+    assert_contains(&events, r#""exit":143"#);
 }
 
 #[test]
 fn an_image_that_is_too_old_is_refused() {
     const OLD: &str = r#"{"Id":"sha256:1","RepoTags":["mine:1"],"Config":{"Labels":{"io.joinder.kubernetes":"v1.21.1","io.joinder.etcd":"3.5.16"}}}"#;
-    let output = Scripted::new(&[("GET", "/images/mine/json", 200, OLD)]).joinder(&[
+
+    let output = ScriptedEngine::new(&[("GET", "/images/mine/json", 200, OLD)]).joinder(&[
         "run",
         "join/first",
         "--image",
         "mine",
     ]);
-    assert_eq!(output.status.code(), Some(4), "{}", text(&output));
-    assert!(
-        text(&output).contains("with the image mine:1: kubeadm 1.21.1 is too old"),
+
+    assert_eq!(
+        output.status.code(),
+        Some(4),
         "{}",
-        text(&output)
+        combined_output(&output)
+    );
+    assert_contains(
+        &combined_output(&output),
+        "with the image mine:1: kubeadm 1.21.1 is too old",
     );
 }
 
 #[test]
 fn an_image_that_is_not_there_is_exit_4_with_the_command_that_builds_it() {
-    let engine = Scripted::new(&[]);
+    let engine = ScriptedEngine::new(&[]);
+
     for (args, hint) in [
         (
             &["create", "cluster"][..],
@@ -358,23 +382,30 @@ fn an_image_that_is_not_there_is_exit_4_with_the_command_that_builds_it() {
         ),
     ] {
         let output = engine.joinder(args);
-        assert_eq!(output.status.code(), Some(4), "{}", text(&output));
-        assert!(text(&output).contains(hint), "{}", text(&output));
+
+        assert_eq!(
+            output.status.code(),
+            Some(4),
+            "{}",
+            combined_output(&output)
+        );
+        assert_contains(&combined_output(&output), hint);
     }
+
     assert!(
         !engine.dir.path().join("_artifacts").exists(),
         "nothing is made for a cluster that cannot be"
     );
+
     let output = engine.joinder(&["doctor"]);
-    assert!(
-        text(&output).contains("not built yet; the engine will pull kindest/node:"),
-        "{}",
-        text(&output)
+
+    assert_contains(
+        &combined_output(&output),
+        "not built yet; the engine will pull kindest/node:",
     );
-    assert!(
-        text(&output).contains("fix: without access to a registry: joinder build node-image"),
-        "{}",
-        text(&output)
+    assert_contains(
+        &combined_output(&output),
+        "fix: without access to a registry: joinder build node-image",
     );
 }
 
@@ -383,10 +414,11 @@ fn a_full_disk_fails_the_creation_in_the_engines_words_and_leaves_nothing() {
     const MINE: &str = r#"{"Id":"sha256:1","RepoTags":["mine:1"],"Config":{"Labels":{"io.joinder.kubernetes":"v1.36.3","io.joinder.etcd":"3.6.16"}}}"#;
     const SPACE: &str =
         r#"{"message":"mkdir /var/lib/docker/overlay2/ab: no space left on device"}"#;
-    let engine = Scripted::new(&[
+    let engine = ScriptedEngine::new(&[
         ("GET", "/images/mine/json", 200, MINE),
         ("POST", "/containers/create", 500, SPACE),
     ]);
+
     let output = engine.joinder(&[
         "create",
         "cluster",
@@ -396,15 +428,22 @@ fn a_full_disk_fails_the_creation_in_the_engines_words_and_leaves_nothing() {
         "--kubernetes",
         "v1.36.3",
     ]);
-    assert_eq!(output.status.code(), Some(100), "{}", text(&output));
+
+    assert_eq!(
+        output.status.code(),
+        Some(100),
+        "{}",
+        combined_output(&output)
+    );
     let message = "cannot create container joinder-control-plane-1: mkdir /var/lib/docker/overlay2/ab: no space left on device";
-    assert!(text(&output).contains(message), "{}", text(&output));
+    assert_contains(&combined_output(&output), message);
 }
 
 #[test]
 fn lists_of_nothing_are_data_too() {
-    let engine = Scripted::new(&[]);
-    for (args, want) in [
+    let engine = ScriptedEngine::new(&[]);
+
+    for (args, expected_stdout) in [
         (&["get", "clusters", "-o", "json"][..], "[]\n"),
         (&["get", "clusters", "-o", "yaml"], "[]\n"),
         (&["get", "clusters"], ""),
@@ -412,22 +451,27 @@ fn lists_of_nothing_are_data_too() {
         (&["get", "runs", "-o", "name"], ""),
     ] {
         let output = engine.joinder(args);
+
         assert_eq!(
-            (
-                output.status.code(),
-                String::from_utf8_lossy(&output.stdout).as_ref()
-            ),
-            (Some(0), want),
+            output.status.code(),
+            Some(0),
             "{args:?}: {}",
-            text(&output)
+            combined_output(&output)
+        );
+        assert_eq!(
+            String::from_utf8_lossy(&output.stdout).as_ref(),
+            expected_stdout,
+            "{args:?}: {}",
+            combined_output(&output)
         );
     }
+
     let output = engine.joinder(&["get", "nodes"]);
+
     assert_eq!(output.status.code(), Some(4));
-    assert!(
-        text(&output).contains("no cluster \"joinder\"; there are no clusters"),
-        "{}",
-        text(&output)
+    assert_contains(
+        &combined_output(&output),
+        "no cluster \"joinder\"; there are no clusters",
     );
     assert_eq!(
         engine.joinder(&["delete", "cluster"]).status.code(),
@@ -437,31 +481,34 @@ fn lists_of_nothing_are_data_too() {
 
 #[test]
 fn only_a_run_that_began_is_the_latest_one() {
-    let scripted = Scripted::new(&[]);
+    let scripted = ScriptedEngine::new(&[]);
     let base = scripted.dir.path().join("_artifacts");
     std::fs::create_dir(&base).expect("made");
     std::os::unix::fs::symlink("before", base.join("latest")).expect("linked");
-    let latest = || std::fs::read_link(base.join("latest")).expect("a link");
+
     let v2 = "version: 2\ncluster: {kubernetes: v1.36.3}\ntasks:\n- {name: init, init: {}}\n";
     let v1 = "version: 1\ntasks:\n- {name: fine, cmd: 'true'}\n";
-    for (file, text, code, moves) in [
+    for (file, text, code, becomes_latest) in [
         ("v2.yaml", v2, 4, false),
         ("bad.yaml", "version: 2\n", 3, false),
         ("v1.yaml", v1, 0, true),
     ] {
         std::fs::write(scripted.dir.path().join(file), text).expect("written");
+
         let output = scripted.joinder(&["run", file]);
+
         assert_eq!(
             output.status.code(),
             Some(code),
             "{file}: {}",
-            self::text(&output)
+            combined_output(&output)
         );
+        let latest = std::fs::read_link(base.join("latest")).expect("a link");
         assert_eq!(
-            latest() != Path::new("before"),
-            moves,
+            latest != Path::new("before"),
+            becomes_latest,
             "{file}: {}",
-            self::text(&output)
+            combined_output(&output)
         );
     }
 }

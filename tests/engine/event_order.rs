@@ -3,139 +3,111 @@
 use std::time::Duration;
 
 use joinder::event::{Event, SpanKind};
-use joinder::sys::stop::Stop;
 
-use crate::support::{Rig, workflow};
+use crate::support::{FinishedRun, Rig, standard_plan};
 
-/// An event's kind and what it is about, without times and samples.
-fn shown(event: &Event) -> Option<String> {
-    let value = serde_json::to_value(event).expect("JSON");
-    let text = |key: &str| value.get(key).and_then(|v| v.as_str()).map(str::to_owned);
-    let kind = text("type").expect("each event has a type");
-    // what is noticed comes in between as it happens; where time went is about earlier moments, and told once it is known
-    if matches!(
+/// The JSON fields that say what an event is and what it is about, as JSON pointers.
+const DESCRIBING_FIELDS: [&str; 12] = [
+    "/type",
+    "/found",
+    "/task",
+    "/work",
+    "/on",
+    "/node",
+    "/name",
+    "/moment",
+    "/phase",
+    "/judgement/name",
+    "/judgement/verdict",
+    "/outcome/is",
+];
+
+/// Whether the order of this event is a contract. Samples and output come as they happen, spans are published when they are
+/// known, and the judgements of invariants are tested in tests/engine/invariants.rs.
+fn has_fixed_place(event: &Event) -> bool {
+    !matches!(
         event,
         Event::EtcdSampled { .. }
             | Event::KubeadmLine { .. }
             | Event::Noticed { .. }
             | Event::JoinSpan { .. }
-    ) {
-        return None;
-    }
-    // tests/engine/invariants.rs
-    if matches!(event, Event::Judged { task_index: 0, .. }) {
-        return None;
-    }
-    let outcome = value
-        .pointer("/outcome/is")
-        .and_then(|v| v.as_str())
-        .map(str::to_owned);
-    let verdict = value
-        .pointer("/judgement/verdict")
-        .and_then(|v| v.as_str())
-        .map(str::to_owned);
-    let judged = value
-        .pointer("/judgement/name")
-        .and_then(|v| v.as_str())
-        .map(str::to_owned);
-    let what = [
-        "found", "task", "work", "on", "node", "name", "moment", "phase",
-    ]
-    .map(text)
-    .into_iter()
-    .chain([judged, verdict, outcome]);
-    Some(
-        std::iter::once(kind)
-            .chain(what.flatten())
-            .collect::<Vec<_>>()
-            .join(" "),
+            | Event::Judged { task_index: 0, .. }
     )
+}
+
+/// One line for each event with a fixed place: its type and what it is about, without times.
+fn describe(events: &[Event]) -> Vec<String> {
+    let mut lines = Vec::new();
+    for event in events.iter().filter(|event| has_fixed_place(event)) {
+        let json = serde_json::to_value(event).expect("JSON");
+        let words: Vec<&str> = DESCRIBING_FIELDS
+            .iter()
+            .filter_map(|field| json.pointer(field)?.as_str())
+            .collect();
+        lines.push(words.join(" "));
+    }
+    lines
+}
+
+fn position_of_deletion(run: &FinishedRun) -> usize {
+    run.position(|event| matches!(event, Event::TaskStarted { name, .. } if name == "delete"))
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_serial_run_publishes_its_events_in_order() {
-    let rig = Rig::new();
-    let ran = rig
-        .run(&workflow("one", "serial"), "r1", &Stop::new())
-        .await;
-    let lines: Vec<String> = ran.events.iter().filter_map(shown).collect();
+    let run = Rig::new().run(&standard_plan("one", "serial")).await;
+
+    let lines = describe(&run.events);
     insta::assert_snapshot!(lines.join("\n"));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_parallel_run_publishes_the_events_of_each_node_in_order() {
-    let rig = Rig::new();
-    let ran = rig
-        .run(&workflow("one", "parallel"), "r1", &Stop::new())
-        .await;
-    let lines: Vec<String> = ran
-        .events
-        .iter()
-        .filter_map(shown)
-        .filter(|l| l.contains("one-control-plane-3"))
-        .collect();
+    let run = Rig::new().run(&standard_plan("one", "parallel")).await;
+
+    let mut lines = describe(&run.events);
+    lines.retain(|line| line.contains("one-control-plane-3"));
     insta::assert_snapshot!(lines.join("\n"));
 }
 
 #[tokio::test(start_paused = true)]
 async fn the_timeline_of_each_join_is_published_before_the_cluster_is_deleted() {
-    let rig = Rig::new();
-    let ran = rig
-        .run(&workflow("one", "parallel"), "r1", &Stop::new())
-        .await;
-    let deleting = ran
-        .events
-        .iter()
-        .position(|e| matches!(e, Event::TaskStarted { name, .. } if name == "delete"))
-        .expect("such an event");
-    for node in ["one-control-plane-2", "one-control-plane-3", "one-worker-1"] {
-        let spans: Vec<(SpanKind, Duration)> = ran.events[..deleting]
-            .iter()
-            .filter_map(|event| span_of(event, node))
-            .collect();
-        let (whole, parts): (Vec<_>, Vec<_>) = spans
-            .into_iter()
-            .partition(|(kind, _)| *kind == SpanKind::Join);
-        assert_eq!(whole.len(), 1, "{node}");
-        assert_eq!(
-            parts.iter().map(|(_, took)| *took).sum::<Duration>(),
-            whole[0].1,
-            "{node}: they fill it"
-        );
-    }
-}
+    let run = Rig::new().run(&standard_plan("one", "parallel")).await;
 
-fn span_of(event: &Event, of: &str) -> Option<(SpanKind, Duration)> {
-    if let Event::JoinSpan {
-        node,
-        kind: span,
-        duration: took,
-        ..
-    } = event
-        && node == of
-    {
-        return Some((*span, *took));
+    let before_deletion = &run.events[..position_of_deletion(&run)];
+    for joined_node in ["one-control-plane-2", "one-control-plane-3", "one-worker-1"] {
+        // The span of kind `Join` is the whole join, and the other spans are its parts.
+        let mut whole_joins = Vec::new();
+        let mut sum_of_parts = Duration::ZERO;
+
+        for event in before_deletion {
+            if let Event::JoinSpan {
+                node,
+                kind,
+                duration,
+                ..
+            } = event
+                && node == joined_node
+            {
+                if *kind == SpanKind::Join {
+                    whole_joins.push(*duration);
+                } else {
+                    sum_of_parts += *duration;
+                }
+            }
+        }
+
+        assert_eq!(whole_joins, [sum_of_parts], "{joined_node}");
     }
-    None
 }
 
 #[tokio::test(start_paused = true)]
 async fn no_event_names_a_node_after_it_was_deleted() {
-    let rig = Rig::new();
-    let ran = rig
-        .run(&workflow("one", "parallel"), "r1", &Stop::new())
-        .await;
-    let deleting = ran
-        .events
-        .iter()
-        .position(|e| matches!(e, Event::TaskStarted { name, .. } if name == "delete"))
-        .expect("such an event");
-    let after: Vec<String> = ran.events[deleting + 1..]
-        .iter()
-        .filter_map(shown)
-        .collect();
+    let run = Rig::new().run(&standard_plan("one", "parallel")).await;
+
+    let after_deletion_began = &run.events[position_of_deletion(&run) + 1..];
     assert_eq!(
-        after,
+        describe(after_deletion_began),
         [
             "worked delete one",
             "cleaned",

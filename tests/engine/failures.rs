@@ -3,50 +3,40 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::support::engine::{EngineCall, FailingCalls, FailureMode};
 use joinder::engine::EngineErrorKind;
 use joinder::event::Outcome;
-use joinder::runner::CaseResult;
-use joinder::sys::stop::Stop;
 
-use crate::support::{Rig, plan, workflow};
+use crate::assertions::assert_contains;
+use crate::support::engine::{EngineCall, FailingCalls, FailureMode};
+use crate::support::{
+    ALL_FAILURE_MODES, REFUSE, Rig, count_calls_before_deletion, every_call, plan, standard_plan,
+};
 
 const ORDERS: [&str; 2] = ["parallel", "serial"];
-const WAYS: [FailureMode; 3] = [
-    FailureMode::Refuse(EngineErrorKind::Other),
-    FailureMode::Hang,
-    FailureMode::ExecuteAfter(Duration::ZERO),
-];
 
 /// The calls of a run in which nothing fails.
-async fn calls(order: &str) -> Vec<EngineCall> {
+async fn calls_of_undisturbed_run(order: &str) -> Vec<EngineCall> {
     let rig = Rig::new();
-    let ran = rig.run(&workflow("one", order), "r1", &Stop::new()).await;
-    assert_eq!(ran.result, CaseResult::default(), "{}", ran.reason());
+    let run = rig.run(&standard_plan("one", order)).await;
+    run.assert_passed();
     assert!(
-        ran.outcomes().iter().all(Outcome::passed),
+        run.outcomes().iter().all(Outcome::passed),
         "{:?}",
-        ran.outcomes()
+        run.outcomes()
     );
     assert_eq!(rig.engine.objects_with_labels(&[]), [""; 0]);
     rig.engine.calls()
-}
-
-/// How many calls are made before `delete`, which only lists and removes.
-fn before_delete(calls: &[EngineCall]) -> usize {
-    calls
-        .iter()
-        .rposition(|c| !c.action.starts_with("list") && !c.action.starts_with("remove"))
-        .map_or(0, |at| at + 1)
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_run_makes_no_more_calls_than_it_needs() {
     for order in ORDERS {
         let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
-        for call in calls(order).await {
+
+        for call in calls_of_undisturbed_run(order).await {
             *counts.entry(call.action).or_default() += 1;
         }
+
         insta::with_settings!({description => "both orders ask the engine for the same"}, {
             insta::assert_json_snapshot!("calls", counts);
         });
@@ -55,103 +45,94 @@ async fn a_run_makes_no_more_calls_than_it_needs() {
 
 #[tokio::test(start_paused = true)]
 async fn every_call_of_a_parallel_run_fails_once_in_each_way() {
-    fail_each("parallel").await;
+    fail_each_call_once("parallel").await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn every_call_of_a_serial_run_fails_once_in_each_way() {
-    fail_each("serial").await;
+    fail_each_call_once("serial").await;
 }
 
-async fn fail_each(order: &str) {
-    let all = calls(order).await;
-    let ordinary = before_delete(&all);
+/// Repeats a run once for each of its calls and each way to fail, and asserts that it always cleans up.
+async fn fail_each_call_once(order: &str) {
+    let calls = calls_of_undisturbed_run(order).await;
+    let deletion_start = count_calls_before_deletion(&calls);
+    assert!(deletion_start > 20, "{deletion_start} of {}", calls.len());
     assert!(
-        ordinary > 20 && ordinary < all.len(),
-        "{ordinary} of {}",
-        all.len()
+        deletion_start < calls.len(),
+        "{deletion_start} of {}",
+        calls.len()
     );
-    for (at, call) in all.iter().enumerate() {
-        for way in WAYS {
+
+    for (index, call) in calls.iter().enumerate() {
+        for mode in ALL_FAILURE_MODES {
             let rig = Rig::new();
-            rig.engine.fail_calls(FailingCalls::Nth(at + 1), way);
-            let ran = rig.run(&workflow("one", order), "r1", &Stop::new()).await;
-            let what = format!(
-                "{order}, call {} ({} {}), {way:?}: {:?}",
-                at + 1,
-                call.action,
-                call.target,
-                ran.outcomes()
+            rig.engine.fail_calls(FailingCalls::Nth(index + 1), mode);
+
+            let run = rig.run(&standard_plan("one", order)).await;
+
+            let case = format!(
+                "{order}, call {} ({call:?}), {mode:?}: {:?}",
+                index + 1,
+                run.outcomes()
             );
-            assert_eq!(ran.left, [""; 0], "{what}");
-            assert_eq!(ran.kubeconfig, None, "{what}");
-            assert!(
-                !ran.result.has_leftovers && ran.reported_leftovers().is_empty(),
-                "{what}"
+            assert_eq!(run.leftovers, [""; 0], "{case}");
+            assert_eq!(run.kubeconfig, None, "{case}");
+            assert!(!run.result.has_leftovers, "{case}");
+            assert!(run.reported_leftovers().is_empty(), "{case}");
+            // A call that fails during the deletion is tried again; an earlier one fails the run.
+            assert_eq!(
+                run.result.first_failure.is_some(),
+                index < deletion_start,
+                "{case}"
             );
-            // What fails while things are made fails the run; what fails while they are removed is tried again.
-            assert_eq!(ran.result.first_failure.is_some(), at < ordinary, "{what}");
         }
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_call_that_is_carried_out_after_its_deadline_leaves_nothing() {
-    let all = calls("parallel").await;
-    for (at, call) in all
-        .iter()
-        .enumerate()
-        .filter(|(_, c)| c.action.starts_with("create"))
-    {
+    let calls = calls_of_undisturbed_run("parallel").await;
+    // joinder gives up on a call after two minutes.
+    let too_late = FailureMode::ExecuteAfter(Duration::from_secs(125));
+
+    for (index, call) in calls.iter().enumerate() {
+        if !call.action.starts_with("create") {
+            continue;
+        }
         let rig = Rig::new();
-        rig.engine.fail_calls(
-            FailingCalls::Nth(at + 1),
-            FailureMode::ExecuteAfter(Duration::from_secs(125)),
-        );
-        let ran = rig
-            .run(&workflow("one", "parallel"), "r1", &Stop::new())
-            .await;
-        assert!(
-            ran.result.first_failure.is_some() && !ran.result.has_leftovers,
-            "{call:?}: {:?}",
-            ran.result
-        );
-        assert_eq!(ran.left, [""; 0], "{call:?}");
+        rig.engine
+            .fail_calls(FailingCalls::Nth(index + 1), too_late);
+
+        let run = rig.run(&standard_plan("one", "parallel")).await;
+
+        assert!(run.result.first_failure.is_some(), "{call:?}");
+        assert!(!run.result.has_leftovers, "{call:?}");
+        assert_eq!(run.leftovers, [""; 0], "{call:?}");
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn what_can_never_be_removed_is_named() {
-    for way in WAYS {
+    for mode in [
+        REFUSE,
+        FailureMode::Hang,
+        FailureMode::Refuse(EngineErrorKind::Unreachable),
+    ] {
         let rig = Rig::new();
-        let target = "one-control-plane-2".to_owned();
-        let way = if matches!(way, FailureMode::ExecuteAfter(_)) {
-            FailureMode::Refuse(EngineErrorKind::Unreachable)
-        } else {
-            way
-        };
-        rig.engine.fail_calls(
-            FailingCalls::Next {
-                action: "remove container",
-                target,
-                times: usize::MAX,
-            },
-            way,
-        );
-        let ran = rig
-            .run(&workflow("one", "parallel"), "r1", &Stop::new())
-            .await;
-        assert!(ran.result.has_leftovers, "{way:?}: {:?}", ran.result);
-        assert_eq!(ran.result.first_failure.as_deref(), Some("delete"));
-        let reported = ran.reported_leftovers().join("\n");
-        assert!(
-            reported.contains("container one-control-plane-2: ")
-                && reported.contains("network one: "),
-            "{reported}"
-        );
+        rig.engine
+            .fail_calls(every_call("remove container", "one-control-plane-2"), mode);
+
+        let run = rig.run(&standard_plan("one", "parallel")).await;
+
+        assert!(run.result.has_leftovers, "{mode:?}: {:?}", run.result);
+        run.assert_first_failure("delete");
+        let reported = run.reported_leftovers().join("\n");
+        assert_contains(&reported, "container one-control-plane-2: ");
+        assert_contains(&reported, "network one: ");
         assert!(!reported.contains("control-plane-1"), "{reported}");
         assert_eq!(
-            ran.left,
+            run.leftovers,
             [
                 "container one-control-plane-2",
                 "network one",
@@ -163,33 +144,33 @@ async fn what_can_never_be_removed_is_named() {
 
 #[tokio::test(start_paused = true)]
 async fn an_engine_that_goes_away_for_good_ends_the_run_and_is_named() {
-    let all = calls("parallel").await;
-    for nth in (1..=all.len()).step_by(5) {
-        for way in [
+    let call_count = calls_of_undisturbed_run("parallel").await.len();
+
+    for first_failing in (1..=call_count).step_by(5) {
+        for mode in [
             FailureMode::Refuse(EngineErrorKind::Unreachable),
             FailureMode::Hang,
         ] {
             let rig = Rig::new();
-            rig.engine.fail_calls(FailingCalls::FromNth(nth), way);
-            let ran = rig
-                .run(&workflow("one", "parallel"), "r1", &Stop::new())
-                .await;
+            rig.engine
+                .fail_calls(FailingCalls::FromNth(first_failing), mode);
+
+            let run = rig.run(&standard_plan("one", "parallel")).await;
+
+            let case = format!("from call {first_failing}, {mode:?}: {:?}", run.result);
+            assert!(run.result.has_leftovers, "{case}");
+            assert!(run.result.first_failure.is_some(), "{case}");
+            let reported = run.reported_leftovers();
             assert!(
-                ran.result.has_leftovers && ran.result.first_failure.is_some(),
-                "from call {nth}, {way:?}: {:?}",
-                ran.result
-            );
-            assert!(
-                ran.reported_leftovers()
+                reported
                     .iter()
-                    .any(|reported| reported.starts_with("list of containers: ")),
-                "{:?}",
-                ran.reported_leftovers()
+                    .any(|entry| entry.starts_with("list of containers: ")),
+                "{reported:?}"
             );
             assert!(
-                ran.took < Duration::from_mins(15),
-                "from call {nth}, {way:?}: {:?}",
-                ran.took
+                run.duration < Duration::from_mins(15),
+                "{case}: {:?}",
+                run.duration
             );
         }
     }
@@ -197,7 +178,7 @@ async fn an_engine_that_goes_away_for_good_ends_the_run_and_is_named() {
 
 #[tokio::test(start_paused = true)]
 async fn a_run_leaves_nothing_also_where_no_delete_took_place() {
-    let tasks = [
+    let cases = [
         ("no delete", "{name: init, init: {}}"),
         (
             "a delete that is skipped",
@@ -208,37 +189,37 @@ async fn a_run_leaves_nothing_also_where_no_delete_took_place() {
             "{name: a, init: {}}, {name: delete, delete: {}}, {name: b, init: {}}",
         ),
     ];
-    for (what, tasks) in tasks {
+    for (case, tasks) in cases {
         let rig = Rig::new();
-        let ran = rig
-            .run(
-                &plan(&format!("{{version: 2, cluster: {{}}, tasks: [{tasks}]}}")),
-                "r1",
-                &Stop::new(),
-            )
+
+        let run = rig
+            .run(&plan(&format!(
+                "{{version: 2, cluster: {{}}, tasks: [{tasks}]}}"
+            )))
             .await;
-        assert_eq!(ran.left, [""; 0], "{what}");
-        assert!(!ran.result.has_leftovers, "{what}: {:?}", ran.result);
+
+        assert_eq!(run.leftovers, [""; 0], "{case}");
+        assert!(!run.result.has_leftovers, "{case}: {:?}", run.result);
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn retain_keeps_the_cluster() {
     let rig = Rig::new();
-    let ran = rig
-        .run_with_retain(&workflow("one", "serial"), "r1", &Stop::new(), true)
-        .await;
-    assert_eq!(ran.result, CaseResult::default());
+
+    let run = rig.run_and_retain(&standard_plan("one", "serial")).await;
+
+    run.assert_passed();
     assert!(
-        ran.left
+        run.leftovers
             .contains(&"container one-control-plane-1".to_owned()),
         "{:?}",
-        ran.left
+        run.leftovers
     );
-    let kubeconfig = ran.kubeconfig.expect("it stays as long as the cluster");
+    let kubeconfig = run.kubeconfig.expect("it stays as long as the cluster");
     assert!(
-        kubeconfig.starts_with("# written by joinder, run r1")
-            && kubeconfig.contains("server: https://127.0.0.1:"),
+        kubeconfig.starts_with("# written by joinder, run r1"),
         "{kubeconfig}"
     );
+    assert_contains(&kubeconfig, "server: https://127.0.0.1:");
 }

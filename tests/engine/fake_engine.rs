@@ -22,7 +22,8 @@ fn engine() -> FakeEngine {
     engine
 }
 
-fn spec(name: &str, port: u16) -> ContainerSpec {
+/// A container with one volume, whose API server is published at this port of the host.
+fn container(name: &str, port: u16) -> ContainerSpec {
     ContainerSpec {
         name: name.into(),
         image: "node".into(),
@@ -33,67 +34,84 @@ fn spec(name: &str, port: u16) -> ContainerSpec {
     }
 }
 
+fn network(name: &str, third_octet: u8) -> NetworkSpec {
+    NetworkSpec {
+        name: name.into(),
+        subnet: Subnet([10, 213, third_octet]),
+        labels: Labels::new(),
+    }
+}
+
+/// The kind of the error; `None` for a success.
+fn error_kind(result: Result<()>) -> Option<EngineErrorKind> {
+    result.err().map(|error| error.kind)
+}
+
 #[tokio::test(start_paused = true)]
 async fn clashes_are_reported_as_by_a_real_engine() {
     let engine = engine();
-    let network = |name: &str, c| NetworkSpec {
-        name: name.into(),
-        subnet: Subnet([10, 213, c]),
-        labels: Labels::new(),
-    };
+
     engine.create_network(&network("a", 0)).await.expect("made");
-    let fault = |r: Result<()>| r.map_err(|e| e.kind);
+    let same_subnet = engine.create_network(&network("b", 0)).await;
+    assert_eq!(error_kind(same_subnet), Some(EngineErrorKind::SubnetTaken));
+    let same_network_name = engine.create_network(&network("a", 1)).await;
     assert_eq!(
-        fault(engine.create_network(&network("b", 0)).await),
-        Err(EngineErrorKind::SubnetTaken)
+        error_kind(same_network_name),
+        Some(EngineErrorKind::NameTaken)
     );
-    assert_eq!(
-        fault(engine.create_network(&network("a", 1)).await),
-        Err(EngineErrorKind::NameTaken)
-    );
-    engine.create_container(&spec("x", 1)).await.expect("made");
-    assert_eq!(
-        fault(engine.create_container(&spec("x", 2)).await),
-        Err(EngineErrorKind::NameTaken)
-    );
+
     engine
-        .create_container(&spec("y", 1))
+        .create_container(&container("x", 1))
         .await
-        .expect("a port conflict only shows when the container starts");
+        .expect("made");
+    let same_container_name = engine.create_container(&container("x", 2)).await;
+    assert_eq!(
+        error_kind(same_container_name),
+        Some(EngineErrorKind::NameTaken)
+    );
+
+    // A conflict of ports only shows when the second container starts.
+    engine
+        .create_container(&container("y", 1))
+        .await
+        .expect("made");
     engine.start_container("x").await.expect("started");
-    assert_eq!(
-        fault(engine.start_container("y").await),
-        Err(EngineErrorKind::PortTaken)
-    );
-    assert_eq!(
-        fault(engine.start_container("z").await),
-        Err(EngineErrorKind::NotFound)
-    );
+    let same_port = engine.start_container("y").await;
+    assert_eq!(error_kind(same_port), Some(EngineErrorKind::PortTaken));
+
+    let unknown = engine.start_container("z").await;
+    assert_eq!(error_kind(unknown), Some(EngineErrorKind::NotFound));
 }
 
 #[tokio::test(start_paused = true)]
 async fn files_go_in_and_out_and_a_container_takes_its_volume_along() {
     let engine = engine();
-    engine.create_container(&spec("x", 1)).await.expect("made");
+    engine
+        .create_container(&container("x", 1))
+        .await
+        .expect("made");
     let mut archive = TarBuilder::default();
     archive.add_file("/kind/a", 0o600, b"text").expect("packed");
     engine
         .upload_archive("x", archive.finish().expect("packed"))
         .await
         .expect("put");
-    for (path, want) in [("/kind/a", &b"text"[..]), ("/kind/version", b"v1.36.3\n")] {
+
+    for (path, expected) in [("/kind/a", &b"text"[..]), ("/kind/version", b"v1.36.3\n")] {
         let mut tar = Vec::new();
         engine
             .download_archive("x", path, &mut tar)
             .await
             .expect("got");
-        assert_eq!(read_single_file(&tar).expect("a file"), want);
+
+        assert_eq!(read_single_file(&tar).expect("a file"), expected);
     }
     assert_eq!(
         engine.objects_with_labels(&["run=a".into()]),
         ["container x", "volume x-0"]
     );
     assert_eq!(engine.objects_with_labels(&["run=b".into()]), [""; 0]);
+
     engine.remove_container("x").await.expect("removed");
     assert_eq!(engine.objects_with_labels(&[]), [""; 0]);
 }
@@ -110,29 +128,28 @@ async fn a_call_can_fail_in_three_ways() {
         FailingCalls::Nth(3),
         FailureMode::ExecuteAfter(Duration::from_mins(3)),
     );
-    let limited = TimeoutEngine::new(Arc::new(engine.clone()));
-    let mut faults = Vec::new();
+    let with_timeouts = TimeoutEngine::new(Arc::new(engine.clone()));
+
+    let mut error_kinds = Vec::new();
     for name in ["a", "b", "c", "d"] {
-        faults.push(
-            limited
-                .create_container(&spec(name, 1))
-                .await
-                .map_err(|e| e.kind),
-        );
+        let result = with_timeouts.create_container(&container(name, 1)).await;
+        error_kinds.push(error_kind(result));
     }
+
     assert_eq!(
-        faults,
+        error_kinds,
         [
-            Err(EngineErrorKind::Other),
-            Err(EngineErrorKind::TimedOut),
-            Err(EngineErrorKind::TimedOut),
-            Ok(())
+            Some(EngineErrorKind::Other),
+            Some(EngineErrorKind::TimedOut),
+            Some(EngineErrorKind::TimedOut),
+            None
         ]
     );
     assert_eq!(
         engine.objects_with_labels(&[]),
         ["container d", "volume d-0"]
     );
+
     sleep(Duration::from_mins(2)).await;
     assert!(
         engine
@@ -167,6 +184,6 @@ async fn only_a_published_image_is_pulled_and_its_containers_run_the_program() {
     engine.start_container("a").await.expect("started");
 
     let mut exec = engine.exec("a", &[]).await.expect("it runs");
-    let (_, output) = exec.output.next().await.expect("output").expect("readable");
-    assert_eq!(&output[..], b"hello");
+    let chunk = exec.output.next().await.expect("output").expect("readable");
+    assert_eq!(&chunk.bytes[..], b"hello");
 }

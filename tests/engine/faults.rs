@@ -1,238 +1,223 @@
-//! Faults over the fake engine: what triggers them, what proves them, and that nothing of them is left.
+//! Faults over the fake engine: what triggers them, what proves their effect, and that nothing of them is left.
 
 use std::time::Duration;
 
-use crate::support::engine::{FailingCalls as Which, FailureMode};
-use joinder::engine::EngineErrorKind;
-use joinder::engine::label::Labels;
 use joinder::event::{Event, FaultStatus, Outcome, Verdict};
-use joinder::sys::stop::Stop;
+use joinder::plan::Plan;
 
-use crate::support::{FinishedRun, Rig, Script, plan};
+use crate::assertions::assert_contains;
+use crate::support::engine::FailingCalls;
+use crate::support::{Behavior, FinishedRun, REFUSE, Rig, plan};
 
-/// Init and a join of the second of two nodes with this fault and these expectations, then a look and the end.
-async fn run_on(rig: &Rig, fault: &str, expect: &str, stop: &Stop) -> FinishedRun {
-    let plan = plan(&format!(
+/// The tasks `init`, `join` (of the second of two nodes, with this fault and these expectations), `look` and `delete`.
+fn plan_join_with_fault(fault: &str, expect: &str) -> Plan {
+    plan(&format!(
         "{{version: 2, cluster: {{name: one, controlPlanes: 2}}, tasks: [
            {{name: init, init: {{}}}},
            {{name: join, join: {{nodes: cp2}}, faults: [{fault}], expect: {expect}}},
            {{name: look, expect: {{members: {{learners: {{min: 0}}}}}}}},
            {{name: delete, force: true, delete: {{}}}}]}}"
-    ));
-    rig.run(&plan, "r1", stop).await
+    ))
 }
 
-const JOINS: &str = "{joins: ok, members: {voters: 2, learners: 0}}";
-
-/// The moments of the fault `name`.
-fn moments(ran: &FinishedRun, name: &str) -> Vec<&'static str> {
-    let word = |moment: &FaultStatus| match moment {
-        FaultStatus::Armed => "armed",
-        FaultStatus::Triggered { .. } => "done",
-        FaultStatus::Confirmed { .. } => "injected",
-        FaultStatus::Healed => "healed",
-        FaultStatus::NeverTriggered => "never",
-        FaultStatus::Failed { .. } => "failed",
-        FaultStatus::NotApplicable { .. } => "not applicable",
-    };
-    let of = |event: &Event| {
-        let Event::FaultChanged {
-            id, status: moment, ..
-        } = event
-        else {
-            return None;
-        };
-        (id == name).then(|| word(moment))
-    };
-    ran.events.iter().filter_map(of).collect()
+/// Runs a join with this fault, and expects that the node becomes a voter anyway.
+async fn run_join_with_fault(rig: &Rig, fault: &str) -> FinishedRun {
+    rig.run(&plan_join_with_fault(fault, JOIN_SUCCEEDS)).await
 }
 
-/// Whose members cannot serve by the one fault, and whether that lasts until it is undone.
-fn down(ran: &FinishedRun) -> (Vec<&str>, bool) {
-    for event in &ran.events {
-        if let Event::FaultChanged {
-            status:
-                FaultStatus::Triggered {
-                    down_nodes: down,
-                    lasts_until_healed: lasts,
-                    ..
-                },
-            ..
-        } = event
+const JOIN_SUCCEEDS: &str = "{joins: ok, members: {voters: 2, learners: 0}}";
+
+/// The statuses of a fault that was triggered, had its effect, and was undone.
+const FULL_LIFECYCLE: [&str; 4] = ["armed", "triggered", "confirmed", "healed"];
+
+/// The statuses that the fault with this id went through, in order.
+fn statuses(run: &FinishedRun, fault_id: &str) -> Vec<&'static str> {
+    let mut names = Vec::new();
+    for event in &run.events {
+        if let Event::FaultChanged { id, status, .. } = event
+            && id == fault_id
         {
-            return (down.iter().map(String::as_str).collect(), *lasts);
+            names.push(status_name(status));
         }
     }
-    panic!("it was done: {}", ran.messages())
+    names
 }
 
-/// The verdict on a name, and what was seen.
-fn verdict(ran: &FinishedRun, name: &str) -> (Verdict, String) {
-    let of = |event: &Event| {
-        let Event::Judged { judgement, .. } = event else {
-            return None;
-        };
-        (judgement.name == name).then(|| (judgement.verdict, judgement.actual.clone()))
-    };
-    ran.events
-        .iter()
-        .find_map(of)
-        .unwrap_or_else(|| panic!("{name} was not judged: {}", ran.messages()))
+fn status_name(status: &FaultStatus) -> &'static str {
+    match status {
+        FaultStatus::Armed => "armed",
+        FaultStatus::Triggered { .. } => "triggered",
+        FaultStatus::Confirmed { .. } => "confirmed",
+        FaultStatus::Healed => "healed",
+        FaultStatus::NeverTriggered => "never triggered",
+        FaultStatus::Failed { .. } => "failed",
+        FaultStatus::NotApplicable { .. } => "not applicable",
+    }
 }
 
-fn clean(rig: &Rig, ran: &FinishedRun) {
-    assert_eq!(
-        (rig.nodes.left(), ran.left.len(), ran.result.has_leftovers),
-        (Vec::new(), 0, false)
-    );
+/// The index of the first event in which a fault gets the status with this [`status_name`].
+fn position_of_status(run: &FinishedRun, name: &str) -> usize {
+    run.position(
+        |event| matches!(event, Event::FaultChanged { status, .. } if status_name(status) == name),
+    )
+}
+
+/// What a fault reported about etcd's members when it was triggered.
+struct Outage {
+    /// The nodes whose members cannot serve because of the fault.
+    down_nodes: Vec<String>,
+    lasts_until_healed: bool,
+}
+
+/// The outage of the first fault that was triggered.
+fn outage(run: &FinishedRun) -> Outage {
+    for event in &run.events {
+        if let Event::FaultChanged { status, .. } = event
+            && let FaultStatus::Triggered {
+                down_nodes,
+                lasts_until_healed,
+                ..
+            } = status
+        {
+            return Outage {
+                down_nodes: down_nodes.clone(),
+                lasts_until_healed: *lasts_until_healed,
+            };
+        }
+    }
+    panic!("no fault was triggered: {}", run.messages())
+}
+
+/// Asserts the verdict of the judgement with this name, and returns its text on what was seen.
+#[track_caller]
+fn assert_verdict<'a>(run: &'a FinishedRun, name: &str, verdict: Verdict) -> &'a str {
+    let judgement = run.judgement(name);
+    assert_eq!(judgement.verdict, verdict, "{judgement:?}");
+    &judgement.actual
+}
+
+/// Asserts that no fault is left in a node, and nothing in the engine.
+#[track_caller]
+fn assert_cleaned_up(rig: &Rig, run: &FinishedRun) {
+    assert_eq!(rig.nodes.fault_leftovers(), Vec::<String>::new());
+    run.assert_nothing_left();
+    assert!(!run.result.has_leftovers);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_lost_answer_is_shown_and_the_join_goes_on() {
     let rig = Rig::new();
     let fault = "{id: lost, on: {call: MemberPromote, node: cp2}, do: {dropAnswer: {times: 2}}}";
-    let ran = run_on(&rig, fault, JOINS, &Stop::new()).await;
+
+    let run = run_join_with_fault(&rig, fault).await;
+
     assert_eq!(
-        moments(&ran, "lost"),
-        ["armed", "done", "injected", "injected", "healed"]
+        statuses(&run, "lost"),
+        ["armed", "triggered", "confirmed", "confirmed", "healed"]
     );
-    assert_eq!(
-        verdict(&ran, "fault lost"),
-        (
-            Verdict::Pass,
-            "MemberPromote dropped; MemberPromote dropped".into()
-        )
-    );
-    assert_eq!(ran.result.first_failure, None, "{}", ran.messages());
-    clean(&rig, &ran);
+    let proof = assert_verdict(&run, "fault lost", Verdict::Pass);
+    assert_eq!(proof, "MemberPromote dropped; MemberPromote dropped");
+    run.assert_no_failure();
+    assert_cleaned_up(&rig, &run);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_fault_that_is_never_triggered_fails_its_step() {
     let rig = Rig::new();
-    for on in [
-        "{call: MemberAdd, nth: 9}",
-        "{call: MemberPromote, nth: 2}",
-        "{event: member-removed}",
-        "{phase: no-such}",
-        "{after: 9m}",
+    let delay_call = "{delay: {by: 1s}}";
+    let kill_etcd = "{kill: {what: etcd, nodes: cp2}}";
+
+    for (trigger, action) in [
+        ("{call: MemberAdd, nth: 9}", delay_call),
+        ("{call: MemberPromote, nth: 2}", delay_call),
+        ("{event: member-removed}", kill_etcd),
+        ("{phase: no-such}", kill_etcd),
+        ("{after: 9m}", kill_etcd),
     ] {
-        let action = if on.contains("call") {
-            "{delay: {by: 1s}}"
-        } else {
-            "{kill: {what: etcd, nodes: cp2}}"
-        };
-        let ran = run_on(
-            &rig,
-            &format!("{{id: idle, on: {on}, do: {action}}}"),
-            JOINS,
-            &Stop::new(),
-        )
-        .await;
-        assert_eq!(moments(&ran, "idle"), ["armed", "never"], "{on}");
-        let (judged, saw) = verdict(&ran, "fault idle");
-        assert!(
-            judged == Verdict::Fail && saw.starts_with("never triggered"),
-            "{judged:?} {saw}"
+        let fault = format!("{{id: idle, on: {trigger}, do: {action}}}");
+
+        let run = run_join_with_fault(&rig, &fault).await;
+
+        assert_eq!(
+            statuses(&run, "idle"),
+            ["armed", "never triggered"],
+            "{trigger}"
         );
-        assert!(
-            !on.contains("phase") || saw.contains(": there was no phase no-such, but preflight, "),
-            "{saw}"
-        );
-        assert_eq!(ran.result.first_failure.as_deref(), Some("join"), "{on}");
-        clean(&rig, &ran);
+        let reason = assert_verdict(&run, "fault idle", Verdict::Fail);
+        assert!(reason.starts_with("never triggered"), "{reason}");
+        if trigger.contains("phase") {
+            assert_contains(reason, ": there was no phase no-such, but preflight, ");
+        }
+        run.assert_first_failure("join");
+        assert_cleaned_up(&rig, &run);
     }
 }
 
-const KILLED: &str =
+const KILL_KUBEADM_AFTER_MEMBER_ADD: &str =
     "{id: killed, on: {call: MemberAdd, at: answer}, do: {kill: {what: kubeadm, nodes: cp2}}}";
 
 #[tokio::test(start_paused = true)]
 async fn kubeadm_is_killed_while_its_call_stands_still_and_what_it_leaves_is_named() {
     let rig = Rig::new();
-    let ran = run_on(
-        &rig,
-        KILLED,
-        "{joins: {cp2: {fails: it was killed, residue: unnamed-learner}}}",
-        &Stop::new(),
-    )
-    .await;
-    assert_eq!(
-        moments(&ran, "killed"),
-        ["armed", "done", "injected", "healed"]
-    );
-    assert_eq!(
-        verdict(&ran, "joins").0,
-        Verdict::Pass,
-        "{:?}",
-        verdict(&ran, "joins")
-    );
-    assert_eq!(down(&ran), (vec![], false), "only kubeadm");
-    assert_eq!(
-        ran.result.first_failure,
-        None,
-        "it failed as it should: {}",
-        ran.messages()
-    );
-    assert!(
-        ran.outcome("look").passed(),
-        "the task behind it has its turn"
-    );
-    assert!(
-        ran.messages().contains("left an unnamed learner"),
-        "{}",
-        ran.messages()
-    );
-    clean(&rig, &ran);
+    let expect = "{joins: {cp2: {fails: it was killed, residue: unnamed-learner}}}";
+
+    let run = rig
+        .run(&plan_join_with_fault(KILL_KUBEADM_AFTER_MEMBER_ADD, expect))
+        .await;
+
+    assert_eq!(statuses(&run, "killed"), FULL_LIFECYCLE);
+    assert_verdict(&run, "joins", Verdict::Pass);
+    let outage = outage(&run);
+    assert!(outage.down_nodes.is_empty(), "only kubeadm was killed");
+    assert!(!outage.lasts_until_healed);
+
+    // The join has failed as expected, so the run goes on.
+    run.assert_no_failure();
+    assert!(run.outcome("look").passed());
+    assert_contains(&run.messages(), "left an unnamed learner");
+    assert_cleaned_up(&rig, &run);
 }
 
 #[tokio::test(start_paused = true)]
 async fn another_residue_than_the_wanted_one_counts() {
     for residue in ["none", "named-learner", "voter"] {
         let rig = Rig::new();
-        let ran = run_on(
-            &rig,
-            KILLED,
-            &format!("{{joins: {{cp2: {{fails: it was killed, residue: {residue}}}}}}}"),
-            &Stop::new(),
-        )
-        .await;
-        assert_eq!(
-            ran.result.first_failure.as_deref(),
-            Some("join"),
-            "{residue}"
-        );
-        assert!(
-            verdict(&ran, "joins").1.contains("unnamed-learner"),
-            "{:?}",
-            verdict(&ran, "joins")
-        );
-        clean(&rig, &ran);
+        let expect = format!("{{joins: {{cp2: {{fails: it was killed, residue: {residue}}}}}}}");
+
+        let run = rig
+            .run(&plan_join_with_fault(
+                KILL_KUBEADM_AFTER_MEMBER_ADD,
+                &expect,
+            ))
+            .await;
+
+        run.assert_first_failure("join");
+        assert_contains(&run.judgement("joins").actual, "unnamed-learner");
+        assert_cleaned_up(&rig, &run);
+    }
+}
+
+fn failure_by_dead_proxy() -> Outcome {
+    Outcome::Failed {
+        reason: "the proxy of etcd's calls: it was killed".into(),
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_join_whose_proxy_dies_fails_with_just_that_reason() {
     let rig = Rig::new();
-    rig.nodes.proxy_dies("one-control-plane-2", "MemberAdd");
+    rig.nodes
+        .kill_proxy_at_call("one-control-plane-2", "MemberAdd");
     let fault = "{id: lost, on: {call: MemberPromote}, do: {dropAnswer: {times: 1}}}";
-    let ran = run_on(&rig, fault, JOINS, &Stop::new()).await;
-    assert_eq!(
-        ran.outcome("join"),
-        Outcome::Failed {
-            reason: "the proxy of etcd's calls: it was killed".into()
-        }
-    );
-    assert_eq!(ran.result.first_failure.as_deref(), Some("join"));
-    assert!(
-        rig.nodes
-            .left()
-            .iter()
-            .all(|left| !left.starts_with("proxy")),
-        "{:?}",
-        rig.nodes.left()
-    );
-    assert_eq!(ran.left, [""; 0]);
+
+    let run = run_join_with_fault(&rig, fault).await;
+
+    assert_eq!(run.outcome("join"), failure_by_dead_proxy());
+    run.assert_first_failure("join");
+    for leftover in rig.nodes.fault_leftovers() {
+        assert!(!leftover.starts_with("proxy"), "{leftover}");
+    }
+    run.assert_nothing_left();
 }
 
 #[tokio::test(start_paused = true)]
@@ -246,28 +231,24 @@ async fn a_stop_in_the_middle_of_a_fault_undoes_it() {
     ] {
         let rig = Rig::new();
         if fault.contains("phase") {
-            rig.nodes.script("one-control-plane-2", Script::Hangs);
+            rig.nodes
+                .set_behavior("one-control-plane-2", Behavior::Hangs);
         }
-        let stop = Stop::new();
-        let soft = stop.soft.clone();
-        let ran = async {
-            // kubeadm stands still by then, and would for ever
-            tokio::time::sleep(Duration::from_mins(1)).await;
-            soft.cancel();
-        };
-        let (ran, ()) = tokio::join!(run_on(&rig, fault, JOINS, &stop), ran);
+        let plan = plan_join_with_fault(fault, JOIN_SUCCEEDS);
+
+        // After a minute, kubeadm hangs or waits for the call that is held.
+        let run = rig.run_and_stop_after(&plan, Duration::from_mins(1)).await;
+
         assert_eq!(
-            ran.outcome("join"),
+            run.outcome("join"),
             Outcome::Stopped,
             "{fault}: {:?}",
-            ran.outcomes()
+            run.outcomes()
         );
-        let moments = moments(&ran, "x");
-        assert!(
-            moments.contains(&"done") && moments.contains(&"healed"),
-            "{fault}: {moments:?}"
-        );
-        clean(&rig, &ran);
+        let statuses = statuses(&run, "x");
+        assert!(statuses.contains(&"triggered"), "{fault}: {statuses:?}");
+        assert!(statuses.contains(&"healed"), "{fault}: {statuses:?}");
+        assert_cleaned_up(&rig, &run);
     }
 }
 
@@ -275,33 +256,33 @@ async fn a_stop_in_the_middle_of_a_fault_undoes_it() {
 async fn a_process_that_is_between_its_end_and_its_start_is_waited_for_and_one_that_never_comes_fails()
  {
     let fault = "{id: x, on: {event: learner-announced}, do: {pause: {what: kubelet, nodes: cp2}}, until: 1s}";
-    for (absent_samples, comes) in [(20, true), (1000, false)] {
+
+    for (absent_samples, comes_back_in_time) in [(20, true), (1000, false)] {
         let rig = Rig::new();
         rig.nodes
-            .just_ended("one-control-plane-2", "kubelet", absent_samples);
-        let ran = run_on(&rig, fault, JOINS, &Stop::new()).await;
-        let (judged, saw) = verdict(&ran, "fault x");
-        if comes {
-            assert_eq!(moments(&ran, "x"), ["armed", "done", "injected", "healed"]);
-            assert_eq!(judged, Verdict::Pass, "{saw}");
+            .hide_process("one-control-plane-2", "kubelet", absent_samples);
+
+        let run = run_join_with_fault(&rig, fault).await;
+
+        if comes_back_in_time {
+            assert_eq!(statuses(&run, "x"), FULL_LIFECYCLE);
+            assert_verdict(&run, "fault x", Verdict::Pass);
         } else {
-            assert_eq!(moments(&ran, "x"), ["armed", "failed"]);
-            assert!(
-                judged == Verdict::Fail && saw.contains("no kubelet runs on one-control-plane-2"),
-                "{judged:?} {saw}"
-            );
+            assert_eq!(statuses(&run, "x"), ["armed", "failed"]);
+            let reason = assert_verdict(&run, "fault x", Verdict::Fail);
+            assert_contains(reason, "no kubelet runs on one-control-plane-2");
         }
-        clean(&rig, &ran);
+        assert_cleaned_up(&rig, &run);
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn processes_of_a_control_plane_are_killed_paused_and_restarted() {
-    for what in [
-        "etcd",
-        "kube-apiserver",
-        "kube-controller-manager",
-        "kube-scheduler",
+    for (process, down_nodes) in [
+        ("etcd", vec!["one-control-plane-1"]),
+        ("kube-apiserver", vec![]),
+        ("kube-controller-manager", vec![]),
+        ("kube-scheduler", vec![]),
     ] {
         for (action, effect) in [
             ("kill", "has ended"),
@@ -310,368 +291,286 @@ async fn processes_of_a_control_plane_are_killed_paused_and_restarted() {
         ] {
             let rig = Rig::new();
             let fault = format!(
-                "{{id: x, on: {{event: learner-announced}}, do: {{{action}: {{what: {what}, nodes: first}}}}}}"
+                "{{id: x, on: {{event: learner-announced}}, do: {{{action}: {{what: {process}, nodes: first}}}}}}"
             );
-            let ran = run_on(&rig, &fault, JOINS, &Stop::new()).await;
+
+            let run = run_join_with_fault(&rig, &fault).await;
+
+            assert_eq!(statuses(&run, "x"), FULL_LIFECYCLE, "{fault}");
+            let proof = assert_verdict(&run, "fault x", Verdict::Pass);
             assert_eq!(
-                moments(&ran, "x"),
-                ["armed", "done", "injected", "healed"],
-                "{action} {what}"
+                proof,
+                format!("{process} on one-control-plane-1 (process 7) {effect}")
             );
-            assert_eq!(
-                verdict(&ran, "fault x"),
-                (
-                    Verdict::Pass,
-                    format!("{what} on one-control-plane-1 (process 7) {effect}")
-                )
-            );
-            let members = if what == "etcd" {
-                vec!["one-control-plane-1"]
-            } else {
-                vec![]
-            };
-            assert_eq!(down(&ran), (members, action == "pause"), "{action} {what}");
-            clean(&rig, &ran);
+            let outage = outage(&run);
+            assert_eq!(outage.down_nodes, down_nodes, "{fault}");
+            assert_eq!(outage.lasts_until_healed, action == "pause", "{fault}");
+            assert_cleaned_up(&rig, &run);
         }
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_slow_disk_is_inconclusive_and_the_step_runs_without_it() {
-    let slow =
-        "{id: slow, on: {event: learner-announced}, do: {diskSlow: {nodes: cp2, rate: 1MiB}}}";
     let rig = Rig::new();
+    let fault =
+        "{id: slow, on: {event: learner-announced}, do: {diskSlow: {nodes: cp2, rate: 1MiB}}}";
 
-    let ran = run_on(&rig, slow, JOINS, &Stop::new()).await;
+    let run = run_join_with_fault(&rig, fault).await;
 
-    let (judged, reason) = verdict(&ran, "fault slow");
-    assert!(
-        judged == Verdict::Inconclusive && reason.contains("cannot slow down a disk"),
-        "{judged:?} {reason}"
-    );
-    assert_eq!(ran.outcome("join"), Outcome::Passed);
-    assert_eq!(joinder::cli::Exit::of_case(&ran.result, None).code(), 102);
-    clean(&rig, &ran);
+    let reason = assert_verdict(&run, "fault slow", Verdict::Inconclusive);
+    assert_contains(reason, "cannot slow down a disk");
+    assert_eq!(run.outcome("join"), Outcome::Passed);
+    assert_eq!(run.exit_code(), 102);
+    assert_cleaned_up(&rig, &run);
 }
 
 #[tokio::test(start_paused = true)]
 async fn what_cannot_be_done_here_is_undecided_and_not_passed() {
-    let cut = "{id: cut, on: {event: learner-announced}, do: {partition: {from: cp2, to: first}}}";
     let rig = Rig::new();
-    rig.nodes.no_nft();
-    let ran = run_on(&rig, cut, JOINS, &Stop::new()).await;
-    assert_eq!(moments(&ran, "cut"), ["armed", "not applicable"]);
-    let (judged, saw) = verdict(&ran, "fault cut");
-    assert!(
-        judged == Verdict::Inconclusive && saw.contains("no nft in this image"),
-        "{judged:?} {saw}"
-    );
-    assert!(ran.result.inconclusive && ran.result.first_failure.is_none());
-    clean(&rig, &ran);
+    rig.nodes.remove_nft();
+    let fault =
+        "{id: cut, on: {event: learner-announced}, do: {partition: {from: cp2, to: first}}}";
+
+    let run = run_join_with_fault(&rig, fault).await;
+
+    assert_eq!(statuses(&run, "cut"), ["armed", "not applicable"]);
+    let reason = assert_verdict(&run, "fault cut", Verdict::Inconclusive);
+    assert_contains(reason, "no nft in this image");
+    assert!(run.result.inconclusive);
+    run.assert_no_failure();
+    assert_cleaned_up(&rig, &run);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_partition_is_shown_by_its_counter_and_ends_in_its_time() {
     let rig = Rig::new();
     let fault = "{id: cut, on: {event: learner-announced, node: cp2}, do: {partition: {from: cp2, to: first}}, until: 300ms}";
-    let ran = run_on(&rig, fault, JOINS, &Stop::new()).await;
-    assert_eq!(
-        moments(&ran, "cut"),
-        ["armed", "done", "injected", "healed"]
+
+    let run = run_join_with_fault(&rig, fault).await;
+
+    assert_eq!(statuses(&run, "cut"), FULL_LIFECYCLE);
+    let proof = assert_verdict(&run, "fault cut", Verdict::Pass);
+    assert_eq!(proof, "one-control-plane-2: 5 packets dropped");
+    let outage = outage(&run);
+    assert_eq!(outage.down_nodes, ["one-control-plane-2"]);
+    assert!(outage.lasts_until_healed);
+    assert!(
+        position_of_status(&run, "healed") < run.position_of_task_end("join"),
+        "it ends by itself"
     );
-    assert_eq!(
-        verdict(&ran, "fault cut"),
-        (
-            Verdict::Pass,
-            "one-control-plane-2: 5 packets dropped".into()
-        )
-    );
-    assert_eq!(down(&ran), (vec!["one-control-plane-2"], true));
-    let healed = |event: &Event| {
-        matches!(
-            event,
-            Event::FaultChanged {
-                status: FaultStatus::Healed,
-                ..
-            }
-        )
-    };
-    let joined =
-        |event: &Event| matches!(event, Event::TaskFinished { name, .. } if name == "join");
-    let at = |is: &dyn Fn(&Event) -> bool| ran.events.iter().position(is).expect("such an event");
-    assert!(at(&healed) < at(&joined), "it ends by itself");
-    clean(&rig, &ran);
+    assert_cleaned_up(&rig, &run);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_frozen_node_is_resumed_and_a_refusal_of_the_engine_is_reported() {
     let fault = "{id: ice, on: {event: learner-announced}, do: {pause: {what: node, nodes: cp2}}, until: 1s}";
-    let rig = Rig::new();
-    let ran = run_on(&rig, fault, JOINS, &Stop::new()).await;
-    assert_eq!(
-        verdict(&ran, "fault ice"),
-        (
-            Verdict::Pass,
-            "container one-control-plane-2 is paused".into()
-        )
-    );
-    let ops: Vec<String> = rig
-        .engine
-        .calls()
-        .into_iter()
-        .map(|call| call.action.to_owned())
-        .collect();
-    assert!(
-        ops.contains(&"pause container".to_owned()) && ops.contains(&"resume container".to_owned())
-    );
-    for (op, moment, expected_text) in [
-        ("pause container", "failed", "could not be injected"),
-        ("resume container", "failed", "could not be healed"),
+    let working_rig = Rig::new();
+
+    let run = run_join_with_fault(&working_rig, fault).await;
+
+    let proof = assert_verdict(&run, "fault ice", Verdict::Pass);
+    assert_eq!(proof, "container one-control-plane-2 is paused");
+
+    // The same run again, with the engine refusing one of the fault's two calls.
+    let calls = working_rig.engine.calls();
+    for (action, expected_reason) in [
+        ("pause container", "could not be injected"),
+        ("resume container", "could not be healed"),
     ] {
-        let nth = ops.iter().position(|other| other == op).expect("a call") + 1;
+        let index = calls
+            .iter()
+            .position(|call| call.action == action)
+            .expect("such a call");
         let rig = Rig::new();
-        rig.engine
-            .fail_calls(Which::Nth(nth), FailureMode::Refuse(EngineErrorKind::Other));
-        let ran = run_on(&rig, fault, JOINS, &Stop::new()).await;
-        assert!(
-            moments(&ran, "ice").contains(&moment),
-            "{op}: {:?}",
-            moments(&ran, "ice")
-        );
-        let (judged, saw) = verdict(&ran, "fault ice");
-        assert!(
-            judged == Verdict::Fail && saw.contains(expected_text),
-            "{op}: {saw}"
-        );
-        assert_eq!(ran.result.first_failure.as_deref(), Some("join"));
-        clean(&rig, &ran);
+        rig.engine.fail_calls(FailingCalls::Nth(index + 1), REFUSE);
+
+        let run = run_join_with_fault(&rig, fault).await;
+
+        let statuses = statuses(&run, "ice");
+        assert!(statuses.contains(&"failed"), "{action}: {statuses:?}");
+        let reason = assert_verdict(&run, "fault ice", Verdict::Fail);
+        assert_contains(reason, expected_reason);
+        run.assert_first_failure("join");
+        assert_cleaned_up(&rig, &run);
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn all_nodes_end_at_once_and_start_after_the_step() {
     let rig = Rig::new();
-    let ran = run_on(
-        &rig,
-        "{id: dark, on: {event: learner-announced}, do: {crashAll: {}}}",
-        "{joins: {cp2: {fails: x}}}",
-        &Stop::new(),
-    )
-    .await;
+    let fault = "{id: dark, on: {event: learner-announced}, do: {crashAll: {}}}";
+
+    let run = rig
+        .run(&plan_join_with_fault(fault, "{joins: {cp2: {fails: x}}}"))
+        .await;
+
+    assert_eq!(statuses(&run, "dark"), FULL_LIFECYCLE);
+    let proof = assert_verdict(&run, "fault dark", Verdict::Pass);
     assert_eq!(
-        moments(&ran, "dark"),
-        ["armed", "done", "injected", "healed"]
-    );
-    let (judged, saw) = verdict(&ran, "fault dark");
-    assert_eq!(judged, Verdict::Pass);
-    assert_eq!(
-        down(&ran),
-        (vec!["one-control-plane-1", "one-control-plane-2"], true)
-    );
-    assert_eq!(
-        saw,
+        proof,
         "container one-control-plane-1 has exited with code 137, container one-control-plane-2 has exited with code 137"
     );
-    clean(&rig, &ran);
+    let outage = outage(&run);
+    assert_eq!(
+        outage.down_nodes,
+        ["one-control-plane-1", "one-control-plane-2"]
+    );
+    assert!(outage.lasts_until_healed);
+    assert_cleaned_up(&rig, &run);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_fault_until_the_runs_end_is_undone_before_the_nodes_go() {
     let rig = Rig::new();
     let fault = "{id: cut, on: {event: learner-announced}, do: {partition: {from: cp2, to: first}}, until: run-end}";
-    let ran = run_on(&rig, fault, JOINS, &Stop::new()).await;
-    assert_eq!(verdict(&ran, "fault cut").0, Verdict::Pass);
-    let at = |is: &dyn Fn(&Event) -> bool| ran.events.iter().position(is).expect("such an event");
-    let healed = at(&|event| {
-        matches!(
-            event,
-            Event::FaultChanged {
-                status: FaultStatus::Healed,
-                ..
-            }
-        )
-    });
-    assert!(
-        healed > at(&|event| matches!(event, Event::TaskFinished { name, .. } if name == "look"))
-    );
-    assert!(healed < at(&|event| matches!(event, Event::Cleaned { .. })));
-    clean(&rig, &ran);
+
+    let run = run_join_with_fault(&rig, fault).await;
+
+    assert_verdict(&run, "fault cut", Verdict::Pass);
+    let healed = position_of_status(&run, "healed");
+    assert!(healed > run.position_of_task_end("look"));
+    assert!(healed < run.position(|event| matches!(event, Event::Cleaned { .. })));
+    assert_cleaned_up(&rig, &run);
 }
 
 #[tokio::test(start_paused = true)]
 async fn calls_are_watched_without_a_fault_if_the_join_asks_for_it() {
     let rig = Rig::new();
-    let text = "{version: 2, cluster: {name: one, controlPlanes: 2}, tasks: [
+    rig.nodes
+        .kill_proxy_at_call("one-control-plane-2", "MemberPromote");
+    let workflow = "{version: 2, cluster: {name: one, controlPlanes: 2}, tasks: [
            {name: init, init: {}}, {name: join, join: {watchCalls: true}}, {name: delete, force: true, delete: {}}]}";
-    rig.nodes.proxy_dies("one-control-plane-2", "MemberPromote");
-    let ran = rig.run(&plan(text), "r1", &Stop::new()).await;
-    assert_eq!(
-        ran.outcome("join"),
-        Outcome::Failed {
-            reason: "the proxy of etcd's calls: it was killed".into()
-        },
-        "it stood"
-    );
-    clean(&rig, &ran);
+
+    let run = rig.run(&plan(workflow)).await;
+
+    // The death of the proxy shows that there was one.
+    assert_eq!(run.outcome("join"), failure_by_dead_proxy());
+    assert_cleaned_up(&rig, &run);
 }
 
 #[tokio::test(start_paused = true)]
 async fn proxies_of_slow_nodes_start_in_parallel() {
-    let mut took = Vec::new();
-    for delay in [0, 10] {
+    let workflow = "{version: 2, cluster: {name: one, controlPlanes: 3}, tasks: [
+           {name: init, init: {}}, {name: join, join: {watchCalls: true}}, {name: delete, force: true, delete: {}}]}";
+
+    let mut durations = Vec::new();
+    for delay in [Duration::ZERO, Duration::from_secs(10)] {
         let rig = Rig::new();
-        rig.nodes.delay_proxies(Duration::from_secs(delay));
-        let text = "{version: 2, cluster: {name: one, controlPlanes: 3}, tasks: [
-               {name: init, init: {}}, {name: join, join: {watchCalls: true}}, {name: delete, force: true, delete: {}}]}";
-        let ran = rig.run(&plan(text), "r1", &Stop::new()).await;
-        assert_eq!(ran.result.first_failure, None, "{}", ran.messages());
-        took.push(ran.took);
-        clean(&rig, &ran);
+        rig.nodes.delay_proxies(delay);
+
+        let run = rig.run(&plan(workflow)).await;
+
+        run.assert_no_failure();
+        assert_cleaned_up(&rig, &run);
+        durations.push(run.duration);
     }
-    assert!(took[1] < took[0] + Duration::from_secs(15), "{took:?}");
+
+    // One after the other, the proxies of the two joining nodes would add 20 seconds.
+    assert!(
+        durations[1] < durations[0] + Duration::from_secs(15),
+        "{durations:?}"
+    );
 }
 
-/// A fault as a task of its own, a look, and what ends it.
-fn standing(fault: &str, end: &str) -> String {
+/// A workflow in which the task `break` sets this fault before the join. `heal_task` is empty, or a task and a comma.
+fn workflow_with_fault_task(fault: &str, heal_task: &str) -> String {
     format!(
         "{{version: 2, cluster: {{name: one, controlPlanes: 2}}, tasks: [
            {{name: init, init: {{}}}}, {{name: break, fault: {fault}}},
            {{name: join, join: {{nodes: cp2}}}},
-           {end}{{name: delete, force: true, delete: {{}}}}]}}"
+           {heal_task}{{name: delete, force: true, delete: {{}}}}]}}"
     )
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_fault_of_its_own_lasts_until_it_is_healed() {
     let rig = Rig::new();
-    let text = standing(
-        "{id: cut, do: {partition: {from: cp2, to: first}}}",
-        "{name: mend, heal: cut}, ",
-    );
-    let ran = rig.run(&plan(&text), "r1", &Stop::new()).await;
-    assert_eq!(
-        moments(&ran, "cut"),
-        ["armed", "done", "injected", "healed"]
-    );
-    assert_eq!(verdict(&ran, "fault cut").0, Verdict::Pass);
-    let finished = |wanted: &str| {
-        let is =
-            |event: &Event| matches!(event, Event::TaskFinished { name, .. } if name == wanted);
-        ran.events.iter().position(is).expect("such an event")
-    };
-    let moment = |is: fn(&FaultStatus) -> bool| {
-        ran.events
-            .iter()
-            .position(
-                |event| matches!(event, Event::FaultChanged { status: moment, .. } if is(moment)),
-            )
-            .expect("such an event")
-    };
-    assert!(
-        moment(|m| matches!(m, FaultStatus::Triggered { .. })) < finished("break"),
-        "it is done when its task ends"
-    );
-    let healed = moment(|m| matches!(m, FaultStatus::Healed));
-    assert!(finished("join") < healed && healed < finished("mend"));
-    assert_eq!(ran.result.first_failure, None, "{}", ran.messages());
-    clean(&rig, &ran);
+    let fault = "{id: cut, do: {partition: {from: cp2, to: first}}}";
+    let workflow = workflow_with_fault_task(fault, "{name: mend, heal: cut}, ");
+
+    let run = rig.run(&plan(&workflow)).await;
+
+    assert_eq!(statuses(&run, "cut"), FULL_LIFECYCLE);
+    assert_verdict(&run, "fault cut", Verdict::Pass);
+    assert!(position_of_status(&run, "triggered") < run.position_of_task_end("break"));
+    let healed = position_of_status(&run, "healed");
+    assert!(healed > run.position_of_task_end("join"));
+    assert!(healed < run.position_of_task_end("mend"));
+    run.assert_no_failure();
+    assert_cleaned_up(&rig, &run);
 }
 
 #[tokio::test(start_paused = true)]
 async fn healing_is_skipped_like_the_fault() {
     let rig = Rig::new();
-    let text = standing(
-        "{id: cut, do: {partition: {from: cp2, to: first}}}, when: {kubernetes: '<1.0'}",
-        "{name: mend, heal: cut}, ",
-    );
-    let ran = rig.run(&plan(&text), "r1", &Stop::new()).await;
-    assert_eq!(ran.result.first_failure, None, "{}", ran.messages());
+    let skipped_fault =
+        "{id: cut, do: {partition: {from: cp2, to: first}}}, when: {kubernetes: '<1.0'}";
+    let workflow = workflow_with_fault_task(skipped_fault, "{name: mend, heal: cut}, ");
+
+    let run = rig.run(&plan(&workflow)).await;
+
+    run.assert_no_failure();
     let reason = "there is no fault \"cut\" to heal: its task was skipped, or failed".to_owned();
-    assert_eq!(ran.outcome("mend"), Outcome::Skipped { reason });
-    clean(&rig, &ran);
+    assert_eq!(run.outcome("mend"), Outcome::Skipped { reason });
+    assert_cleaned_up(&rig, &run);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_fault_that_no_task_heals_ends_before_the_nodes_go_and_is_judged() {
-    for (fault, came) in [
-        (
-            "{id: x, on: {call: MemberPromote}, do: {dropAnswer: {times: 1}}}",
-            Verdict::Pass,
-        ),
-        (
-            "{id: x, on: {call: MemberRemove}, do: {dropAnswer: {times: 1}}}",
-            Verdict::Fail,
-        ),
+    // A join calls `MemberPromote`, but never `MemberRemove`.
+    for (method, verdict, first_failure) in [
+        ("MemberPromote", Verdict::Pass, None),
+        ("MemberRemove", Verdict::Fail, Some("break")),
     ] {
         let rig = Rig::new();
-        let ran = rig
-            .run(&plan(&standing(fault, "")), "r1", &Stop::new())
-            .await;
-        assert_eq!(verdict(&ran, "fault x").0, came, "{fault}");
+        let fault = format!("{{id: x, on: {{call: {method}}}, do: {{dropAnswer: {{times: 1}}}}}}");
+
+        let run = rig.run(&plan(&workflow_with_fault_task(&fault, ""))).await;
+
+        assert_verdict(&run, "fault x", verdict);
         assert_eq!(
-            ran.result.first_failure.as_deref(),
-            (came == Verdict::Fail).then_some("break"),
+            run.result.first_failure.as_deref(),
+            first_failure,
             "{fault}"
         );
-        assert!(ran.outcome("join").passed(), "{fault}");
-        clean(&rig, &ran);
+        assert!(run.outcome("join").passed(), "{fault}");
+        assert_cleaned_up(&rig, &run);
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_manifest_is_changed_and_put_back() {
     let rig = Rig::new();
-    for (change, trace) in [
-        ("flag: --no-such=1", "--no-such=1"),
-        ("image: nowhere/etcd:0", "nowhere/etcd:0"),
-    ] {
+
+    for (key, value) in [("flag", "--no-such=1"), ("image", "nowhere/etcd:0")] {
         let fault = format!(
-            "{{id: edited, on: {{phase: etcd}}, do: {{manifest: {{nodes: cp2, of: etcd, {change}}}}}}}"
+            "{{id: edited, on: {{phase: etcd}}, do: {{manifest: {{nodes: cp2, of: etcd, {key}: {value}}}}}}}"
         );
-        let ran = run_on(&rig, &fault, JOINS, &Stop::new()).await;
+
+        let run = run_join_with_fault(&rig, &fault).await;
+
+        assert_eq!(statuses(&run, "edited"), FULL_LIFECYCLE);
+        let proof = assert_verdict(&run, "fault edited", Verdict::Pass);
         assert_eq!(
-            moments(&ran, "edited"),
-            ["armed", "done", "injected", "healed"]
+            proof,
+            format!("one-control-plane-2: a container of etcd was created with {value}")
         );
-        let saw = format!("one-control-plane-2: a container of etcd was created with {trace}");
-        assert_eq!(verdict(&ran, "fault edited"), (Verdict::Pass, saw));
-        clean(&rig, &ran);
+        assert_cleaned_up(&rig, &run);
     }
 }
 
-/// A certificate and its key, and etcd's CA, as they are in an image.
-fn with_pki(rig: &Rig) {
-    let data = |file: &str| {
-        std::fs::read(format!(
-            "{}/tests/data/pki/{file}",
-            env!("CARGO_MANIFEST_DIR")
-        ))
-        .expect("a file of the tests")
-    };
-    let pki = [
-        "etcd/ca.crt",
-        "etcd/ca.key",
-        "etcd/peer.crt",
-        "etcd/peer.key",
-    ]
-    .map(|path| {
-        let (_, end) = path.split_once('.').expect("an ending");
-        (
-            format!("/etc/kubernetes/pki/{path}"),
-            data(&format!("p256.{end}")),
-        )
-    });
-    let more = [
-        ("/kind/version", "v1.36.3\n"),
-        ("/etc/kubernetes/pki/ca.crt", "CA"),
-        (
-            "/etc/kubernetes/admin.conf",
-            "server: https://10.213.0.2:6443\n",
-        ),
-    ];
-    let more = more.map(|(path, text)| (path.to_owned(), text.as_bytes().to_vec()));
-    rig.engine
-        .add_image("node", Labels::new(), pki.into_iter().chain(more));
+/// Puts a real certificate and key into the node image, both as etcd's CA and as its peer certificate.
+fn add_etcd_pki_to_image(rig: &Rig) {
+    let certificate = include_str!("../data/pki/p256.crt");
+    let key = include_str!("../data/pki/p256.key");
+
+    rig.add_to_image(&[
+        ("/etc/kubernetes/pki/etcd/ca.crt", certificate),
+        ("/etc/kubernetes/pki/etcd/ca.key", key),
+        ("/etc/kubernetes/pki/etcd/peer.crt", certificate),
+        ("/etc/kubernetes/pki/etcd/peer.key", key),
+    ]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -686,38 +585,33 @@ async fn a_certificate_is_bad_for_a_while_and_then_what_it_was() {
         ),
     ] {
         let rig = Rig::new();
-        with_pki(&rig);
+        add_etcd_pki_to_image(&rig);
         let fault = format!(
             "{{id: bad, on: {{phase: etcd}}, do: {{certificate: {{nodes: cp2, of: etcd-peer, flaw: {flaw}}}}}}}"
         );
-        let ran = run_on(&rig, &fault, JOINS, &Stop::new()).await;
-        assert_eq!(
-            moments(&ran, "bad"),
-            ["armed", "done", "injected", "healed"],
-            "{flaw}: {:?}",
-            verdict(&ran, "fault bad")
+
+        let run = run_join_with_fault(&rig, &fault).await;
+
+        let proof = assert_verdict(&run, "fault bad", Verdict::Pass);
+        assert_contains(
+            proof,
+            &format!("one-control-plane-2: x509: certificate {expected_text}"),
         );
-        let (ended, saw) = verdict(&ran, "fault bad");
-        assert_eq!(ended, Verdict::Pass);
-        assert!(
-            saw.contains(&format!(
-                "one-control-plane-2: x509: certificate {expected_text}"
-            )),
-            "{saw}"
-        );
-        clean(&rig, &ran);
+        assert_eq!(statuses(&run, "bad"), FULL_LIFECYCLE, "{flaw}");
+        assert_cleaned_up(&rig, &run);
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_certificate_cannot_be_bad_where_there_is_no_ca_to_sign_it() {
-    let rig = Rig::new();
     let fault = "{id: bad, on: {phase: etcd}, do: {certificate: {nodes: cp2, of: etcd-server, flaw: expired}}}";
-    let ran = run_on(&rig, fault, JOINS, &Stop::new()).await;
-    assert_eq!(moments(&ran, "bad"), ["armed", "not applicable"]);
-    let why = "it does not apply here: one-control-plane-2: there is no /etc/kubernetes/pki/etcd/server.crt";
+
+    let run = run_join_with_fault(&Rig::new(), fault).await;
+
+    assert_eq!(statuses(&run, "bad"), ["armed", "not applicable"]);
+    let reason = assert_verdict(&run, "fault bad", Verdict::Inconclusive);
     assert_eq!(
-        verdict(&ran, "fault bad"),
-        (Verdict::Inconclusive, why.into())
+        reason,
+        "it does not apply here: one-control-plane-2: there is no /etc/kubernetes/pki/etcd/server.crt"
     );
 }

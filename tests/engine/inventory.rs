@@ -1,4 +1,4 @@
-//! What clusters there are, by labels alone.
+//! Existing clusters are found, followed and collected by the labels in the engine alone.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,123 +6,167 @@ use std::time::Duration;
 use joinder::cluster::{self, ClusterTracker, InventoryError};
 use joinder::engine::api::Subnet;
 use joinder::engine::label::{self, Labels, Lifetime};
-use joinder::engine::{ContainerEngine, ContainerSpec, NetworkSpec};
+use joinder::engine::{ContainerEngine, ContainerSpec, NetworkAttachment, NetworkSpec};
 use joinder::sys::owner::Uncertainty;
 use joinder::sys::stop::Stop;
 
-use crate::support::{Rig, workflow};
+use crate::assertions::assert_contains;
+use crate::support::{Rig, standard_plan};
 
-const LIMIT: Duration = Duration::from_mins(2);
+const TIMEOUT: Duration = Duration::from_mins(2);
+
+const CONTROL_PLANES: [&str; 3] = [
+    "one-control-plane-1",
+    "one-control-plane-2",
+    "one-control-plane-3",
+];
+
+/// A rig with the running cluster `one`.
+async fn rig_with_cluster() -> Rig {
+    let rig = Rig::new();
+    rig.run_and_retain(&standard_plan("one", "serial")).await;
+    rig
+}
 
 #[tokio::test(start_paused = true)]
 async fn a_cluster_is_found_and_spoken_to_by_its_labels() {
-    let rig = Rig::new();
-    rig.run_with_retain(&workflow("one", "serial"), "r1", &Stop::new(), true)
-        .await;
-    let runtime: Arc<dyn ContainerEngine> = Arc::new(rig.engine.clone());
-    let cluster = cluster::attach(&runtime, "one", LIMIT)
+    let rig = rig_with_cluster().await;
+    let engine: Arc<dyn ContainerEngine> = Arc::new(rig.engine.clone());
+
+    let complete = cluster::attach(&engine, "one", TIMEOUT)
         .await
-        .expect("it is there");
-    let names: Vec<&str> = cluster.nodes.iter().map(|n| n.name.as_str()).collect();
-    assert_eq!(
-        names,
-        [
-            "one-control-plane-1",
-            "one-control-plane-2",
-            "one-control-plane-3",
-            "one-worker-1"
-        ]
-    );
-    assert_eq!(
-        (cluster.endpoint.as_str(), cluster.kubernetes.as_str()),
-        ("10.213.0.2:6443", "v1.36.3")
-    );
+        .expect("it exists");
+    let names: Vec<&str> = complete
+        .nodes
+        .iter()
+        .map(|node| node.name.as_str())
+        .collect();
+    assert_eq!(names[..3], CONTROL_PLANES);
+    assert_eq!(names[3..], ["one-worker-1"]);
+    assert_eq!(complete.endpoint.as_str(), "10.213.0.2:6443");
+    assert_eq!(complete.kubernetes.as_str(), "v1.36.3");
+    assert_eq!(complete.absent, []);
 
     let error = cluster::find_cluster(&rig.engine, "two")
         .await
-        .expect_err("it is not there");
+        .expect_err("it does not exist");
     assert_eq!(error.to_string(), "no cluster \"two\"; there are: one");
-    assert_eq!(cluster.absent, []);
 
+    // A node that has exited is reported as absent.
     rig.engine.exit_now("one-worker-1", 0, "");
-    let cluster = cluster::attach(&runtime, "one", LIMIT)
+    let without_worker = cluster::attach(&engine, "one", TIMEOUT)
         .await
-        .expect("it is there");
-    let absent: Vec<&str> = cluster.absent.iter().map(|n| n.name.as_str()).collect();
-    assert_eq!((cluster.nodes.len(), absent), (3, vec!["one-worker-1"]));
+        .expect("it exists");
+    let absent: Vec<&str> = without_worker
+        .absent
+        .iter()
+        .map(|node| node.name.as_str())
+        .collect();
+    assert_eq!(without_worker.nodes.len(), 3);
+    assert_eq!(absent, ["one-worker-1"]);
+
     let dir = tempfile::tempdir().expect("a folder");
-    let missing = cluster.export_logs(dir.path()).await;
+    let missing_logs = without_worker.export_logs(dir.path()).await;
     assert!(
-        missing
+        missing_logs
             .iter()
-            .any(|what| what.starts_with("one-worker-1 does not run: ")),
-        "{missing:?}"
+            .any(|reason| reason.starts_with("one-worker-1 does not run: ")),
+        "{missing_logs:?}"
     );
-    for node in [
-        "one-control-plane-1",
-        "one-control-plane-2",
-        "one-control-plane-3",
-    ] {
+
+    // Without any running node, nothing can be attached.
+    for node in CONTROL_PLANES {
         rig.engine.exit_now(node, 0, "");
     }
-    let down = cluster::attach(&runtime, "one", LIMIT).await;
-    assert!(matches!(down.err(), Some(InventoryError::Down { .. })));
+    let result = cluster::attach(&engine, "one", TIMEOUT).await;
+    assert!(matches!(result.err(), Some(InventoryError::Down { .. })));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_cluster_that_changes_is_followed() {
-    let rig = Rig::new();
-    rig.run_with_retain(&workflow("one", "serial"), "r1", &Stop::new(), true)
-        .await;
-    let runtime: Arc<dyn ContainerEngine> = Arc::new(rig.engine.clone());
-    let mut following = ClusterTracker::new(runtime);
-    let found = cluster::find_cluster(&rig.engine, "one")
+    let rig = rig_with_cluster().await;
+    let mut tracker = ClusterTracker::new(Arc::new(rig.engine.clone()));
+    let all_nodes = cluster::find_cluster(&rig.engine, "one")
         .await
-        .expect("it is there");
-    // one that comes later is reached later
-    let mut fewer = found.clone();
-    let late = fewer.nodes.pop().expect("one").name;
-    let mut reached = Vec::new();
-    for found in [&fewer, &found] {
-        assert_eq!(following.update(found, |_| false), Vec::<String>::new());
-        while !following.has_tried_all_nodes() {
-            reached.extend(
-                following
-                    .finish_next_attempt()
-                    .await
-                    .map(|node| node.name.clone()),
-            );
+        .expect("it exists");
+
+    // A node that appears later is connected later.
+    let mut all_but_one = all_nodes.clone();
+    let late_node = all_but_one.nodes.pop().expect("a node").name;
+    let mut connected = Vec::new();
+    for listing in [&all_but_one, &all_nodes] {
+        let removed = tracker.update(listing, |_| false);
+        assert_eq!(removed, Vec::<String>::new());
+        while !tracker.has_tried_all_nodes() {
+            if let Some(node) = tracker.finish_next_attempt().await {
+                connected.push(node.name.clone());
+            }
         }
     }
-    assert_eq!((reached.len(), reached.last()), (4, Some(&late)));
+    assert_eq!(connected.len(), 4);
+    assert_eq!(connected.last(), Some(&late_node));
 
-    // a lost agent is connected again, and one that does not answer is reported and retried
-    following.update(&found, |node| node == "one-control-plane-2");
+    // A lost agent is connected again.
+    let lost_node = "one-control-plane-2";
+    tracker.update(&all_nodes, |node| node == lost_node);
     assert!(
-        following.finish_next_attempt().await.is_none(),
+        tracker.finish_next_attempt().await.is_none(),
         "it is no new node"
     );
-    assert_eq!(following.nodes()["one-control-plane-2"].connect_error, None);
-    rig.nodes.mute("one-control-plane-2");
+    assert!(tracker.nodes()[lost_node].connect_error.is_none());
+
+    // An agent that does not answer is reported, and tried again.
+    rig.nodes.mute_agent(lost_node);
     for _ in 0..2 {
-        following.update(&found, |node| node == "one-control-plane-2");
-        assert!(following.finish_next_attempt().await.is_none());
-        let why = following.nodes()["one-control-plane-2"]
-            .connect_error
-            .clone()
-            .expect("it does not answer");
-        assert!(why.contains("did not answer in 3.0s"), "{why}");
+        tracker.update(&all_nodes, |node| node == lost_node);
+        assert!(tracker.finish_next_attempt().await.is_none());
+        let error = tracker.nodes()[lost_node].connect_error.clone();
+        assert_contains(&error.expect("no answer"), "did not answer in 3.0s");
     }
 
-    // what ends is shown with its state, what is removed is gone
+    // A node that has exited is shown with its state, and one that was removed is dropped.
     rig.engine.exit_now("one-worker-1", 137, "");
-    let mut found = cluster::find_cluster(&rig.engine, "one")
+    let mut listing = cluster::find_cluster(&rig.engine, "one")
         .await
-        .expect("it is there");
-    following.update(&found, |_| false);
-    assert_eq!(following.nodes()["one-worker-1"].state, "exited");
-    found.nodes.retain(|node| node.name != "one-worker-1");
-    assert_eq!(following.update(&found, |_| false), ["one-worker-1"]);
+        .expect("it exists");
+    tracker.update(&listing, |_| false);
+    assert_eq!(tracker.nodes()["one-worker-1"].state, "exited");
+
+    listing.nodes.retain(|node| node.name != "one-worker-1");
+    assert_eq!(tracker.update(&listing, |_| false), ["one-worker-1"]);
+}
+
+/// The labels of a cluster with this value for the process that owns it.
+fn labels_with_owner(run_id: &str, owner: &str) -> Labels {
+    let mut labels = label::for_cluster(run_id, "c", Lifetime::UntilDeleted);
+    labels.insert(label::OWNER.into(), owner.into());
+    labels
+}
+
+/// Creates a network and a container in it, which are both called `nNUMBER`.
+async fn create_network_and_container(rig: &Rig, number: u8, labels: Labels) {
+    let name = format!("n{number}");
+    let network = NetworkSpec {
+        name: name.clone(),
+        subnet: Subnet([10, 213, number]),
+        labels: labels.clone(),
+    };
+    rig.engine.create_network(&network).await.expect("created");
+
+    let container = ContainerSpec {
+        name: name.clone(),
+        image: "node".into(),
+        labels,
+        network: Some(NetworkAttachment {
+            network: name,
+            address: network.subnet.address(11),
+        }),
+        ..ContainerSpec::default()
+    };
+    rig.engine
+        .create_container(&container)
+        .await
+        .expect("created");
 }
 
 #[tokio::test(start_paused = true)]
@@ -130,52 +174,31 @@ async fn only_what_dead_processes_own_is_collected() {
     let rig = Rig::new();
     let living = label::for_cluster("living", "a", Lifetime::Process);
     let kept = label::for_cluster("kept", "b", Lifetime::UntilDeleted);
-    let owned_by = |run: &str, owner: &str| {
-        let mut labels = label::for_cluster(run, "c", Lifetime::UntilDeleted);
-        labels.insert(label::OWNER.into(), owner.into());
-        labels
-    };
-    let (_, this_machine) = living[label::OWNER].split_once('@').expect("several parts");
-    let dead = owned_by("same-id", &format!("{}@{this_machine}", i32::MAX));
-    let of_other_machine = owned_by("same-id", "1@1@00000000@1");
-    let of_other_version = owned_by("unreadable", "1@1@00000000");
-    for (at, labels) in (1..).zip([
-        &living,
-        &kept,
-        &dead,
-        &Labels::new(),
-        &of_other_machine,
-        &of_other_version,
-    ]) {
-        let name = format!("n{at}");
-        let network = NetworkSpec {
-            name: name.clone(),
-            subnet: Subnet([10, 213, at]),
-            labels: labels.clone(),
-        };
-        rig.engine.create_network(&network).await.expect("made");
-        let network = Some((name.clone(), network.subnet.address(11)));
-        let spec = ContainerSpec {
-            name,
-            image: "node".into(),
-            labels: labels.clone(),
-            network,
-            ..ContainerSpec::default()
-        };
-        rig.engine.create_container(&spec).await.expect("made");
+    let (_pid, this_machine) = living[label::OWNER].split_once('@').expect("several parts");
+    let dead = labels_with_owner("same-id", &format!("{}@{this_machine}", i32::MAX));
+    let foreign = Labels::new();
+    let of_other_machine = labels_with_owner("same-id", "1@1@00000000@1");
+    let of_other_version = labels_with_owner("unreadable", "1@1@00000000");
+    let all_labels = [
+        living,
+        kept,
+        dead,
+        foreign,
+        of_other_machine,
+        of_other_version,
+    ];
+    for (number, labels) in (1..).zip(all_labels) {
+        create_network_and_container(&rig, number, labels).await;
     }
-    let gone = cluster::collect_garbage(&rig.engine, LIMIT, &Stop::new().hard)
+
+    let report = cluster::collect_garbage(&rig.engine, TIMEOUT, &Stop::new().hard)
         .await
         .expect("the engine answers");
-    assert_eq!(
-        (gone.removed, gone.left),
-        (
-            vec!["container n3".to_owned(), "network n3".to_owned()],
-            vec![]
-        )
-    );
+
+    assert_eq!(report.removed, ["container n3", "network n3"]);
+    assert!(report.left.is_empty(), "{:?}", report.left);
     assert_eq!(rig.engine.objects_with_labels(&[]).len(), 10);
-    let uncertain: Vec<_> = gone
+    let uncertain: Vec<_> = report
         .uncertain
         .iter()
         .map(|run| (run.run_id.as_str(), run.reason))

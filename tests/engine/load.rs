@@ -1,14 +1,17 @@
-//! joinder's own clients on a whole run: whom they call and when, and what is judged by it.
+//! The clients of joinder's load in a whole run: which members they call and when, and what is judged from their calls.
 
 use std::collections::BTreeMap;
 
-use joinder::event::{CallKind, ClientCall, Event, Judgement, MemberMilestone, Verdict};
-use joinder::sys::stop::Stop;
+use joinder::event::{
+    CallKind, ClientCall, Event, ExpectationKey, Judgement, MemberMilestone, Operation, Verdict,
+};
 
+use crate::assertions::assert_contains;
 use crate::support::{FinishedRun, Rig, plan};
 
-/// A cluster of three with a load, then these tasks.
-async fn ran(rig: &Rig, tasks: &str) -> FinishedRun {
+/// Lets three control planes join under a load, and then runs these tasks, each followed by a comma.
+/// Asserts that nothing is left, and that the join lost no write and gave no stale read.
+async fn run_tasks(rig: &Rig, tasks: &str) -> FinishedRun {
     let text = format!(
         "{{version: 2, load: {{rate: 5, preload: 10MiB}}, cluster: {{name: one, controlPlanes: 3}}, tasks: [
            {{name: init, init: {{}}}},
@@ -16,119 +19,124 @@ async fn ran(rig: &Rig, tasks: &str) -> FinishedRun {
            {tasks}
            {{name: delete, force: true, delete: {{}}}}]}}"
     );
-    let ran = rig.run(&plan(&text), "r1", &Stop::new()).await;
-    assert_eq!(ran.left, [""; 0]);
-    let failed: Vec<Judgement> = judged(&ran, "join")
-        .into_iter()
-        .filter(|judgement| judgement.verdict != Verdict::Pass)
-        .collect();
-    assert!(failed.is_empty(), "{failed:?}");
-    ran
+    let run = rig.run(&plan(&text)).await;
+    run.assert_nothing_left();
+    for judgement in judgements_of_task(&run, "join") {
+        assert_eq!(judgement.verdict, Verdict::Pass, "{judgement:?}");
+    }
+    run
 }
 
-/// All calls with their places in the events.
-fn calls(ran: &FinishedRun) -> Vec<(usize, &ClientCall)> {
-    let indexed_events = ran.events.iter().enumerate();
-    indexed_events
-        .filter_map(|(at, e)| {
-            if let Event::ClientCallFinished { call } = e {
-                Some((at, call))
-            } else {
-                None
-            }
-        })
-        .collect()
+/// The calls of the clients in these events.
+fn client_calls(events: &[Event]) -> Vec<&ClientCall> {
+    let mut calls = Vec::new();
+    for event in events {
+        if let Event::ClientCallFinished { call } = event {
+            calls.push(call);
+        }
+    }
+    calls
 }
 
-fn judged(ran: &FinishedRun, task: &str) -> Vec<Judgement> {
-    let of = |e: &Event| {
+/// The calls of the client with this name in these events.
+fn calls_of<'a>(events: &'a [Event], client: &str) -> Vec<&'a ClientCall> {
+    let mut calls = client_calls(events);
+    calls.retain(|call| call.client == client);
+    calls
+}
+
+fn judgements_of_task<'a>(run: &'a FinishedRun, task: &str) -> Vec<&'a Judgement> {
+    let mut judgements = Vec::new();
+    for event in &run.events {
         if let Event::Judged {
-            task_name: of,
+            task_name,
             judgement,
             ..
-        } = e
+        } = event
+            && task_name == task
         {
-            (of == task).then(|| judgement.clone())
-        } else {
-            None
+            judgements.push(judgement);
         }
-    };
-    ran.events.iter().filter_map(of).collect()
+    }
+    judgements
 }
 
-fn place(ran: &FinishedRun, is: impl Fn(&Event) -> bool) -> usize {
-    ran.events.iter().position(is).expect("such an event")
+/// The index of the event in which the member of this node reaches one of these milestones.
+fn position_of_milestone(run: &FinishedRun, node: &str, milestones: &[MemberMilestone]) -> usize {
+    run.position(|event| {
+        matches!(event, Event::MemberMilestone { name, milestone, .. } if name == node && milestones.contains(milestone))
+    })
 }
 
 #[tokio::test(start_paused = true)]
 async fn each_voter_has_its_clients_from_its_vote_to_the_end() {
-    let ran = ran(&Rig::new(), "{name: wait, wait: {time: 10s}},").await;
-    assert_eq!(ran.result.first_failure, None, "{}", ran.reason());
-    assert!(
-        ran.messages().contains("put 10MiB into etcd's store"),
-        "{}",
-        ran.messages()
-    );
-    let calls = calls(&ran);
-    let inited = place(&ran, |e| {
+    let run = run_tasks(&Rig::new(), "{name: wait, wait: {time: 10s}},").await;
+
+    run.assert_no_failure();
+    assert_contains(&run.messages(), "put 10MiB into etcd's store");
+
+    // The load runs from the end of `init` until the deletion begins, a few events after the wait.
+    let init_end = run.position(|event| {
         matches!(
-            e,
+            event,
             Event::OperationFinished {
-                operation: joinder::event::Operation::Init,
+                operation: Operation::Init,
                 ..
             }
         )
     });
-    let deleted = place(
-        &ran,
-        |e| matches!(e, Event::TaskFinished { name, .. } if name == "wait"),
-    );
-    assert!(
-        calls
-            .iter()
-            .all(|(at, _)| inited < *at && *at < deleted + 20),
-        "from the end of init to the delete"
-    );
-    for n in 1..=3 {
-        let name = format!("one-control-plane-{n}");
-        let vote = |e: &Event| matches!(e, Event::MemberMilestone { name: of, milestone: MemberMilestone::Founded | MemberMilestone::Promoted, .. } if *of == name);
-        // the first member gets its name later than its vote
-        let voted = if n == 1 { inited } else { place(&ran, vote) };
-        for (client, least) in [
-            (format!("writer {name}"), 50),
-            (format!("reader {name}"), 10),
-        ] {
-            let own: Vec<_> = calls
-                .iter()
-                .filter(|(_, call)| call.client == client)
-                .collect();
-            assert!(own.len() >= least, "{client}: {}", own.len());
-            assert!(own[0].0 > voted, "{client} begins with the vote");
-            assert!(own.iter().all(|(_, call)| call.node == name));
+    assert!(client_calls(&run.events[..=init_end]).is_empty());
+    let last_call = run.last_position(|event| matches!(event, Event::ClientCallFinished { .. }));
+    assert!(last_call < run.position_of_task_end("wait") + 20);
+
+    // Each member has a writer and a reader from the moment that it votes.
+    for number in 1..=3 {
+        let node = format!("one-control-plane-{number}");
+        // The first member votes before it has a name, so no milestone names it.
+        let became_voter = if number == 1 {
+            init_end
+        } else {
+            position_of_milestone(
+                &run,
+                &node,
+                &[MemberMilestone::Founded, MemberMilestone::Promoted],
+            )
+        };
+
+        for (role, min_calls) in [("writer", 50), ("reader", 10)] {
+            let client = format!("{role} {node}");
+            let calls = calls_of(&run.events, &client);
+            assert!(calls.len() >= min_calls, "{client}: {}", calls.len());
+            assert!(calls.iter().all(|call| call.node == node));
+            let early_calls = calls_of(&run.events[..=became_voter], &client);
+            assert!(early_calls.is_empty(), "{client} begins with the vote");
         }
     }
-    let pair: BTreeMap<&str, CallKind> = calls
-        .iter()
-        .filter(|(_, call)| call.node.is_empty())
-        .map(|(_, call)| (call.client.as_str(), call.kind))
+
+    // The two clients of the API server belong to no node.
+    let api_clients: BTreeMap<&str, CallKind> = client_calls(&run.events)
+        .into_iter()
+        .filter(|call| call.node.is_empty())
+        .map(|call| (call.client.as_str(), call.kind))
         .collect();
     assert_eq!(
-        pair,
+        api_clients,
         [
             ("api-reader", CallKind::Read),
             ("api-writer", CallKind::Write)
         ]
         .into()
     );
-    let verdicts: Vec<_> = judged(&ran, "join")
+
+    let verdicts: Vec<_> = judgements_of_task(&run, "join")
         .into_iter()
-        .map(|judgement| (judgement.name, judgement.verdict))
+        .map(|judgement| (judgement.name.expectation_key(), judgement.verdict))
         .collect();
     assert_eq!(
         verdicts,
         [
-            ("lostWrites".to_owned(), Verdict::Pass),
-            ("staleReads".to_owned(), Verdict::Pass)
+            (Some(ExpectationKey::LostWrites), Verdict::Pass),
+            (Some(ExpectationKey::StaleReads), Verdict::Pass)
         ]
     );
 }
@@ -137,67 +145,64 @@ async fn each_voter_has_its_clients_from_its_vote_to_the_end() {
 async fn a_member_that_leaves_is_written_to_no_more_and_one_that_comes_back_is() {
     let tasks = "{name: restart, restart: {nodes: cp2, how: kill}}, {name: again, wait: {time: 5s}}, \
                  {name: reset, reset: {nodes: cp3}}, {name: rest, wait: {time: 5s}},";
-    let ran = ran(&Rig::new(), tasks).await;
-    assert_eq!(ran.result.first_failure, None, "{}", ran.reason());
-    let calls = calls(&ran);
-    let removed = |e: &Event| matches!(e, Event::MemberMilestone { name, milestone: MemberMilestone::Removed, .. } if name == "one-control-plane-3");
-    let gone = place(&ran, removed);
-    let of = |n: u32| {
-        calls
-            .iter()
-            .filter(move |(_, call)| call.client == format!("writer one-control-plane-{n}"))
-    };
-    // what was under way at that moment may still be told
-    let later = |n| of(n).filter(|(at, _)| *at > gone).count();
-    assert!(later(3) <= 1 && later(1) > 10, "{} {}", later(3), later(1));
-    let number = |call: &ClientCall| {
-        call.key
-            .strip_prefix("own/one-control-plane-2/")
-            .and_then(|n| n.parse::<u64>().ok())
-    };
-    let numbers: Vec<u64> = of(2).filter_map(|(_, call)| number(call)).collect();
-    let jumps: Vec<u64> = numbers
-        .windows(2)
-        .map(|two| two[1] - two[0])
-        .filter(|by| *by > 2)
+
+    let run = run_tasks(&Rig::new(), tasks).await;
+
+    run.assert_no_failure();
+
+    // One write to the removed member may have been under way.
+    let removal = position_of_milestone(&run, "one-control-plane-3", &[MemberMilestone::Removed]);
+    let after_removal = &run.events[removal + 1..];
+    assert!(calls_of(after_removal, "writer one-control-plane-3").len() <= 1);
+    assert!(calls_of(after_removal, "writer one-control-plane-1").len() > 10);
+
+    // After the restart, the writer skips the numbers of writes that may have been made but not reported.
+    let key_numbers: Vec<u64> = calls_of(&run.events, "writer one-control-plane-2")
+        .iter()
+        .filter_map(|call| call.key.strip_prefix("own/one-control-plane-2/"))
+        .filter_map(|number| number.parse().ok())
         .collect();
-    assert!(
-        matches!(jumps[..], [by] if by > 60),
-        "what nobody told of is left out, and no number is given twice: {jumps:?}"
-    );
+    let jumps: Vec<u64> = key_numbers
+        .windows(2)
+        .map(|pair| pair[1] - pair[0])
+        .filter(|step| *step > 2)
+        .collect();
+    assert_eq!(jumps.len(), 1, "{jumps:?}");
+    assert!(jumps[0] > 60, "{jumps:?}");
 }
 
 #[tokio::test(start_paused = true)]
 async fn what_etcd_forgets_is_detected_by_the_read_after_the_step() {
-    let rig = Rig::new();
     let forget = "{name: forget, exec: {nodes: first, command: [forget, own/one-control-plane-2/1]}, \
                    expect: {lostWrites: {max: 0}, writeGap: {max: 1h}}},";
-    let ran = ran(
-        &rig,
-        &format!("{{name: write, wait: {{time: 5s}}}}, {forget}"),
-    )
-    .await;
-    assert_eq!(ran.result.first_failure.as_deref(), Some("forget"));
-    let judged = judged(&ran, "forget");
-    let lost = judged
-        .iter()
-        .find(|judgement| judgement.name == "lostWrites")
+    let tasks = format!("{{name: write, wait: {{time: 5s}}}}, {forget}");
+
+    let run = run_tasks(&Rig::new(), &tasks).await;
+
+    run.assert_first_failure("forget");
+    let lost_writes = judgements_of_task(&run, "forget")
+        .into_iter()
+        .find(|judgement| judgement.name.is_expectation(ExpectationKey::LostWrites))
         .expect("judged");
-    assert_eq!(lost.verdict, Verdict::Fail);
-    assert!(
-        lost.actual
-            .contains("acknowledged writes are gone: own/one-control-plane-2/1"),
-        "{}",
-        lost.actual
+    assert_eq!(lost_writes.verdict, Verdict::Fail);
+    assert_contains(
+        &lost_writes.actual,
+        "acknowledged writes are gone: own/one-control-plane-2/1",
     );
-    let shown = |seq: &u64| {
-        let event = &ran.events[usize::try_from(*seq).expect("small") - 1];
-        matches!(event, Event::ClientCallFinished { call } if call.key.starts_with("own/one-control-plane-2/1"))
-    };
-    assert!(
-        !lost.evidence.is_empty() && lost.evidence.iter().all(shown),
-        "each lost write is shown"
-    );
+
+    // The evidence is the numbers, from 1, of the events of the lost writes.
+    assert!(!lost_writes.evidence.is_empty());
+    for number in &lost_writes.evidence {
+        let event = &run.events[usize::try_from(*number).expect("small") - 1];
+        let Event::ClientCallFinished { call } = event else {
+            panic!("{event:?}")
+        };
+
+        assert!(
+            call.key.starts_with("own/one-control-plane-2/1"),
+            "{call:?}"
+        );
+    }
 }
 
 #[tokio::test(start_paused = true)]
@@ -205,6 +210,8 @@ async fn without_a_load_nobody_calls() {
     let plan = plan(
         "{version: 2, load: {off: true}, tasks: [{name: init, init: {}}, {name: wait, wait: {time: 5s}}]}",
     );
-    let ran = Rig::new().run(&plan, "r1", &Stop::new()).await;
-    assert!(calls(&ran).is_empty());
+
+    let run = Rig::new().run(&plan).await;
+
+    assert!(client_calls(&run.events).is_empty());
 }

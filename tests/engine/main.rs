@@ -3,6 +3,8 @@
 
 mod actions;
 mod agent_errors;
+#[path = "../common/assertions.rs"]
+mod assertions;
 mod clashes;
 mod clock;
 mod docker_errors;

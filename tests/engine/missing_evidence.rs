@@ -6,47 +6,57 @@ use std::io::Read;
 use flate2::read::GzDecoder;
 use joinder::agent::Call;
 use joinder::engine::EngineErrorKind;
-use joinder::event::{Event, EventRecord, Evidence, Judgement, NotCollected, Notice, Verdict};
-use joinder::expect::{Expectations, JudgeContext, TaskWindow};
+use joinder::event::{
+    CheckId, Event, EventRecord, Evidence, Judgement, NotCollected, Notice, Verdict,
+};
+use joinder::expect::{Expectations, JudgeContext, RunningVersions};
 use joinder::invariant::{CaseSetup, Invariant, InvariantChecker, InvariantVerdict, Invariants};
-use joinder::plan::Workflow;
+use joinder::plan::{Plan, Workflow};
 use joinder::runner::CaseResult;
 use joinder::state::RunState;
-use joinder::sys::stop::Stop;
+use joinder::sys::time_range::TimeRange;
 use serde_json::{Value, json};
 
-use crate::support::engine::{FailingCalls, FailureMode};
-use crate::support::{Blindness, Rig, plan, workflow};
+use crate::support::engine::FailureMode;
+use crate::support::{HiddenEvidence, Rig, every_call, plan, standard_plan};
 
-/// The keys of a table, each with the tasks of its example.
-fn examples(table: &str) -> Vec<(String, Vec<Value>)> {
+/// For each key of the schema's type `table`, such as `Expectations`, the tasks of the example in that key's documentation.
+fn documented_examples(table: &str) -> Vec<(String, Vec<Value>)> {
     let schema = schemars::schema_for!(Workflow).to_value();
     let definitions = &schema["$defs"];
-    let maps = definitions[table]["oneOf"]
-        .as_array()
-        .cloned()
-        .unwrap_or_else(|| vec![definitions[table].clone()]);
+    // An enum has one object for each variant; a struct is one object.
+    let objects = match definitions[table]["oneOf"].as_array() {
+        Some(variants) => variants.clone(),
+        None => vec![definitions[table].clone()],
+    };
 
     let mut examples = Vec::new();
-    for (key, entry) in maps
-        .iter()
-        .flat_map(|map| map["properties"].as_object().expect("keys"))
-    {
-        let reference = entry["$ref"]
-            .as_str()
-            .or(entry["anyOf"][0]["$ref"].as_str())
-            .expect("a type");
-        let description = definitions[reference.trim_start_matches("#/$defs/")]["description"]
-            .as_str()
-            .expect("documentation");
-        let example = description
-            .split("```yaml\n")
-            .nth(1)
-            .and_then(|rest| rest.split("```").next());
-        let example = example.unwrap_or_else(|| panic!("{key} has no example"));
-        examples.push((key.clone(), serde_saphyr::from_str(example).expect("tasks")));
+    for object in &objects {
+        for (key, property) in object["properties"].as_object().expect("keys") {
+            let documentation = documentation_of_type(property, definitions);
+            let yaml =
+                first_yaml_block(documentation).unwrap_or_else(|| panic!("{key} has no example"));
+            examples.push((key.clone(), serde_saphyr::from_str(yaml).expect("tasks")));
+        }
     }
     examples
+}
+
+/// The description of the type that a property of the schema refers to, directly or as an `Option`.
+fn documentation_of_type<'a>(property: &Value, definitions: &'a Value) -> &'a str {
+    let reference = property["$ref"]
+        .as_str()
+        .or(property["anyOf"][0]["$ref"].as_str())
+        .expect("a type");
+    let type_name = reference.trim_start_matches("#/$defs/");
+    definitions[type_name]["description"]
+        .as_str()
+        .expect("documentation")
+}
+
+fn first_yaml_block(markdown: &str) -> Option<&str> {
+    let (_, rest) = markdown.split_once("```yaml\n")?;
+    rest.split("```").next()
 }
 
 /// The events of a real run. In `join-parallel`, etcd refuses one of two joining nodes until the other one votes.
@@ -66,15 +76,16 @@ impl Recording {
         )
     }
 
-    /// The same with each event changed, or left out if `change` returns false.
+    /// A copy in which `change` has edited each event, without the events for which it returns false. `Evidence` events stay as they are.
     fn changed(&self, change: impl Fn(&mut Event) -> bool) -> Self {
-        let mut entries = self.0.clone();
-        entries.retain_mut(|entry| {
-            matches!(entry.event, Event::Evidence { .. }) || change(&mut entry.event)
+        let mut records = self.0.clone();
+        records.retain_mut(|record| {
+            matches!(record.event, Event::Evidence { .. }) || change(&mut record.event)
         });
-        Self(entries)
+        Self(records)
     }
 
+    /// A copy in which kubeadm prints other words instead of `text`, as a later release might.
     fn reworded(&self, text: &str) -> Self {
         self.changed(|event| {
             if let Event::KubeadmLine { line, .. } = event {
@@ -84,62 +95,64 @@ impl Recording {
         })
     }
 
-    /// Judges other expectations than the recorded ones at the end of the first task that leaves three or more members.
+    /// Replays the record to the end of the first task that leaves three or more members, and judges `expect` instead of that task's
+    /// own expectations. That end is the task's `Window` event.
     fn judge(&self, expect: &Value, evidence: &[Evidence]) -> Vec<Judgement> {
         let mut state = RunState::default();
-        let (mut step, mut end) = (None, None);
-        for entry in &self.0 {
-            state.apply(entry);
-            match &entry.event {
+        let mut last_step = None;
+        let mut window_end = None;
+        for record in &self.0 {
+            state.apply(record);
+            match &record.event {
                 Event::Evidence {
                     evidence: Evidence::StepEnded { began, ended, .. },
                     ..
-                } => step = Some((*began, *ended)),
+                } => last_step = Some((*began, *ended)),
                 Event::Evidence {
                     evidence:
                         Evidence::Members {
                             members: Ok(members),
                         },
                     ..
-                } if members.len() > 2 => end = Some(entry.time),
+                } if members.len() > 2 => window_end = Some(record.time),
                 Event::Evidence {
                     evidence: Evidence::Window { only_for: None, .. },
                     ..
-                } if end.is_some() => {
-                    end = Some(entry.time);
+                } if window_end.is_some() => {
+                    window_end = Some(record.time);
                     break;
                 }
                 _ => {}
             }
         }
 
-        let (from, ended) = step.expect("a step");
-        let window = TaskWindow {
-            start: from,
-            end: end.expect("a task that ends with three members"),
+        let (step_began, step_ended) = last_step.expect("a step");
+        let window = TimeRange {
+            start: step_began,
+            end: window_end.expect("a task that ends with three members"),
         };
         let tasks = json!([{"name": "init", "init": {}}, {"name": "join", "join": {"watchCalls": true}, "expect": expect}]);
         let plan = plan(
             &json!({"version": 2, "cluster": {"controlPlanes": 3}, "tasks": tasks}).to_string(),
         );
-        let seen = JudgeContext {
+        let context = JudgeContext {
             state: &state.cluster,
             topology: &plan.topology,
-            versions: (None, None),
+            versions: RunningVersions::default(),
             window,
-            step_ended: ended,
+            step_ended,
             evidence,
         };
-        plan.tasks[1].expect.assess(&seen).judgements
+        plan.tasks[1].expect.assess(&context).judgements
     }
 
     fn judge_invariants(&self) -> Vec<InvariantVerdict> {
         let mut invariants = InvariantChecker::new(&Invariants::default(), CaseSetup::default());
         let mut state = RunState::default();
         let mut verdicts = Vec::new();
-        for entry in &self.0 {
-            state.apply(entry);
-            verdicts.extend(invariants.apply(entry, &state.cluster));
+        for record in &self.0 {
+            state.apply(record);
+            verdicts.extend(invariants.apply(record, &state.cluster));
         }
         verdicts.extend(invariants.finish(&state.cluster));
         verdicts
@@ -148,29 +161,32 @@ impl Recording {
     #[track_caller]
     fn assert_verdict(&self, expect: &Value, verdict: Verdict, text: &str) {
         let judgement = self.judge(expect, &[]).remove(0);
-        assert!(
-            judgement.verdict == verdict && judgement.actual.contains(text),
-            "{expect}: {judgement:?}"
-        );
+        assert_eq!(judgement.verdict, verdict, "{expect}: {judgement:?}");
+        assert!(judgement.actual.contains(text), "{expect}: {judgement:?}");
     }
+}
+
+fn no_answer() -> NotCollected {
+    NotCollected("no answer".to_owned())
 }
 
 /// What each expectation publishes if it cannot collect its evidence.
 fn failed_evidence() -> Vec<Evidence> {
-    let why = || "no answer".to_owned();
     vec![
         Evidence::Prediction {
             nodes: Vec::new(),
-            preconditions: Err(why()),
+            preconditions: Err(no_answer()),
         },
         Evidence::Members {
-            members: Err(why()),
+            members: Err(no_answer()),
         },
         Evidence::Nodes {
-            nodes: Err(why()),
+            nodes: Err(no_answer()),
             elapsed: std::time::Duration::ZERO,
         },
-        Evidence::FinalRead { read: Err(why()) },
+        Evidence::FinalRead {
+            read: Err(no_answer()),
+        },
     ]
 }
 
@@ -180,17 +196,21 @@ fn no_expectation_passes_or_fails_without_evidence() {
     let nothing = run.changed(|_| false);
     let only_commands =
         run.changed(|event| matches!(event, Event::NodeUp { .. } | Event::KubeadmStarted { .. }));
-    let examples = examples("Expectations");
+    let examples = documented_examples("Expectations");
     assert_eq!(examples.len(), Expectations::KEYS.len());
 
     for (key, tasks) in examples {
-        let wanted: Vec<&Value> = tasks
+        let example_values: Vec<&Value> = tasks
             .iter()
             .filter_map(|task| task["expect"].get(&key))
             .collect();
-        assert_ne!(wanted.len(), 0, "the example of {key} does not use it");
+        assert_ne!(
+            example_values.len(),
+            0,
+            "the example of {key} does not use it"
+        );
 
-        for expect in wanted.into_iter().map(|wanted| json!({&key: wanted})) {
+        for expect in example_values.into_iter().map(|value| json!({&key: value})) {
             let judgements = [
                 nothing.judge(&expect, &[]),
                 only_commands.judge(&expect, &failed_evidence()),
@@ -198,29 +218,27 @@ fn no_expectation_passes_or_fails_without_evidence() {
             .concat();
             assert_ne!(judgements.len(), 0, "{key} has no verdict");
 
-            // joinder's own clock times the step
+            // The time of the whole step needs no evidence, because joinder measures it itself.
             for judgement in judgements
                 .iter()
-                .filter(|judgement| judgement.name != "time step")
+                .filter(|judgement| judgement.name != CheckId::parse("time step"))
             {
-                assert!(
-                    judgement.verdict == Verdict::Inconclusive && !judgement.actual.is_empty(),
-                    "{judgement:?}"
-                );
+                assert_eq!(judgement.verdict, Verdict::Inconclusive, "{judgement:?}");
+                assert!(!judgement.actual.is_empty(), "{judgement:?}");
             }
         }
     }
 }
 
-/// Turns what an event reports of the cluster into the failure to collect it. False if there is no event for such a failure.
+/// Turns an event that reports something of the cluster into the failure to collect it.
+/// Returns false if the event must be dropped, because such a failure leaves no event.
 fn fail_to_collect(event: &mut Event) -> bool {
-    let why = || "no answer".to_owned();
     match event {
-        Event::Inspected { inspection, .. } => *inspection = Err(NotCollected(why())),
-        Event::Noticed {
-            notice: notice @ Notice::DataHash { .. },
-            ..
-        } => *notice = Notice::NoDataHash { reason: why() },
+        Event::Inspected { inspection, .. } => *inspection = Err(no_answer()),
+        Event::Noticed { notice, .. } if matches!(notice, Notice::DataHash { .. }) => {
+            let reason = "no answer".to_owned();
+            *notice = Notice::NoDataHash { reason };
+        }
         Event::EtcdSampled { .. } | Event::Noticed { .. } | Event::MemberMilestone { .. } => {
             return false;
         }
@@ -231,10 +249,10 @@ fn fail_to_collect(event: &mut Event) -> bool {
 
 #[test]
 fn no_invariant_passes_or_fails_without_evidence() {
-    let entries = include_str!("../data/invariants/events.jsonl")
+    let records = include_str!("../data/invariants/events.jsonl")
         .lines()
         .map(|line| serde_json::from_str(line).expect("an event"));
-    let verdicts = Recording(entries.collect())
+    let verdicts = Recording(records.collect())
         .changed(fail_to_collect)
         .judge_invariants();
     assert_eq!(verdicts.len(), Invariant::ALL.len());
@@ -246,22 +264,21 @@ fn no_invariant_passes_or_fails_without_evidence() {
     } in verdicts
     {
         let expected = match invariant {
-            // joinder itself is the witness
+            // These two are about joinder's own work, and need nothing from the nodes.
             Invariant::Limits | Invariant::NothingLeft => Verdict::Pass,
             // no kubeadm has failed, the workflow asks for no proxy, and no learner was seen
             Invariant::Cause | Invariant::Endpoints | Invariant::Promoted => Verdict::NotApplicable,
             _ => Verdict::Inconclusive,
         };
-        assert!(
-            judgement.verdict == expected && !judgement.actual.is_empty(),
-            "{judgement:?}"
-        );
+        assert_eq!(judgement.verdict, expected, "{judgement:?}");
+        assert!(!judgement.actual.is_empty(), "{judgement:?}");
     }
 }
 
 #[test]
 fn an_inspection_that_an_old_record_lacks_is_not_applicable() {
     let verdicts = Recording::read("join-parallel").judge_invariants();
+
     let of_inspections = verdicts
         .iter()
         .filter(|verdict| verdict.invariant.info().needs_inspection);
@@ -278,11 +295,11 @@ async fn an_inspection_that_fails_makes_the_case_inconclusive() {
     let rig = Rig::new();
     rig.nodes
         .refuse_calls(|call| matches!(call, Call::Inspect { .. }));
-    let ran = rig
-        .run(&workflow("one", "serial"), "r1", &Stop::new())
-        .await;
+
+    let run = rig.run(&standard_plan("one", "serial")).await;
+
     assert_eq!(
-        ran.result,
+        run.result,
         CaseResult {
             inconclusive: true,
             ..CaseResult::default()
@@ -290,62 +307,63 @@ async fn an_inspection_that_fails_makes_the_case_inconclusive() {
     );
 }
 
+/// A rig on which no fault can prove its effect: the nodes hide it, and the engine refuses to signal or pause them.
+fn rig_without_fault_evidence(hidden_evidence: HiddenEvidence) -> Rig {
+    let rig = Rig::new();
+    rig.nodes.hide_fault_evidence(hidden_evidence);
+    for action in ["signal container", "pause container"] {
+        for node in ["one-control-plane-1", "one-control-plane-2"] {
+            rig.engine.fail_calls(
+                every_call(action, node),
+                FailureMode::Refuse(EngineErrorKind::NotFound),
+            );
+        }
+    }
+    rig
+}
+
+/// A plan of `init` and the tasks of a fault's example. Each trigger that is no call to etcd is replaced by a short delay, because
+/// a fault that is never triggered would fail for that reason, and not for its missing proof.
+fn plan_of_fault_example(mut tasks: Vec<Value>) -> Plan {
+    for task in &mut tasks {
+        let Some(Value::Array(faults)) = task.get_mut("faults") else {
+            continue;
+        };
+        for fault in faults {
+            if fault["on"].get("call").is_none() {
+                fault["on"] = json!({"after": "100ms"});
+            }
+        }
+    }
+    tasks.insert(0, json!({"name": "first", "init": {}}));
+
+    let workflow =
+        json!({"version": 2, "cluster": {"name": "one", "controlPlanes": 2}, "tasks": tasks});
+    plan(&workflow.to_string())
+}
+
 #[tokio::test(start_paused = true)]
 async fn no_fault_passes_without_its_proof() {
-    for (key, tasks) in examples("Action") {
-        for blindness in [Blindness::Empty, Blindness::Errors] {
-            let rig = Rig::new();
-            rig.nodes.blind(blindness);
-            // the engine gives the proof for whole nodes
-            for (op, number) in [
-                ("signal container", 1),
-                ("signal container", 2),
-                ("pause container", 1),
-                ("pause container", 2),
-            ] {
-                let when = FailingCalls::Next {
-                    action: op,
-                    target: format!("one-control-plane-{number}"),
-                    times: usize::MAX,
-                };
-                rig.engine
-                    .fail_calls(when, FailureMode::Refuse(EngineErrorKind::NotFound));
-            }
+    for (key, tasks) in documented_examples("Action") {
+        for hidden_evidence in [HiddenEvidence::Empty, HiddenEvidence::Errors] {
+            let rig = rig_without_fault_evidence(hidden_evidence);
 
-            // a trigger that never occurs would hide the proof
-            let mut tasks = tasks.clone();
-            for fault in tasks
-                .iter_mut()
-                .filter_map(|task| task.get_mut("faults")?.as_array_mut())
-                .flatten()
-            {
-                if fault["on"].get("call").is_none() {
-                    fault["on"] = json!({"after": "100ms"});
-                }
-            }
-            tasks.insert(0, json!({"name": "first", "init": {}}));
-            let workflow = json!({"version": 2, "cluster": {"name": "one", "controlPlanes": 2}, "tasks": tasks});
+            let run = rig.run(&plan_of_fault_example(tasks.clone())).await;
 
-            let ran = rig
-                .run(&plan(&workflow.to_string()), "r1", &Stop::new())
-                .await;
-
-            let judged = ran.events.iter().filter_map(|event| {
-                if let Event::Judged { judgement, .. } = event {
-                    Some(judgement)
-                } else {
-                    None
-                }
-            });
-            let faults: Vec<&Judgement> = judged
-                .filter(|judgement| judgement.key() == "fault")
-                .collect();
-            assert_ne!(faults.len(), 0, "{key} was not judged: {}", ran.reason());
+            let mut faults = run.judgements();
+            faults.retain(|judgement| matches!(judgement.name, CheckId::Fault { .. }));
+            assert_ne!(
+                faults.len(),
+                0,
+                "{key} was not judged: {}",
+                run.failure_reason()
+            );
+            // Verdicts are ordered from good to bad.
             assert!(
                 faults
                     .iter()
                     .all(|fault| fault.verdict >= Verdict::Inconclusive),
-                "{key}, {blindness:?}: {faults:?}"
+                "{key}, {hidden_evidence:?}: {faults:?}"
             );
         }
     }
@@ -387,7 +405,7 @@ fn a_reworded_line_of_kubeadm_leaves_the_parts_of_a_join_inconclusive() {
         );
     }
 
-    // only the member lists still show the wait
+    // Without any line on the refusals, only the member lists still show that a node waited.
     let silent = run
         .reworded("Failed to add etcd member")
         .reworded("too many learner")
@@ -410,7 +428,9 @@ fn a_renamed_metric_of_etcd_is_named() {
     let run = Recording::read("join-parallel");
     let renamed = run.changed(|event| {
         if let Event::MetricsSampled { metrics, .. } = event {
-            (metrics.db_size, metrics.peer_sent_bytes, metrics.fsync_p99) = (0, 0, None);
+            metrics.db_size = 0;
+            metrics.peer_sent_bytes = 0;
+            metrics.fsync_p99 = None;
         }
         true
     });
@@ -451,16 +471,15 @@ fn a_node_that_was_not_measured_is_not_left_out() {
 
 #[test]
 fn a_learner_that_was_missed_is_not_left_out() {
-    let missed = Recording::read("join-parallel").changed(|event| match event {
-        Event::EtcdSampled { sample, .. } => {
-            sample.members.iter_mut().for_each(|list| {
-                list.retain(|member| {
-                    !member.is_learner || !member.has_address([10, 213, 0, 13].into())
-                });
-            });
-            true
+    // No sample and no milestone shows the third control plane as a learner.
+    let third_address = [10, 213, 0, 13].into();
+    let missed = Recording::read("join-parallel").changed(|event| {
+        if let Event::EtcdSampled { sample, .. } = event
+            && let Some(members) = &mut sample.members
+        {
+            members.retain(|member| !(member.is_learner && member.has_address(third_address)));
         }
-        event => !matches!(event, Event::MemberMilestone { .. }),
+        !matches!(event, Event::MemberMilestone { .. })
     });
 
     let judgements = missed.judge(&json!({"promotion": {"max": "1h"}}), &[]);

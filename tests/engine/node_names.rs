@@ -1,15 +1,13 @@
 //! A node whose member, Node object and static pods have another name than its container.
 
-use joinder::sys::stop::Stop;
-
-use crate::support::{Rig, Script, plan};
+use crate::support::{Behavior, Rig, plan};
 
 #[tokio::test(start_paused = true)]
 async fn a_node_with_a_name_of_its_own_joins_is_waited_for_is_reset_and_joins_again() {
     let rig = Rig::new();
-    rig.nodes.script(
+    rig.nodes.set_behavior(
         "one-control-plane-2",
-        Script::Named("master-02.lab.example"),
+        Behavior::Named("master-02.lab.example"),
     );
     let plan = plan(
         "{version: 2, cluster: {name: one, controlPlanes: 2}, tasks: [
@@ -21,13 +19,8 @@ async fn a_node_with_a_name_of_its_own_joins_is_waited_for_is_reset_and_joins_ag
            {name: join again, join: {nodes: cp2}, expect: {nodes: {ready: 2, within: 5s}}}]}",
     );
 
-    let ran = rig.run(&plan, "r1", &Stop::new()).await;
+    let run = rig.run(&plan).await;
 
-    assert_eq!(
-        (ran.result.first_failure.as_deref(), ran.result.inconclusive),
-        (None, false),
-        "{}\n{}",
-        ran.reason(),
-        ran.messages()
-    );
+    run.assert_no_failure();
+    assert!(!run.result.inconclusive, "{}", run.messages());
 }

@@ -1,19 +1,19 @@
 //! Ranges and routes of pods follow the subnet in kubeadm's configuration.
 
 use joinder::kinder::action::{ActionOptions, KinderAction};
-use joinder::sys::stop::Stop;
 
-use crate::actions::{done, file, options};
+use crate::actions::{create_nodes, do_action, options, try_action};
+use crate::assertions::assert_contains;
 use crate::support::{Rig, plan};
 
-async fn run(cluster: &str, tasks: &str) -> Rig {
+/// Runs these tasks for a control plane and a worker, and keeps the cluster. `cluster_keys` go into the workflow's `cluster`.
+async fn create_cluster(cluster_keys: &str, tasks: &str) -> Rig {
     let rig = Rig::new();
     let plan = plan(&format!(
-        "{{version: 2, cluster: {{name: one, workers: 1, {cluster}}}, tasks: [{tasks}]}}"
+        "{{version: 2, cluster: {{name: one, workers: 1, {cluster_keys}}}, tasks: [{tasks}]}}"
     ));
 
-    let ran = rig.run_with_retain(&plan, "r1", &Stop::new(), true).await;
-    assert_eq!(ran.result.first_failure, None, "{}", ran.reason());
+    rig.run_and_retain(&plan).await.assert_no_failure();
     rig
 }
 
@@ -28,20 +28,23 @@ fn with_subnet(subnet: &str) -> ActionOptions {
     options
 }
 
-/// The node's pods get addresses of this range, its Node object gets the range, and the first control plane has a route to it.
+/// Asserts that the node's Node object and its pods get this range, and that the first control plane has a route to it.
 fn assert_range(rig: &Rig, node: &str, range: &str) {
-    assert_eq!(file(rig, node, "/kind/pod-range").trim(), range);
-    assert!(file(rig, node, "/etc/cni/net.d/10-pods.conflist").contains(range));
-    assert!(
-        file(rig, "one-control-plane-1", "/kind/network.sh").contains(&format!("{range} via "))
+    assert_eq!(rig.read_file(node, "/kind/pod-range").trim(), range);
+    assert_contains(
+        &rig.read_file(node, "/etc/cni/net.d/10-pods.conflist"),
+        range,
     );
+
+    let routes = rig.read_file("one-control-plane-1", "/kind/network.sh");
+    assert_contains(&routes, &format!("{range} via "));
 }
 
 #[tokio::test(start_paused = true)]
 async fn nodes_that_are_created_at_first_or_later_get_ranges_of_the_workflows_subnet() {
     let cluster = "kubeadm: '{kind: ClusterConfiguration, networking: {podSubnet: 172.29.4.0/22}}'";
 
-    let rig = run(
+    let rig = create_cluster(
         cluster,
         "{name: init, init: {}}, {name: join, join: {}}, {name: grow, scale: {workers: 3}}",
     )
@@ -54,55 +57,46 @@ async fn nodes_that_are_created_at_first_or_later_get_ranges_of_the_workflows_su
 
 #[tokio::test(start_paused = true)]
 async fn a_patch_for_kubeadm_init_moves_the_ranges() {
-    let rig = run("", "{name: create, create: {}}").await;
+    let rig = create_cluster("", "{name: create, create: {}}").await;
     assert_range(&rig, "one-worker-1", "10.244.2.0/24");
 
-    let error = done(
+    let (result, _) = try_action(
         &rig,
         KinderAction::KubeadmInit,
         with_subnet("192.168.0.0/24"),
     )
-    .await
-    .0
-    .expect_err("too small");
-    assert!(
-        error.is_bad_request() && error.to_string().contains("192.168.0.0/24 is too small"),
-        "{error}"
-    );
+    .await;
+    let error = result.expect_err("too small");
+    assert!(error.is_bad_request(), "{error}");
+    assert_contains(&error.to_string(), "192.168.0.0/24 is too small");
 
-    done(
+    do_action(
         &rig,
         KinderAction::KubeadmConfig,
         with_subnet("172.29.0.0/16"),
     )
-    .await
-    .0
-    .expect("written");
+    .await;
     assert_range(&rig, "one-worker-1", "172.29.2.0/24");
 
-    done(
+    do_action(
         &rig,
         KinderAction::KubeadmInit,
         with_subnet("192.168.0.0/20"),
     )
-    .await
-    .0
-    .expect("initialized");
+    .await;
     assert_range(&rig, "one-worker-1", "192.168.2.0/24");
 }
 
 #[tokio::test(start_paused = true)]
 async fn the_ranges_of_an_initialized_cluster_stay() {
-    let rig = crate::actions::nodes().await;
+    let rig = create_nodes().await;
 
-    done(
+    do_action(
         &rig,
         KinderAction::KubeadmConfig,
         with_subnet("172.29.0.0/16"),
     )
-    .await
-    .0
-    .expect("written");
+    .await;
 
     assert_range(&rig, "one-worker-1", "10.244.4.0/24");
 }

@@ -1,65 +1,60 @@
 //! What failed joins leave, and its repair.
 
-use joinder::event::Event;
-use joinder::sys::stop::Stop;
+use crate::assertions::assert_contains;
+use crate::support::{Behavior, FinishedRun, Rig, plan};
 
-use crate::support::{FinishedRun, Rig, Script, plan};
-
-/// kubeadm of cp2 is killed when its member is there, at one call or another.
-fn killed(call: &str) -> String {
-    killed_at(call, "answer")
+/// A task in which cp2 joins, and its kubeadm is killed when etcd has carried out this call.
+fn join_killed_after(call: &str) -> String {
+    join_killed_at(call, "answer")
 }
 
-fn killed_at(call: &str, at: &str) -> String {
+/// A task in which cp2 joins, and its kubeadm is killed at the `request` or the `answer` of this call to etcd.
+fn join_killed_at(call: &str, stage: &str) -> String {
     format!(
         "{{name: join, join: {{nodes: cp2}}, expect: {{joins: {{cp2: {{fails: it was killed}}}}}},
-           faults: [{{id: killed, on: {{call: {call}, at: {at}}}, do: {{kill: {{what: kubeadm, nodes: cp2}}}}}}]}}"
+           faults: [{{id: killed, on: {{call: {call}, at: {stage}}}, do: {{kill: {{what: kubeadm, nodes: cp2}}}}}}]}}"
     )
 }
 
-async fn run(rig: &Rig, tasks: &[&str]) -> FinishedRun {
+/// Runs these tasks between `init` and `delete`, for three control planes, without the invariants that a killed join breaks.
+async fn run_tasks(rig: &Rig, tasks: &[&str]) -> FinishedRun {
     let plan = plan(&format!(
         "{{version: 2, cluster: {{name: one, controlPlanes: 3}}, invariants: {{off: [started, cause, truthful]}}, tasks: [
            {{name: init, init: {{}}}}, {}, {{name: delete, force: true, delete: {{}}}}]}}",
         tasks.join(", ")
     ));
-    rig.run(&plan, "r1", &Stop::new()).await
+    rig.run(&plan).await
 }
 
-fn resets(ran: &FinishedRun) -> usize {
-    ran.events
-        .iter()
-        .filter(|e| matches!(e, Event::KubeadmStarted { argv, .. } if argv[1] == "reset"))
-        .count()
-}
-
-const AGAIN: &str =
+const JOIN_AGAIN: &str =
     "{name: again, join: {nodes: cp2}, expect: {joins: ok, members: {voters: 2, learners: 0}}}";
 
 #[tokio::test(start_paused = true)]
 async fn a_learner_that_the_reset_leaves_is_taken_out_and_the_node_joins_again() {
     let rig = Rig::new();
     rig.nodes
-        .script("one-control-plane-2", Script::LeavesMember);
+        .set_behavior("one-control-plane-2", Behavior::LeavesMember);
     let repair = "{name: repair, repair: {}, expect: {members: {voters: 1, learners: 0}}}";
-    let ran = run(&rig, &[&killed("MemberAdd"), repair, AGAIN]).await;
-    assert_eq!(ran.result.first_failure, None, "{}", ran.messages());
+
+    let run = run_tasks(&rig, &[&join_killed_after("MemberAdd"), repair, JOIN_AGAIN]).await;
+
+    run.assert_no_failure();
     let text = "repaired one-control-plane-2: kubeadm reset; removed its unnamed-learner 2 from etcd via one-control-plane-1";
-    assert!(ran.messages().contains(text), "{}", ran.messages());
-    assert_eq!(resets(&ran), 1);
+    assert_contains(&run.messages(), text);
+    assert_eq!(run.reset_nodes().len(), 1);
 }
 
 #[tokio::test(start_paused = true)]
 async fn what_the_reset_itself_removes_is_attributed_to_it() {
     let rig = Rig::new();
     let repair = "{name: repair, repair: {nodes: cp2}}";
-    let ran = run(&rig, &[&killed("MemberAdd"), repair, AGAIN]).await;
-    assert_eq!(ran.result.first_failure, None, "{}", ran.messages());
-    assert!(
-        ran.messages()
-            .contains("kubeadm reset; that also removed its unnamed-learner from etcd"),
-        "{}",
-        ran.messages()
+
+    let run = run_tasks(&rig, &[&join_killed_after("MemberAdd"), repair, JOIN_AGAIN]).await;
+
+    run.assert_no_failure();
+    assert_contains(
+        &run.messages(),
+        "kubeadm reset; that also removed its unnamed-learner from etcd",
     );
 }
 
@@ -67,85 +62,96 @@ async fn what_the_reset_itself_removes_is_attributed_to_it() {
 async fn a_voter_goes_out_of_etcd_before_its_data_goes() {
     let rig = Rig::new();
     let repair = "{name: repair, repair: {nodes: cp2}}";
-    let ran = run(&rig, &[&killed("MemberPromote"), repair, AGAIN]).await;
-    assert_eq!(ran.result.first_failure, None, "{}", ran.messages());
-    // this reset takes its member out, if it is still there
-    assert!(
-        ran.messages()
-            .contains("kubeadm reset; removed its voter 2 from etcd via one-control-plane-1"),
-        "{}",
-        ran.messages()
+
+    let run = run_tasks(
+        &rig,
+        &[&join_killed_after("MemberPromote"), repair, JOIN_AGAIN],
+    )
+    .await;
+
+    run.assert_no_failure();
+
+    // The fake `kubeadm reset` would remove the member itself, so this message shows that joinder removed it first.
+    assert_contains(
+        &run.messages(),
+        "kubeadm reset; removed its voter 2 from etcd via one-control-plane-1",
     );
 }
 
 #[tokio::test(start_paused = true)]
 async fn nothing_to_repair_is_reported_and_nothing_is_done() {
     let rig = Rig::new();
-    let all = "{name: all, repair: {}}";
-    let one = "{name: one, repair: {nodes: [cp2, cp3]}}";
-    let ran = run(&rig, &["{name: join, join: {}}", all, one]).await;
-    assert_eq!(ran.result.first_failure, None, "{}", ran.messages());
+    let repair_all = "{name: all, repair: {}}";
+    let repair_two = "{name: one, repair: {nodes: [cp2, cp3]}}";
+
+    let run = run_tasks(&rig, &["{name: join, join: {}}", repair_all, repair_two]).await;
+
+    run.assert_no_failure();
     for text in [
         "no failed joins and no orphaned learners",
         "nothing to repair on one-control-plane-3: its last join did not fail",
     ] {
-        assert!(ran.messages().contains(text), "{text}: {}", ran.messages());
+        assert!(run.messages().contains(text), "{text}: {}", run.messages());
     }
-    assert_eq!(resets(&ran), 0, "who has joined stays");
+
+    assert_eq!(
+        run.reset_nodes().len(),
+        0,
+        "a node that has joined is not reset"
+    );
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_voter_stays_where_it_is_needed_for_the_quorum() {
     let rig = Rig::new();
-    let third = "{name: third, join: {nodes: cp3}, expect: {joins: {cp3: {fails: it was killed, residue: voter}}},
+    let join_third = "{name: third, join: {nodes: cp3}, expect: {joins: {cp3: {fails: it was killed, residue: voter}}},
         faults: [{id: killed, on: {call: MemberPromote, node: cp3, at: answer}, do: {kill: {what: kubeadm, nodes: cp3}}}]}";
-    let dead = "{name: dead, fault: {id: dead, do: {kill: {what: node, nodes: cp2}}}}";
-    let ran = run(
+    let kill_node = "{name: dead, fault: {id: dead, do: {kill: {what: node, nodes: cp2}}}}";
+
+    let run = run_tasks(
         &rig,
         &[
             "{name: second, join: {nodes: cp2}}",
-            third,
-            dead,
+            join_third,
+            kill_node,
             "{name: repair, repair: {nodes: cp3}}",
         ],
     )
     .await;
-    assert_eq!(
-        ran.result.first_failure.as_deref(),
-        Some("repair"),
-        "{}",
-        ran.messages()
-    );
-    let why = "cannot repair one-control-plane-3: only 1 of the 2 remaining voters answer, so the quorum would be lost";
-    let reason = ran.outcome("repair").reason().unwrap_or_default();
-    assert!(reason.contains(why), "{reason}");
-    assert_eq!(resets(&ran), 0, "nothing was touched");
+
+    run.assert_first_failure("repair");
+    let expected_reason = "cannot repair one-control-plane-3: only 1 of the 2 remaining voters answer, so the quorum would be lost";
+    let reason = run.outcome("repair").reason().unwrap_or_default();
+    assert_contains(&reason, expected_reason);
+    assert_eq!(run.reset_nodes().len(), 0, "nothing was touched");
 }
 
 #[tokio::test(start_paused = true)]
 async fn the_learner_of_a_node_that_is_dead_is_taken_out_without_a_reset() {
     let rig = Rig::new();
-    let dead = "{name: dead, fault: {id: dead, do: {kill: {what: node, nodes: cp2}}}}";
-    let third = "{name: third, join: {nodes: cp3}, expect: {joins: ok}}";
-    let ran = run(
+    let kill_node = "{name: dead, fault: {id: dead, do: {kill: {what: node, nodes: cp2}}}}";
+    let join_third = "{name: third, join: {nodes: cp3}, expect: {joins: ok}}";
+
+    let run = run_tasks(
         &rig,
         &[
-            &killed("MemberAdd"),
-            dead,
+            &join_killed_after("MemberAdd"),
+            kill_node,
             "{name: repair, repair: {}}",
-            third,
+            join_third,
         ],
     )
     .await;
-    assert_eq!(ran.result.first_failure, None, "{}", ran.messages());
+
+    run.assert_no_failure();
     let text = "so nothing could be reset; removed its unnamed-learner 2 from etcd via one-control-plane-1";
-    assert!(ran.messages().contains(text), "{}", ran.messages());
-    assert_eq!(resets(&ran), 0);
+    assert_contains(&run.messages(), text);
+    assert_eq!(run.reset_nodes().len(), 0);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_learner_that_has_started_is_taken_out_whether_the_reset_does_it_or_not() {
-    for (leaves, text) in [
+    for (reset_leaves_member, expected_message) in [
         (
             true,
             "removed its named-learner 2 from etcd via one-control-plane-1",
@@ -153,59 +159,66 @@ async fn a_learner_that_has_started_is_taken_out_whether_the_reset_does_it_or_no
         (false, "that also removed its named-learner from etcd"),
     ] {
         let rig = Rig::new();
-        if leaves {
+        if reset_leaves_member {
             rig.nodes
-                .script("one-control-plane-2", Script::LeavesMember);
+                .set_behavior("one-control-plane-2", Behavior::LeavesMember);
         }
         let repair = "{name: repair, repair: {}, expect: {members: {voters: 1, learners: 0}}}";
-        let ran = run(
+
+        let run = run_tasks(
             &rig,
-            &[&killed_at("MemberPromote", "request"), repair, AGAIN],
+            &[
+                &join_killed_at("MemberPromote", "request"),
+                repair,
+                JOIN_AGAIN,
+            ],
         )
         .await;
-        assert_eq!(ran.result.first_failure, None, "{}", ran.messages());
-        assert!(ran.messages().contains(text), "{}", ran.messages());
+
+        run.assert_no_failure();
+        assert_contains(&run.messages(), expected_message);
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_reset_that_nobody_can_confirm_is_no_success() {
     let rig = Rig::new();
-    let dead = "{name: dead, fault: {id: dead, do: {kill: {what: node, nodes: [cp1, cp2]}}}}";
-    let ran = run(
+    let kill_node = "{name: dead, fault: {id: dead, do: {kill: {what: node, nodes: [cp1, cp2]}}}}";
+
+    let run = run_tasks(
         &rig,
         &[
             "{name: join, join: {}}",
-            dead,
+            kill_node,
             "{name: reset, reset: {nodes: cp3}}",
         ],
     )
     .await;
-    assert_eq!(
-        ran.result.first_failure.as_deref(),
-        Some("reset"),
-        "{}",
-        ran.messages()
-    );
-    let reason = ran.outcome("reset").reason().unwrap_or_default();
-    let why = "kubeadm reset on one-control-plane-3 has left possibly its etcd member: there is no quorum that could remove it (one-control-plane-1, one-control-plane-2 did not answer)";
-    assert!(reason.starts_with(why), "{reason}");
+
+    run.assert_first_failure("reset");
+    let reason = run.outcome("reset").reason().unwrap_or_default();
+    let expected_reason = "kubeadm reset on one-control-plane-3 has left possibly its etcd member: there is no quorum that could remove it (one-control-plane-1, one-control-plane-2 did not answer)";
+    assert!(reason.starts_with(expected_reason), "{reason}");
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_learner_without_a_name_that_a_reset_leaves_is_reported() {
     let rig = Rig::new();
     rig.nodes
-        .script("one-control-plane-2", Script::LeavesMember);
-    let ran = run(
+        .set_behavior("one-control-plane-2", Behavior::LeavesMember);
+
+    let run = run_tasks(
         &rig,
-        &[&killed("MemberAdd"), "{name: reset, reset: {nodes: cp2}}"],
+        &[
+            &join_killed_after("MemberAdd"),
+            "{name: reset, reset: {nodes: cp2}}",
+        ],
     )
     .await;
-    assert_eq!(ran.result.first_failure, None, "{}", ran.messages());
-    assert!(
-        ran.messages().contains("kubeadm reset on one-control-plane-2 left its unnamed learner 2, according to one-control-plane-1"),
-        "{}",
-        ran.messages()
+
+    run.assert_no_failure();
+    assert_contains(
+        &run.messages(),
+        "kubeadm reset on one-control-plane-2 left its unnamed learner 2, according to one-control-plane-1",
     );
 }

@@ -1,13 +1,12 @@
 //! Masking changes no verdict, live or in a replay.
 
-use joinder::event::{CasePlan, Event, EventRecord, Verdict};
+use joinder::event::{CasePlan, Event, EventRecord, ExpectationKey, Verdict};
 use joinder::plan::Plan;
 use joinder::runner::Replay;
 use joinder::sys::clock::Stamp;
-use joinder::sys::stop::Stop;
 use serde_json::json;
 
-use crate::support::{Rig, Script, plan};
+use crate::support::{Behavior, Rig, plan};
 
 const WORKFLOW: &str = r#"
 version: 2
@@ -27,6 +26,7 @@ tasks:
     logs: {kubeadm: {some: ["{{ .vars.firstToken }}"], none: ["{{ .vars.secondToken }}"]}}
 "#;
 
+/// The event that begins a case's record. The rig does not publish it, but a replay needs it.
 fn case_started(plan: &Plan) -> Event {
     let recorded = CasePlan {
         cluster: "one".into(),
@@ -43,21 +43,27 @@ fn case_started(plan: &Plan) -> Event {
 
 #[tokio::test(start_paused = true)]
 async fn expectations_on_secrets_are_judged_alike_live_and_from_the_masked_record() {
-    let (rig, plan) = (Rig::new(), plan(WORKFLOW));
-    rig.nodes.script(
+    let rig = Rig::new();
+    let plan = plan(WORKFLOW);
+    rig.nodes.set_behavior(
         "one-control-plane-2",
-        Script::Fails("error execution phase etcd-join: printed-secret-23 is refused"),
+        Behavior::Fails("error execution phase etcd-join: printed-secret-23 is refused"),
     );
 
-    let ran = rig.run(&plan, "r1", &Stop::new()).await;
+    let run = rig.run(&plan).await;
 
-    let verdicts = ran.events.iter().filter_map(|event| match event {
-        Event::Judged { judgement, .. } if ["joins", "logs"].contains(&judgement.key()) => {
-            Some(judgement.verdict)
-        }
-        _ => None,
+    let mut judgements = run.judgements();
+    judgements.retain(|judgement| {
+        matches!(
+            judgement.name.expectation_key(),
+            Some(ExpectationKey::Joins | ExpectationKey::Logs)
+        )
     });
-    assert_eq!(verdicts.collect::<Vec<_>>(), [Verdict::Pass; 2]);
+    let verdicts: Vec<Verdict> = judgements
+        .iter()
+        .map(|judgement| judgement.verdict)
+        .collect();
+    assert_eq!(verdicts, [Verdict::Pass; 2]);
 
     let start = EventRecord {
         seq: 0,
@@ -66,8 +72,8 @@ async fn expectations_on_secrets_are_judged_alike_live_and_from_the_masked_recor
     }
     .mask_secrets();
     let mut replay = Replay::default();
-    for entry in [start].into_iter().chain(ran.entries) {
-        assert!(!format!("{entry:?}").contains("secret-23"), "{entry:?}");
-        assert_eq!(replay.apply(&entry), None);
+    for record in [start].into_iter().chain(run.records) {
+        assert!(!format!("{record:?}").contains("secret-23"), "{record:?}");
+        assert_eq!(replay.apply(&record), None);
     }
 }

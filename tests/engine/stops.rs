@@ -1,104 +1,110 @@
-//! The first signal ends ordinary work and leaves nothing; the second one leaves, and says what.
+//! The first signal ends ordinary work and leaves nothing; the second one ends the clean-up too, and reports what is left.
 
 use std::time::Duration;
 
-use crate::support::engine::{FailingCalls, FailureMode};
 use joinder::event::{Event, Evidence, Outcome, Verdict};
-use joinder::plan::Plan;
 use joinder::sys::stop::Stop;
 
-use crate::support::{FinishedRun, Rig, Script, plan, workflow};
-use crate::wanted_failures::FULL;
+use crate::assertions::assert_contains;
+use crate::support::engine::{FailingCalls, FailureMode};
+use crate::support::{Behavior, FinishedRun, Rig, every_call, plan, standard_plan};
+use crate::wanted_failures::TOO_MANY_LEARNERS;
 
 /// The number of calls of an undisturbed run.
-async fn calls() -> usize {
+async fn count_calls_of_undisturbed_run() -> usize {
     let rig = Rig::new();
-    rig.run(&workflow("one", "parallel"), "r1", &Stop::new())
-        .await;
+    rig.run(&standard_plan("one", "parallel")).await;
     rig.engine.calls().len()
+}
+
+fn count_stopped_tasks(run: &FinishedRun) -> usize {
+    run.count(|event| {
+        matches!(
+            event,
+            Event::TaskFinished {
+                outcome: Outcome::Stopped,
+                ..
+            }
+        )
+    })
+}
+
+/// A rig on which the second control plane's kubeadm fails with this error, if there is one.
+fn rig_with_join_error(error: Option<&'static str>) -> Rig {
+    let rig = Rig::new();
+    if let Some(error) = error {
+        rig.nodes
+            .set_behavior("one-control-plane-2", Behavior::Fails(error));
+    }
+    rig
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_soft_stop_at_every_call_leaves_nothing() {
-    for nth in 1..=calls().await {
+    for call_number in 1..=count_calls_of_undisturbed_run().await {
         let rig = Rig::new();
         let stop = Stop::new();
-        rig.engine.cancel_at_call(nth, stop.soft.clone());
-        let ran = rig.run(&workflow("one", "parallel"), "r1", &stop).await;
-        let what = format!("stop at call {nth}: {:?}", ran.outcomes());
-        assert_eq!(ran.left, [""; 0], "{what}");
-        assert_eq!(
-            (
-                ran.result.first_failure.as_deref(),
-                ran.result.has_leftovers
-            ),
-            (None, false),
-            "{what}"
+        rig.engine.cancel_at_call(call_number, stop.soft.clone());
+
+        let run = rig
+            .run_with_stop(&standard_plan("one", "parallel"), &stop)
+            .await;
+
+        let outcomes = run.outcomes();
+        let case = format!("stop at call {call_number}: {outcomes:?}");
+        assert_eq!(run.leftovers, [""; 0], "{case}");
+        assert_eq!(run.result.first_failure, None, "{case}");
+        assert!(!run.result.has_leftovers, "{case}");
+        assert!(run.result.stopped, "{case}");
+        assert!(
+            run.duration < Duration::from_secs(30),
+            "{case}: {:?}",
+            run.duration
         );
-        assert!(ran.result.stopped, "it shows nothing: {what}");
-        assert!(ran.took < Duration::from_secs(30), "{what}: {:?}", ran.took);
-        let outcomes = ran.outcomes();
-        assert!(outcomes.last().is_some_and(Outcome::passed), "{what}");
-        let stopped = outcomes.iter().filter(|o| **o == Outcome::Stopped).count();
-        assert_eq!(stopped, usize::from(!outcomes[2].passed()), "{what}");
+        assert!(run.outcome("delete").passed(), "{case}");
+
+        // The signal stops exactly one task, unless it comes after the join.
+        let expected_stopped = usize::from(!run.outcome("join").passed());
+        assert_eq!(count_stopped_tasks(&run), expected_stopped, "{case}");
     }
 }
 
-/// Runs a plan, and stops it softly after this time.
-async fn stopped_after(time: Duration, rig: &Rig, plan: &Plan) -> FinishedRun {
-    let stop = Stop::new();
-    let signal = async {
-        tokio::time::sleep(time).await;
-        stop.soft.cancel();
-    };
-    tokio::join!(rig.run(plan, "r1", &stop), signal).0
-}
-
 /// Asserts that a run counts as stopped, and that no task or verdict has failed.
-fn assert_only_stopped(ran: &FinishedRun, what: &str) {
-    assert_eq!(
-        (ran.result.stopped, ran.result.first_failure.as_deref()),
-        (true, None),
-        "{what}: {:?}",
-        ran.outcomes()
-    );
-    for event in &ran.events {
-        assert!(
-            !matches!(event, Event::Judged { judgement, .. } if judgement.verdict == Verdict::Fail),
-            "{what}: {event:?}"
-        );
+fn assert_only_stopped(run: &FinishedRun, case: &str) {
+    assert!(run.result.stopped, "{case}: {:?}", run.outcomes());
+    assert_eq!(run.result.first_failure, None, "{case}");
+    for judgement in run.judgements() {
+        assert_ne!(judgement.verdict, Verdict::Fail, "{case}: {judgement:?}");
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_stop_while_an_expectation_waits_is_not_a_failure() {
-    let known = "knownBad: [{kubeadm: {'1.36': '>=1.36.0'}, issue: 'a/b#1', fails: {step: join, error: 'nodes: '}}],";
-    for (error, head, expect) in [
+    let known_bad = "knownBad: [{kubeadm: {'1.36': '>=1.36.0'}, issue: 'a/b#1', fails: {step: join, error: 'nodes: '}}],";
+    for (join_error, extra_keys, expect) in [
         (None, "", "{nodes: {ready: 9}}"),
         (None, "", "{members: {voters: 9}}"),
         (
-            Some(FULL),
+            Some(TOO_MANY_LEARNERS),
             "",
             "{joins: {cp2: {fails: too many}}, nodes: {ready: 9}}",
         ),
-        (Some(FULL), known, "{nodes: {ready: 9}}"),
+        (Some(TOO_MANY_LEARNERS), known_bad, "{nodes: {ready: 9}}"),
     ] {
         let tasks =
             format!("[{{name: init, init: {{}}}}, {{name: join, join: {{}}, expect: {expect}}}]");
         let plan = plan(&format!(
-            "{{version: 2, cluster: {{name: one, controlPlanes: 2}}, {head} tasks: {tasks}}}"
+            "{{version: 2, cluster: {{name: one, controlPlanes: 2}}, {extra_keys} tasks: {tasks}}}"
         ));
-        let rig = || {
-            let rig = Rig::new();
-            if let Some(error) = error {
-                rig.nodes
-                    .script("one-control-plane-2", Script::Fails(error));
-            }
-            rig
-        };
-        let whole = rig().run(&plan, "r1", &Stop::new()).await.took;
-        let ran = stopped_after(whole.saturating_sub(Duration::from_secs(2)), &rig(), &plan).await;
-        let step_ended = |event: &Event| {
+        let full_duration = rig_with_join_error(join_error).run(&plan).await.duration;
+
+        // Two seconds before the end, the expectation still waits.
+        let delay = full_duration.saturating_sub(Duration::from_secs(2));
+        let run = rig_with_join_error(join_error)
+            .run_and_stop_after(&plan, delay)
+            .await;
+
+        let ended_join_steps = run.count(|event| {
             matches!(
                 event,
                 Event::Evidence {
@@ -106,13 +112,13 @@ async fn a_stop_while_an_expectation_waits_is_not_a_failure() {
                     evidence: Evidence::StepEnded { .. }
                 }
             )
-        };
+        });
         assert!(
-            ran.events.iter().any(step_ended),
+            ended_join_steps > 0,
             "{expect}: the signal must come after the step"
         );
-        assert_only_stopped(&ran, expect);
-        assert_eq!(ran.outcome("join"), Outcome::Stopped, "{expect}");
+        assert_only_stopped(&run, expect);
+        assert_eq!(run.outcome("join"), Outcome::Stopped, "{expect}");
     }
 }
 
@@ -125,101 +131,107 @@ async fn a_stop_at_every_call_fails_no_fault() {
            {name: later, fault: {id: later, on: {event: learner-announced}, do: {partition: {from: cp2, to: first}}, until: 1s}},
            {name: join, join: {}}]}",
     );
-    let rig = Rig::new();
-    assert_eq!(
-        rig.run(&plan, "r1", &Stop::new())
-            .await
-            .result
-            .first_failure,
-        None
-    );
-    for nth in 1..=rig.engine.calls().len() {
-        let (rig, stop) = (Rig::new(), Stop::new());
-        rig.engine.cancel_at_call(nth, stop.soft.clone());
-        assert_only_stopped(
-            &rig.run(&plan, "r1", &stop).await,
-            &format!("stop at call {nth}"),
-        );
+    let undisturbed = Rig::new();
+    undisturbed.run(&plan).await.assert_no_failure();
+
+    for call_number in 1..=undisturbed.engine.calls().len() {
+        let rig = Rig::new();
+        let stop = Stop::new();
+        rig.engine.cancel_at_call(call_number, stop.soft.clone());
+
+        let run = rig.run_with_stop(&plan, &stop).await;
+
+        assert_only_stopped(&run, &format!("stop at call {call_number}"));
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_stop_does_not_hide_a_failure_that_let_other_tasks_continue() {
+    let head = "version: 2, cluster: {name: one, controlPlanes: 1}, invariants: {failFast: false}";
     let wait = "{name: wait, timeout: 9m, wait: {time: 8m}}";
-    for (tasks, failed) in [
-        (
-            format!(
-                "{{name: both, group: {{keepGoing: true, tasks: [{{name: nine, expect: {{members: {{voters: 9}}}}}}, {wait}]}}}}"
-            ),
-            "both",
-        ),
-        (
-            format!("{{name: fill, exec: {{nodes: first, command: [fill-up]}}}}, {wait}"),
-            "no-alarm",
-        ),
-    ] {
-        let head =
-            "version: 2, cluster: {name: one, controlPlanes: 1}, invariants: {failFast: false}";
+    let failure_in_group = format!(
+        "{{name: both, group: {{keepGoing: true, tasks: [{{name: nine, expect: {{members: {{voters: 9}}}}}}, {wait}]}}}}"
+    );
+    let violated_invariant =
+        format!("{{name: fill, exec: {{nodes: first, command: [fill-up]}}}}, {wait}");
+
+    for (tasks, first_failure) in [(failure_in_group, "both"), (violated_invariant, "no-alarm")] {
         let plan = plan(&format!(
             "{{{head}, tasks: [{{name: init, init: {{}}}}, {tasks}]}}"
         ));
-        let rig = Rig::new();
-        let ran = stopped_after(Duration::from_mins(2), &rig, &plan).await;
-        assert_eq!(ran.outcome("wait"), Outcome::Stopped);
-        assert_eq!(
-            (ran.result.first_failure.as_deref(), ran.result.stopped),
-            (Some(failed), false)
-        );
+
+        let run = Rig::new()
+            .run_and_stop_after(&plan, Duration::from_mins(2))
+            .await;
+
+        assert_eq!(run.outcome("wait"), Outcome::Stopped);
+        run.assert_first_failure(first_failure);
+        assert!(!run.result.stopped);
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_stop_after_a_failure_does_not_hide_it() {
-    let run = async |nth: usize| {
-        let (rig, stop) = (Rig::new(), Stop::new());
-        rig.nodes.script(
-            "one-control-plane-2",
-            Script::Fails("error execution phase etcd: no"),
-        );
-        rig.engine.cancel_at_call(nth, stop.soft.clone());
-        let ran = rig.run(&workflow("one", "parallel"), "r1", &stop).await;
-        (ran.result, rig.engine.calls().len())
-    };
-    let (_, all) = run(usize::MAX).await;
-    let mut failed = 0;
-    for nth in 1..=all {
-        let (result, _) = run(nth).await;
+    let join_error = Some("error execution phase etcd: no");
+    let plan = standard_plan("one", "parallel");
+    let unstopped = rig_with_join_error(join_error);
+    unstopped.run(&plan).await;
+    let call_count = unstopped.engine.calls().len();
+
+    let mut failed_runs = 0;
+    for call_number in 1..=call_count {
+        let rig = rig_with_join_error(join_error);
+        let stop = Stop::new();
+        rig.engine.cancel_at_call(call_number, stop.soft.clone());
+
+        let result = rig.run_with_stop(&plan, &stop).await.result;
+
+        let has_failed = result.first_failure.is_some();
         assert_eq!(
-            result.stopped,
-            result.first_failure.is_none(),
-            "stop at call {nth}: {result:?}"
+            result.stopped, !has_failed,
+            "stop at call {call_number}: {result:?}"
         );
-        failed += usize::from(!result.stopped);
+        if has_failed {
+            failed_runs += 1;
+        }
     }
-    assert!((1..all).contains(&failed), "{failed} of {all}");
+
+    // Some stops came before the failure, and some after it.
+    assert!(
+        (1..call_count).contains(&failed_runs),
+        "{failed_runs} of {call_count}"
+    );
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_hard_stop_at_every_call_ends_at_once_and_names_what_is_left() {
-    for nth in 1..=calls().await {
+    for call_number in 1..=count_calls_of_undisturbed_run().await {
         let rig = Rig::new();
         let stop = Stop::new();
-        rig.engine.cancel_at_call(nth, stop.hard.clone());
-        let ran = rig.run(&workflow("one", "parallel"), "r1", &stop).await;
-        let what = format!(
-            "hard stop at call {nth}: {:?} {:?}",
-            ran.outcomes(),
-            ran.reported_leftovers()
+        rig.engine.cancel_at_call(call_number, stop.hard.clone());
+
+        let run = rig
+            .run_with_stop(&standard_plan("one", "parallel"), &stop)
+            .await;
+
+        let reported = run.reported_leftovers();
+        let case = format!(
+            "hard stop at call {call_number}: {:?} {reported:?}",
+            run.outcomes()
         );
-        assert!(ran.took < Duration::from_secs(5), "{what}: {:?}", ran.took);
-        assert_eq!(ran.result.has_leftovers, !ran.left.is_empty(), "{what}");
-        for left in &ran.left {
-            assert!(
-                ran.reported_leftovers()
-                    .iter()
-                    .any(|reported| reported.starts_with(left.as_str())),
-                "{left} is not told: {what}"
-            );
+        assert!(
+            run.duration < Duration::from_secs(5),
+            "{case}: {:?}",
+            run.duration
+        );
+        assert_eq!(
+            run.result.has_leftovers,
+            !run.leftovers.is_empty(),
+            "{case}"
+        );
+        for leftover in &run.leftovers {
+            let is_reported = reported.iter().any(|entry| entry.starts_with(leftover));
+            assert!(is_reported, "{leftover} is not reported: {case}");
         }
     }
 }
@@ -227,50 +239,42 @@ async fn a_hard_stop_at_every_call_ends_at_once_and_names_what_is_left() {
 #[tokio::test(start_paused = true)]
 async fn a_hard_stop_does_not_wait_for_an_engine_that_hangs() {
     let rig = Rig::new();
-    let stop = Stop::new();
-    let first = "one-control-plane-1".to_owned();
     rig.engine.fail_calls(
-        FailingCalls::Next {
-            action: "start container",
-            target: first,
-            times: usize::MAX,
-        },
+        every_call("start container", "one-control-plane-1"),
         FailureMode::Hang,
     );
-    let late = async {
+    let plan = standard_plan("one", "parallel");
+    let stop = Stop::new();
+    let send_two_signals = async {
         tokio::time::sleep(Duration::from_secs(10)).await;
-        rig.engine.fail_calls(
-            FailingCalls::Next {
-                action: "list containers",
-                target: String::new(),
-                times: usize::MAX,
-            },
-            FailureMode::Hang,
-        );
+        // The clean-up after the first signal hangs too.
+        rig.engine
+            .fail_calls(every_call("list containers", ""), FailureMode::Hang);
         stop.soft.cancel();
+
         tokio::time::sleep(Duration::from_secs(1)).await;
         stop.hard.cancel();
     };
-    let plan = workflow("one", "parallel");
-    let (ran, ()) = tokio::join!(rig.run(&plan, "r1", &stop), late);
-    assert!(ran.took < Duration::from_secs(20), "{:?}", ran.took);
-    assert!(ran.result.has_leftovers);
-    let reported = ran.reported_leftovers().join("\n");
-    assert!(
-        reported.contains("io.joinder.run=r1"),
-        "how to find what could not even be listed: {reported}"
-    );
+
+    let (run, ()) = tokio::join!(rig.run_with_stop(&plan, &stop), send_two_signals);
+
+    assert!(run.duration < Duration::from_secs(20), "{:?}", run.duration);
+    assert!(run.result.has_leftovers);
+    // The label lets the user find what could not even be listed.
+    assert_contains(&run.reported_leftovers().join("\n"), "io.joinder.run=r1");
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_stop_ends_a_boot_whose_agent_never_answers() {
     let rig = Rig::new();
-    rig.nodes.mute("one-control-plane-2");
-    let plan = workflow("one", "parallel");
-    let ran = stopped_after(Duration::from_secs(5), &rig, &plan).await;
-    assert_eq!(ran.outcomes()[0], Outcome::Stopped);
-    assert_eq!(ran.left, [""; 0]);
-    assert!(ran.took < Duration::from_secs(10), "{:?}", ran.took);
+    rig.nodes.mute_agent("one-control-plane-2");
+    let plan = standard_plan("one", "parallel");
+
+    let run = rig.run_and_stop_after(&plan, Duration::from_secs(5)).await;
+
+    assert_eq!(run.outcome("create"), Outcome::Stopped);
+    run.assert_nothing_left();
+    assert!(run.duration < Duration::from_secs(10), "{:?}", run.duration);
 }
 
 #[tokio::test(start_paused = true)]
@@ -285,11 +289,14 @@ async fn a_stop_does_not_wait_for_a_call_that_hangs_and_removes_what_it_makes_la
         },
         FailureMode::ExecuteAfter(Duration::from_secs(25)),
     );
-    let plan = workflow("one", "parallel");
-    let ran = stopped_after(Duration::from_secs(5), &rig, &plan).await;
-    assert_eq!(ran.outcomes()[0], Outcome::Stopped);
-    assert_eq!((ran.left, ran.result.has_leftovers), (vec![], false));
-    assert!(ran.took < Duration::from_mins(1), "{:?}", ran.took);
+    let plan = standard_plan("one", "parallel");
+
+    let run = rig.run_and_stop_after(&plan, Duration::from_secs(5)).await;
+
+    assert_eq!(run.outcome("create"), Outcome::Stopped);
+    run.assert_nothing_left();
+    assert!(!run.result.has_leftovers);
+    assert!(run.duration < Duration::from_mins(1), "{:?}", run.duration);
 }
 
 #[tokio::test(start_paused = true)]
@@ -304,36 +311,33 @@ async fn a_stop_does_not_wait_for_a_late_node() {
         let plan = plan(&format!(
             "{{version: 2, cluster: {{name: one, controlPlanes: 3}}, tasks: {tasks}}}"
         ));
-        let ran = stopped_after(Duration::from_secs(30), &rig, &plan).await;
-        assert_eq!(ran.outcomes()[1], Outcome::Stopped);
-        assert!(ran.took < Duration::from_secs(40), "{:?}", ran.took);
+
+        let run = rig.run_and_stop_after(&plan, Duration::from_secs(30)).await;
+
+        assert_eq!(run.outcome("join"), Outcome::Stopped);
+        assert!(run.duration < Duration::from_secs(40), "{:?}", run.duration);
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_stop_in_the_middle_of_kubeadm_ends_it_in_its_node() {
     for node in ["one-control-plane-1", "one-control-plane-3"] {
-        for script in [Script::Hangs, Script::Stubborn] {
+        for behavior in [Behavior::Hangs, Behavior::IgnoresCancellation] {
             let rig = Rig::new();
-            rig.nodes.script(node, script.clone());
-            let plan = workflow("one", "parallel");
-            let ran = stopped_after(Duration::from_secs(30), &rig, &plan).await;
-            assert_eq!(
-                ran.outcomes()
-                    .iter()
-                    .filter(|o| **o == Outcome::Stopped)
-                    .count(),
-                1,
-                "{:?}",
-                ran.outcomes()
-            );
-            assert_eq!(rig.nodes.cancelled(), [node]);
-            assert_eq!(ran.left, [""; 0]);
-            // what does not end when it is told to is given up on
+            rig.nodes.set_behavior(node, behavior.clone());
+            let plan = standard_plan("one", "parallel");
+
+            let run = rig.run_and_stop_after(&plan, Duration::from_secs(30)).await;
+
+            assert_eq!(count_stopped_tasks(&run), 1, "{:?}", run.outcomes());
+            assert_eq!(rig.nodes.cancelled_nodes(), [node]);
+            run.assert_nothing_left();
+
+            // joinder gives up on a kubeadm that ignores the cancellation.
             assert!(
-                ran.took < Duration::from_secs(55),
-                "{node} {script:?}: {:?}",
-                ran.took
+                run.duration < Duration::from_secs(55),
+                "{node} {behavior:?}: {:?}",
+                run.duration
             );
         }
     }

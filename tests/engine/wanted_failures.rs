@@ -1,16 +1,16 @@
-//! Joins that should fail: only in just that way the run goes on.
+//! Joins that are expected to fail: the run goes on only if they fail in exactly the expected way.
 
-use joinder::event::Event;
-use joinder::sys::stop::Stop;
+use crate::assertions::assert_contains;
+use crate::support::{Behavior, FinishedRun, Rig, plan};
 
-use crate::support::{FinishedRun, Rig, Script, plan};
-
-pub(crate) const FULL: &str =
+pub(crate) const TOO_MANY_LEARNERS: &str =
     "error execution phase etcd-join: etcdserver: too many learner members in cluster";
 
-async fn run(joins: &str) -> FinishedRun {
+/// Runs a serial join in which etcd refuses the third control plane, with this value for `expect.joins`. A task `look` follows it.
+async fn run_with_failing_third_join(joins: &str) -> FinishedRun {
     let rig = Rig::new();
-    rig.nodes.script("one-control-plane-3", Script::Fails(FULL));
+    rig.nodes
+        .set_behavior("one-control-plane-3", Behavior::Fails(TOO_MANY_LEARNERS));
     let plan = plan(&format!(
         "{{version: 2, cluster: {{name: one, controlPlanes: 3}}, tasks: [
            {{name: init, init: {{}}}},
@@ -18,23 +18,16 @@ async fn run(joins: &str) -> FinishedRun {
            {{name: look, expect: {{members: {{voters: 2}}}}}},
            {{name: delete, force: true, delete: {{}}}}]}}"
     ));
-    rig.run(&plan, "r1", &Stop::new()).await
+    rig.run(&plan).await
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_join_that_fails_as_it_should_does_not_end_the_run() {
-    let ran = run("{cp3: {fails: too many learner}}").await;
-    assert_eq!(
-        (ran.result.first_failure.as_deref(), ran.result.inconclusive),
-        (None, false),
-        "{}",
-        ran.messages()
-    );
-    assert!(
-        ran.outcomes()[2].passed(),
-        "the task behind it has its turn: {:?}",
-        ran.outcomes()
-    );
+    let run = run_with_failing_third_join("{cp3: {fails: too many learner}}").await;
+
+    run.assert_no_failure();
+    assert!(!run.result.inconclusive, "{}", run.messages());
+    assert!(run.outcome("look").passed(), "the next task runs");
 }
 
 #[tokio::test(start_paused = true)]
@@ -44,59 +37,40 @@ async fn another_error_another_node_or_no_word_of_it_counts() {
         "{cp2: {fails: too many learner}}",
         "ok",
     ] {
-        let ran = run(joins).await;
-        assert_eq!(
-            ran.result.first_failure.as_deref(),
-            Some("join"),
-            "{joins}: {}",
-            ran.messages()
-        );
+        let run = run_with_failing_third_join(joins).await;
+
+        run.assert_first_failure("join");
         assert!(
-            !ran.outcomes()[2].passed(),
-            "{joins}: nothing ordinary comes behind it"
+            !run.outcome("look").passed(),
+            "{joins}: the next task is skipped"
         );
     }
 }
 
-#[tokio::test(start_paused = true)]
-async fn what_the_oracle_cannot_predict_is_inconclusive() {
-    let rig = Rig::new();
-    let plan = plan(
-        "{version: 2, cluster: {name: one, controlPlanes: 2}, tasks: [
+/// With `joins: oracle`, joinder predicts the result of each join from the cluster's state before it.
+const PREDICTED_JOIN: &str = "{version: 2, cluster: {name: one, controlPlanes: 2}, tasks: [
            {name: init, init: {}},
            {name: join, join: {order: serial}, expect: {joins: oracle}},
-           {name: delete, force: true, delete: {}}]}",
-    );
-    let ran = rig.run(&plan, "r1", &Stop::new()).await;
-    assert_eq!(
-        (ran.result.first_failure.as_deref(), ran.result.inconclusive),
-        (None, true),
-        "{}",
-        ran.messages()
-    );
+           {name: delete, force: true, delete: {}}]}";
+
+#[tokio::test(start_paused = true)]
+async fn what_the_oracle_cannot_predict_is_inconclusive() {
+    let run = Rig::new().run(&plan(PREDICTED_JOIN)).await;
+
+    run.assert_no_failure();
+    assert!(run.result.inconclusive, "{}", run.messages());
 }
 
 #[tokio::test(start_paused = true)]
 async fn of_a_node_that_another_join_has_left_its_files_in_nothing_is_predicted() {
     let rig = Rig::new();
-    rig.add_to_image("/etc/kubernetes/kubelet.conf", "of another join");
-    let plan = plan(
-        "{version: 2, cluster: {name: one, controlPlanes: 2}, tasks: [
-           {name: init, init: {}},
-           {name: join, join: {order: serial}, expect: {joins: oracle}},
-           {name: delete, force: true, delete: {}}]}",
-    );
-    let ran = rig.run(&plan, "r1", &Stop::new()).await;
-    assert!(ran.result.inconclusive, "{}", ran.messages());
-    let judged = |event: &Event| {
-        let Event::Judged { judgement, .. } = event else {
-            return None;
-        };
-        (judgement.name == "joins").then(|| judgement.actual.clone())
-    };
-    let saw = ran.events.iter().find_map(judged).expect("judged");
-    assert!(
-        saw.contains("one-control-plane-2 was not reset after its last join"),
-        "{saw}"
+    rig.add_to_image(&[("/etc/kubernetes/kubelet.conf", "of another join")]);
+
+    let run = rig.run(&plan(PREDICTED_JOIN)).await;
+
+    assert!(run.result.inconclusive, "{}", run.messages());
+    assert_contains(
+        &run.judgement("joins").actual,
+        "one-control-plane-2 was not reset after its last join",
     );
 }

@@ -6,32 +6,37 @@ use joinder::event::inspection::{
 use joinder::event::{Event, EventRecord, Inspection};
 use serde_json::Value;
 
-pub(crate) fn inspection<'a>(entries: &'a mut [EventRecord], wanted: &str) -> &'a mut Inspection {
-    let found = entries.iter_mut().find_map(|entry| match &mut entry.event {
-        Event::Inspected {
-            node, inspection, ..
-        } if node == wanted => inspection.as_mut().ok(),
-        _ => None,
-    });
+/// The first successful inspection of this node.
+pub(crate) fn inspection<'a>(
+    records: &'a mut [EventRecord],
+    wanted_node: &str,
+) -> &'a mut Inspection {
+    let found = records
+        .iter_mut()
+        .find_map(|record| match &mut record.event {
+            Event::Inspected {
+                node, inspection, ..
+            } if node == wanted_node => inspection.as_mut().ok(),
+            _ => None,
+        });
     found.expect("an inspection")
 }
 
 /// The file with this path below one of kubeadm's folders.
 pub(crate) fn file<'a>(node: &'a mut Inspection, name: &str) -> &'a mut InspectedFile {
-    let paths = [
+    for dir in [
         "/var/lib",
         "/var/lib/kubelet",
         "/etc/kubernetes",
         "/etc/kubernetes/pki",
         "/etc/kubernetes/manifests",
-    ];
-    let path = paths
-        .map(|folder| format!("{folder}/{name}"))
-        .into_iter()
-        .find(|path| node.files.contains_key(path));
-    node.files
-        .get_mut(&path.unwrap_or_else(|| panic!("no {name}")))
-        .expect("a file")
+    ] {
+        let path = format!("{dir}/{name}");
+        if node.files.contains_key(&path) {
+            return node.files.get_mut(&path).expect("a file");
+        }
+    }
+    panic!("no {name}")
 }
 
 pub(crate) fn document<'a>(node: &'a mut Inspection, name: &str) -> &'a mut Value {
@@ -42,10 +47,10 @@ pub(crate) fn document<'a>(node: &'a mut Inspection, name: &str) -> &'a mut Valu
 }
 
 pub(crate) fn certificate<'a>(node: &'a mut Inspection, name: &str) -> &'a mut Certificate {
-    let FileContent::Certificates(all) = &mut file(node, name).content else {
+    let FileContent::Certificates(chain) = &mut file(node, name).content else {
         panic!("{name} is no certificate")
     };
-    &mut all[0]
+    &mut chain[0]
 }
 
 pub(crate) fn kubeconfig<'a>(node: &'a mut Inspection, name: &str) -> &'a mut Kubeconfig {
@@ -67,7 +72,9 @@ pub(crate) fn set_flag(node: &mut Inspection, pod: &str, flag: &str) {
         .as_array_mut()
         .expect("a command");
     command.retain(|word| word.as_str().and_then(|word| word.split('=').next()) != name);
-    command.extend(flag.contains('=').then(|| flag.into()));
+    if flag.contains('=') {
+        command.push(flag.into());
+    }
 }
 
 pub(crate) fn probes(node: &mut Inspection) -> &mut ProbeResults {

@@ -193,12 +193,12 @@ pub(crate) const FLAWS: &[(Invariant, &str, Change)] = &[
         node.etcd_storage.as_mut().expect("files")[0].file_system = "tmpfs".into();
     }),
     (Invariant::Reachable, "cannot reach it at", |node| {
-        answer_first(node, Err(NotCollected::from_error("connection refused")));
+        set_answer_seen_by_first(node, Err(NotCollected::from_error("connection refused")));
     }),
     (
         Invariant::Reachable,
         "leads to joinder-control-plane-1",
-        |node| answer_first(node, Ok([127, 0, 0, 1].into())),
+        |node| set_answer_seen_by_first(node, Ok([127, 0, 0, 1].into())),
     ),
     (
         Invariant::ServesWrites,
@@ -273,7 +273,7 @@ fn add_patch(node: &mut Inspection, file: &str, flag: &str) {
 }
 
 /// Changes what the first control plane finds at one of the node's URLs.
-fn answer_first(node: &mut Inspection, answer: Result<std::net::IpAddr, NotCollected>) {
+fn set_answer_seen_by_first(node: &mut Inspection, answer: Result<std::net::IpAddr, NotCollected>) {
     let first = probes(node)
         .neighbours
         .get_mut(FIRST)
@@ -285,11 +285,11 @@ fn answer_first(node: &mut Inspection, answer: Result<std::net::IpAddr, NotColle
 
 /// The verdicts that are neither a pass nor "not applicable", after these changes of the joined node.
 fn complaints(changes: &[Change]) -> Vec<Judgement> {
-    let mut entries = recorded();
+    let mut records = recorded();
     for change in changes {
-        change(inspection(&mut entries, JOINER));
+        change(inspection(&mut records, JOINER));
     }
-    judge(&Invariants::default(), &entries)
+    judge(&Invariants::default(), &records)
         .into_iter()
         .filter(|judgement| judgement.verdict > Verdict::Pass)
         .collect()
@@ -299,21 +299,13 @@ fn complaints(changes: &[Change]) -> Vec<Judgement> {
 fn each_flaw_is_named_by_one_invariant() {
     for (invariant, text, change) in FLAWS {
         let found = complaints(&[*change]);
-        let [
-            Judgement {
-                name,
-                verdict: Verdict::Fail,
-                actual: saw,
-                ..
-            },
-        ] = &found[..]
-        else {
-            panic!("{text}: {found:?}")
-        };
-        assert!(
-            name == invariant.title() && saw.starts_with(JOINER) && saw.contains(text),
-            "{text}: {found:?}"
-        );
+
+        assert_eq!(found.len(), 1, "{text}: {found:?}");
+        let judgement = &found[0];
+        assert_eq!(judgement.verdict, Verdict::Fail, "{judgement:?}");
+        assert_eq!(judgement.name, invariant.check_id(), "{judgement:?}");
+        assert!(judgement.actual.starts_with(JOINER), "{judgement:?}");
+        assert!(judgement.actual.contains(text), "{text}: {judgement:?}");
     }
 }
 
@@ -340,27 +332,27 @@ fn a_difference_that_was_asked_for_excuses_no_other() {
 
 #[test]
 fn a_patch_that_kubeadm_has_applied_only_on_the_first_node_is_a_flaw() {
-    let mut entries = recorded();
+    let mut records = recorded();
     set_flag(
-        inspection(&mut entries, FIRST),
+        inspection(&mut records, FIRST),
         "etcd",
         "--snapshot-count=5",
     );
     for node in [FIRST, JOINER] {
         add_patch(
-            inspection(&mut entries, node),
+            inspection(&mut records, node),
             "etcd+json.yaml",
             "--snapshot-count=5",
         );
     }
 
-    let failed = judge(&Invariants::default(), &entries).remove(0);
+    let failed = judge(&Invariants::default(), &records).remove(0);
 
+    assert_eq!(failed.verdict, Verdict::Fail, "{failed:?}");
     assert!(
-        failed.verdict == Verdict::Fail
-            && failed
-                .actual
-                .starts_with(&format!("{JOINER}: --snapshot-count")),
+        failed
+            .actual
+            .starts_with(&format!("{JOINER}: --snapshot-count")),
         "{failed:?}"
     );
 }

@@ -44,17 +44,20 @@ fn each_is_found_broken_when_just_that_is_changed() {
             off,
             ..Invariants::default()
         };
-        let mut entries = recorded();
-        let before = judge(&enabled, &entries).remove(0).verdict;
+        let mut records = recorded();
+
+        let verdict_before = judge(&enabled, &records).remove(0).verdict;
+
+        // `Cause` only applies if a kubeadm has failed.
         let expected = if invariant == Invariant::Cause {
             Verdict::NotApplicable
         } else {
             Verdict::Pass
         };
-        assert_eq!(before, expected, "{}", invariant.title());
+        assert_eq!(verdict_before, expected, "{}", invariant.check_id());
 
-        violate(invariant, &mut entries);
-        let judgement = judge(&enabled, &entries).remove(0);
+        violate(invariant, &mut records);
+        let judgement = judge(&enabled, &records).remove(0);
         assert_eq!(
             judgement.verdict,
             Verdict::Fail,
@@ -62,8 +65,9 @@ fn each_is_found_broken_when_just_that_is_changed() {
             judgement.name,
             judgement.actual
         );
+        assert!(!judgement.evidence.is_empty(), "{}", judgement.name);
         assert!(
-            !judgement.evidence.is_empty() && judgement.evidence.iter().all(|seq| *seq > 0),
+            judgement.evidence.iter().all(|seq| *seq > 0),
             "{}",
             judgement.name
         );
@@ -79,50 +83,65 @@ fn each_is_found_broken_when_just_that_is_changed() {
 fn the_table_of_invariants_is_up_to_date() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/reference/invariants.md");
     let text = std::fs::read_to_string(&path).expect("read");
-    let row = |invariant: Invariant| {
-        let InvariantInfo {
-            title,
-            requirement: wanted,
-            evidence,
-            tolerance,
-            inconclusive_if: inconclusive,
-            origin,
-            ..
-        } = invariant.info();
-        let title = title.replace(invariant.as_str(), &format!("`{}`", invariant.as_str()));
-        format!("| {title} | {wanted} | {evidence} | {tolerance} | {inconclusive} | {origin} |\n")
-    };
-    let table = Invariant::ALL.map(row).concat();
-    let begin = text
-        .find("|---|")
-        .and_then(|at| Some(at + text[at..].find('\n')? + 1))
-        .expect("a table");
-    let end = begin + text[begin..].find("\n\n").expect("its end") + 1;
-    let new = format!("{}{table}{}", &text[..begin], &text[end..]);
+
+    let updated = with_table_rows(&text, &Invariant::ALL.map(table_row).concat());
+
     if std::env::var_os("JOINDER_UPDATE").is_some() {
-        std::fs::write(&path, &new).expect("written");
+        std::fs::write(&path, &updated).expect("written");
+    } else {
+        assert!(
+            text == updated,
+            "out of date: JOINDER_UPDATE=1 cargo test --test invariant"
+        );
     }
-    assert!(
-        text == new || std::env::var_os("JOINDER_UPDATE").is_some(),
-        "out of date: JOINDER_UPDATE=1 cargo test --test invariant"
-    );
+}
+
+fn table_row(invariant: Invariant) -> String {
+    let InvariantInfo {
+        requirement,
+        evidence,
+        tolerance,
+        inconclusive_if,
+        origin,
+        ..
+    } = invariant.info();
+    let name = invariant.as_str();
+    let title = invariant
+        .check_id()
+        .to_string()
+        .replace(name, &format!("`{name}`"));
+
+    format!(
+        "| {title} | {requirement} | {evidence} | {tolerance} | {inconclusive_if} | {origin} |\n"
+    )
+}
+
+/// The page with the rows of its first table replaced.
+fn with_table_rows(page: &str, rows: &str) -> String {
+    let separator_start = page.find("|---|").expect("a table");
+    let rows_start = separator_start + page[separator_start..].find('\n').expect("a row") + 1;
+    let rows_end = rows_start + page[rows_start..].find("\n\n").expect("a blank line") + 1;
+
+    format!("{}{rows}{}", &page[..rows_start], &page[rows_end..])
 }
 
 /// A run has some hundred events a second. What is kept must not slow down the later ones.
 #[test]
 fn a_long_run_is_judged_quickly() {
-    let entries = recorded();
-    let mut invariance = InvariantChecker::new(&Invariants::default(), CaseSetup::default());
+    let records = recorded();
+    let mut checker = InvariantChecker::new(&Invariants::default(), CaseSetup::default());
     let mut state = RunState::default();
     let began = Stamp::now();
     let mut event_count = 0_u32;
+
     for _ in 0..20 {
-        for entry in &entries {
-            state.apply(entry);
-            invariance.apply(entry, &state.cluster);
+        for record in &records {
+            state.apply(record);
+            checker.apply(record, &state.cluster);
             event_count += 1;
         }
     }
+
     // a hundred times what a debug build needs, because the machine may be busy
     let time_per_event = Stamp::now().since(began) / event_count;
     assert!(

@@ -15,26 +15,28 @@ pub(crate) const JOINER: &str = "joinder-control-plane-3";
 
 const WRITE_INTERVAL: Duration = Duration::from_millis(50);
 
+/// The events of the recorded run, with invented calls of a client and of kubeadm.
 pub(crate) fn recorded() -> Vec<EventRecord> {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/invariants/events.jsonl");
     let text = std::fs::read_to_string(path).expect("read");
-    let entries: Vec<EventRecord> = text
+    let records: Vec<EventRecord> = text
         .lines()
         .map(|line| serde_json::from_str(line).expect("an event"))
         .collect();
-    assert!(entries.len() > 100, "{} events", entries.len());
-    add_calls(entries)
+    assert!(records.len() > 100, "{} events", records.len());
+    add_calls(records)
 }
 
-pub(crate) fn judge(enabled: &Invariants, entries: &[EventRecord]) -> Vec<Judgement> {
-    let mut invariance = InvariantChecker::new(enabled, CaseSetup::default());
+/// Feeds the events to the enabled invariants, and returns their judgements. Violations come first.
+pub(crate) fn judge(enabled: &Invariants, records: &[EventRecord]) -> Vec<Judgement> {
+    let mut checker = InvariantChecker::new(enabled, CaseSetup::default());
     let mut state = RunState::default();
     let mut verdicts = Vec::new();
-    for entry in entries {
-        state.apply(entry);
-        verdicts.extend(invariance.apply(entry, &state.cluster));
+    for record in records {
+        state.apply(record);
+        verdicts.extend(checker.apply(record, &state.cluster));
     }
-    verdicts.extend(invariance.finish(&state.cluster));
+    verdicts.extend(checker.finish(&state.cluster));
     verdicts
         .into_iter()
         .map(|verdict| verdict.judgement)
@@ -43,45 +45,50 @@ pub(crate) fn judge(enabled: &Invariants, entries: &[EventRecord]) -> Vec<Judgem
 
 /// Adds a client that writes from the first member list to the last sample, and a proxied call for each announced member.
 fn add_calls(original: Vec<EventRecord>) -> Vec<EventRecord> {
-    let first_list = original.iter().find(|entry| has_member_list(&entry.event));
+    let first_list = original
+        .iter()
+        .find(|record| has_member_list(&record.event));
     let last_sample = original
         .iter()
-        .rfind(|entry| matches!(entry.event, Event::EtcdSampled { .. }));
+        .rfind(|record| matches!(record.event, Event::EtcdSampled { .. }));
     let mut next_write = first_list.expect("a list").time;
     let writes_end = last_sample.expect("a sample").time;
 
-    let mut entries = Vec::new();
-    for entry in original {
-        let time = entry.time;
+    let mut records = Vec::new();
+    for record in original {
+        let time = record.time;
         while next_write <= time && next_write <= writes_end {
-            entries.push(unnumbered_entry(next_write, acknowledged_write(next_write)));
+            records.push(unnumbered_record(
+                next_write,
+                acknowledged_write(next_write),
+            ));
             next_write = next_write.after(WRITE_INTERVAL);
         }
 
         let is_announcement = matches!(
-            entry.event,
+            record.event,
             Event::MemberMilestone {
                 milestone: MemberMilestone::Announced,
                 ..
             }
         );
-        entries.push(entry);
+        records.push(record);
         if is_announcement {
-            entries.push(unnumbered_entry(time, proxied_member_list(time)));
+            records.push(unnumbered_record(time, proxied_member_list(time)));
         }
     }
 
-    for (number, entry) in (1..).zip(&mut entries) {
-        entry.seq = number;
+    for (number, record) in (1..).zip(&mut records) {
+        record.seq = number;
     }
-    entries
+    records
 }
 
 fn has_member_list(event: &Event) -> bool {
     matches!(event, Event::EtcdSampled { sample, .. } if sample.members.is_some())
 }
 
-fn unnumbered_entry(time: Stamp, event: Event) -> EventRecord {
+fn unnumbered_record(time: Stamp, event: Event) -> EventRecord {
     EventRecord {
         seq: 0,
         time,

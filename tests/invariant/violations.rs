@@ -12,47 +12,48 @@ use crate::inspections::inspection;
 use crate::joined_node::FLAWS;
 use crate::recording::{FIRST, JOINER};
 
-pub(crate) fn violate(invariant: Invariant, entries: &mut Vec<EventRecord>) {
+/// Changes the recorded run so that it breaks this invariant.
+pub(crate) fn violate(invariant: Invariant, records: &mut Vec<EventRecord>) {
     match invariant {
         Invariant::OneCluster => {
-            statuses(entries).next_back().expect("a status").cluster_id = MemberId(1);
+            statuses(records).next_back().expect("a status").cluster_id = Some(MemberId(1));
         }
-        Invariant::SameList => drop_member_from_one_list(entries),
+        Invariant::SameList => drop_member_from_one_list(records),
         Invariant::Started => {
-            for member in listed_joiners(after_join(entries)) {
+            for member in listed_joiners(after_join(records)) {
                 member.name.clear();
             }
         }
-        Invariant::LearnerLimit => make_all_members_learners(entries),
+        Invariant::LearnerLimit => make_all_members_learners(records),
         Invariant::LearnerFlag => {
-            for status in joiner_statuses(after_join(entries)) {
+            for status in joiner_statuses(after_join(records)) {
                 status.is_learner = true;
             }
         }
-        Invariant::WriteGap => acknowledge_no_write(after_last_promotion(entries)),
-        // no list ever shows the promotion that kubeadm has seen
+        Invariant::WriteGap => acknowledge_no_write(after_last_promotion(records)),
+        // kubeadm reports success, but no member list ever shows the promotion.
         Invariant::Truthful => {
-            for member in listed_joiners(entries) {
+            for member in listed_joiners(records) {
                 member.is_learner = true;
             }
         }
-        Invariant::InitialCluster => drop_first_from_initial_cluster(entries),
-        Invariant::Endpoints => call_own_endpoint(entries),
-        Invariant::DataEqual => change_joiner_hash(entries),
-        Invariant::Limits => time_out_all_tasks(entries),
-        Invariant::Cause => fail_kubeadm_without_error(entries),
-        Invariant::NothingLeft => leave_network(entries),
+        Invariant::InitialCluster => drop_first_from_initial_cluster(records),
+        Invariant::Endpoints => call_own_endpoint(records),
+        Invariant::DataEqual => change_joiner_hash(records),
+        Invariant::Limits => time_out_all_tasks(records),
+        Invariant::Cause => fail_kubeadm_without_error(records),
+        Invariant::NothingLeft => leave_network(records),
         Invariant::OneLeader => {
-            for status in joiner_statuses(after_join(entries)) {
-                status.leader = MemberId(1);
+            for status in joiner_statuses(after_join(records)) {
+                status.leader = Some(MemberId(1));
             }
         }
         Invariant::NoAlarm => {
-            let status = statuses(entries).next().expect("a status");
+            let status = statuses(records).next().expect("a status");
             status.errors.push("memberID:1 alarm:CORRUPT ".into());
         }
-        Invariant::LearnerFirst => add_as_voters(entries),
-        Invariant::Promoted => never_promote(entries),
+        Invariant::LearnerFirst => add_as_voters(records),
+        Invariant::Promoted => never_promote(records),
         Invariant::SameManifests
         | Invariant::SameKubelet
         | Invariant::SameKubeconfigs
@@ -67,11 +68,11 @@ pub(crate) fn violate(invariant: Invariant, entries: &mut Vec<EventRecord>) {
                 .iter()
                 .find(|(broken, ..)| *broken == invariant)
                 .expect("a flaw");
-            change(inspection(entries, JOINER));
+            change(inspection(records, JOINER));
         }
-        // another term with each sample, which is more often than there are joins
+        // Each sample has a new term, which makes more elections than joins can explain.
         Invariant::StableLeader => {
-            for (status, term) in statuses(after_last_promotion(entries)).zip(3..) {
+            for (status, term) in statuses(after_last_promotion(records)).zip(3..) {
                 status.term = term;
             }
         }
@@ -80,51 +81,51 @@ pub(crate) fn violate(invariant: Invariant, entries: &mut Vec<EventRecord>) {
 
 /// All samples, each with its node.
 fn samples(
-    entries: &mut [EventRecord],
+    records: &mut [EventRecord],
 ) -> impl DoubleEndedIterator<Item = (&str, &mut EtcdSample)> {
-    entries
+    records
         .iter_mut()
-        .filter_map(|entry| match &mut entry.event {
+        .filter_map(|record| match &mut record.event {
             Event::EtcdSampled { node, sample } => Some((node.as_str(), sample)),
             _ => None,
         })
 }
 
-fn statuses(entries: &mut [EventRecord]) -> impl DoubleEndedIterator<Item = &mut MemberStatus> {
-    samples(entries).filter_map(|(_, sample)| sample.status.as_mut())
+fn statuses(records: &mut [EventRecord]) -> impl DoubleEndedIterator<Item = &mut MemberStatus> {
+    samples(records).filter_map(|(_, sample)| sample.status.as_mut())
 }
 
-fn joiner_statuses(entries: &mut [EventRecord]) -> impl Iterator<Item = &mut MemberStatus> {
-    samples(entries)
+fn joiner_statuses(records: &mut [EventRecord]) -> impl Iterator<Item = &mut MemberStatus> {
+    samples(records)
         .filter(|(node, _)| *node == JOINER)
         .filter_map(|(_, sample)| sample.status.as_mut())
 }
 
-fn member_lists(entries: &mut [EventRecord]) -> impl Iterator<Item = &mut Vec<Member>> {
-    samples(entries).filter_map(|(_, sample)| sample.members.as_mut())
+fn member_lists(records: &mut [EventRecord]) -> impl Iterator<Item = &mut Vec<Member>> {
+    samples(records).filter_map(|(_, sample)| sample.members.as_mut())
 }
 
 /// The joiner as it stands in each member list.
-fn listed_joiners(entries: &mut [EventRecord]) -> impl Iterator<Item = &mut Member> {
-    member_lists(entries)
+fn listed_joiners(records: &mut [EventRecord]) -> impl Iterator<Item = &mut Member> {
+    member_lists(records)
         .flatten()
         .filter(|member| member.name == JOINER)
 }
 
-fn after_join(entries: &mut [EventRecord]) -> &mut [EventRecord] {
-    let index = entries
+fn after_join(records: &mut [EventRecord]) -> &mut [EventRecord] {
+    let index = records
         .iter()
-        .position(|entry| is_join_of_joiner(&entry.event))
+        .position(|record| is_join_of_joiner(&record.event))
         .expect("a join");
-    &mut entries[index..]
+    &mut records[index..]
 }
 
-fn after_last_promotion(entries: &mut [EventRecord]) -> &mut [EventRecord] {
-    let index = entries
+fn after_last_promotion(records: &mut [EventRecord]) -> &mut [EventRecord] {
+    let index = records
         .iter()
-        .rposition(|entry| is_promotion(&entry.event))
+        .rposition(|record| is_promotion(&record.event))
         .expect("a promotion");
-    &mut entries[index..]
+    &mut records[index..]
 }
 
 fn is_join_of_joiner(event: &Event) -> bool {
@@ -141,8 +142,8 @@ fn is_promotion(event: &Event) -> bool {
     )
 }
 
-fn drop_member_from_one_list(entries: &mut [EventRecord]) {
-    for (node, sample) in samples(after_join(entries)) {
+fn drop_member_from_one_list(records: &mut [EventRecord]) {
+    for (node, sample) in samples(after_join(records)) {
         if node == FIRST
             && let Some(list) = &mut sample.members
         {
@@ -151,8 +152,8 @@ fn drop_member_from_one_list(entries: &mut [EventRecord]) {
     }
 }
 
-fn make_all_members_learners(entries: &mut [EventRecord]) {
-    let list = member_lists(entries)
+fn make_all_members_learners(records: &mut [EventRecord]) {
+    let list = member_lists(records)
         .find(|list| list.len() > 1 && list.iter().any(|member| member.is_learner))
         .expect("a learner");
     for member in list {
@@ -160,10 +161,11 @@ fn make_all_members_learners(entries: &mut [EventRecord]) {
     }
 }
 
-fn acknowledge_no_write(entries: &mut [EventRecord]) {
+/// Makes all these calls begin with the first one and get no answer, so that they form one long write gap.
+fn acknowledge_no_write(records: &mut [EventRecord]) {
     let mut first_began = None;
-    for entry in entries {
-        if let Event::ClientCallFinished { call } = &mut entry.event {
+    for record in records {
+        if let Event::ClientCallFinished { call } = &mut record.event {
             call.outcome = CallOutcome::Unknown {
                 reason: "late".into(),
             };
@@ -172,12 +174,12 @@ fn acknowledge_no_write(entries: &mut [EventRecord]) {
     }
 }
 
-fn drop_first_from_initial_cluster(entries: &mut [EventRecord]) {
-    for entry in entries {
+fn drop_first_from_initial_cluster(records: &mut [EventRecord]) {
+    for record in records {
         if let Event::Noticed {
             notice: Notice::InitialCluster { entries: peers, .. },
             ..
-        } = &mut entry.event
+        } = &mut record.event
             && peers.len() > 1
         {
             peers.retain(|peer| !peer.starts_with(FIRST));
@@ -187,21 +189,24 @@ fn drop_first_from_initial_cluster(entries: &mut [EventRecord]) {
     panic!("there is no manifest of a join");
 }
 
-fn call_own_endpoint(entries: &mut [EventRecord]) {
-    let first_call = entries.iter_mut().find_map(|entry| match &mut entry.event {
-        Event::EtcdCallProxied { call, .. } => Some(call),
-        _ => None,
-    });
+/// Makes the joining kubeadm call its own etcd member, which does not serve clients yet.
+fn call_own_endpoint(records: &mut [EventRecord]) {
+    let first_call = records
+        .iter_mut()
+        .find_map(|record| match &mut record.event {
+            Event::EtcdCallProxied { call, .. } => Some(call),
+            _ => None,
+        });
     first_call.expect("a call").endpoint = "10.213.0.13:2379".into();
 }
 
-fn change_joiner_hash(entries: &mut [EventRecord]) {
-    for entry in entries {
+fn change_joiner_hash(records: &mut [EventRecord]) {
+    for record in records {
         if let Event::Noticed {
             node,
             notice: Notice::DataHash { hash, .. },
             ..
-        } = &mut entry.event
+        } = &mut record.event
             && node == JOINER
         {
             *hash += 1;
@@ -209,63 +214,56 @@ fn change_joiner_hash(entries: &mut [EventRecord]) {
     }
 }
 
-fn time_out_all_tasks(entries: &mut [EventRecord]) {
-    for entry in entries {
+fn time_out_all_tasks(records: &mut [EventRecord]) {
+    for record in records {
         if let Event::TaskFinished {
             outcome,
-            counts_as_failure: counts,
+            counts_as_failure,
             ..
-        } = &mut entry.event
+        } = &mut record.event
         {
             *outcome = Outcome::TimedOut {
                 timeout: Duration::from_mins(5),
             };
-            *counts = true;
+            *counts_as_failure = true;
         }
     }
 }
 
-fn fail_kubeadm_without_error(entries: &mut [EventRecord]) {
-    for entry in entries {
+fn fail_kubeadm_without_error(records: &mut [EventRecord]) {
+    for record in records {
         if let Event::KubeadmFinished {
-            exit_code: code,
-            error,
-            ..
-        } = &mut entry.event
+            exit_code, error, ..
+        } = &mut record.event
         {
-            *code = Some(1);
+            *exit_code = Some(1);
             *error = None;
         }
     }
 }
 
-fn leave_network(entries: &mut [EventRecord]) {
-    for entry in entries {
-        if let Event::Cleaned {
-            leftovers: left, ..
-        } = &mut entry.event
-        {
-            left.push("network joinder: in use".into());
+fn leave_network(records: &mut [EventRecord]) {
+    for record in records {
+        if let Event::Cleaned { leftovers, .. } = &mut record.event {
+            leftovers.push("network joinder: in use".into());
         }
     }
 }
 
-fn add_as_voters(entries: &mut [EventRecord]) {
-    for entry in entries {
-        if let Event::MemberMilestone {
-            milestone: moment @ MemberMilestone::Announced,
-            ..
-        } = &mut entry.event
+fn add_as_voters(records: &mut [EventRecord]) {
+    for record in records {
+        if let Event::MemberMilestone { milestone, .. } = &mut record.event
+            && *milestone == MemberMilestone::Announced
         {
-            *moment = MemberMilestone::Founded;
+            *milestone = MemberMilestone::Founded;
         }
     }
 }
 
-/// No learner is ever promoted, although each has the leader's index.
-fn never_promote(entries: &mut Vec<EventRecord>) {
-    entries.retain(|entry| !is_promotion(&entry.event));
-    for (node, sample) in samples(entries) {
+/// Keeps each joining member a learner for ever, although its raft index shows that it has caught up with the leader.
+fn never_promote(records: &mut Vec<EventRecord>) {
+    records.retain(|record| !is_promotion(&record.event));
+    for (node, sample) in samples(records) {
         for member in sample.members.iter_mut().flatten() {
             member.is_learner = member.name != FIRST;
         }

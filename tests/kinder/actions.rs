@@ -1,6 +1,6 @@
 //! `do ACTION` and the other verbs of a cluster, as far as they come without an engine.
 
-use super::support::Rig;
+use crate::support::Rig;
 
 const ACTIONS: [&str; 10] = [
     "cluster-info",
@@ -20,30 +20,17 @@ fn each_action_takes_all_flags_before_and_after_its_name() {
     let rig = Rig::new();
     let flags = "--name=x --only-node=x-worker-1 --dry-run --use-phases --upgrade-version=v1.37.2 --copy-certs=auto --discovery-mode=file \
         --wait=5m0s -v 6 --patches= --ignore-preflight-errors=Swap --kubeadm-config-version=v1beta4 --kubeadm-feature-gate=A=true \
-        --kubeadm-encryption-algorithm=ECDSA-P384 --loglevel=debug";
+        --kubeadm-encryption-algorithm=ECDSA-P384";
     for action in ACTIONS {
-        let words: Vec<&str> = ["--loglevel=debug", "do", action]
-            .into_iter()
-            .chain(
-                flags
-                    .split_whitespace()
-                    .filter(|f| *f != "--loglevel=debug"),
-            )
-            .collect();
-        let ran = rig.kinder(&words).assert_exit_code(1);
-        assert!(
-            ran.stderr.contains("the container engine"),
-            "{action}: {}",
-            ran.stderr
-        );
-        assert_eq!(ran.stdout, "", "{action}");
+        let mut args = vec!["--loglevel=debug", "do", action];
+        args.extend(flags.split_whitespace());
+
+        let output = rig.assert_kinder_accepts(&args);
+
+        assert_eq!(output.stdout, "", "{action}");
     }
-    let ran = rig.kinder(&["do", "manual-copy-certs"]).assert_exit_code(1);
-    assert!(
-        ran.stderr.contains("unrecognized subcommand"),
-        "{}",
-        ran.stderr
-    );
+    let output = rig.kinder(&["do", "manual-copy-certs"]).assert_exit_code(1);
+    output.assert_stderr_contains("unrecognized subcommand");
 }
 
 #[test]
@@ -51,6 +38,7 @@ fn every_call_of_kinders_ci_is_understood() {
     let rig = Rig::new();
     let ignored =
         "Swap,SystemVerification,FileContent--proc-sys-net-bridge-bridge-nf-call-iptables";
+
     for call in [
         "create cluster --name=c --image=kindest/node:test --control-plane-nodes=3 --worker-nodes=2 --loglevel=debug",
         "create cluster --name=c --image=i --control-plane-nodes=3 --worker-nodes=2 --external-etcd --loglevel=debug",
@@ -76,40 +64,30 @@ fn every_call_of_kinders_ci_is_understood() {
         "test e2e --test-flags=--report-dir=/a --parallel --ginkgo-flags= --name=c --loglevel=debug",
     ] {
         let words: Vec<&str> = call.split(' ').collect();
-        let ran = rig.kinder(&words).assert_exit_code(1);
-        assert!(
-            ran.stderr.contains("the container engine"),
-            "{call}: {}",
-            ran.stderr
-        );
+        rig.assert_kinder_accepts(&words);
     }
 }
 
 #[test]
 fn what_an_action_does_not_read_is_warned_of() {
     let rig = Rig::new();
-    let ran = rig
+    let output = rig
         .kinder(&["do", "cluster-info", "--wait", "1m", "--use-phases"])
         .assert_exit_code(1);
     for flag in ["--wait", "--use-phases"] {
-        assert!(
-            ran.stderr
-                .contains(&format!("warning: this action ignores {flag}\n")),
-            "{}",
-            ran.stderr
-        );
+        output.assert_stderr_contains(&format!("warning: this action ignores {flag}\n"));
     }
-    assert!(
-        !rig.kinder(&["do", "kubeadm-join", "--wait", "1m", "--use-phases"])
-            .assert_exit_code(1)
-            .stderr
-            .contains("warning")
-    );
+
+    let join = rig
+        .kinder(&["do", "kubeadm-join", "--wait", "1m", "--use-phases"])
+        .assert_exit_code(1);
+    assert!(!join.stderr.contains("warning"), "{}", join.stderr);
 }
 
 #[test]
 fn words_and_values_that_are_none_are_a_bad_command_line() {
     let rig = Rig::new();
+
     for (flag, expected_error) in [
         ("--copy-certs=yes", "auto, manual or none"),
         ("--discovery-mode=bogus", "file-with-token"),
@@ -119,29 +97,29 @@ fn words_and_values_that_are_none_are_a_bad_command_line() {
         ("--kubeadm-feature-gate=A", "NAME=true"),
         ("--patches=/nonexistent", "cannot read /nonexistent"),
     ] {
-        let ran = rig
+        let output = rig
             .joinder(&["do", "kubeadm-join", flag])
             .assert_exit_code(2);
         assert!(
-            ran.stderr.contains(expected_error),
+            output.stderr.contains(expected_error),
             "{flag}: {}",
-            ran.stderr
+            output.stderr
         );
     }
+
     rig.write("patch.yaml", "kind: Pod\n");
-    let ran = rig
+
+    let output = rig
         .joinder(&["do", "kubeadm-join", "--config-patch", "patch.yaml"])
         .assert_exit_code(2);
-    assert!(
-        ran.stderr.contains("Pod is not one of kubeadm's documents"),
-        "{}",
-        ran.stderr
-    );
+
+    output.assert_stderr_contains("Pod is not one of kubeadm's documents");
 }
 
 #[test]
 fn clusters_are_made_and_removed_with_kinders_and_kinds_flags() {
     let rig = Rig::new();
+
     for args in [
         &[
             "create",
@@ -170,21 +148,15 @@ fn clusters_are_made_and_removed_with_kinders_and_kinds_flags() {
         &["exec", "@lb", "ls"],
         &["exec", "control-plane-1", "ls", "--name=x"],
     ] {
-        let ran = rig.kinder(args).assert_exit_code(1);
-        assert!(
-            ran.stderr.contains("the container engine"),
-            "{args:?}: {}",
-            ran.stderr
-        );
+        rig.assert_kinder_accepts(args);
     }
-    let ran = rig
+
+    let output = rig
         .joinder(&["create", "cluster", "--external-etcd"])
         .assert_exit_code(2);
-    assert!(ran.stderr.contains("--nodes-only"), "{}", ran.stderr);
-    assert!(
-        rig.joinder(&["delete", "clusters"])
-            .assert_exit_code(2)
-            .stderr
-            .contains("required")
-    );
+    output.assert_stderr_contains("--nodes-only");
+
+    rig.joinder(&["delete", "clusters"])
+        .assert_exit_code(2)
+        .assert_stderr_contains("required");
 }

@@ -3,13 +3,11 @@
 use std::fmt::Write as _;
 use std::fs;
 use std::io::{Read, Write};
-use std::net::TcpListener;
-use std::process::Stdio;
+use std::net::{TcpListener, TcpStream};
 
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use nix::sys::signal::Signal;
 
-use super::support::{ProcessOutput, Rig};
+use crate::support::{ProcessOutput, Rig};
 
 const PROGRAMS: [&str; 3] = ["kubeadm", "kubectl", "kubelet"];
 const IMAGES: [&str; 4] = [
@@ -28,7 +26,7 @@ fn arch() -> &'static str {
 }
 
 impl Rig {
-    /// A release in the layout that kinder reads, and a folder to put things.
+    /// A rig with the files of this release in the layout of Kubernetes' download server, and an empty folder `to`.
     fn with_release(version: &str) -> Self {
         let rig = Self::new();
         for name in PROGRAMS.iter().chain(&IMAGES) {
@@ -41,7 +39,7 @@ impl Rig {
         rig
     }
 
-    fn get(&self, args: &[&str]) -> ProcessOutput {
+    fn get_artifacts(&self, args: &[&str]) -> ProcessOutput {
         self.joinder(&[&["get", "build-artifacts"], args].concat())
     }
 }
@@ -49,52 +47,58 @@ impl Rig {
 #[test]
 fn a_label_leads_to_all_files_and_the_version_and_what_came_is_a_source_again() {
     let rig = Rig::with_release("v1.37.2");
-    let ran = rig.get(&["release/stable", "to"]).assert_exit_code(0);
-    assert!(
-        ran.stderr.contains("labels/release/v1.37.2/bin/linux/") && ran.stderr.ends_with("in to\n"),
-        "{}",
-        ran.stderr
-    );
-    let mut all = [&PROGRAMS[..], &IMAGES, &["version"]].concat();
-    all.sort_unstable();
-    assert_eq!(rig.names("to"), all);
+
+    let output = rig
+        .get_artifacts(&["release/stable", "to"])
+        .assert_exit_code(0);
+
+    output.assert_stderr_contains("labels/release/v1.37.2/bin/linux/");
+    assert!(output.stderr.ends_with("in to\n"), "{}", output.stderr);
+    let mut all_files = [&PROGRAMS[..], &IMAGES, &["version"]].concat();
+    all_files.sort_unstable();
+    assert_eq!(rig.names("to"), all_files);
     assert_eq!(
         rig.read("to/version"),
         "v1.37.2",
         "as kinder writes it, without a line feed"
     );
+
     fs::create_dir(rig.path("again")).expect("made");
     for source in ["./to", &format!("file://{}", rig.path("to").display())] {
-        rig.get(&[source, "again"]).assert_exit_code(0);
-        assert_eq!(rig.names("again"), all, "{source}");
+        rig.get_artifacts(&[source, "again"]).assert_exit_code(0);
+        assert_eq!(rig.names("again"), all_files, "{source}");
     }
 }
 
 #[test]
 fn one_flag_takes_some_files_without_the_version_and_two_are_refused() {
-    for (flag, want) in [
+    for (flag, expected_files) in [
         ("--only-kubeadm", &["kubeadm"][..]),
         ("--only-kubelet", &["kubelet"]),
         ("--only-binaries", &PROGRAMS),
         ("--only-images", &IMAGES),
     ] {
         let rig = Rig::with_release("v1.37.2");
-        rig.get(&["v1.37.2", "to", flag]).assert_exit_code(0);
-        assert_eq!(rig.names("to"), want, "{flag}");
+
+        rig.get_artifacts(&["v1.37.2", "to", flag])
+            .assert_exit_code(0);
+
+        assert_eq!(rig.names("to"), expected_files, "{flag}");
     }
+
     let rig = Rig::with_release("v1.37.2");
-    assert!(
-        rig.get(&["v1.37.2", "to", "--only-kubeadm", "--only-images"])
-            .assert_exit_code(2)
-            .stderr
-            .contains("cannot be used with")
-    );
+
+    rig.get_artifacts(&["v1.37.2", "to", "--only-kubeadm", "--only-images"])
+        .assert_exit_code(2)
+        .assert_stderr_contains("cannot be used with");
+
     assert_eq!(rig.names("to"), [""; 0]);
 }
 
 #[test]
 fn artifacts_are_released_files_under_both_names() {
     let rig = Rig::with_release("v1.37.2");
+
     for (verb, to) in [
         ("artifacts", "to"),
         ("build-artifacts", "to/b"),
@@ -102,17 +106,22 @@ fn artifacts_are_released_files_under_both_names() {
         ("ci-artifacts", "to/d"),
     ] {
         fs::create_dir_all(rig.path(to)).expect("made");
-        // where it is called, when nobody says
+
+        // Without a target, the files go into the current folder.
         rig.kinder_in(
             to,
             &["get", verb, "--only-kubeadm", "--loglevel=debug", "v1.37.2"],
         )
         .assert_exit_code(0);
+
         assert!(rig.names(to).contains(&"kubeadm".to_owned()), "{verb}");
     }
+
     fs::create_dir_all(rig.path("to/e")).expect("made");
+
     rig.joinder(&["get", "artifacts", "--only-kubeadm", "v1.37.2", "to/e"])
         .assert_exit_code(0);
+
     assert_eq!(rig.names("to/e"), ["kubeadm"]);
 }
 
@@ -123,6 +132,7 @@ fn what_is_wrong_with_a_source_is_reported() {
     rig.write("few/kubeadm.sha256", &"0".repeat(64));
     let dir = rig.path("").display().to_string();
     let mut transcript = String::new();
+
     for args in [
         &["v1.99.0", "to"][..],
         &["ci/none", "to"],
@@ -134,15 +144,21 @@ fn what_is_wrong_with_a_source_is_reported() {
         &["http://127.0.0.1:1/k8s", "to", "--only-kubelet"],
         &["", "to"],
     ] {
-        let ran = rig.get(args);
-        assert!(matches!(ran.code, Some(2 | 4)), "{args:?}: {}", ran.stderr);
+        let output = rig.get_artifacts(args);
+
+        assert!(
+            matches!(output.code, Some(2 | 4)),
+            "{args:?}: {}",
+            output.stderr
+        );
         let _ = write!(
             transcript,
             "$ get build-artifacts {}\n{}\n",
             args.join(" "),
-            ran.stderr.replace(&dir, "…/").replace(arch(), "ARCH")
+            output.stderr.replace(&dir, "…/").replace(arch(), "ARCH")
         );
     }
+
     assert_eq!(rig.names("to"), [""; 0]);
     insta::assert_snapshot!("sources_that_are_none", transcript);
 }
@@ -151,6 +167,7 @@ fn what_is_wrong_with_a_source_is_reported() {
 fn what_is_wrong_with_a_variants_flags_is_reported_before_anything_is_made() {
     let rig = Rig::new();
     let mut transcript = String::new();
+
     for args in [
         &["--with-path", "a"][..],
         &["--with-path", "a:b"],
@@ -161,25 +178,27 @@ fn what_is_wrong_with_a_variants_flags_is_reported_before_anything_is_made() {
         &["--with-everything"],
         &["more"],
     ] {
-        let ran = rig
+        let output = rig
             .joinder(&[&["build", "node-image-variant"], args].concat())
             .assert_exit_code(2);
         let _ = write!(
             transcript,
             "$ build node-image-variant {}\n{}\n",
             args.join(" "),
-            ran.stderr
+            output.stderr
         );
     }
+
     insta::assert_snapshot!("flags_of_a_variant_that_are_none", transcript);
 }
 
-/// No engine, but nothing is wrong with the words.
+/// The flags are accepted if the command gets as far as the engine, which does not exist.
 #[test]
 fn a_variant_takes_all_flags_of_kinders_under_each_of_its_names() {
     let rig = Rig::new();
+
     for verb in ["node-image-variant", "node-variant", "variant", "nv"] {
-        let ran = rig.kinder(&[
+        rig.assert_kinder_accepts(&[
             "build",
             verb,
             "--image=a/b:c",
@@ -195,20 +214,26 @@ fn a_variant_takes_all_flags_of_kinders_under_each_of_its_names() {
             "--with-path=a:/b,c:/d",
             "--loglevel=debug",
         ]);
-        assert!(
-            ran.code == Some(1) && ran.stderr.contains("the container engine"),
-            "{verb}: {}",
-            ran.stderr
-        );
     }
-    let ran = rig
-        .kinder(&["build", "nv", "--with-kubeadm-additional-images"])
-        .assert_exit_code(1);
-    assert!(
-        ran.stderr.contains("the container engine"),
-        "{}",
-        ran.stderr
-    );
+
+    rig.assert_kinder_accepts(&["build", "nv", "--with-kubeadm-additional-images"]);
+}
+
+/// Answers two requests for checksums with 404, and the request for the program with half of it.
+/// Returns the connections, which must stay open for the download to hang.
+fn serve_half_a_download(listener: &TcpListener) -> Vec<TcpStream> {
+    let not_found = "HTTP/1.1 404 no\r\ncontent-length: 0\r\n\r\n";
+    let half_of_program = "HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\nhalf";
+
+    let mut connections = Vec::new();
+    for answer in [not_found, not_found, half_of_program] {
+        let (mut stream, _) = listener.accept().expect("a request");
+        let mut request = [0; 4096];
+        assert!(stream.read(&mut request).expect("read") > 0);
+        stream.write_all(answer.as_bytes()).expect("answered");
+        connections.push(stream);
+    }
+    connections
 }
 
 #[test]
@@ -216,33 +241,11 @@ fn a_signal_in_a_download_leaves_nothing() {
     let rig = Rig::with_release("v1.37.2");
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let url = format!("http://{}", listener.local_addr().expect("an address"));
-    // no checksums, and the half of a program
-    let server = std::thread::spawn(move || {
-        let mut open = Vec::new();
-        for answer in ["HTTP/1.1 404 no\r\ncontent-length: 0\r\n\r\n"; 2]
-            .iter()
-            .chain(&["HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\nhalf"])
-        {
-            let (mut stream, _) = listener.accept().expect("a question");
-            let mut request = [0; 4096];
-            assert!(stream.read(&mut request).expect("read") > 0);
-            stream.write_all(answer.as_bytes()).expect("answered");
-            open.push(stream);
-        }
-        open
-    });
-    let mut command = rig.command(&["get", "build-artifacts", "--only-kubeadm", &url, "to"]);
-    let child = command
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .expect("it starts");
-    let _open = server.join().expect("asked three times");
-    kill(
-        Pid::from_raw(i32::try_from(child.id()).expect("an id")),
-        Signal::SIGINT,
-    )
-    .expect("sent");
-    ProcessOutput::new(child.wait_with_output().expect("it ends")).assert_exit_code(130);
+    let joinder = rig.spawn(&["get", "build-artifacts", "--only-kubeadm", &url, "to"]);
+    let _connections = serve_half_a_download(&listener);
+
+    joinder.signal(Signal::SIGINT);
+
+    joinder.wait().assert_exit_code(130);
     assert_eq!(rig.names("to"), [""; 0]);
 }

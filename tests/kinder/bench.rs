@@ -5,9 +5,10 @@ use std::process::Command;
 
 use joinder::sys::env;
 
-use super::support::{ProcessOutput, Rig};
+use crate::assertions::assert_contains;
+use crate::support::{ProcessOutput, Rig};
 
-/// The script needs jq. In CI it must be there.
+/// Whether jq is installed, which the script needs. Without it the tests are skipped, except in CI, where they fail.
 fn has_jq() -> bool {
     let is_installed = Command::new("jq").arg("--version").output().is_ok();
     assert!(
@@ -17,7 +18,8 @@ fn has_jq() -> bool {
     is_installed
 }
 
-/// A joinder whose runs are one that was recorded, and a kinder that writes down how it is called.
+/// A rig with stand-ins that append their calls to the file `calls`. `joinder` copies a recorded run into its artifacts,
+/// and `kinder` runs `script`.
 fn rig_with_kinder(script: &str) -> Rig {
     let rig = Rig::new();
     let events = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/joined/events.jsonl");
@@ -46,9 +48,10 @@ fn bench(rig: &Rig, args: &[&str]) -> ProcessOutput {
         .env("NODES", "3")
         .env("ORDERS", "parallel")
         .env_remove("IMAGE");
-    ProcessOutput::new(command.output().expect("it starts"))
+    ProcessOutput::of(&mut command)
 }
 
+/// What the stand-ins record in one round: joinder's two ways of discovery, and then kinder's four commands.
 fn calls_of_round(round: u8) -> String {
     let image = "joinder/node:v1.36.3-etcd3.6.16";
     format!(
@@ -65,9 +68,9 @@ fn kinder_and_joinder_are_measured_on_the_same_image() {
     if !has_jq() {
         return;
     }
-    // some CPU time that is no rounding
+    // kinder must use enough CPU time not to be rounded to zero.
     let rig = rig_with_kinder("n=0; while [ $n -lt 20000 ]; do n=$((n + 1)); done");
-    let ran = bench(&rig, &["--kinder", "bin/kinder", "2"]).assert_exit_code(0);
+    let output = bench(&rig, &["--kinder", "bin/kinder", "2"]).assert_exit_code(0);
 
     assert_eq!(rig.read("calls"), calls_of_round(1) + &calls_of_round(2));
     for part in [
@@ -81,20 +84,20 @@ fn kinder_and_joinder_are_measured_on_the_same_image() {
         "- The engine refuses --privileged",
     ] {
         assert!(
-            ran.stdout.contains(part),
+            output.stdout.contains(part),
             "{part} in\n{}\n{}",
-            ran.stdout,
-            ran.stderr
+            output.stdout,
+            output.stderr
         );
     }
     let without_kinder = bench(&rig_with_kinder("exit 1"), &["1"])
         .assert_exit_code(0)
         .stdout;
-    assert!(
-        without_kinder.contains("kinder was not measured: --kinder was not given.")
-            && !without_kinder.contains("over kinder"),
-        "{without_kinder}"
+    assert_contains(
+        &without_kinder,
+        "kinder was not measured: --kinder was not given.",
     );
+    assert!(!without_kinder.contains("over kinder"), "{without_kinder}");
 }
 
 #[test]
@@ -102,25 +105,19 @@ fn a_kinder_that_fails_has_its_cluster_removed_and_no_figure() {
     if !has_jq() {
         return;
     }
+
     let rig = rig_with_kinder("case \"$*\" in *kubeadm-init*) exit 1 ;; esac");
-    let ran = bench(&rig, &["--kinder=bin/kinder", "1"]).assert_exit_code(1);
+    let output = bench(&rig, &["--kinder=bin/kinder", "1"]).assert_exit_code(1);
     let calls = rig.read("calls");
+    assert!(!calls.contains("kubeadm-join"), "{calls}");
     assert!(
-        !calls.contains("kubeadm-join")
-            && calls.ends_with("kinder delete cluster --name=bench-3-1\n"),
+        calls.ends_with("kinder delete cluster --name=bench-3-1\n"),
         "{calls}"
     );
-    assert!(
-        ran.stdout.contains("| kinder | serial | 3 | 0 of 1 |")
-            && !ran.stdout.contains("over kinder"),
-        "{}",
-        ran.stdout
-    );
-    assert!(ran.stderr.contains("some runs failed"), "{}", ran.stderr);
-    assert!(
-        bench(&rig, &["--kinder", "none", "1"])
-            .assert_exit_code(1)
-            .stderr
-            .contains("is no program")
-    );
+    output.assert_stdout_contains("| kinder | serial | 3 | 0 of 1 |");
+    assert!(!output.stdout.contains("over kinder"), "{}", output.stdout);
+    output.assert_stderr_contains("some runs failed");
+    bench(&rig, &["--kinder", "none", "1"])
+        .assert_exit_code(1)
+        .assert_stderr_contains("is no program");
 }

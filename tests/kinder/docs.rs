@@ -1,68 +1,72 @@
-//! `compatibility.md`: each row is held by a test or a fixture that is there.
+//! Each row of `compatibility.md` names a test or a fixture that exists.
 
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-/// Functions in all sources, and names of bad files.
+use crate::files::files_below;
+
+/// The name of the function that this line begins, if it is a private one, as tests are.
+fn function_name(line: &str) -> Option<&str> {
+    let signature = line
+        .trim()
+        .trim_start_matches("async ")
+        .strip_prefix("fn ")?;
+    signature.split('(').next()
+}
+
+/// The names of all private functions in `src/` and `tests/`, and of the files in `tests/bad/v1`.
 fn known_names() -> BTreeSet<String> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let mut open = vec![root.join("src"), root.join("tests")];
+
     let mut names = BTreeSet::new();
-    while let Some(dir) = open.pop() {
-        for entry in fs::read_dir(dir).expect("a folder") {
-            let path = entry.expect("an entry").path();
-            if path.is_dir() {
-                open.push(path);
-            } else if path.extension().is_some_and(|end| end == "rs") {
-                let text = fs::read_to_string(&path).expect("UTF-8");
-                names.extend(
-                    text.lines()
-                        .filter_map(|line| {
-                            line.trim()
-                                .trim_start_matches("async ")
-                                .strip_prefix("fn ")?
-                                .split('(')
-                                .next()
-                        })
-                        .map(str::to_owned),
-                );
-            } else if path.starts_with(root.join("tests/bad/v1")) {
-                names.extend(
-                    path.file_stem()
-                        .map(|name| name.to_string_lossy().into_owned()),
-                );
-            }
+    for path in [
+        files_below(&root.join("src")),
+        files_below(&root.join("tests")),
+    ]
+    .concat()
+    {
+        if path.extension().is_some_and(|extension| extension == "rs") {
+            let text = fs::read_to_string(&path).expect("UTF-8");
+            names.extend(text.lines().filter_map(function_name).map(str::to_owned));
+        } else if path.starts_with(root.join("tests/bad/v1")) {
+            let stem = path.file_stem().expect("a name");
+            names.insert(stem.to_string_lossy().into_owned());
         }
     }
     names
 }
 
+/// The rows of the tables whose first column is `what`. The page's other tables have other columns.
+fn compatibility_rows(page: &str) -> Vec<&str> {
+    let mut rows = Vec::new();
+    let mut is_in_table = false;
+    for line in page.lines() {
+        if line.starts_with("| what |") {
+            is_in_table = true;
+        } else if !line.starts_with('|') {
+            is_in_table = false;
+        } else if is_in_table && line.starts_with("| ") {
+            rows.push(line);
+        }
+    }
+    rows
+}
+
 #[test]
 fn every_row_names_what_holds_it() {
     let known_names = known_names();
-    let text = fs::read_to_string(
-        Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/kinder/compatibility.md"),
-    )
-    .expect("there");
-    let mut rows = 0;
-    // other tables have other columns
-    let mut is_in_table = false;
-    for line in text.lines() {
-        is_in_table = line.starts_with("| what |") || is_in_table && line.starts_with('|');
-        if !is_in_table || !line.starts_with("| ") || line.starts_with("| what |") {
-            continue;
-        }
-        let cells: Vec<String> = line
-            .replace("\\|", "¦")
-            .split('|')
-            .map(|cell| cell.trim().to_owned())
-            .collect();
-        let [_, what, kind, _, test, _] = &cells[..] else {
-            panic!("{line}")
+
+    let mut checked_rows = 0;
+    for row in compatibility_rows(include_str!("compatibility.md")) {
+        let without_escaped_bars = row.replace("\\|", "¦");
+        let cells: Vec<&str> = without_escaped_bars.split('|').map(str::trim).collect();
+        let [_, what, kind, _, test, _] = cells[..] else {
+            panic!("not four columns: {row}")
         };
+
         assert!(
-            ["same", "fixed", "new", "not yet", "none"].contains(&kind.as_str()),
+            ["same", "fixed", "new", "not yet", "none"].contains(&kind),
             "{what}: {kind:?}"
         );
         if kind == "none" && test.is_empty() {
@@ -72,7 +76,8 @@ fn every_row_names_what_holds_it() {
             known_names.contains(test.trim_matches('`')),
             "{what}: there is no test {test}"
         );
-        rows += 1;
+        checked_rows += 1;
     }
-    assert!(rows > 60, "{rows}");
+
+    assert!(checked_rows > 60, "{checked_rows}");
 }

@@ -1,39 +1,29 @@
 //! `test e2e` and `test e2e-kubeadm` with stand-ins for ginkgo, make and go that write down how they are called.
 
-use std::fs;
-use std::os::unix::fs::PermissionsExt;
-use std::process::Stdio;
-
 use nix::sys::signal::Signal;
 
-use super::stops::signal;
-use super::support::{ProcessOutput, Rig, is_running};
+use crate::support::{ProcessOutput, Rig, is_running};
 
-/// Writes down its arguments, one a line, and says something on each stream.
-const RECORD: &str = "printf '%s\\n' \"$(basename \"$0\")\" \"$@\" >\"$0.called\"; env >\"$0.env\"; echo from ginkgo; echo to stderr >&2";
+/// A script that writes its name and arguments, one a line, and its environment into files next to it, and prints a line on each stream.
+const RECORDING_GINKGO: &str = "printf '%s\\n' \"$(basename \"$0\")\" \"$@\" >\"$0.called\"; env >\"$0.env\"; echo from ginkgo; echo to stderr >&2";
 
 impl Rig {
-    /// A program below a folder with sources.
-    fn built(&self, name: &str, script: &str) {
-        self.write(&format!("k8s/{name}"), &format!("#!/bin/sh\n{script}\n"));
-        fs::set_permissions(
-            self.path(&format!("k8s/{name}")),
-            fs::Permissions::from_mode(0o755),
-        )
-        .expect("made executable");
+    /// Puts a script where the build of Kubernetes, in `k8s/`, would put a program.
+    fn add_built_program(&self, name: &str, script: &str) {
+        self.write_script(&format!("k8s/{name}"), script);
     }
 
-    /// Sources in which all is built.
-    fn with_programs() -> Self {
+    /// A rig with Kubernetes' sources in `k8s/`, in which ginkgo and both suites are built.
+    fn with_built_suites() -> Self {
         let rig = Self::new();
-        rig.built("_output/bin/ginkgo", RECORD);
-        rig.built("_output/bin/e2e.test", "exit 9");
-        rig.built("_output/local/bin/e2e_kubeadm.test", "exit 9");
+        rig.add_built_program("_output/bin/ginkgo", RECORDING_GINKGO);
+        rig.add_built_program("_output/bin/e2e.test", "exit 9");
+        rig.add_built_program("_output/local/bin/e2e_kubeadm.test", "exit 9");
         rig
     }
 
-    /// How ginkgo was called, without the folder.
-    fn called(&self) -> Vec<String> {
+    /// The arguments of the last call of ginkgo, with `K8S` for the absolute path of the sources.
+    fn ginkgo_args(&self) -> Vec<String> {
         let dir = self.path("k8s").display().to_string();
         self.read("k8s/_output/bin/ginkgo.called")
             .lines()
@@ -45,21 +35,23 @@ impl Rig {
 
 #[test]
 fn the_suite_of_kubernetes_gets_kinders_flags() {
-    let rig = Rig::with_programs();
-    let all = ["test", "e2e", "--kube-root=k8s", "--kubeconfig=kc"];
-    let skip = r"--skip=Aggregator|Alpha|Kubectl|\[(Disruptive|Feature:[^\]]+|Flaky)\]";
+    let rig = Rig::with_built_suites();
+    let common_args = ["test", "e2e", "--kube-root=k8s", "--kubeconfig=kc"];
+    let default_skip = r"--skip=Aggregator|Alpha|Kubectl|\[(Disruptive|Feature:[^\]]+|Flaky)\]";
     let suite = ["k8s/_output/bin/e2e.test", "--"];
-    let end = ["--disable-log-dump=true", "--kubeconfig=kc"];
-    for (more, ginkgo, test) in [
+    let default_suite_flags = ["--disable-log-dump=true", "--kubeconfig=kc"];
+
+    // Each row has joinder's arguments, and the flags that ginkgo must get before and after the suite's path.
+    for (extra_args, ginkgo_flags, suite_flags) in [
         (
             &[][..],
-            vec!["--no-color=true", r"--focus=\[Conformance\]", skip],
-            &end[..],
+            vec!["--no-color=true", r"--focus=\[Conformance\]", default_skip],
+            &default_suite_flags[..],
         ),
         (
             &["--conformance=false", "--ginkgo-flags=", "--test-flags="],
             vec!["--no-color=true"],
-            &end,
+            &default_suite_flags,
         ),
         (
             &[
@@ -72,9 +64,9 @@ fn the_suite_of_kubernetes_gets_kinders_flags() {
                 r"--focus=\[Conformance\]",
                 "--nodes=16",
             ],
-            &end,
+            &default_suite_flags,
         ),
-        // pflag takes the next word whatever it begins with
+        // Like Go's pflag, a flag takes the next word as its value even if that begins with dashes.
         (
             &[
                 "--conformance=F",
@@ -107,26 +99,25 @@ fn the_suite_of_kubernetes_gets_kinders_flags() {
             &["--disable-log-dump=false", "--kubeconfig=kc"],
         ),
     ] {
-        let ran = rig.kinder(&[&all[..], more].concat()).assert_exit_code(0);
+        let output = rig
+            .kinder(&[&common_args[..], extra_args].concat())
+            .assert_exit_code(0);
+
+        assert_eq!(output.stdout, "from ginkgo\n");
+        assert!(output.stderr.ends_with("to stderr\n"), "{}", output.stderr);
         assert_eq!(
-            (ran.stdout.as_str(), ran.stderr.ends_with("to stderr\n")),
-            ("from ginkgo\n", true),
-            "{}",
-            ran.stderr
-        );
-        assert_eq!(
-            rig.called(),
-            [&ginkgo[..], &suite, test].concat(),
-            "{more:?}"
+            rig.ginkgo_args(),
+            [&ginkgo_flags[..], &suite, suite_flags].concat(),
+            "{extra_args:?}"
         );
     }
 }
 
 #[test]
 fn the_suite_of_kubeadm_gets_kinders_flags() {
-    let rig = Rig::with_programs();
-    let all = ["test", "e2e-kubeadm", "--kube-root=k8s", "--kubeconfig=kc"];
-    for (more, ginkgo) in [
+    let rig = Rig::with_built_suites();
+    let common_args = ["test", "e2e-kubeadm", "--kube-root=k8s", "--kubeconfig=kc"];
+    for (extra_args, ginkgo) in [
         (&[][..], vec!["--no-color=true", r"--skip=\[copy-certs\]"]),
         (
             &["--single-node"],
@@ -137,15 +128,10 @@ fn the_suite_of_kubeadm_gets_kinders_flags() {
             vec!["--no-color=true"],
         ),
     ] {
-        rig.kinder(
-            &[
-                &all[..],
-                more,
-                &["--test-flags=--report-dir=/art --report-prefix=e2e-kubeadm"],
-            ]
-            .concat(),
-        )
-        .assert_exit_code(0);
+        let test_flags = ["--test-flags=--report-dir=/art --report-prefix=e2e-kubeadm"];
+        rig.kinder(&[&common_args[..], extra_args, &test_flags].concat())
+            .assert_exit_code(0);
+
         let suite = [
             "k8s/_output/local/bin/e2e_kubeadm.test",
             "--",
@@ -153,7 +139,11 @@ fn the_suite_of_kubeadm_gets_kinders_flags() {
             "--report-prefix=e2e-kubeadm",
             "--kubeconfig=kc",
         ];
-        assert_eq!(rig.called(), [&ginkgo[..], &suite].concat(), "{more:?}");
+        assert_eq!(
+            rig.ginkgo_args(),
+            [&ginkgo[..], &suite].concat(),
+            "{extra_args:?}"
+        );
     }
     let env = rig.read("k8s/_output/bin/ginkgo.env");
     assert!(
@@ -164,119 +154,96 @@ fn the_suite_of_kubeadm_gets_kinders_flags() {
 
 #[test]
 fn a_suite_that_fails_is_1_for_kinder_and_100_for_joinder() {
-    let rig = Rig::with_programs();
-    rig.built("_output/bin/ginkgo", "exit 197");
+    let rig = Rig::with_built_suites();
+    rig.add_built_program("_output/bin/ginkgo", "exit 197");
     let args = ["test", "e2e", "--kube-root=k8s", "--kubeconfig=kc"];
-    assert!(
-        rig.kinder(&args)
-            .assert_exit_code(1)
-            .stderr
-            .contains("ginkgo: exit code 197")
-    );
+
+    rig.kinder(&args)
+        .assert_exit_code(1)
+        .assert_stderr_contains("ginkgo: exit code 197");
     rig.joinder(&args).assert_exit_code(100);
-    for wrong in ["--ginkgo-flags=--v", "--test-flags=x", "--parallel=yes"] {
-        rig.kinder(&[&args[..], &[wrong]].concat())
+    for wrong_flag in ["--ginkgo-flags=--v", "--test-flags=x", "--parallel=yes"] {
+        rig.kinder(&[&args[..], &[wrong_flag]].concat())
             .assert_exit_code(1);
-        rig.joinder(&[&args[..], &[wrong]].concat())
+        rig.joinder(&[&args[..], &[wrong_flag]].concat())
             .assert_exit_code(2);
     }
-    // the cluster is asked for where no file is named
-    assert!(
-        rig.joinder(&args[..3])
-            .assert_exit_code(4)
-            .stderr
-            .contains("the container engine")
-    );
+
+    // Without `--kubeconfig`, joinder asks the engine for the cluster.
+    rig.joinder(&args[..3])
+        .assert_exit_code(4)
+        .assert_stderr_contains("the container engine");
 }
 
 #[test]
 fn a_suite_that_is_not_there_is_built_or_reported_as_missing() {
     let rig = Rig::new();
     let args = ["test", "e2e-kubeadm", "--kube-root=k8s", "--kubeconfig=kc"];
-    let ran = rig.joinder(&args).assert_exit_code(4);
-    assert!(ran.stderr.contains("no ginkgo below k8s"), "{}", ran.stderr);
+
+    let output = rig.joinder(&args).assert_exit_code(4);
+    output.assert_stderr_contains("no ginkgo below k8s");
+
     rig.write("k8s/Makefile", "");
-    let dry = rig
+    let dry_run = rig
         .joinder(&[&args[..], &["--dry-run"]].concat())
         .assert_exit_code(0);
     assert_eq!(
-        dry.stdout,
+        dry_run.stdout,
         "make -C k8s WHAT=github.com/onsi/ginkgo/v2/ginkgo\nmake -C k8s WHAT=test/e2e_kubeadm/e2e_kubeadm.test\nginkgo --no-color=true '--skip=\\[copy-certs\\]' e2e_kubeadm.test -- --kubeconfig=kc\n"
     );
+
     rig.add_program("make", "exit 2");
-    assert!(
-        rig.joinder(&args)
-            .assert_exit_code(100)
-            .stderr
-            .contains("make: exit code 2")
-    );
+    rig.joinder(&args)
+        .assert_exit_code(100)
+        .assert_stderr_contains("make: exit code 2");
     rig.add_program("make", "mkdir -p k8s/_output/bin; for name in ginkgo e2e_kubeadm.test; do printf '#!/bin/sh\\necho \"$@\"\\n' >k8s/_output/bin/$name; chmod +x k8s/_output/bin/$name; done");
-    let ran = rig.joinder(&args).assert_exit_code(0);
+    let output = rig.joinder(&args).assert_exit_code(0);
     assert_eq!(
-        ran.stdout,
+        output.stdout,
         "--no-color=true --skip=\\[copy-certs\\] k8s/_output/bin/e2e_kubeadm.test -- --kubeconfig=kc\n"
     );
-    assert!(
-        ran.stderr
-            .contains("$ make -C k8s WHAT=github.com/onsi/ginkgo/v2/ginkgo\n")
-            && !ran.stderr.contains("WHAT=test"),
-        "{}",
-        ran.stderr
-    );
+    output.assert_stderr_contains("$ make -C k8s WHAT=github.com/onsi/ginkgo/v2/ginkgo\n");
+    assert!(!output.stderr.contains("WHAT=test"), "{}", output.stderr);
 }
 
 #[test]
 fn sources_are_looked_for_where_go_has_them() {
     let rig = Rig::new();
-    let args = ["test", "e2e", "--kubeconfig=kc", "--dry-run"];
-    let run = |go: &str, path: Option<&str>| {
-        rig.add_program("go", go);
-        let mut command = rig.command(&args);
-        command
-            .env_remove("GOPATH")
-            .envs(path.map(|path| ("GOPATH", path)));
-        ProcessOutput::new(command.output().expect("it starts"))
-    };
-    let there = rig.path("go/src/k8s.io/kubernetes");
     rig.write("go/src/k8s.io/kubernetes/Makefile", "");
-    let root = rig.path("go").display().to_string();
-    let wanted = format!("make -C {} ", there.display());
-    assert!(
-        run("exit 1", Some(&format!("/nowhere:{root}")))
-            .assert_exit_code(0)
-            .stdout
-            .starts_with(&wanted)
-    );
-    assert!(
-        run(&format!("echo {root}"), None)
-            .assert_exit_code(0)
-            .stdout
-            .starts_with(&wanted)
-    );
-    assert!(
-        run("exit 1", None)
-            .assert_exit_code(4)
-            .stderr
-            .contains("set --kube-root")
-    );
+    let gopath = rig.path("go").display().to_string();
+    let expected_start = format!("make -C {gopath}/src/k8s.io/kubernetes ");
+    let mut dry_run = rig.command(&["test", "e2e", "--kubeconfig=kc", "--dry-run"]);
+
+    // In each entry of `GOPATH`.
+    rig.add_program("go", "exit 1");
+    dry_run.env("GOPATH", format!("/nowhere:{gopath}"));
+    let by_variable = ProcessOutput::of(&mut dry_run).assert_exit_code(0);
+    assert!(by_variable.stdout.starts_with(&expected_start));
+
+    // Without that variable, where `go` says.
+    rig.add_program("go", &format!("echo {gopath}"));
+    dry_run.env_remove("GOPATH");
+    let by_go = ProcessOutput::of(&mut dry_run).assert_exit_code(0);
+    assert!(by_go.stdout.starts_with(&expected_start));
+
+    rig.add_program("go", "exit 1");
+    ProcessOutput::of(&mut dry_run)
+        .assert_exit_code(4)
+        .assert_stderr_contains("set --kube-root");
 }
 
 #[test]
 fn a_signal_ends_ginkgo_and_what_it_started() {
-    let rig = Rig::with_programs();
-    rig.built(
+    let rig = Rig::with_built_suites();
+    rig.add_built_program(
         "_output/bin/ginkgo",
         "echo $$ >pid; echo up; trap 'echo ended; exit 1' TERM; sleep 1000 & wait",
     );
-    let mut command = rig.command(&["test", "e2e", "--kube-root=k8s", "--kubeconfig=kc"]);
-    let child = command
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .expect("it starts");
+    let joinder = rig.spawn(&["test", "e2e", "--kube-root=k8s", "--kubeconfig=kc"]);
     rig.wait_for("pid", "\n");
-    signal(&child, Signal::SIGTERM);
-    let ran = ProcessOutput::new(child.wait_with_output().expect("it ends")).assert_exit_code(143);
-    assert_eq!(ran.stdout, "up\nended\n");
+
+    joinder.signal(Signal::SIGTERM);
+    let output = joinder.wait().assert_exit_code(143);
+    assert_eq!(output.stdout, "up\nended\n");
     assert!(!is_running(&rig.read("pid")));
 }

@@ -2,9 +2,13 @@
 
 mod actions;
 mod artifacts;
+#[path = "../common/assertions.rs"]
+mod assertions;
 mod bench;
 mod docs;
 mod e2e;
+#[path = "../common/files.rs"]
+mod files;
 mod language;
 mod migrate;
 mod name;

@@ -1,94 +1,94 @@
 //! `joinder migrate`: kinder's files in joinder's language.
 
-use super::support::Rig;
+use crate::assertions::assert_contains;
+use crate::support::Rig;
 
 /// Migrates a file, lints the result, and returns it.
-fn migrated(rig: &Rig, file: &str) -> String {
-    let ran = rig.joinder(&["migrate", file]).assert_exit_code(0);
-    rig.write("new.yaml", &ran.stdout);
+fn migrate_and_lint(rig: &Rig, file: &str) -> String {
+    let output = rig.joinder(&["migrate", file]).assert_exit_code(0);
+    rig.write("new.yaml", &output.stdout);
     let lint = rig.joinder(&["lint", "new.yaml"]);
-    assert_eq!(lint.code, Some(0), "{}\n{}", lint.stderr, ran.stdout);
-    ran.stdout
+    assert_eq!(lint.code, Some(0), "{}\n{}", lint.stderr, output.stdout);
+    output.stdout
 }
 
 #[test]
 fn the_regular_workflow_becomes_steps_with_its_comments() {
     let rig = Rig::with_fixtures();
-    insta::assert_snapshot!("migrated_regular", migrated(&rig, "regular-1.36.yaml"));
+    insta::assert_snapshot!(
+        "migrated_regular",
+        migrate_and_lint(&rig, "regular-1.36.yaml")
+    );
 }
 
 #[test]
 fn what_no_step_can_do_keeps_all_commands_and_gives_the_reason() {
     let rig = Rig::with_fixtures();
-    let ran = rig
+
+    let output = rig
         .joinder(&["migrate", "skew-1.36-on-latest.yaml"])
         .assert_exit_code(0);
-    assert!(
-        ran.stderr.contains("has --ignore-preflight-errors"),
-        "{}",
-        ran.stderr
+
+    output.assert_stderr_contains("has --ignore-preflight-errors");
+    insta::assert_snapshot!(
+        "migrated_skew",
+        migrate_and_lint(&rig, "skew-1.36-on-latest.yaml")
     );
-    insta::assert_snapshot!("migrated_skew", migrated(&rig, "skew-1.36-on-latest.yaml"));
 }
 
 #[test]
 fn values_that_version_2_reads_differently_keep_their_meaning() {
     let rig = Rig::with_workflow(include_str!("../data/kinder/odd.yaml"));
-    let text = migrated(&rig, "w.yaml");
+
+    let text = migrate_and_lint(&rig, "w.yaml");
     insta::assert_snapshot!("migrated_odd", text);
+
     rig.joinder(&["test", "workflow", "w.yaml", "old"]);
     let log = rig.read("old/task-00-all-log.txt");
-    assert!(log.contains("1.3 8 true"), "{log}");
+    assert_contains(&log, "1.3 8 true");
 }
 
 #[test]
 fn a_file_of_version_2_is_left_as_it_is() {
     let rig = Rig::with_workflow("version: 2\ntasks: [{name: init, init: {}}]\n");
-    let ran = rig
+
+    let output = rig
         .joinder(&["migrate", "w.yaml", "-o", "new.yaml"])
         .assert_exit_code(0);
-    assert_eq!(ran.stdout, "");
-    assert!(
-        ran.stderr.contains("w.yaml is of version 2 already"),
-        "{}",
-        ran.stderr
-    );
-    assert!(!rig.names(".").contains(&"new.yaml".to_owned()));
+
+    assert_eq!(output.stdout, "");
+    output.assert_stderr_contains("w.yaml is of version 2 already");
+    assert!(!rig.exists("new.yaml"));
 }
 
 #[test]
 fn mistakes_are_reported_and_no_file_is_overwritten() {
     let rig = Rig::with_workflow("version: 1\ntasks: [{cmd: echo, nmae: x}]\n");
-    let ran = rig.joinder(&["migrate", "w.yaml"]).assert_exit_code(3);
-    assert!(
-        ran.stderr.contains("did you mean `name`?"),
-        "{}",
-        ran.stderr
-    );
+
+    let output = rig.joinder(&["migrate", "w.yaml"]).assert_exit_code(3);
+    output.assert_stderr_contains("did you mean `name`?");
+
     rig.write(
         "w.yaml",
         "version: 1\nvars: &v {a: x}\nenv: {<<: *v}\ntasks: [{cmd: echo}]\n",
     );
-    let ran = rig.joinder(&["migrate", "w.yaml"]).assert_exit_code(3);
-    assert!(
-        ran.stderr.contains("version 2 has no merge keys") && ran.stderr.contains("w.yaml:3:7"),
-        "{}",
-        ran.stderr
-    );
+    let output = rig.joinder(&["migrate", "w.yaml"]).assert_exit_code(3);
+    output.assert_stderr_contains("version 2 has no merge keys");
+    output.assert_stderr_contains("w.yaml:3:7");
+
     rig.write("w.yaml", "version: 1\ntasks: [{cmd: echo}]\n");
-    let ran = rig
+    let output = rig
         .joinder(&["migrate", "w.yaml", "-o", "w.yaml"])
         .assert_exit_code(4);
-    assert!(ran.stderr.contains("cannot write w.yaml"), "{}", ran.stderr);
+    output.assert_stderr_contains("cannot write w.yaml");
     assert_eq!(rig.read("w.yaml"), "version: 1\ntasks: [{cmd: echo}]\n");
-    let ran = rig
+
+    let output = rig
         .joinder(&["migrate", "w.yaml", "-o", "-"])
         .assert_exit_code(0);
-    assert!(
-        ran.stdout.contains("version: 2") && !rig.names(".").contains(&"-".to_owned()),
-        "{}",
-        ran.stdout
-    );
+    output.assert_stdout_contains("version: 2");
+    assert!(!rig.exists("-"), "{}", output.stdout);
+
     rig.joinder(&["migrate", "w.yaml", "--output", "new.yaml"])
         .assert_exit_code(0);
     rig.joinder(&["lint", "new.yaml"]).assert_exit_code(0);
@@ -96,7 +96,7 @@ fn mistakes_are_reported_and_no_file_is_overwritten() {
 
 #[test]
 fn aliases_and_flow_style_are_rewritten_with_the_same_meaning() {
-    for (text, wants) in [
+    for (text, expected_parts) in [
         (
             "version: 1\ntasks:\n- {name: d, cmd: ls}\n- {name: d, cmd: pwd}\n",
             &["cmd: ls", "cmd: pwd", "d (2)"][..],
@@ -135,9 +135,11 @@ fn aliases_and_flow_style_are_rewritten_with_the_same_meaning() {
         ),
     ] {
         let rig = Rig::with_workflow(text);
-        let new = migrated(&rig, "w.yaml");
-        for want in wants {
-            assert!(new.contains(want), "{text}\n{new}");
+
+        let migrated = migrate_and_lint(&rig, "w.yaml");
+
+        for part in expected_parts {
+            assert_contains(&migrated, part);
         }
     }
 }
@@ -147,19 +149,18 @@ fn lost_comments_are_noted() {
     let rig = Rig::with_workflow(
         "# top\nversion: 1\nvars: {a: &x b}\ntasks:\n- name: a   # gone\n  cmd: echo\n  args: [*x]\n",
     );
-    let ran = rig.joinder(&["migrate", "w.yaml"]).assert_exit_code(0);
-    assert!(
-        ran.stderr.contains(
-            "note: its lines could not stay, so all but the comments at its top are lost: "
-        ),
-        "{}",
-        ran.stderr
+
+    let output = rig.joinder(&["migrate", "w.yaml"]).assert_exit_code(0);
+
+    output.assert_stderr_contains(
+        "note: its lines could not stay, so all but the comments at its top are lost: ",
     );
     assert!(
-        ran.stdout.starts_with("# top\nversion: 2\n") && !ran.stdout.contains("gone"),
+        output.stdout.starts_with("# top\nversion: 2\n"),
         "{}",
-        ran.stdout
+        output.stdout
     );
+    assert!(!output.stdout.contains("gone"), "{}", output.stdout);
 }
 
 #[test]
@@ -191,16 +192,18 @@ tasks: # 7
         "other.yaml",
         "# 20\nversion: 1\ntasks: # 21\n- cmd: pwd # 22\n  # 23\n",
     );
-    let text = migrated(&rig, "w.yaml");
+
+    let text = migrate_and_lint(&rig, "w.yaml");
+
     let lost: Vec<String> = (1..=23)
-        .map(|n| format!("# {n}\n"))
+        .map(|number| format!("# {number}\n"))
         .filter(|comment| text.matches(comment).count() != 1)
         .collect();
     assert!(lost.is_empty(), "{lost:?}\n{text}");
 }
 
-/// Texts that a template, a shell and a program each read differently.
-const PLACES: &str = r#"version: 1
+/// A workflow with texts that a template, a shell and a program would each read differently.
+const TRICKY_QUOTING: &str = r#"version: 1
 vars:
   sub: logs
   focus: 'price is $HOME "x"'
@@ -225,49 +228,38 @@ tasks:
 
 #[test]
 fn the_folder_of_artifacts_is_the_same_wherever_a_process_asks_for_it() {
-    let rig = Rig::with_workflow(PLACES);
+    let rig = Rig::with_workflow(TRICKY_QUOTING);
     rig.add_program("tool", "echo tool");
-    rig.test(&[]).assert_exit_code(0);
-    let logs = rig
-        .names("art")
-        .into_iter()
-        .filter(|name| name.starts_with("task-"));
-    let output = |name: String| {
-        rig.read(&format!("art/{name}"))
-            .split(&"-".repeat(80))
-            .nth(2)
-            .expect("a header")
-            .trim()
-            .to_owned()
-    };
-    let old: Vec<String> = logs.map(output).collect();
     let art = rig.path("art").display().to_string();
-    assert!(
-        old[0].starts_with(&format!(
-            "{art}logs|--dir={art}_x|--focus=price is $HOME \"x\"|$(touch PWNED"
-        )),
-        "{old:?}"
+
+    rig.test_workflow(&[]).assert_exit_code(0);
+
+    let printed_args = &rig.task_output("task-00-args-log.txt")[0];
+    let expected_start =
+        format!("{art}logs|--dir={art}_x|--focus=price is $HOME \"x\"|$(touch PWNED");
+    assert!(printed_args.starts_with(&expected_start), "{printed_args}");
+    assert_eq!(
+        rig.task_output("task-01-shell-log.txt").join("\n"),
+        format!("{art}/x\n{art}/single {art}/y\n{art}")
     );
-    assert_eq!(old[1], format!("{art}/x\n{art}/single {art}/y\n{art}"));
-    assert_eq!(old[2], "tool");
-    // version 2 writes it out as late, but needs an engine to run: see the engine's tests
-    let new = migrated(&rig, "w.yaml");
-    for line in PLACES
+    assert_eq!(rig.task_output("task-02-here-log.txt"), ["tool"]);
+
+    // The migrated file keeps these lines. That version 2 expands them just as late is tested in tests/engine.
+    let migrated = migrate_and_lint(&rig, "w.yaml");
+    for original in TRICKY_QUOTING
         .lines()
         .filter(|line| line.contains(".env.ARTIFACTS"))
     {
-        assert!(
-            new.lines().any(|new| new.trim() == line.trim()),
-            "{line}\n{new}"
-        );
+        let is_kept = migrated.lines().any(|line| line.trim() == original.trim());
+        assert!(is_kept, "{original}\n{migrated}");
     }
-    assert!(!rig.names(".").contains(&"PWNED".to_owned()));
+    assert!(!rig.exists("PWNED"));
 }
 
 #[test]
 fn a_step_that_cannot_do_what_a_command_does_leaves_all_commands() {
-    let made = "- {name: c, cmd: kinder, args: [create, cluster, --worker-nodes=1]}\n- {name: i, cmd: kinder, args: [do, kubeadm-init]}\n";
-    for (task, why) in [
+    let create_and_init = "- {name: c, cmd: kinder, args: [create, cluster, --worker-nodes=1]}\n- {name: i, cmd: kinder, args: [do, kubeadm-init]}\n";
+    for (task, reason) in [
         (
             "{name: x, cmd: kinder, dir: /etc, args: [cp, hosts, '@w*:/tmp/x']}",
             "cp takes its paths from a folder of its own",
@@ -282,17 +274,15 @@ fn a_step_that_cannot_do_what_a_command_does_leaves_all_commands() {
             "no environment variable `ARTIFACTS`",
         ),
     ] {
-        let rig = Rig::with_workflow(&format!("# mine\nversion: 1\ntasks:\n{made}- {task}\n"));
-        let ran = rig.joinder(&["migrate", "w.yaml"]).assert_exit_code(0);
-        assert!(
-            ran.stderr.contains("kinder's commands stay commands") && ran.stderr.contains(why),
-            "{}",
-            ran.stderr
-        );
-        assert!(
-            ran.stdout.contains("args: [create, cluster") && ran.stdout.contains("# mine"),
-            "{}",
-            ran.stdout
-        );
+        let rig = Rig::with_workflow(&format!(
+            "# mine\nversion: 1\ntasks:\n{create_and_init}- {task}\n"
+        ));
+
+        let output = rig.joinder(&["migrate", "w.yaml"]).assert_exit_code(0);
+
+        output.assert_stderr_contains("kinder's commands stay commands");
+        output.assert_stderr_contains(reason);
+        output.assert_stdout_contains("args: [create, cluster");
+        output.assert_stdout_contains("# mine");
     }
 }

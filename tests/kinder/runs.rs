@@ -1,6 +1,7 @@
 //! How kinder's workflows run: what is skipped, what counts, what is left as files.
 
-use super::support::{Rig, TestCase, is_running};
+use crate::assertions::assert_contains;
+use crate::support::{ProcessOutput, Rig, TestCase, is_running};
 
 fn names_and_bodies(cases: &[TestCase]) -> Vec<(&str, &str)> {
     cases
@@ -12,53 +13,47 @@ fn names_and_bodies(cases: &[TestCase]) -> Vec<(&str, &str)> {
 #[test]
 fn the_regular_workflow_calls_just_its_commands() {
     let rig = Rig::with_fixtures();
-    let ran = rig
+
+    let output = rig
         .joinder(&["test", "workflow", "regular-1.36.yaml", "art", "--verbose"])
         .assert_exit_code(0);
-    let art = rig.path("art").display().to_string();
-    insta::assert_snapshot!("regular_calls", rig.read("calls").replace(&art, "ART"));
-    assert!(
-        ran.stdout
-            .contains("SUCCESS! -- 11 tasks Passed | 0 Failed | 0 Skipped\n"),
-        "{}",
-        ran.stdout
+
+    let artifacts_dir = rig.path("art").display().to_string();
+    insta::assert_snapshot!(
+        "regular_calls",
+        rig.read("calls").replace(&artifacts_dir, "ART")
     );
-    assert!(
-        ran.stderr.contains("| kinder do kubeadm-init"),
-        "{}",
-        ran.stderr
-    );
+    output.assert_stdout_contains("SUCCESS! -- 11 tasks Passed | 0 Failed | 0 Skipped\n");
+    output.assert_stderr_contains("| kinder do kubeadm-init");
     insta::assert_snapshot!("regular_log", rig.read("art/task-03-init-log.txt"));
     let logs: Vec<String> = rig
         .names("art")
         .into_iter()
         .filter(|name| name.starts_with("task-"))
         .collect();
-    assert_eq!(
-        (logs.len(), logs[10].as_str()),
-        (11, "task-10-delete-log.txt")
-    );
+    assert_eq!(logs.len(), 11);
+    assert_eq!(logs[10], "task-10-delete-log.txt");
 }
 
 #[test]
 fn the_scripts_of_the_skew_workflow_run_as_they_stand() {
     let rig = Rig::with_fixtures();
+
     rig.joinder(&["test", "workflow", "skew-1.36-on-latest.yaml", "art"])
         .assert_exit_code(0);
+
     let log = rig.read("art/task-03-check-versions-log.txt");
     assert!(
         log.ends_with("v1.36.9-rc.0+abc\nv1.36.9-rc.0+abc\n{\"a\":{\"b\":{\"c\":{\"d\":1}}}}\n"),
         "{log}"
     );
-    assert!(
-        rig.read("calls")
-            .contains("--ginkgo-flags=--skip=\\[(MinimumKubeletVersion:1\\.37)\\] --parallel"),
-        "{}",
-        rig.read("calls")
+    assert_contains(
+        &rig.read("calls"),
+        "--ginkgo-flags=--skip=\\[(MinimumKubeletVersion:1\\.37)\\] --parallel",
     );
 }
 
-const MIXED: &str = "version: 1
+const PASSING_AND_FAILING_TASKS: &str = "version: 1
 tasks:
 - {name: fine, cmd: 'true'}
 - {name: forgiven, cmd: sh, args: [-c, exit 4], ignoreError: true}
@@ -71,19 +66,12 @@ tasks:
 #[test]
 fn after_a_failure_only_forced_tasks_run_and_junit_has_kinders_shape() {
     for flags in [&[][..], &["--exit-on-task-error"]] {
-        let rig = Rig::with_workflow(MIXED);
-        let ran = rig.test(flags).assert_exit_code(1);
-        assert!(
-            ran.stdout.contains("Ran 5 of 6 tasks in "),
-            "{}",
-            ran.stdout
-        );
-        assert!(
-            ran.stdout
-                .contains("FAIL! -- 3 tasks Passed | 2 Failed | 1 Skipped\n"),
-            "{}",
-            ran.stdout
-        );
+        let rig = Rig::with_workflow(PASSING_AND_FAILING_TASKS);
+
+        let output = rig.test_workflow(flags).assert_exit_code(1);
+
+        output.assert_stdout_contains("Ran 5 of 6 tasks in ");
+        output.assert_stdout_contains("FAIL! -- 3 tasks Passed | 2 Failed | 1 Skipped\n");
         assert_eq!(
             names_and_bodies(&rig.junit()),
             [
@@ -116,7 +104,9 @@ fn what_cannot_be_started_counts_also_when_errors_are_ignored() {
     let rig = Rig::with_workflow(
         "version: 1\ntasks:\n- {name: a, cmd: no-such-program-here, ignoreError: true}\n- {name: b, cmd: 'true'}\n",
     );
-    rig.test(&[]).assert_exit_code(1);
+
+    rig.test_workflow(&[]).assert_exit_code(1);
+
     let junit = rig.junit();
     assert!(junit[0].body.contains("there is no program"), "{junit:?}");
     assert!(
@@ -129,19 +119,19 @@ fn what_cannot_be_started_counts_also_when_errors_are_ignored() {
 fn a_limit_ends_a_task_with_its_children_and_counts_also_when_errors_are_ignored() {
     let text = "version: 1\ntasks:\n- {name: a, cmd: sh, args: [-c, 'sleep 1000 & echo $!; sleep 1000'], timeout: 500ms, ignoreError: true}\n- {name: b, cmd: 'true'}\n- {name: c, cmd: 'true', force: true}\n";
     let rig = Rig::with_workflow(text);
-    rig.test(&[]).assert_exit_code(1);
+
+    rig.test_workflow(&[]).assert_exit_code(1);
+
     let junit = rig.junit();
     assert_eq!(
         junit[0].body,
         "<failure>timeout. The task did not complete in less than 500ms as expected</failure>"
     );
     assert_eq!(
-        (junit[1].body.as_str(), junit[2].body.as_str()),
-        (
-            "<skipped>skipping because a predecessor task timed-out</skipped>",
-            ""
-        )
+        junit[1].body,
+        "<skipped>skipping because a predecessor task timed-out</skipped>"
     );
+    assert_eq!(junit[2].body, "");
     let log = rig.read("art/task-00-a-log.txt");
     assert!(!is_running(log.lines().last().expect("a line")), "{log}");
 }
@@ -153,23 +143,29 @@ fn what_a_task_writes_is_in_its_log_as_it_came_and_in_its_order() {
     let rig = Rig::with_workflow(&format!(
         "version: 1\ntasks:\n- name: a\n  cmd: sh\n  args:\n  - -c\n  - |-\n    {script}\n"
     ));
-    rig.test(&[]).assert_exit_code(0);
-    let want = (1..=100)
-        .map(|i| format!("out {i}\nerr {i}\n"))
+
+    rig.test_workflow(&[]).assert_exit_code(0);
+
+    let expected = (1..=100)
+        .map(|number| format!("out {number}\nerr {number}\n"))
         .collect::<Vec<_>>()
         .concat();
     let log = rig.read("art/task-00-a-log.txt");
     assert!(
-        log.ends_with(&format!("\n{}\n\n{want}\u{1b}[1mbold\n", "-".repeat(80))),
+        log.ends_with(&format!(
+            "\n{}\n\n{expected}\u{1b}[1mbold\n",
+            "-".repeat(80)
+        )),
         "{log}"
     );
-    // no description, no blank line
-    assert!(log.contains("\ntask-00-a\ncommand : sh -c for"), "{log}");
+
+    // A task without a description has no blank line in its header.
+    assert_contains(&log, "\ntask-00-a\ncommand : sh -c for");
 }
 
 #[test]
 fn a_task_skipped_for_several_reasons_has_the_one_kinder_gives() {
-    // kinder asks for a failure first, whichever came first
+    // kinder prefers a failure to a timeout as the reason, whichever came first.
     let text = "version: 1
 tasks:
 - {name: a, cmd: sleep, args: ['1000'], timeout: 200ms}
@@ -178,7 +174,9 @@ tasks:
 - {name: d, cmd: 'true'}
 ";
     let rig = Rig::with_workflow(text);
-    rig.test(&[]).assert_exit_code(1);
+
+    rig.test_workflow(&[]).assert_exit_code(1);
+
     let junit = rig.junit();
     assert_eq!(
         junit[1].body,
@@ -193,16 +191,13 @@ tasks:
 #[test]
 fn a_folder_is_no_workflow() {
     let rig = Rig::with_workflow("version: 1\ntasks: [{name: a, cmd: 'true'}]\n");
-    let ran = rig
+
+    let output = rig
         .joinder(&["test", "workflow", ".", "art"])
         .assert_exit_code(1);
-    assert!(
-        ran.stderr
-            .contains("`joinder run` runs all workflows in a folder"),
-        "{}",
-        ran.stderr
-    );
-    assert!(!rig.names(".").contains(&"art".to_owned()));
+
+    output.assert_stderr_contains("`joinder run` runs all workflows in a folder");
+    assert!(!rig.exists("art"));
 }
 
 #[test]
@@ -210,14 +205,13 @@ fn a_timeout_of_some_nanoseconds_is_warned_of() {
     let rig = Rig::with_workflow(
         "version: 1\ntasks: [{name: a, cmd: sleep, args: [1000], timeout: 300}]\n",
     );
-    let dry = rig.test(&["--dry-run"]).assert_exit_code(0);
-    assert!(
-        dry.stderr
-            .contains("warning: task-00 has 300 ns: a timeout without a unit is nanoseconds"),
-        "{}",
-        dry.stderr
+
+    let dry_run = rig.test_workflow(&["--dry-run"]).assert_exit_code(0);
+    dry_run.assert_stderr_contains(
+        "warning: task-00 has 300 ns: a timeout without a unit is nanoseconds",
     );
-    rig.test(&[]).assert_exit_code(1);
+
+    rig.test_workflow(&[]).assert_exit_code(1);
     assert!(
         rig.junit()[0]
             .body
@@ -229,7 +223,7 @@ fn a_timeout_of_some_nanoseconds_is_warned_of() {
 
 #[test]
 fn background_children_are_named_and_go_on_and_do_not_hang_the_run() {
-    // a server that one task starts, the next uses, and the last ends; it writes, which must not end it
+    // The first task starts a server, the second uses it, and the third ends it. Its writing after the first task must not kill it.
     let text = "version: 1
 tasks:
 - {name: a, cmd: sh, args: [-c, '(while :; do echo here; sleep 0.05; done) & echo $! > pid']}
@@ -238,12 +232,10 @@ tasks:
 ";
     for flags in [&[][..], &["--verbose"]] {
         let rig = Rig::with_workflow(text);
-        let ran = rig.test(flags).assert_exit_code(0);
-        assert!(
-            ran.stderr.contains("sh leaves processes running: "),
-            "{}",
-            ran.stderr
-        );
+
+        let output = rig.test_workflow(flags).assert_exit_code(0);
+
+        output.assert_stderr_contains("sh leaves processes running: ");
         assert!(!is_running(&rig.read("pid")));
     }
 }
@@ -253,7 +245,9 @@ fn a_slash_in_a_name_is_one_in_junit_and_none_in_the_logs_name() {
     let rig = Rig::with_workflow(
         "version: 1\ntasks:\n- {name: a/b c, cmd: echo, args: [x]}\n- {name: ../../up, cmd: 'true'}\n",
     );
-    rig.test(&[]).assert_exit_code(0);
+
+    rig.test_workflow(&[]).assert_exit_code(0);
+
     assert_eq!(
         names_and_bodies(&rig.junit()),
         [("task-00-a/b c", ""), ("task-01-../../up", "")]
@@ -267,62 +261,50 @@ fn a_slash_in_a_name_is_one_in_junit_and_none_in_the_logs_name() {
 
 #[test]
 fn the_folder_of_artifacts_is_made_and_chosen_in_kinders_order() {
-    let text = "version: 1\ntasks: [{name: a, cmd: printenv, args: [ARTIFACTS]}]\n";
-    let rig = Rig::with_workflow(text);
-    // an argument, whatever the environment says
-    let status = rig
-        .command(&["test", "workflow", "w.yaml", "x/y"])
-        .env("ARTIFACTS", "other")
-        .status()
-        .expect("it starts");
-    assert!(status.success() && rig.read("x/y/task-00-a-log.txt").ends_with("/x/y\n"));
-    // an empty one is ignored
-    let status = rig
-        .command(&["test", "workflow", "w.yaml", ""])
-        .env("ARTIFACTS", "other")
-        .status()
-        .expect("it starts");
-    assert!(status.success() && rig.read("other/task-00-a-log.txt").ends_with("/other\n"));
-    // what the file says wins over the environment
+    let workflow = "version: 1\ntasks: [{name: a, cmd: printenv, args: [ARTIFACTS]}]\n";
+    let rig = Rig::with_workflow(workflow);
     rig.write(
         "own.yaml",
-        &text.replace("tasks", "env: {ARTIFACTS: own}\ntasks"),
+        &workflow.replace("tasks", "env: {ARTIFACTS: own}\ntasks"),
     );
-    let status = rig
-        .command(&["test", "workflow", "own.yaml", ""])
-        .env("ARTIFACTS", "other")
-        .status()
-        .expect("it starts");
-    assert!(status.success() && rig.read("own/task-00-a-log.txt").ends_with("/own\n"));
-    // nobody says
+
+    // An argument that is not empty wins over the workflow's `env`, and that over joinder's environment.
+    for (file, argument, expected_dir) in [
+        ("w.yaml", "x/y", "x/y"),
+        ("w.yaml", "", "other"),
+        ("own.yaml", "", "own"),
+    ] {
+        let mut command = rig.command(&["test", "workflow", file, argument]);
+        ProcessOutput::of(command.env("ARTIFACTS", "other")).assert_exit_code(0);
+
+        let log = rig.read(&format!("{expected_dir}/task-00-a-log.txt"));
+        assert!(log.ends_with(&format!("/{expected_dir}\n")), "{log}");
+    }
+
+    // Without any of them, a new folder is created.
     rig.joinder(&["test", "workflow", "w.yaml"])
         .assert_exit_code(0);
-    let new: Vec<String> = rig
-        .names(".")
-        .into_iter()
-        .filter(|name| name.starts_with("kinder-test-workflow"))
-        .collect();
-    assert_eq!(new.len(), 1);
-    assert!(rig.names(&new[0]).contains(&"junit_runner.xml".to_owned()));
+    let mut new_dirs = rig.names(".");
+    new_dirs.retain(|name| name.starts_with("kinder-test-workflow"));
+    assert_eq!(new_dirs.len(), 1);
+    assert!(rig.path(&new_dirs[0]).join("junit_runner.xml").exists());
 }
 
 #[test]
 fn a_folder_that_cannot_be_written_to_is_reported_before_anything_runs() {
     let rig = Rig::with_workflow("version: 1\ntasks: [{cmd: touch, args: [ran]}]\n");
     rig.write("art", "a file");
-    let ran = rig.test(&[]).assert_exit_code(1);
-    assert!(ran.stderr.contains("art"), "{}", ran.stderr);
-    assert!(!rig.names(".").contains(&"ran".to_owned()));
+
+    let output = rig.test_workflow(&[]).assert_exit_code(1);
+    output.assert_stderr_contains("art");
+    assert!(!rig.exists("ran"));
+
     // below /proc nobody can make a folder, not even root
-    let ran = rig
+    let output = rig
         .joinder(&["test", "workflow", "w.yaml", "/proc/art"])
         .assert_exit_code(1);
-    assert!(
-        ran.stderr.contains("cannot write artifacts to /proc/art"),
-        "{}",
-        ran.stderr
-    );
-    assert!(!rig.names(".").contains(&"ran".to_owned()));
+    output.assert_stderr_contains("cannot write artifacts to /proc/art");
+    assert!(!rig.exists("ran"));
 }
 
 #[test]
@@ -331,22 +313,12 @@ fn a_log_that_cannot_be_written_is_no_success() {
         "version: 1\ntasks: [{name: a, cmd: echo, args: [x]}, {name: b, cmd: touch, args: [cleaned], force: true}]\n",
     );
     rig.write("art/task-00-a-log.txt/in-the-way", "");
-    let ran = rig.test(&[]).assert_exit_code(1);
-    assert!(
-        ran.stderr.contains("task-00-a-log.txt: Is a directory"),
-        "{}",
-        ran.stderr
-    );
-    assert!(
-        ran.stdout
-            .contains("FAIL! -- 2 tasks Passed | 0 Failed | 0 Skipped\n"),
-        "{}",
-        ran.stdout
-    );
-    assert!(
-        rig.names(".").contains(&"cleaned".to_owned()),
-        "what can be done is done"
-    );
+
+    let output = rig.test_workflow(&[]).assert_exit_code(1);
+
+    output.assert_stderr_contains("task-00-a-log.txt: Is a directory");
+    output.assert_stdout_contains("FAIL! -- 2 tasks Passed | 0 Failed | 0 Skipped\n");
+    assert!(rig.exists("cleaned"), "what can be done is done");
 }
 
 #[test]
@@ -357,10 +329,10 @@ fn flags_stand_where_they_like() {
         ["w.yaml", "--verbose", "art"],
         ["w.yaml", "art", "--verbose"],
     ] {
-        let ran = rig
+        let output = rig
             .joinder(&[&["test", "workflow"][..], &args].concat())
             .assert_exit_code(0);
-        assert!(ran.stderr.contains("| x"), "{}", ran.stderr);
+        output.assert_stderr_contains("| x");
     }
 }
 
@@ -370,7 +342,9 @@ fn a_program_is_looked_up_in_joinders_path_and_its_folder_is_below_joinders() {
         "version: 1\nenv: {PATH: /nowhere}\ntasks:\n- {name: a, cmd: sh, args: [-c, 'echo $PATH'], dir: sub}\n- {name: b, cmd: pwd, dir: sub}\n",
     );
     rig.write("sub/x", "");
-    rig.test(&[]).assert_exit_code(0);
+
+    rig.test_workflow(&[]).assert_exit_code(0);
+
     assert!(rig.read("art/task-00-a-log.txt").ends_with("\n/nowhere\n"));
     assert!(rig.read("art/task-01-b-log.txt").ends_with("/sub\n"));
 }
@@ -378,24 +352,27 @@ fn a_program_is_looked_up_in_joinders_path_and_its_folder_is_below_joinders() {
 #[test]
 fn joinder_run_takes_kinders_files_too_and_each_has_a_folder_of_its_own() {
     let rig = Rig::new();
-    for (name, end) in [("a", "true"), ("b", "false")] {
+
+    for (name, last_command) in [("a", "true"), ("b", "false")] {
         rig.write(
             &format!("{name}.yaml"),
-            &format!("version: 1\ntasks:\n- {{name: say, cmd: echo, args: ['{{{{ .env.ARTIFACTS }}}}']}}\n- {{cmd: '{end}'}}\n"),
+            &format!("version: 1\ntasks:\n- {{name: say, cmd: echo, args: ['{{{{ .env.ARTIFACTS }}}}']}}\n- {{cmd: '{last_command}'}}\n"),
         );
     }
+
     rig.joinder(&["run", "a.yaml", "--artifacts", "one"])
         .assert_exit_code(0);
-    let ran = rig
+    let output = rig
         .joinder(&["run", "a.yaml", "b.yaml", "--artifacts", "two"])
         .assert_exit_code(100);
-    assert!(ran.stdout.is_empty(), "{}", ran.stdout);
+    assert!(output.stdout.is_empty(), "{}", output.stdout);
     for folder in ["01-a", "02-b"] {
         assert!(
             rig.read(&format!("two/{folder}/task-00-say-log.txt"))
                 .ends_with(&format!("/two/{folder}\n"))
         );
     }
+
     assert!(
         rig.read("two/02-b/junit_runner.xml")
             .contains("exit status 1")
@@ -404,31 +381,37 @@ fn joinder_run_takes_kinders_files_too_and_each_has_a_folder_of_its_own() {
 
 #[test]
 fn memory_does_not_grow_with_what_is_reported() {
-    // it waits now and then until the reporter has caught up
+    // The script waits now and then until its output is in the log, so that no backlog takes memory.
     let script = "for i in $(seq 10); do seq 5000; echo end $i; until grep -qx \"end $i\" art/task-00-a-log.txt; do sleep 0.05; done; done";
     let memory = "grep RssAnon /proc/$PPID/status";
     let rig = Rig::with_workflow(&format!(
         "version: 1\ntasks:\n- name: a\n  cmd: sh\n  args:\n  - -c\n  - |-\n    {script}\n    {memory}\n"
     ));
+
     rig.joinder(&["run", "w.yaml", "--artifacts", "art"])
         .assert_exit_code(0);
+
     let log = rig.read("art/task-00-a-log.txt");
-    let kib: u64 = log
-        .lines()
-        .last()
-        .and_then(|line| line.split_whitespace().nth(1)?.parse().ok())
-        .expect("a size");
-    assert!(kib < 8 << 10, "{kib} kB after 50,000 events");
+    let rss_line = log.lines().last().expect("a line");
+    let kib: u64 = rss_line
+        .split_whitespace()
+        .nth(1)
+        .expect("a size")
+        .parse()
+        .expect("a number");
+    assert!(kib < 8 * 1024, "{kib} kB after 50,000 events");
 }
 
 #[test]
 fn rounds_are_recorded_also_by_runs_at_the_same_time() {
     let rig = Rig::with_workflow("version: 1\ntasks:\n- {cmd: 'true'}\n");
+
     rig.joinder(&["run", "w.yaml"]).assert_exit_code(0);
     assert!(
         !rig.path("_artifacts/rounds.jsonl").exists(),
         "a single run is not a series"
     );
+
     let runs: Vec<_> = (0..4)
         .map(|_| {
             rig.command(&["run", "w.yaml", "--repeat", "25"])
@@ -439,22 +422,28 @@ fn rounds_are_recorded_also_by_runs_at_the_same_time() {
     for mut run in runs {
         assert!(run.wait().expect("it ends").success());
     }
-    let ran = rig
+
+    let output = rig
         .joinder(&["report", "--rounds", "_artifacts/rounds.jsonl"])
         .assert_exit_code(0);
     assert!(
-        ran.stdout.contains("| – | – | 100 | 0 | ≤ 3.0 % |") && ran.stderr.is_empty(),
+        output.stdout.contains("| – | – | 100 | 0 | ≤ 3.0 % |"),
         "{}{}",
-        ran.stdout,
-        ran.stderr
+        output.stdout,
+        output.stderr
     );
+    assert!(
+        output.stderr.is_empty(),
+        "{}{}",
+        output.stdout,
+        output.stderr
+    );
+
     rig.joinder(&["run", "w.yaml", "--ledger", "own.jsonl"])
         .assert_exit_code(0);
     assert_eq!(rig.read("own.jsonl").lines().count(), 1);
-    assert!(
-        rig.joinder(&["report", "--rounds", "w.yaml"])
-            .assert_exit_code(4)
-            .stderr
-            .contains("contain no rounds")
-    );
+
+    rig.joinder(&["report", "--rounds", "w.yaml"])
+        .assert_exit_code(4)
+        .assert_stderr_contains("contain no rounds");
 }

@@ -9,9 +9,11 @@ use joinder::engine::label::{self, Lifetime};
 use joinder::image::lookup::local_images;
 use tokio_util::sync::CancellationToken;
 
-use crate::{binary, block_on, combined_output, engine, leftovers, run};
+use crate::assertions::assert_contains;
+use crate::{assert_exit_code, binary, block_on, combined_output, engine, leftovers, run};
 
-/// Creates one node; only joinder sees the lower limit.
+/// Runs `create cluster` for one node in a mount namespace in which the kernel's limit of inotify instances seems to be 16.
+/// `skip_preflight` is the value of `JOINDER_SKIP_PREFLIGHT`.
 fn create_with_16_inotify_instances(cluster: &str, dir: &Path, skip_preflight: &str) -> Output {
     let limit = dir.join("limit");
     fs::write(&limit, "16").expect("written");
@@ -38,7 +40,8 @@ fn create_with_16_inotify_instances(cluster: &str, dir: &Path, skip_preflight: &
 #[test]
 #[ignore = "needs an engine and joinder's images"]
 fn too_few_inotify_instances_stop_the_creation_unless_the_user_insists() {
-    let (cluster, dir) = ("real-i", tempfile::tempdir().expect("a folder"));
+    let cluster = "real-i";
+    let dir = tempfile::tempdir().expect("a folder");
     let fix = "sudo sysctl -w fs.inotify.max_user_instances=8192 | sudo tee -a /etc/sysctl.d/";
 
     let refused = create_with_16_inotify_instances(cluster, dir.path(), "");
@@ -46,28 +49,17 @@ fn too_few_inotify_instances_stop_the_creation_unless_the_user_insists() {
     let forced = create_with_16_inotify_instances(cluster, dir.path(), "1");
     run(&["delete", "cluster", "--name", cluster]);
 
-    assert_eq!(
-        (refused.status.code(), left_after_refusal),
-        (Some(4), Vec::new()),
-        "{}",
-        combined_output(&refused)
-    );
-    assert!(
-        combined_output(&refused).contains(fix),
-        "{}",
-        combined_output(&refused)
-    );
+    assert_exit_code(&refused, 4);
+    assert_eq!(left_after_refusal, [""; 0]);
+    assert_contains(&combined_output(&refused), fix);
 
-    assert_eq!(
-        forced.status.code(),
-        Some(0),
-        "{}",
-        combined_output(&forced)
-    );
+    // If the user insists, the fix is a warning before the first operation.
+    assert_exit_code(&forced, 0);
     let events = fs::read_to_string(dir.path().join("events.jsonl")).expect("written");
-    let warning = events.find(fix);
+    let warning_offset = events.find(fix).expect("a warning");
+    let first_operation_offset = events.find(r#""type":"worked""#).expect("an operation");
     assert!(
-        warning.is_some() && warning < events.find(r#""type":"worked""#),
+        warning_offset < first_operation_offset,
         "{}",
         combined_output(&forced)
     );
@@ -75,19 +67,18 @@ fn too_few_inotify_instances_stop_the_creation_unless_the_user_insists() {
 
 /// Writes a program that prints nothing and needs this version of glibc, whether that exists or not.
 fn program_for_glibc(version: &str, dir: &Path) -> FileOverrides {
-    let (source, program) = (dir.join("main.c"), dir.join(version));
+    let source = dir.join("main.c");
+    let program = dir.join(version);
     fs::write(&source, "int main(void) { return 0; }").expect("written");
-    assert!(
-        Command::new("cc")
-            .arg(&source)
-            .arg("-o")
-            .arg(&program)
-            .status()
-            .expect("cc starts")
-            .success()
-    );
+    let status = Command::new("cc")
+        .arg(&source)
+        .arg("-o")
+        .arg(&program)
+        .status()
+        .expect("cc starts");
+    assert!(status.success());
 
-    // the version of `__libc_start_main`
+    // The linker has asked for `__libc_start_main` of GLIBC_2.34. Overwrite that version in the binary.
     let mut bytes = fs::read(&program).expect("read");
     let start = bytes
         .windows(version.len())
@@ -102,39 +93,40 @@ fn program_for_glibc(version: &str, dir: &Path) -> FileOverrides {
     }
 }
 
+/// Checks whether a stand-in for joinder that needs this version of glibc starts in a node image.
+async fn check_program_for_glibc(
+    version: &str,
+    cluster: &str,
+    dir: &Path,
+) -> Result<(), NodeError> {
+    let engine = engine().await;
+    let images = local_images::list_built_node_images(&engine)
+        .await
+        .expect("listed");
+    let image = local_images::image_reference(&images[0]);
+    let labels = label::for_cluster(cluster, cluster, Lifetime::Process);
+    let program = program_for_glibc(version, dir);
+
+    check_agent_starts(&engine, image, &program, labels, &CancellationToken::new()).await
+}
+
 #[test]
 #[ignore = "needs an engine and joinder's images"]
 fn a_program_that_needs_a_newer_glibc_than_the_image_has_is_refused() {
-    let (cluster, dir) = ("real-glibc", tempfile::tempdir().expect("a folder"));
+    let cluster = "real-glibc";
+    let dir = tempfile::tempdir().expect("a folder");
 
-    let [usual, newer] = ["GLIBC_2.34", "GLIBC_9.99"].map(|version| {
-        block_on(async {
-            let engine = engine().await;
-            let images = local_images::list_built_node_images(&engine)
-                .await
-                .expect("listed");
-            let labels = label::for_cluster(cluster, cluster, Lifetime::Process);
-            let program = program_for_glibc(version, dir.path());
-
-            check_agent_starts(
-                &engine,
-                local_images::image_reference(&images[0]),
-                &program,
-                labels,
-                &CancellationToken::new(),
-            )
-            .await
-        })
-    });
+    let usual = block_on(check_program_for_glibc("GLIBC_2.34", cluster, dir.path()));
+    let newer = block_on(check_program_for_glibc("GLIBC_9.99", cluster, dir.path()));
 
     usual.expect("it starts");
     let Err(NodeError::Linking(error)) = newer else {
         panic!("{newer:?}")
     };
     assert!(
-        error.to_string().contains("`GLIBC_9.99' not found")
-            && error.to_string().contains("+crt-static"),
+        error.to_string().contains("`GLIBC_9.99' not found"),
         "{error}"
     );
+    assert!(error.to_string().contains("+crt-static"), "{error}");
     assert_eq!(leftovers(cluster), [""; 0]);
 }

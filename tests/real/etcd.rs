@@ -1,12 +1,14 @@
-//! etcd alone on a real engine: grown, watched, spoken to from outside, and removed.
+//! Clusters of only etcd on a real engine: grown, watched, used by other commands, and removed.
 
-use crate::{combined_output, run, run_workflow, succeeds};
 use std::path::Path;
+
+use crate::assertions::assert_contains;
+use crate::{assert_exit_code, combined_output, run, run_workflow, succeeds};
 
 /// The cluster that is kept.
 const NAME: &str = "real-etcd-kept";
 
-/// The seconds of a table's row are not looked at: a busy machine is no failure. What is seen is.
+/// Times are not checked, because a busy machine is no failure.
 #[test]
 #[ignore = "needs an engine and joinder's images"]
 fn one_member_grows_to_three_by_way_of_learners() {
@@ -17,18 +19,17 @@ fn one_member_grows_to_three_by_way_of_learners() {
         dir.path(),
         &[],
     ));
-    // a time may be inconclusive on a busy machine, the members may not
-    assert!(
-        printed.contains("result       tasks 9 passed") && !printed.contains("FAIL "),
-        "{printed}"
-    );
+    // A time may be inconclusive on a busy machine, so the exit code is not checked.
+    assert_contains(&printed, "result       tasks 9 passed");
+    assert!(!printed.contains("FAIL "), "{printed}");
+
     let events = std::fs::read_to_string(dir.path().join("events.jsonl")).expect("kept");
-    for word in [
+    for fragment in [
         "\"word\":\"published\"",
         "\"moment\":\"promoted\"",
         "\"type\":\"metrics\"",
     ] {
-        assert!(events.contains(word), "{word} is in no event");
+        assert!(events.contains(fragment), "{fragment} is in no event");
     }
 }
 
@@ -41,12 +42,8 @@ fn a_cluster_that_is_kept_is_found_and_used_and_removed() {
     std::fs::write(&file, "version: 2\ncluster: {etcd: {members: 3}}\ntasks:\n- {name: init, timeout: 2m, init: {}, expect: {members: {voters: 3, started: 3}}}\n")
         .expect("written");
     let output = run_workflow(&file, NAME, dir.path(), &["--retain"]);
-    assert_eq!(
-        output.status.code(),
-        Some(0),
-        "{}",
-        combined_output(&output)
-    );
+    assert_exit_code(&output, 0);
+
     let members = succeeds(&[
         "exec", "--name", NAME, "first", "--", "etcdctl", "member", "list",
     ]);
@@ -61,6 +58,7 @@ fn a_cluster_that_is_kept_is_found_and_used_and_removed() {
     assert!(
         succeeds(&["get", "nodes", "--name", NAME, "-o", "wide"]).contains("real-etcd-kept-etcd-3")
     );
+
     let logs = dir.path().join("logs");
     succeeds(&[
         "export",
@@ -71,14 +69,12 @@ fn a_cluster_that_is_kept_is_found_and_used_and_removed() {
     ]);
     let log = std::fs::read_to_string(logs.join("real-etcd-kept-etcd-2/etcd/etcd.log"))
         .expect("etcd's log");
-    assert!(log.contains("ready to serve client requests"), "{log}");
-    let none = run(&["get", "kubeconfig", "--name", NAME]);
-    assert_eq!(none.status.code(), Some(4));
-    assert!(
-        combined_output(&none).contains("etcd alone"),
-        "{}",
-        combined_output(&none)
-    );
+    assert_contains(&log, "ready to serve client requests");
+
+    let kubeconfig = run(&["get", "kubeconfig", "--name", NAME]);
+    assert_exit_code(&kubeconfig, 4);
+    assert_contains(&combined_output(&kubeconfig), "etcd alone");
+
     succeeds(&["delete", "cluster", "--name", NAME]);
     assert!(!succeeds(&["get", "clusters"]).contains(NAME));
 }
@@ -89,7 +85,7 @@ fn a_cluster_that_is_kept_is_found_and_used_and_removed() {
 fn members_end_and_come_back() {
     let dir = tempfile::tempdir().expect("a folder");
     let file = dir.path().join("back.yaml");
-    let back = r"
+    let workflow = r"
 version: 2
 cluster: {etcd: {members: 3}}
 tasks:
@@ -105,10 +101,9 @@ tasks:
 - {name: votes, timeout: 2m, member: {promote: {node: etcd3, within: 20s}}, expect: {members: {voters: 3, learners: 0, started: 3}}}
 - {name: delete, force: true, delete: {}}
 ";
-    std::fs::write(&file, back).expect("written");
+    std::fs::write(&file, workflow).expect("written");
+
     let printed = combined_output(&run_workflow(&file, "real-etcd-back", dir.path(), &[]));
-    assert!(
-        printed.contains("result       tasks 11 passed"),
-        "{printed}"
-    );
+
+    assert_contains(&printed, "result       tasks 11 passed");
 }

@@ -5,65 +5,61 @@ use std::io::Write;
 use std::path::Path;
 use std::time::Duration;
 
-use crate::{combined_output, run_workflow, succeeds};
 use joinder::event::{EtcdCall, Event, EventRecord};
 use joinder::sys::clock::Stamp;
 
-/// Runs a shipped file, which must pass; kubeadm's calls to etcd.
-fn calls_of(file: &str, args: &[&str]) -> Vec<EtcdCall> {
+use crate::{assert_exit_code, run_workflow, succeeds};
+
+/// Runs a shipped workflow, which must pass, and returns the calls of kubeadm to etcd that went through joinder's proxy.
+fn proxied_calls_of(workflow: &str, args: &[&str]) -> Vec<EtcdCall> {
     let dir = tempfile::tempdir().expect("a folder");
-    let output = run_workflow(Path::new(file), "real-faults", dir.path(), args);
-    assert_eq!(
-        output.status.code(),
-        Some(0),
-        "{file}: {}",
-        combined_output(&output)
-    );
+    let output = run_workflow(Path::new(workflow), "real-faults", dir.path(), args);
+    assert_exit_code(&output, 0);
+
     let events = std::fs::read_to_string(dir.path().join("events.jsonl")).expect("events");
-    let entry = events
-        .lines()
-        .filter_map(|line| serde_json::from_str::<EventRecord>(line).ok());
-    entry
-        .filter_map(|entry| {
-            if let Event::EtcdCallProxied { call, .. } = entry.event {
-                Some(call)
-            } else {
-                None
-            }
-        })
-        .collect()
+    let mut calls = Vec::new();
+    for line in events.lines() {
+        if let Ok(record) = serde_json::from_str::<EventRecord>(line)
+            && let Event::EtcdCallProxied { call, .. } = record.event
+        {
+            calls.push(call);
+        }
+    }
+    calls
 }
 
-/// The middle one of the calls of this name that nothing was done to.
-fn median(calls: &[EtcdCall], method: &str) -> Duration {
-    let mut took: Vec<Duration> = calls
+/// The median duration of the calls of this method that no fault has touched.
+fn median_duration(calls: &[EtcdCall], method: &str) -> Duration {
+    let mut durations: Vec<Duration> = calls
         .iter()
         .filter(|call| call.method == method && call.disturbance.is_none())
         .map(|call| call.ended.since(call.began))
         .collect();
-    took.sort();
-    took.get(took.len() / 2).copied().expect("a call")
+    durations.sort();
+    durations.get(durations.len() / 2).copied().expect("a call")
 }
 
 #[test]
 #[ignore = "needs an engine and joinder's images"]
 fn a_lost_answer_and_a_kubeadm_that_is_killed_between_two_calls() {
-    let calls = calls_of("workflows/bugs/promote-answer-lost.yaml", &[]);
-    let lost: Vec<&EtcdCall> = calls
+    // In both runs etcd itself has answered the disturbed call with gRPC's status 0, OK.
+    let calls = proxied_calls_of("workflows/bugs/promote-answer-lost.yaml", &[]);
+    let disturbed: Vec<&EtcdCall> = calls
         .iter()
         .filter(|call| call.disturbance.is_some())
         .collect();
-    assert!(
-        matches!(lost[..], [call] if call.method == "MemberPromote" && call.status_code == Some(0)),
-        "{lost:?}"
-    );
-    // how long kubeadm waits for what the proxy passes on, etcd's own time in it
+    assert_eq!(disturbed.len(), 1, "{disturbed:?}");
+    assert_eq!(disturbed[0].method, "MemberPromote");
+    assert_eq!(disturbed[0].status_code, Some(0));
+
+    // Only for information: the time of a call through the proxy, including etcd's own.
     let _ = writeln!(
         std::io::stderr(),
         "a MemberList through the proxy takes {:?}",
-        median(&calls, "MemberList")
+        median_duration(&calls, "MemberList")
     );
-    let calls = calls_of(
+
+    let calls = proxied_calls_of(
         "workflows/bugs/killed-at-boundary.yaml",
         &["--case", "boundary=added"],
     );
@@ -71,13 +67,11 @@ fn a_lost_answer_and_a_kubeadm_that_is_killed_between_two_calls() {
         .iter()
         .find(|call| call.disturbance.is_some())
         .expect("the call that was held");
-    assert_eq!(
-        (held.method.as_str(), held.status_code),
-        ("MemberAdd", Some(0))
-    );
+    assert_eq!(held.method, "MemberAdd");
+    assert_eq!(held.status_code, Some(0));
 }
 
-/// What is frozen in a node does not end when the node is killed, and the engine would wait for it for minutes.
+/// A process in a frozen cgroup does not end when its node is killed, and the engine would wait for it for minutes.
 #[test]
 #[ignore = "needs an engine and joinder's images"]
 fn a_node_with_a_frozen_group_is_removed_as_fast_as_any() {
@@ -108,6 +102,7 @@ if [ -e "$group/freezer.state" ]; then echo FROZEN >"$group/freezer.state"; else
         "-c",
         freeze,
     ]);
+
     let began = Stamp::now();
     succeeds(&["delete", "cluster", "--name", "real-thaw"]);
     let took = Stamp::now().since(began);
@@ -121,9 +116,9 @@ if [ -e "$group/freezer.state" ]; then echo FROZEN >"$group/freezer.state"; else
 #[test]
 #[ignore = "needs an engine and joinder's images"]
 fn the_second_of_two_adds_in_one_instant_is_never_answered() {
-    // what is wrong with it, the run itself says
+    // The workflow's own expectations check the behavior; this test only needs it to pass.
     assert!(
-        calls_of("workflows/bugs/two-adds.yaml", &[]).is_empty(),
+        proxied_calls_of("workflows/bugs/two-adds.yaml", &[]).is_empty(),
         "etcd alone has no kubeadm"
     );
 }

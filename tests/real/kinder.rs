@@ -2,9 +2,10 @@
 
 use std::os::unix::fs::symlink;
 use std::path::Path;
-use std::process::Command;
+use std::process::{Command, Output};
 
-use crate::{binary, leftovers};
+use crate::assertions::assert_contains;
+use crate::{binary, combined_output, leftovers, trimmed_stdout};
 
 /// The program under the name `kinder`, in a home of its own.
 struct Kinder {
@@ -22,48 +23,53 @@ impl Kinder {
         Self { dir }
     }
 
-    /// What it wrote to standard output, and to both.
-    fn does(&self, args: &[&str]) -> (String, String) {
+    /// Runs `kinder`, with its folder as the home and first in `PATH`, and asserts that it exits with 0.
+    fn succeeds(&self, args: &[&str]) -> Output {
+        let home = self.dir.path();
         let path = format!(
             "{}:{}",
-            self.dir.path().display(),
+            home.display(),
             std::env::var("PATH").expect("a path")
         );
-        let mut command = Command::new(self.dir.path().join("kinder"));
-        let output = command
+
+        let output = Command::new(home.join("kinder"))
             .args(args)
             .env("PATH", path)
-            .env("HOME", self.dir.path())
+            .env("HOME", home)
             .output()
             .expect("it starts");
-        let out = String::from_utf8_lossy(&output.stdout).into_owned();
-        let printed = format!("{out}\n{}", String::from_utf8_lossy(&output.stderr));
-        assert_eq!(output.status.code(), Some(0), "{args:?}: {printed}");
-        (out, printed)
+
+        assert_eq!(
+            output.status.code(),
+            Some(0),
+            "{args:?}: {}",
+            combined_output(&output)
+        );
+        output
     }
 
-    /// Runs a shape, with all of its tasks passing and nothing left.
-    fn passes(&self, shape: &str) {
+    /// Runs the workflow of this name in `workflows/kinder`, and asserts that all its tasks pass and nothing is left.
+    fn assert_workflow_passes(&self, name: &str) {
         let file = Path::new(env!("CARGO_MANIFEST_DIR"))
             .join("workflows/kinder")
-            .join(format!("{shape}.yaml"));
+            .join(format!("{name}.yaml"));
         let artifacts = self.dir.path().join("artifacts");
-        self.does(&[
+
+        self.succeeds(&[
             "test",
             "workflow",
             &file.display().to_string(),
             &artifacts.display().to_string(),
         ]);
+
         let junit = std::fs::read_to_string(artifacts.join("junit_runner.xml")).expect("there");
-        assert!(
-            junit.contains("failures=\"0\"") && junit.contains("check-cluster"),
-            "{junit}"
-        );
-        assert_eq!(leftovers(&format!("kinder-{shape}")), [""; 0]);
+        assert_contains(&junit, "failures=\"0\"");
+        assert_contains(&junit, "check-cluster");
+        assert_eq!(leftovers(&format!("kinder-{name}")), [""; 0]);
         let kubeconfig = self
             .dir
             .path()
-            .join(format!(".kube/kind-config-kinder-{shape}"));
+            .join(format!(".kube/kind-config-kinder-{name}"));
         assert!(!kubeconfig.exists(), "the kubeconfig goes with the cluster");
     }
 }
@@ -71,22 +77,23 @@ impl Kinder {
 #[test]
 #[ignore = "needs an engine and joinder's images"]
 fn kinders_regular_shape_passes_and_leaves_nothing() {
-    Kinder::new().passes("regular");
+    Kinder::new().assert_workflow_passes("regular");
 }
 
 #[test]
 #[ignore = "needs an engine and joinder's images"]
 fn workers_find_the_cluster_in_each_of_kinders_ways() {
-    Kinder::new().passes("discovery");
+    Kinder::new().assert_workflow_passes("discovery");
 }
 
 #[test]
 #[ignore = "needs an engine and joinder's images"]
 fn pause_ends_when_it_is_asked_for_its_version() {
     let kinder = Kinder::new();
-    kinder.does(&["create", "cluster", "--name=kinder-pause"]);
+    kinder.succeeds(&["create", "cluster", "--name=kinder-pause"]);
     let script = "exec ctr -n k8s.io run --rm \"$(ctr -n k8s.io images ls -q | grep /pause:)\" version /pause -v";
-    let (version, printed) = kinder.does(&[
+
+    let output = kinder.succeeds(&[
         "exec",
         "--name=kinder-pause",
         "@cp1",
@@ -97,6 +104,11 @@ fn pause_ends_when_it_is_asked_for_its_version() {
         "-c",
         script,
     ]);
-    kinder.does(&["delete", "cluster", "--name=kinder-pause"]);
-    assert!(version.contains("catatonit"), "{printed}");
+    kinder.succeeds(&["delete", "cluster", "--name=kinder-pause"]);
+
+    assert!(
+        trimmed_stdout(&output).contains("catatonit"),
+        "{}",
+        combined_output(&output)
+    );
 }

@@ -9,6 +9,8 @@
     reason = "a test looks at the program from outside, by the wall clock and the environment"
 )]
 
+#[path = "../common/assertions.rs"]
+mod assertions;
 mod cluster;
 mod engines;
 mod etcd;
@@ -18,27 +20,30 @@ mod steps;
 mod variant;
 
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::{Child, Command, Output};
 
 use joinder::engine::docker::DockerEngine;
 use joinder::engine::{ContainerEngine, label};
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 
 /// The program under test: a release build where `JOINDER_BIN` names one, since it is what is copied into nodes; else cargo's own.
 fn binary() -> PathBuf {
-    std::env::var("JOINDER_BIN")
-        .map_or_else(|_| env!("CARGO_BIN_EXE_joinder").into(), PathBuf::from)
+    match std::env::var("JOINDER_BIN") {
+        Ok(path) => PathBuf::from(path),
+        Err(_) => PathBuf::from(env!("CARGO_BIN_EXE_joinder")),
+    }
 }
 
+/// A command for joinder in the repository's root. It has its own `KUBECONFIG`, because `create cluster` writes to that file.
 fn joinder(args: &[&str]) -> Command {
+    let kubeconfig = concat!(env!("CARGO_TARGET_TMPDIR"), "/kubeconfig");
+
     let mut command = Command::new(binary());
-    // `create cluster` changes the user's kubeconfig
     command
         .args(args)
         .current_dir(env!("CARGO_MANIFEST_DIR"))
-        .env(
-            "KUBECONFIG",
-            env!("CARGO_TARGET_TMPDIR").to_owned() + "/kubeconfig",
-        );
+        .env("KUBECONFIG", kubeconfig);
     command
 }
 
@@ -54,6 +59,27 @@ fn combined_output(output: &Output) -> String {
     )
 }
 
+/// Standard output, without the whitespace around it.
+fn trimmed_stdout(output: &Output) -> String {
+    String::from_utf8_lossy(&output.stdout).trim().to_owned()
+}
+
+#[track_caller]
+fn assert_exit_code(output: &Output, code: i32) {
+    assert_eq!(
+        output.status.code(),
+        Some(code),
+        "{}",
+        combined_output(output)
+    );
+}
+
+fn send_signal(child: &Child, signal: Signal) {
+    let pid = i32::try_from(child.id()).expect("a process id");
+    kill(Pid::from_raw(pid), signal).expect("sent");
+}
+
+/// Runs joinder, asserts that it exits with 0, and returns its standard output and standard error.
 fn succeeds(args: &[&str]) -> String {
     let output = run(args);
     assert_eq!(
@@ -88,7 +114,7 @@ async fn engine() -> DockerEngine {
     DockerEngine::connect().await.expect("an engine")
 }
 
-/// Names of what the engine has of a cluster. (`scripts/test` compares the whole engine before and after.)
+/// The names of the cluster's containers, volumes and networks in the engine. (`scripts/test` compares the whole engine before and after.)
 fn leftovers(cluster: &str) -> Vec<String> {
     let labels = [format!("{}={cluster}", label::CLUSTER)];
     block_on(async {

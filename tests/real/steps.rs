@@ -1,8 +1,11 @@
 //! Every step of the language on real clusters: one grows, loses a member, gets it back and shrinks; two others are upgraded and restored.
 
+use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::Path;
+use std::process::Output;
 
-use crate::{combined_output, leftovers, run_workflow};
+use crate::assertions::assert_contains;
+use crate::{assert_exit_code, combined_output, leftovers, run_workflow};
 
 const NAME: &str = "real-steps";
 
@@ -68,47 +71,47 @@ const RESTORE: &str = "
 - {name: restore, timeout: 5m, restore: {}, expect: {members: {voters: 1, started: 1}, lostWrites: {max: 0}}}
 ";
 
+/// Creates a folder with a script of an unusual mode and a link to it, for the steps that copy.
+fn create_tree_to_copy(tree: &Path) {
+    let script = tree.join("run.sh");
+    std::fs::create_dir(tree).expect("made");
+    std::fs::write(&script, "#!/bin/sh\necho it runs\n").expect("written");
+    std::fs::set_permissions(&script, std::fs::Permissions::from_mode(0o751)).expect("set");
+    symlink("run.sh", tree.join("link")).expect("linked");
+}
+
+/// Asserts that a run passed, or was inconclusive only because the machine was busy, as it may be after twenty steps on one disk.
+fn assert_passed_unless_machine_was_busy(output: &Output) {
+    let printed = combined_output(output);
+
+    let mut expected_exit_code = 0;
+    for line in printed
+        .lines()
+        .filter(|line| line.starts_with("INCONCLUSIVE"))
+    {
+        let blames_machine = line.contains("the disk was slow before anything was done")
+            || line.contains("could not be taken in time");
+        assert!(blames_machine, "{printed}");
+        expected_exit_code = 102;
+    }
+    assert_exit_code(output, expected_exit_code);
+}
+
 #[test]
 #[ignore = "needs an engine and joinder's images"]
 fn every_step_works_on_a_real_cluster() {
-    use std::os::unix::fs::{PermissionsExt, symlink};
     let dir = tempfile::tempdir().expect("a folder");
-    let tree = dir.path().join("tree");
-    std::fs::create_dir(&tree).expect("made");
-    std::fs::write(tree.join("run.sh"), "#!/bin/sh\necho it runs\n").expect("written");
-    std::fs::set_permissions(tree.join("run.sh"), std::fs::Permissions::from_mode(0o751))
-        .expect("set");
-    symlink("run.sh", tree.join("link")).expect("linked");
+    create_tree_to_copy(&dir.path().join("tree"));
     let file = dir.path().join("steps.yaml");
-    std::fs::write(
-        &file,
-        WORKFLOW.replace("DIR", &dir.path().display().to_string()),
-    )
-    .expect("written");
+    let workflow = WORKFLOW.replace("DIR", &dir.path().display().to_string());
+    std::fs::write(&file, workflow).expect("written");
 
     let output = run_workflow(&file, NAME, &dir.path().join("artifacts"), &[]);
-    let printed = combined_output(&output);
-    // Twenty steps on one disk: a promotion after them may be inconclusive for its noise, and for nothing else.
-    let inconclusive_lines: Vec<&str> = printed
-        .lines()
-        .filter(|line| line.starts_with("INCONCLUSIVE"))
-        .collect();
-    let noise = |line: &&str| {
-        line.contains("the disk was slow before anything was done")
-            || line.contains("could not be taken in time")
-    };
-    assert!(inconclusive_lines.iter().all(noise), "{printed}");
-    assert_eq!(
-        output.status.code(),
-        Some(if inconclusive_lines.is_empty() {
-            0
-        } else {
-            102
-        }),
-        "{printed}"
-    );
+
+    assert_passed_unless_machine_was_busy(&output);
     assert_eq!(leftovers(NAME), [""; 0]);
-    for words in [
+    let printed = combined_output(&output);
+    for message in [
         "sh left processes running, which joinder killed",
         "there is no folder /no/such",
         "the script on real-steps-control-plane-1: exit code 4",
@@ -116,58 +119,53 @@ fn every_step_works_on_a_real_cluster() {
         "container real-steps-control-plane-2 has exited with code 137, and is running again",
         "real-steps-worker-1 has left the cluster, and its container was removed",
     ] {
-        assert!(printed.contains(words), "{words}:\n{printed}");
+        assert_contains(&printed, message);
     }
-    let back = dir.path().join("back");
-    assert_eq!(
-        std::fs::metadata(back.join("run.sh"))
-            .expect("copied")
-            .permissions()
-            .mode()
-            & 0o777,
-        0o751
-    );
-    assert_eq!(
-        std::fs::read_link(back.join("link")).expect("a link"),
-        Path::new("run.sh")
-    );
+
+    // The tree has kept its mode and its link on the way through two nodes and back.
+    let copied_back = dir.path().join("back");
+    let script = std::fs::metadata(copied_back.join("run.sh")).expect("copied");
+    assert_eq!(script.permissions().mode() & 0o777, 0o751);
+    let link_target = std::fs::read_link(copied_back.join("link")).expect("a link");
+    assert_eq!(link_target, Path::new("run.sh"));
+
+    let logs = dir.path().join("logs");
+    assert!(logs.join("real-steps-control-plane-1/kubelet.log").exists());
     assert!(
-        dir.path()
-            .join("logs/real-steps-control-plane-1/kubelet.log")
-            .exists()
+        !logs.join("real-steps-control-plane-2").exists(),
+        "this node has left the cluster"
     );
-    assert!(
-        !dir.path().join("logs/real-steps-control-plane-2").exists(),
-        "it has left"
-    );
+}
+
+/// Runs `init` and these tasks on one control plane, and asserts that the run passes, prints these messages and leaves nothing.
+fn assert_tasks_pass_after_init(cluster: &str, tasks: &str, expected_messages: [&str; 2]) {
+    let dir = tempfile::tempdir().expect("a folder");
+    let file = dir.path().join("steps.yaml");
+    let head = "version: 2\ncluster: {loadBalancer: true}\ntasks:\n- {name: init, timeout: 5m, init: {}, expect: {nodes: {ready: 1}}}";
+    std::fs::write(&file, [head, tasks].concat()).expect("written");
+
+    let output = run_workflow(&file, cluster, &dir.path().join("artifacts"), &[]);
+
+    assert_exit_code(&output, 0);
+    for message in expected_messages {
+        assert_contains(&combined_output(&output), message);
+    }
+    assert_eq!(leftovers(cluster), [""; 0]);
 }
 
 /// In parallel, because both mostly wait for the kubelet.
 #[test]
 #[ignore = "needs an engine and joinder's images"]
 fn one_control_plane_is_upgraded_and_another_is_restored() {
-    let passes = |name: &str, tasks: &str, wanted: [&str; 2]| {
-        let dir = tempfile::tempdir().expect("a folder");
-        let file = dir.path().join("steps.yaml");
-        let head = "version: 2\ncluster: {loadBalancer: true}\ntasks:\n- {name: init, timeout: 5m, init: {}, expect: {nodes: {ready: 1}}}";
-        std::fs::write(&file, [head, tasks].concat()).expect("written");
-        let output = run_workflow(&file, name, &dir.path().join("artifacts"), &[]);
-        let printed = combined_output(&output);
-        assert!(
-            output.status.success() && wanted.iter().all(|words| printed.contains(words)),
-            "{wanted:?}:\n{printed}"
-        );
-        assert_eq!(leftovers(name), [""; 0]);
-    };
     std::thread::scope(|scope| {
         scope.spawn(|| {
-            passes(
+            assert_tasks_pass_after_init(
                 "real-up",
                 UPGRADE,
                 [", etcd 3.7.4-0", "real-up-control-plane-1 runs 3.6.16"],
             );
         });
-        passes(
+        assert_tasks_pass_after_init(
             "real-back",
             RESTORE,
             [

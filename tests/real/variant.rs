@@ -4,126 +4,149 @@ use std::io::{BufRead, BufReader, Read};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use crate::{binary, block_on, engine};
 use joinder::engine::docker::DockerEngine;
-use joinder::engine::{ContainerEngine, ContainerSpec, label};
+use joinder::engine::{ContainerEngine, ContainerSpec, Image, label};
 use joinder::image::default_versions::KUBERNETES;
 use joinder::image::lookup::local_images;
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use nix::sys::signal::Signal;
 use sha2::{Digest, Sha256};
 
-/// A node image to take an upgrade out of, of another version than the default one where there is one, and its version.
-async fn source(engine: &DockerEngine) -> (String, String) {
-    let all = local_images::list_built_node_images(engine)
-        .await
-        .expect("listed");
-    let version = |image: &joinder::engine::Image| {
-        image
-            .labels
-            .get(label::KUBERNETES)
-            .cloned()
-            .unwrap_or_default()
-    };
-    let image = all
-        .iter()
-        .find(|image| version(image) != KUBERNETES)
-        .or(all.first())
-        .expect("a node image");
-    (
-        local_images::image_reference(image).to_owned(),
-        version(image),
-    )
+use crate::assertions::assert_contains;
+use crate::{assert_exit_code, binary, block_on, engine, send_signal};
+
+/// A local node image from which a variant takes the files for an upgrade.
+struct UpgradeSource {
+    image: String,
+    kubernetes_version: String,
 }
 
-/// What builds have left in the engine.
-async fn leftovers(engine: &DockerEngine) -> Vec<String> {
-    let build = [format!("{}=build", label::ROLE)];
-    let containers = engine
-        .list_containers(&build)
+fn kubernetes_version_of(image: &Image) -> String {
+    image
+        .labels
+        .get(label::KUBERNETES)
+        .cloned()
+        .unwrap_or_default()
+}
+
+/// Prefers an image of another version than the default, so that the upgrade differs from the variant's base.
+async fn find_upgrade_source() -> UpgradeSource {
+    let images = local_images::list_built_node_images(&engine().await)
         .await
-        .expect("listed")
-        .into_iter()
-        .map(|c| c.name);
+        .expect("listed");
+    let image = images
+        .iter()
+        .find(|image| kubernetes_version_of(image) != KUBERNETES)
+        .or(images.first())
+        .expect("a node image");
+
+    UpgradeSource {
+        image: local_images::image_reference(image).to_owned(),
+        kubernetes_version: kubernetes_version_of(image),
+    }
+}
+
+/// The build containers and the untagged variant images in the engine.
+async fn build_leftovers(engine: &DockerEngine) -> Vec<String> {
+    let build_label = format!("{}=build", label::ROLE);
+    let containers = engine
+        .list_containers(&[build_label])
+        .await
+        .expect("listed");
     let mut images = engine
         .list_images(&[label::VARIANT.to_owned()])
         .await
         .expect("listed");
     images.retain(|image| image.tags.is_empty());
-    containers
-        .chain(images.into_iter().map(|image| image.id))
-        .collect()
+
+    let mut leftovers = Vec::new();
+    leftovers.extend(containers.into_iter().map(|container| container.name));
+    leftovers.extend(images.into_iter().map(|image| image.id));
+    leftovers
 }
 
-fn command(image: &str, source: &str, files: &Path, home: &Path) -> Command {
+fn assert_cache_has_only_locks(cache_home: &Path) {
+    let entries = std::fs::read_dir(cache_home.join("joinder/image")).expect("a cache");
+    assert_eq!(entries.count(), 1, "only the locks");
+}
+
+/// The command that builds the variant `image`, with the upgrade from `source` and the folder `files` at `/kinder/files`.
+fn build_variant_command(
+    image: &str,
+    source: &UpgradeSource,
+    files: &Path,
+    cache_home: &Path,
+) -> Command {
     let mut command = Command::new(binary());
     command
-        .args([
-            "build",
-            "node-image-variant",
-            "--image",
-            image,
-            "--with-upgrade-artifacts",
-        ])
-        .arg(format!("image:{source}"));
-    command
+        .args(["build", "node-image-variant", "--image", image])
+        .arg("--with-upgrade-artifacts")
+        .arg(format!("image:{}", source.image))
         .arg("--with-path")
         .arg(format!("{}:/kinder/files", files.display()))
-        .env("XDG_CACHE_HOME", home);
+        .env("XDG_CACHE_HOME", cache_home);
     command
 }
 
-/// Paths below `path` of a container, with kind, mode and size.
-async fn listing(engine: &DockerEngine, container: &str, path: &str) -> Vec<(String, u32, u64)> {
-    let mut tar = Vec::new();
-    engine
-        .download_archive(container, path, &mut tar)
-        .await
-        .expect("read");
-    let mut archive = tar::Archive::new(&tar[..]);
-    let entries = archive.entries().expect("a tar").map(|entry| {
-        let entry = entry.expect("one");
-        let mode = entry.header().mode().expect("a mode") & 0o777;
-        (
-            entry.path().expect("a path").display().to_string(),
-            mode,
-            entry.size(),
-        )
-    });
-    entries.collect()
+#[derive(Debug)]
+struct ListedFile {
+    path: String,
+    mode: u32,
+    size: u64,
 }
 
-/// An archive with a small image, in the form of `docker save`; returns the digest of its configuration.
-fn small_image(path: &Path) -> String {
-    let digest = |bytes: &[u8]| format!("{:x}", Sha256::digest(bytes));
-    let tar = |files: &[(&str, &[u8])]| {
-        let mut tar = tar::Builder::new(Vec::new());
-        for (name, bytes) in files {
-            let mut header = tar::Header::new_gnu();
-            header.set_size(bytes.len() as u64);
-            tar.append_data(&mut header, name, *bytes).expect("added");
-        }
-        tar.into_inner().expect("finished")
-    };
-    let layer = tar(&[("hello", b"hello")]);
+/// Everything in the folder `dir` of a container. The paths begin with the folder's own name.
+async fn list_files(engine: &DockerEngine, container: &str, dir: &str) -> Vec<ListedFile> {
+    let mut tar = Vec::new();
+    engine
+        .download_archive(container, dir, &mut tar)
+        .await
+        .expect("read");
+
+    let mut files = Vec::new();
+    for entry in tar::Archive::new(&tar[..]).entries().expect("a tar") {
+        let entry = entry.expect("an entry");
+        files.push(ListedFile {
+            path: entry.path().expect("a path").display().to_string(),
+            mode: entry.header().mode().expect("a mode") & 0o777,
+            size: entry.size(),
+        });
+    }
+    files
+}
+
+fn sha256_hex(bytes: &[u8]) -> String {
+    format!("{:x}", Sha256::digest(bytes))
+}
+
+fn tar_of(files: &[(&str, &[u8])]) -> Vec<u8> {
+    let mut tar = tar::Builder::new(Vec::new());
+    for (name, bytes) in files {
+        let mut header = tar::Header::new_gnu();
+        header.set_size(bytes.len() as u64);
+        tar.append_data(&mut header, name, *bytes).expect("added");
+    }
+    tar.into_inner().expect("finished")
+}
+
+/// Writes a small image in the format of `docker save`, and returns the digest of its configuration.
+fn write_small_image(path: &Path) -> String {
+    let layer = tar_of(&[("hello", b"hello")]);
     let rootfs = format!(
         r#"{{"type":"layers","diff_ids":["sha256:{}"]}}"#,
-        digest(&layer)
+        sha256_hex(&layer)
     );
     let config =
         format!(r#"{{"architecture":"amd64","os":"linux","config":{{}},"rootfs":{rootfs}}}"#);
     let manifest =
         br#"[{"Config":"config.json","RepoTags":["example.com/small:1"],"Layers":["layer.tar"]}]"#;
-    std::fs::write(
-        path,
-        tar(&[
-            ("config.json", config.as_bytes()),
-            ("layer.tar", &layer),
-            ("manifest.json", manifest),
-        ]),
-    )
-    .expect("written");
-    digest(config.as_bytes())
+
+    let archive = tar_of(&[
+        ("config.json", config.as_bytes()),
+        ("layer.tar", &layer),
+        ("manifest.json", manifest),
+    ]);
+    std::fs::write(path, archive).expect("written");
+    sha256_hex(config.as_bytes())
 }
 
 async fn read_file(engine: &DockerEngine, container: &str, path: &str) -> String {
@@ -135,139 +158,122 @@ async fn read_file(engine: &DockerEngine, container: &str, path: &str) -> String
     String::from_utf8(joinder::engine::api::read_single_file(&tar).expect("a file")).expect("UTF-8")
 }
 
+/// Asserts that a variant has the Kubernetes version of its base, but is never chosen as the node image of that version.
+async fn assert_variant_is_no_node_image(engine: &DockerEngine, name: &str) {
+    let variant = engine
+        .inspect_image(name)
+        .await
+        .expect("inspected")
+        .expect("it exists");
+    assert_eq!(variant.labels[label::KUBERNETES], KUBERNETES);
+
+    let node_images = local_images::list_built_node_images(engine)
+        .await
+        .expect("listed");
+    assert!(!node_images.iter().any(|image| image.id == variant.id));
+}
+
+/// Asserts that the programs and images of an upgrade are there, with their modes and more than 1 MiB each.
+fn assert_upgrade_files(files: &[ListedFile], version: &str) {
+    for (name, mode) in [
+        ("kubeadm", 0o755),
+        ("kubelet", 0o755),
+        ("kubectl", 0o755),
+        ("kube-apiserver.tar", 0o644),
+        ("coredns.tar", 0o644),
+    ] {
+        let path = format!("{version}/{name}");
+        let file = files.iter().find(|file| file.path == path).expect(name);
+        assert_eq!(file.mode, mode, "{file:?}");
+        assert!(file.size > 1 << 20, "{file:?}");
+    }
+}
+
 #[test]
 #[ignore = "needs an engine and joinder's images"]
 fn a_variant_has_its_upgrade_at_kinders_paths_and_all_else_of_its_base() {
-    let (dir, name) = (
-        tempfile::tempdir().expect("a folder"),
-        format!("joinder/node:variant-test-{}", std::process::id()),
-    );
+    let dir = tempfile::tempdir().expect("a folder");
+    let variant = format!("joinder/node:variant-test-{}", std::process::id());
     let files = dir.path().join("files");
     std::fs::create_dir(&files).expect("made");
     std::fs::write(files.join("note"), "hello").expect("written");
-    let (source, version) = block_on(async { source(&engine().await).await });
-    let archive = dir.path().join("small.tar");
-    let digest = small_image(&archive);
-    let output = command(&name, &source, &files, dir.path())
+    let source = block_on(find_upgrade_source());
+    let small_image = dir.path().join("small.tar");
+    let config_digest = write_small_image(&small_image);
+
+    let output = build_variant_command(&variant, &source, &files, dir.path())
         .arg("--with-images")
-        .arg(&archive)
+        .arg(&small_image)
         .output()
         .expect("it starts");
-    let printed = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert_eq!(output.status.code(), Some(0), "{printed}");
+
+    assert_exit_code(&output, 0);
     block_on(async {
         let engine = engine().await;
-        let image = engine
-            .inspect_image(&name)
-            .await
-            .expect("asked")
-            .expect("there");
-        assert_eq!(
-            image.labels[label::KUBERNETES],
-            KUBERNETES,
-            "what runs is the base's"
-        );
-        let all = local_images::list_built_node_images(&engine)
-            .await
-            .expect("listed");
-        assert!(
-            !all.iter().any(|known| known.id == image.id),
-            "no variant is chosen by its version"
-        );
+        assert_variant_is_no_node_image(&engine, &variant).await;
+
+        // Everything is read and removed first, so that a failing assertion leaves no container.
         let container = format!("joinder-variant-test-{}", std::process::id());
-        engine
-            .create_container(&ContainerSpec {
-                name: container.clone(),
-                image: name.clone(),
-                ..ContainerSpec::default()
-            })
-            .await
-            .expect("made");
-        let version_file = read_file(&engine, &container, "/kinder/upgrade/version").await;
-        let base = read_file(&engine, &container, "/kind/version").await;
+        let spec = ContainerSpec {
+            name: container.clone(),
+            image: variant.clone(),
+            ..ContainerSpec::default()
+        };
+        engine.create_container(&spec).await.expect("made");
+        let version = &source.kubernetes_version;
+        let upgrade_dir = format!("/kinder/upgrade/{version}");
+        let config_blob =
+            format!("/kind/store/io.containerd.content.v1.content/blobs/sha256/{config_digest}");
+        let upgrade_version = read_file(&engine, &container, "/kinder/upgrade/version").await;
+        let base_version = read_file(&engine, &container, "/kind/version").await;
         let note = read_file(&engine, &container, "/kinder/files/note").await;
-        let stored = read_file(
-            &engine,
-            &container,
-            &format!("/kind/store/io.containerd.content.v1.content/blobs/sha256/{digest}"),
-        )
-        .await;
-        let there = listing(&engine, &container, &format!("/kinder/upgrade/{version}")).await;
+        let stored_config = read_file(&engine, &container, &config_blob).await;
+        let upgrade_files = list_files(&engine, &container, &upgrade_dir).await;
         engine.remove_container(&container).await.expect("removed");
-        engine.remove_image(&name).await.expect("removed");
-        assert!(
-            stored.contains("diff_ids"),
-            "the image is in the store: {stored}"
-        );
-        assert_eq!(
-            (version_file, base, note.as_str()),
-            (format!("{version}\n"), format!("{KUBERNETES}\n"), "hello")
-        );
-        for (file, mode) in [
-            ("kubeadm", 0o755),
-            ("kubelet", 0o755),
-            ("kubectl", 0o755),
-            ("kube-apiserver.tar", 0o644),
-            ("coredns.tar", 0o644),
-        ] {
-            let found = there
-                .iter()
-                .find(|(path, ..)| *path == format!("{version}/{file}"));
-            assert!(
-                found.is_some_and(|(_, found, size)| *found == mode && *size > 1 << 20),
-                "{file}: {found:?}"
-            );
-        }
-        assert_eq!(leftovers(&engine).await, [""; 0]);
+        engine.remove_image(&variant).await.expect("removed");
+
+        assert_contains(&stored_config, "diff_ids");
+        assert_eq!(upgrade_version, format!("{version}\n"));
+        assert_eq!(base_version, format!("{KUBERNETES}\n"));
+        assert_eq!(note, "hello");
+        assert_upgrade_files(&upgrade_files, version);
+        assert_eq!(build_leftovers(&engine).await, [""; 0]);
     });
-    assert_eq!(
-        std::fs::read_dir(dir.path().join("joinder/image"))
-            .expect("a cache")
-            .count(),
-        1,
-        "only the locks"
-    );
+    assert_cache_has_only_locks(dir.path());
 }
 
 #[test]
 #[ignore = "needs an engine and joinder's images"]
 fn a_signal_ends_a_build_and_leaves_nothing() {
-    let (dir, name) = (
-        tempfile::tempdir().expect("a folder"),
-        format!("joinder/node:variant-stop-{}", std::process::id()),
-    );
-    let (source, _) = block_on(async { source(&engine().await).await });
-    let mut command = command(&name, &source, dir.path(), dir.path());
-    let mut child = command.stderr(Stdio::piped()).spawn().expect("it starts");
-    let mut lines = BufReader::new(child.stderr.take().expect("piped"));
+    let dir = tempfile::tempdir().expect("a folder");
+    let variant = format!("joinder/node:variant-stop-{}", std::process::id());
+    let source = block_on(find_upgrade_source());
+    let mut build = build_variant_command(&variant, &source, dir.path(), dir.path())
+        .stderr(Stdio::piped())
+        .spawn()
+        .expect("it starts");
+    let mut stderr = BufReader::new(build.stderr.take().expect("piped"));
+
     let mut printed = String::new();
     while !printed.contains("taking files out of it") {
-        assert!(
-            lines.read_line(&mut printed).expect("read") > 0,
-            "{printed}"
-        );
+        let bytes_read = stderr.read_line(&mut printed).expect("read");
+        assert!(bytes_read > 0, "the build ended too early: {printed}");
     }
-    kill(
-        Pid::from_raw(i32::try_from(child.id()).expect("an id")),
-        Signal::SIGINT,
-    )
-    .expect("sent");
-    lines.read_to_string(&mut printed).expect("read");
+    send_signal(&build, Signal::SIGINT);
+    stderr.read_to_string(&mut printed).expect("read");
+
     assert_eq!(
-        child.wait().expect("it ends").code(),
+        build.wait().expect("it ends").code(),
         Some(130),
         "{printed}"
     );
     block_on(async {
         let engine = engine().await;
-        assert_eq!(engine.inspect_image(&name).await.expect("asked"), None);
-        assert_eq!(leftovers(&engine).await, [""; 0], "{printed}");
+        assert_eq!(
+            engine.inspect_image(&variant).await.expect("inspected"),
+            None
+        );
+        assert_eq!(build_leftovers(&engine).await, [""; 0], "{printed}");
     });
-    assert_eq!(
-        std::fs::read_dir(dir.path().join("joinder/image"))
-            .expect("a cache")
-            .count(),
-        1,
-        "only the locks"
-    );
+    assert_cache_has_only_locks(dir.path());
 }

@@ -2,7 +2,7 @@
 //! verdicts follow, word for word, as live.
 
 use std::fs;
-use std::io::Read;
+use std::io::read_to_string;
 use std::path::{Path, PathBuf};
 
 use flate2::read::GzDecoder;
@@ -10,68 +10,80 @@ use joinder::event::{Event, EventRecord};
 use joinder::report::rebuild_report;
 use joinder::runner::Replay;
 
-/// What the test cases of the JUnit files below a folder came to: how many passed or were skipped, and which did not.
-fn junit(dir: &Path) -> String {
-    let mut folders = vec![dir.to_owned()];
-    folders.extend(
-        fs::read_dir(dir)
-            .expect("listed")
-            .map(|entry| entry.expect("an entry").path())
-            .filter(|path| path.is_dir()),
-    );
-    folders.sort();
-    let xml: String = folders
-        .iter()
-        .filter_map(|folder| fs::read_to_string(folder.join("junit_runner.xml")).ok())
-        .collect();
-    let (mut passed, mut skipped, mut others) = (0, 0, String::new());
-    for case in xml.split("<testcase ").skip(1) {
-        let name = case
-            .split(" name=\"")
-            .nth(1)
-            .and_then(|rest| rest.split('"').next())
-            .expect("a name");
-        match ["failure", "error", "skipped"]
-            .into_iter()
-            .find(|end| case.contains(&format!("<{end}>")))
-        {
-            None => passed += 1,
-            Some("skipped") => skipped += 1,
-            Some(end) => others.extend(["  ", end, ": ", name, "\n"]),
-        }
-    }
-    format!("{passed} passed, {skipped} skipped\n{others}")
+fn read_gzipped(path: &Path) -> String {
+    let file = fs::File::open(path).expect("opened");
+    read_to_string(GzDecoder::new(file))
+        .unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
-/// Makes the report of a run again, and judges it again.
+/// The JUnit files in a run's folder and in the folders of its cases, as one text.
+fn read_junit_files(run_dir: &Path) -> String {
+    let mut dirs = vec![run_dir.to_owned()];
+    for entry in fs::read_dir(run_dir).expect("listed") {
+        dirs.push(entry.expect("an entry").path());
+    }
+    dirs.sort();
+
+    dirs.iter()
+        .filter_map(|dir| fs::read_to_string(dir.join("junit_runner.xml")).ok())
+        .collect()
+}
+
+/// How many test cases passed and were skipped, and a line for each that has a failure or an error.
+fn summarize_junit(xml: &str) -> String {
+    let mut passed = 0;
+    let mut skipped = 0;
+    let mut problems = Vec::new();
+    for case in xml.split("<testcase ").skip(1) {
+        let (_, from_name) = case.split_once(" name=\"").expect("a name");
+        let (name, _) = from_name.split_once('"').expect("a closing quote");
+
+        if case.contains("<failure>") {
+            problems.push(format!("  failure: {name}\n"));
+        } else if case.contains("<error>") {
+            problems.push(format!("  error: {name}\n"));
+        } else if case.contains("<skipped>") {
+            skipped += 1;
+        } else {
+            passed += 1;
+        }
+    }
+    format!("{passed} passed, {skipped} skipped\n{}", problems.concat())
+}
+
+/// Asserts that a record gives a report without warnings, and that judging it again gives the recorded verdicts.
+/// Returns a summary of the run for the snapshot.
 fn replay(path: &Path) -> String {
     let name = path
         .file_name()
         .expect("a name")
         .to_string_lossy()
         .replace(".jsonl.gz", "");
-    let mut text = String::new();
-    GzDecoder::new(fs::File::open(path).expect("opened"))
-        .read_to_string(&mut text)
-        .unwrap_or_else(|e| panic!("{name}: {e}"));
+    let events = read_gzipped(path);
     let dir = tempfile::tempdir().expect("a folder");
-    fs::write(dir.path().join("events.jsonl"), &text).expect("written");
-    let rebuilt = rebuild_report(dir.path()).unwrap_or_else(|e| panic!("{name}: {e}"));
-    assert_eq!(rebuilt.warnings, [""; 0], "{name}");
+    fs::write(dir.path().join("events.jsonl"), &events).expect("written");
 
-    let (mut run, mut wrong, mut exit) = (Replay::comparing_wording(), Vec::new(), 0);
-    for line in text.lines() {
-        let recorded_entry: EventRecord = serde_json::from_str(line).expect("an event");
-        wrong.extend(run.apply(&recorded_entry));
-        if let Event::RunFinished {
-            exit_code: code, ..
-        } = recorded_entry.event
-        {
-            exit = code;
+    let report = rebuild_report(dir.path()).unwrap_or_else(|error| panic!("{name}: {error}"));
+    assert_eq!(report.warnings, [""; 0], "{name}");
+
+    let mut replay = Replay::comparing_wording();
+    let mut differences = Vec::new();
+    let mut recorded_exit_code = 0;
+    for line in events.lines() {
+        let record: EventRecord = serde_json::from_str(line).expect("an event");
+        differences.extend(replay.apply(&record));
+        if let Event::RunFinished { exit_code, .. } = record.event {
+            recorded_exit_code = exit_code;
         }
     }
-    assert!(wrong.is_empty(), "{name}:\n{}", wrong.join("\n"));
-    format!("{name}: exit code {exit}, {}", junit(dir.path()))
+    assert!(
+        differences.is_empty(),
+        "{name}:\n{}",
+        differences.join("\n")
+    );
+
+    let junit = summarize_junit(&read_junit_files(dir.path()));
+    format!("{name}: exit code {recorded_exit_code}, {junit}")
 }
 
 /// `scripts/support/record-runs` makes them.
@@ -92,28 +104,24 @@ fn recorded_runs_are_read_without_a_warning_and_judged_again_as_they_were() {
             .map(|replay| replay.join().expect("replayed"))
             .collect()
     });
+
     insta::assert_snapshot!(all.concat());
 }
 
 #[test]
 fn the_replay_decides_the_case_by_itself() {
-    let mut text = String::new();
-    GzDecoder::new(fs::File::open("tests/data/runs/breaks-time.jsonl.gz").expect("opened"))
-        .read_to_string(&mut text)
-        .expect("read");
+    let text = read_gzipped(Path::new("tests/data/runs/breaks-time.jsonl.gz"));
 
     let mut replay = Replay::default();
     let mut differences = Vec::new();
     for line in text.lines() {
-        let mut entry: EventRecord = serde_json::from_str(line).expect("an event");
-        if let Event::CaseFinished {
-            failed_task: failed,
-            ..
-        } = &mut entry.event
-        {
-            *failed = None;
+        let mut record: EventRecord = serde_json::from_str(line).expect("an event");
+
+        // The record now claims that the case has passed, although a verdict in it has failed.
+        if let Event::CaseFinished { failed_task, .. } = &mut record.event {
+            *failed_task = None;
         }
-        differences.extend(replay.apply(&entry));
+        differences.extend(replay.apply(&record));
     }
 
     assert!(

@@ -1,5 +1,5 @@
-//! The files of `workflows/bugs`: each says of which kind it is and with which versions it passes or fails, its `knownBad` means just
-//! those, and the tables of `docs/results/known-bugs.md` say the same.
+//! The files of `workflows/bugs`: each states its kind and the versions with which it passes or fails, its `knownBad` covers exactly
+//! the bad ones, and the tables of `docs/results/known-bugs.md` say the same.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -7,6 +7,8 @@ use std::path::Path;
 use joinder::expect::{Affected, Build, Builds, KnownBad};
 use joinder::kinder::plan_workflow_file;
 use joinder::plan::{Plan, PlanOptions, Step};
+
+use crate::files::files_below;
 
 const PAGE: &str = "docs/results/known-bugs.md";
 /// The column of the page that is made from `knownBad`.
@@ -19,78 +21,103 @@ const KINDS: [&str; 4] = ["regression", "open", "by-design", "guard"];
 struct Bug {
     name: String,
     kind: String,
-    /// `kubernetes v1.36.3, v1.37.2`; what `scripts/verify-bugs` reads.
+    /// The file's line `# good: VAR VERSION, …`, without its key. `scripts/verify-bugs` reads it too.
     good: Option<String>,
+    /// The same for `# bad:`.
     bad: Option<String>,
-    /// With each version that is named: is it a good one, and the plans with it.
-    cases: Vec<(String, bool, Vec<Plan>)>,
+    /// The good versions, and then the bad ones.
+    versions: Vec<StatedVersion>,
+}
+
+/// A version that a bug's file names as good or bad.
+struct StatedVersion {
+    version: String,
+    is_good: bool,
+    /// The file's cases with this version.
+    plans: Vec<Plan>,
 }
 
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
-/// `kubernetes v1.36.3, v1.37.2` as `[("kubernetes", "v1.36.3"), ("kubernetes", "v1.37.2")]`.
-fn versions(line: &str) -> Vec<(String, String)> {
+/// Plans the file with each version in a line such as `kubernetes v1.36.3, v1.37.2`, whose first word is the variable to set.
+fn plan_stated_versions(path: &Path, line: &str, is_good: bool) -> Vec<StatedVersion> {
     let (var, versions) = line.split_once(' ').unwrap_or_default();
-    versions
-        .split(", ")
-        .map(|version| (var.to_owned(), version.to_owned()))
-        .collect()
-}
 
-fn bugs() -> Vec<Bug> {
-    let folder = root().join("workflows/bugs");
-    let mut all = Vec::new();
-    for entry in std::fs::read_dir(&folder).expect("a folder") {
-        let path = entry.expect("an entry").path();
-        let name = path
-            .file_stem()
-            .expect("a name")
-            .to_string_lossy()
-            .into_owned();
-        let text = std::fs::read_to_string(&path).expect("a file");
-        let stated = |key: &str| {
-            let mut lines = text
-                .lines()
-                .filter_map(|line| line.strip_prefix(&format!("# {key}: ")));
-            let first = lines.next().map(str::to_owned);
-            assert!(lines.next().is_none(), "{name}: two lines `# {key}:`");
-            first
+    let mut stated = Vec::new();
+    for version in versions.split(", ") {
+        let options = PlanOptions {
+            vars: [(var.to_owned(), version.to_owned())].into(),
+            ..PlanOptions::default()
         };
-        let kind = KINDS.into_iter().find(|kind| stated(kind).is_some());
-        let kind = kind
-            .unwrap_or_else(|| panic!("{name}: no line `# KIND: REPORT…` with one of {KINDS:?}"))
-            .to_owned();
-        let (good, bad) = (stated("good"), stated("bad"));
-        let mut cases = Vec::new();
-        for (line, is_good) in [(&good, true), (&bad, false)] {
-            for (var, version) in line.iter().flat_map(|line| versions(line)) {
-                let request = PlanOptions {
-                    vars: [(var, version.clone())].into(),
-                    ..PlanOptions::default()
-                };
-                let loaded = plan_workflow_file(&path, &request)
-                    .unwrap_or_else(|problems| panic!("{name}: {problems}"));
-                cases.push((version, is_good, loaded.plans));
-            }
-        }
-        all.push(Bug {
-            name,
-            kind,
-            good,
-            bad,
-            cases,
+        let planned = plan_workflow_file(path, &options)
+            .unwrap_or_else(|problems| panic!("{}: {problems}", path.display()));
+        stated.push(StatedVersion {
+            version: version.to_owned(),
+            is_good,
+            plans: planned.plans,
         });
     }
-    all.sort_by(|a, b| a.name.cmp(&b.name));
-    all
+    stated
+}
+
+/// The value in the comment `# KEY: VALUE`, of which a file may have at most one.
+fn comment_value(text: &str, key: &str) -> Option<String> {
+    let prefix = format!("# {key}: ");
+    let values: Vec<&str> = text
+        .lines()
+        .filter_map(|line| line.strip_prefix(&prefix))
+        .collect();
+
+    assert!(values.len() <= 1, "two lines `# {key}:` in\n{text}");
+    values.first().map(|value| (*value).to_owned())
+}
+
+fn read_bug(path: &Path) -> Bug {
+    let name = path
+        .file_stem()
+        .expect("a name")
+        .to_string_lossy()
+        .into_owned();
+    let text = std::fs::read_to_string(path).expect("a file");
+    let Some(kind) = KINDS
+        .into_iter()
+        .find(|kind| comment_value(&text, kind).is_some())
+    else {
+        panic!("{name}: no line `# KIND: REPORT…` with one of {KINDS:?}")
+    };
+    let good = comment_value(&text, "good");
+    let bad = comment_value(&text, "bad");
+
+    let mut versions = Vec::new();
+    for (line, is_good) in [(&good, true), (&bad, false)] {
+        if let Some(line) = line {
+            versions.extend(plan_stated_versions(path, line, is_good));
+        }
+    }
+    Bug {
+        name,
+        kind: kind.to_owned(),
+        good,
+        bad,
+        versions,
+    }
+}
+
+/// All files of `workflows/bugs`, sorted by name.
+fn bugs() -> Vec<Bug> {
+    let entries = std::fs::read_dir(root().join("workflows/bugs")).expect("a folder");
+    let mut bugs: Vec<Bug> = entries
+        .map(|entry| read_bug(&entry.expect("an entry").path()))
+        .collect();
+    bugs.sort_by(|left, right| left.name.cmp(&right.name));
+    bugs
 }
 
 impl Bug {
     fn known_bad(&self) -> &[KnownBad] {
-        let (_, _, plans) = &self.cases[0];
-        &plans[0].known_bad
+        &self.versions[0].plans[0].known_bad
     }
 }
 
@@ -99,6 +126,7 @@ fn each_names_its_kind_and_its_versions() {
     for bug in bugs() {
         let name = &bug.name;
         let is_open = bug.kind == "open";
+
         assert_eq!(
             bug.good.is_none(),
             is_open,
@@ -109,7 +137,7 @@ fn each_names_its_kind_and_its_versions() {
             is_open || bug.kind == "regression",
             "{name}: only a regression and an open bug have bad versions"
         );
-        let named: Vec<&String> = bug.cases.iter().map(|(version, _, _)| version).collect();
+        let named: Vec<&String> = bug.versions.iter().map(|stated| &stated.version).collect();
         assert_eq!(
             named.iter().collect::<BTreeSet<_>>().len(),
             named.len(),
@@ -118,46 +146,58 @@ fn each_names_its_kind_and_its_versions() {
     }
 }
 
-fn is_about(entry: &KnownBad, kubeadm: Option<&str>, etcd: Option<&str>) -> bool {
-    let release = |version: Option<&str>| {
-        version.map_or(Build::Unknown, |version| Build::Release(version.to_owned()))
+fn build_of(version: Option<&str>) -> Build {
+    match version {
+        Some(version) => Build::Release(version.to_owned()),
+        None => Build::Unknown,
+    }
+}
+
+/// Whether an entry of `knownBad` certainly applies to these releases. `None` is a version that is not known.
+fn applies_to(entry: &KnownBad, kubeadm: Option<&str>, etcd: Option<&str>) -> bool {
+    let builds = Builds {
+        kubeadm: build_of(kubeadm),
+        etcd: build_of(etcd),
     };
-    entry.affects(&Builds {
-        kubeadm: release(kubeadm),
-        etcd: release(etcd),
-    }) == Affected::Yes
+    entry.affects(&builds) == Affected::Yes
+}
+
+fn is_known_bad_in_kubeadm(known_bad: &[KnownBad], version: &str) -> bool {
+    known_bad
+        .iter()
+        .any(|entry| applies_to(entry, Some(version), None))
+}
+
+/// The version of the kubeadm under test: the target of the plan's upgrade if it has one, else the cluster's.
+fn tested_kubeadm_version(plan: &Plan) -> Option<&str> {
+    for task in &plan.tasks {
+        if let Step::Upgrade(upgrade) = &task.step {
+            return Some(&upgrade.to);
+        }
+    }
+    plan.cluster.kubernetes.as_deref()
 }
 
 #[test]
 fn known_bad_means_just_the_bad_versions() {
     for bug in bugs() {
-        for (version, good, plans) in &bug.cases {
-            for plan in plans {
-                // the version that a failed task has run
-                let upgraded = plan.tasks.iter().find_map(|task| {
-                    if let Step::Upgrade(upgrade) = &task.step {
-                        Some(&*upgrade.to)
-                    } else {
-                        None
-                    }
-                });
-                let (kubeadm, etcd) = (
-                    upgraded.or(plan.cluster.kubernetes.as_deref()),
-                    plan.cluster.etcd.version.as_deref(),
-                );
-                let about: Vec<_> = plan
+        for stated in &bug.versions {
+            let case = format!("{} with {}", bug.name, stated.version);
+            for plan in &stated.plans {
+                let kubeadm = tested_kubeadm_version(plan);
+                let etcd = plan.cluster.etcd.version.as_deref();
+
+                let applying: Vec<&KnownBad> = plan
                     .known_bad
                     .iter()
-                    .filter(|entry| is_about(entry, kubeadm, etcd))
+                    .filter(|entry| applies_to(entry, kubeadm, etcd))
                     .collect();
-                assert_eq!(about.is_empty(), *good, "{} with {version}", bug.name);
-                assert!(
-                    about
-                        .iter()
-                        .all(|entry| entry.strict && entry.fails.error.is_some()),
-                    "{} with {version} is not exact",
-                    bug.name
-                );
+
+                assert_eq!(applying.is_empty(), stated.is_good, "{case}");
+                for entry in applying {
+                    assert!(entry.strict, "{case} is not exact");
+                    assert!(entry.fails.error.is_some(), "{case} is not exact");
+                }
             }
         }
     }
@@ -177,16 +217,11 @@ fn bugs_without_a_fix_are_known_in_the_newest_version_whose_code_was_read() {
             .unwrap_or_else(|problems| panic!("{name}: {problems}"));
 
         let known_bad = &loaded.plans[0].known_bad;
-        assert!(
-            known_bad
-                .iter()
-                .any(|entry| is_about(entry, Some("v1.38.0-rc.0"), None)),
-            "{name}"
-        );
+        assert!(is_known_bad_in_kubeadm(known_bad, "v1.38.0-rc.0"), "{name}");
     }
 }
 
-/// By the sources of these releases, of which `images/kindest-node` lists an image.
+/// The expected bugs follow from reading the sources of these releases, for which `images/kindest-node` lists an image.
 #[test]
 fn known_bad_covers_the_images_that_kind_has_published() {
     let expected = [
@@ -196,66 +231,70 @@ fn known_bad_covers_the_images_that_kind_has_published() {
     ];
 
     for version in ["v1.34.11", "v1.35.8", "v1.36.4", "v1.37.0"] {
-        let is_affected = |bug: &Bug| {
-            bug.known_bad()
-                .iter()
-                .any(|entry| is_about(entry, Some(version), None))
-        };
         let affected: Vec<String> = bugs()
             .into_iter()
-            .filter(is_affected)
+            .filter(|bug| is_known_bad_in_kubeadm(bug.known_bad(), version))
             .map(|bug| bug.name)
             .collect();
         assert_eq!(affected, expected, "{version}");
     }
 }
 
+/// The Kubernetes versions with a patch number, such as `v1.36.3`, outside of a workflow's comments.
+fn patch_versions_in(workflow: &str) -> Vec<&str> {
+    workflow
+        .lines()
+        .filter(|line| !line.trim_start().starts_with('#'))
+        .flat_map(|line| line.split(|c: char| !c.is_ascii_alphanumeric() && c != '.'))
+        // Cluster API's versions begin with v1.1.
+        .filter(|word| word.starts_with("v1.3") && word.split('.').count() == 3)
+        .collect()
+}
+
 /// Users have other patch versions than joinder's default.
 #[test]
 fn an_example_names_a_patch_version_only_to_show_a_bug_of_it() {
-    let folders = std::fs::read_dir(root().join("workflows"))
-        .expect("a folder")
-        .flatten();
+    for file in files_below(&root().join("workflows")) {
+        let text = std::fs::read_to_string(&file).expect("a file");
+        let is_regression = text.contains("\n# regression: ");
+        let bad_versions = comment_value(&text, "bad").unwrap_or_default();
 
-    for file in folders
-        .flat_map(|folder| std::fs::read_dir(folder.path()).expect("a folder"))
-        .flatten()
-    {
-        let text = std::fs::read_to_string(file.path()).expect("a file");
-        let bad_versions = text
-            .lines()
-            .find_map(|line| line.strip_prefix("# bad: "))
-            .unwrap_or_default();
-        let lines = text
-            .lines()
-            .filter(|line| !line.trim_start().starts_with('#'));
-        let words =
-            lines.flat_map(|line| line.split(|c: char| !c.is_ascii_alphanumeric() && c != '.'));
-
-        // Cluster API's versions begin with v1.1
-        for version in words.filter(|word| word.starts_with("v1.3") && word.split('.').count() == 3)
-        {
-            let is_needed = text.contains("\n# regression: ") && bad_versions.contains(version);
+        for version in patch_versions_in(&text) {
             assert!(
-                is_needed,
+                is_regression,
                 "{}: write a minor version in place of {version}",
-                file.path().display()
+                file.display()
+            );
+            assert!(
+                bad_versions.contains(version),
+                "{}: write a minor version in place of {version}",
+                file.display()
             );
         }
     }
 }
 
+/// The rows of tables in a part of the page that are about a bug: those that begin with a link.
+fn bug_rows(markdown: &str) -> Vec<&str> {
+    markdown
+        .lines()
+        .filter(|line| line.starts_with("| [`"))
+        .collect()
+}
+
 #[test]
 fn the_page_of_known_bugs_is_up_to_date() {
     let page = std::fs::read_to_string(root().join(PAGE)).expect("a file");
-    let is_row = |line: &&str| line.starts_with("| [`");
+    let bugs = bugs();
+    assert_eq!(bug_rows(&page).len(), bugs.len(), "one row for each file");
+
     for Bug {
         name,
         kind,
         good,
         bad,
         ..
-    } in bugs()
+    } in bugs
     {
         let heading = format!("(`{kind}`)\n");
         let section = page
@@ -263,37 +302,29 @@ fn the_page_of_known_bugs_is_up_to_date() {
             .find(|section| section.contains(&heading))
             .unwrap_or_else(|| panic!("no section of {kind}"));
         let link = format!("](../../workflows/bugs/{name}.yaml)");
-        let rows: Vec<&str> = section
-            .lines()
-            .filter(|line| is_row(line) && line.contains(&link))
-            .collect();
-        let [row] = rows[..] else {
-            panic!("{name}: {} rows in the section of {kind}", rows.len())
-        };
-        let cells: Vec<&str> = row.split('|').map(str::trim).collect();
+        let mut rows = bug_rows(section);
+        rows.retain(|row| row.contains(&link));
+        assert_eq!(rows.len(), 1, "{name} in the section of {kind}");
+
+        let cells: Vec<&str> = rows[0].split('|').map(str::trim).collect();
         for versions in [good, bad].into_iter().flatten() {
             assert!(
                 cells.contains(&versions.as_str()),
-                "{name}: no cell {versions:?} in {row}"
+                "{name}: no cell {versions:?} in {cells:?}"
             );
         }
     }
-    assert_eq!(
-        page.lines().filter(is_row).count(),
-        bugs().len(),
-        "rows of files that do not exist"
-    );
 }
 
-/// `1.31.x, 1.32.12+, 1.34.4–1.34.9`.
+/// The versions of kubeadm and etcd that these entries cover, as the page writes them: `1.31.x, 1.32.12+, 1.34.4–1.34.9`.
 fn describe_affected(known_bad: &[KnownBad]) -> String {
     let mut ranges = BTreeSet::new();
-    for (minor, demand) in known_bad
+    for (minor, constraint) in known_bad
         .iter()
         .flat_map(|entry| entry.kubeadm.iter().chain(&entry.etcd))
     {
         let patches: Vec<u32> = (0..=LAST_PATCH)
-            .filter(|patch| demand.matches(&format!("{minor}.{patch}")))
+            .filter(|patch| constraint.matches(&format!("{minor}.{patch}")))
             .collect();
         ranges.insert((minor, patches[0], patches[patches.len() - 1]));
     }
@@ -315,33 +346,35 @@ fn describe_affected(known_bad: &[KnownBad]) -> String {
     reason = "the environment asks a test to write"
 )]
 fn the_affected_versions_on_the_page_are_made_from_known_bad() {
-    let (page, bugs) = (
-        std::fs::read_to_string(root().join(PAGE)).expect("a file"),
-        bugs(),
-    );
+    let page = std::fs::read_to_string(root().join(PAGE)).expect("a file");
+    let mut bugs = bugs();
+    bugs.retain(|bug| !bug.known_bad().is_empty());
 
-    let (mut updated, mut column) = (String::new(), None);
+    let mut expected_page = String::new();
+    let mut affected_column = None;
     for line in page.lines() {
         let mut cells: Vec<String> = line.split('|').map(str::to_owned).collect();
         if line.starts_with("| bug ") || line.starts_with("| problem ") {
-            column = cells.iter().position(|cell| cell.trim() == AFFECTED);
+            affected_column = cells.iter().position(|cell| cell.trim() == AFFECTED);
         }
-        if let Some(bug) = bugs.iter().find(|bug| {
-            line.starts_with(&format!("| [`{}`]", bug.name)) && !bug.known_bad().is_empty()
-        }) {
-            let column = column
+
+        let bug_of_row = bugs
+            .iter()
+            .find(|bug| line.starts_with(&format!("| [`{}`]", bug.name)));
+        if let Some(bug) = bug_of_row {
+            let column = affected_column
                 .unwrap_or_else(|| panic!("the table of {} has no column {AFFECTED:?}", bug.name));
             cells[column] = format!(" {} ", describe_affected(bug.known_bad()));
         }
-        updated += &cells.join("|");
-        updated.push('\n');
+        expected_page += &cells.join("|");
+        expected_page.push('\n');
     }
 
     if std::env::var_os("JOINDER_UPDATE").is_some() {
-        std::fs::write(root().join(PAGE), updated).expect("written");
+        std::fs::write(root().join(PAGE), expected_page).expect("written");
     } else {
         assert!(
-            updated == page,
+            expected_page == page,
             "{PAGE} is out of date: JOINDER_UPDATE=1 cargo test --test workflow"
         );
     }

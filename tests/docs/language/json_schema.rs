@@ -32,7 +32,7 @@ pub(crate) fn schema() -> Value {
     schema
 }
 
-/// The types as JSON Schema, in which the keys of [`ONE_OF`] are where they are in files.
+/// The JSON Schema of the Rust types, without templates. Enums are rewritten to the maps that a file has in their place.
 pub(crate) fn types() -> Value {
     let mut schema = SchemaSettings::draft2020_12()
         .into_generator()
@@ -53,7 +53,7 @@ pub(crate) fn types() -> Value {
     schema
 }
 
-/// A task may also be an `import`, which is replaced before tasks are read, or have only `expect`.
+/// Adds the two kinds of task without a step: an `import`, which is replaced before tasks are read, and a task with only `expect`.
 fn allow_tasks_without_step(task: &mut Value) {
     task["properties"]["import"] = json!({"type": "string", "description": "The tasks of this file, relative to the one that names it, in this one's place."});
 
@@ -78,7 +78,7 @@ fn flatten_enum(map: &mut Value, defs: &Value) {
         .expect("an enum")
     {
         let (key, value) = first_property(variant).expect("a key");
-        // `args` and `dir` stand next to `cmd`
+        // If the variant's type has the variant's key itself, all its keys move up: `args` and `dir` stand next to `cmd`.
         if let Some(siblings) = resolve(value, defs)["properties"].as_object()
             && siblings.contains_key(key)
         {
@@ -104,7 +104,7 @@ fn flatten_enum(map: &mut Value, defs: &Value) {
     }
 }
 
-/// An enum whose variants are keys is a map with exactly one of them.
+/// Rewrites an enum whose variants each have one key into a map that takes exactly one of those keys. Leaves other types alone.
 fn turn_enum_into_map(definition: &mut Value) {
     let Some(variants) = definition.get("oneOf").and_then(Value::as_array) else {
         return;
@@ -143,6 +143,7 @@ pub(super) fn resolve<'a>(schema: &'a Value, defs: &'a Value) -> &'a Value {
     }
 }
 
+/// Removes the definitions that nothing refers to, and repeats that, because a removal can leave others unused.
 fn remove_unused_definitions(schema: &mut Value) {
     loop {
         let mut used = BTreeSet::new();
@@ -176,11 +177,11 @@ fn collect_references(schema: &Value, names: &mut BTreeSet<String>) {
     }
 }
 
-/// Wherever a value is typed, a text with a template may stand.
+/// Lets a text with a template, `{{ … }}`, stand wherever the schema takes a number, a boolean or only certain texts.
 fn allow_templates(schema: &mut Value) {
     match schema {
         Value::Object(object) => {
-            // a template would be valid as each of an enum's words
+            // A template matches every alternative of an enum, which `oneOf` would refuse.
             if !object.contains_key("properties")
                 && let Some(alternatives) = object.remove("oneOf")
             {
@@ -197,7 +198,7 @@ fn allow_templates(schema: &mut Value) {
     }
 }
 
-/// Description and default stay outside of the alternatives, where editors find them.
+/// Turns a schema into "this or a template". Description and default stay outside of the alternatives, where editors find them.
 fn add_template_alternative(object: &mut Map<String, Value>) {
     let description = object.remove("description");
     let default = object.remove("default");
@@ -212,7 +213,7 @@ fn add_template_alternative(object: &mut Map<String, Value>) {
     }
 }
 
-/// A key that may be left out may not be null.
+/// Removes `null` from what a schema takes. schemars allows it for each `Option`, but a file must leave such a key out.
 fn forbid_null(object: &mut Map<String, Value>) {
     let null = json!("null");
     if let Some(Value::Array(kinds)) = object.get_mut("type") {
@@ -242,7 +243,7 @@ fn is_typed(schema: &Map<String, Value>) -> bool {
         return takes_number_or_boolean;
     }
 
-    // a Scalar takes numbers and every text
+    // A type that takes both numbers and texts is a `Scalar`, which takes templates already.
     let restricts_text = ["enum", "pattern", "const"]
         .iter()
         .any(|key| schema.contains_key(*key));

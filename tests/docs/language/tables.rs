@@ -43,6 +43,7 @@ pub(crate) fn sections(types: &Value, parent: &str, keys: &[&str]) -> String {
         .collect()
 }
 
+/// The section on one key: the first paragraph of its description, its type or a table of its keys, and the other paragraphs.
 fn section(key: &str, property: &Value, defs: &Value) -> String {
     let property = flattened_definition(key, defs).unwrap_or_else(|| without_null(property));
     let definition = resolve(property, defs);
@@ -69,16 +70,17 @@ fn section(key: &str, property: &Value, defs: &Value) -> String {
     text
 }
 
-/// The type that is named like a key and has that key itself: `args` and `dir` stand next to `cmd`, and are described with it.
+/// The type that is named like this key and also has it as a property, as `Cmd` has `cmd`, `args` and `dir`. `None` for other keys.
 fn flattened_definition<'a>(key: &str, defs: &'a Value) -> Option<&'a Value> {
     let (_, definition) = defs
         .as_object()?
         .iter()
         .find(|(name, _)| name.eq_ignore_ascii_case(key))?;
-    definition["properties"]
-        .get(key)
-        .is_some()
-        .then_some(definition)
+    if definition["properties"].get(key).is_some() {
+        Some(definition)
+    } else {
+        None
+    }
 }
 
 /// A map inside another one, which gets a table of its own.
@@ -88,7 +90,7 @@ struct NestedMap<'a> {
     schema: &'a Value,
 }
 
-/// The keys of a map, and below them those of the maps in it.
+/// A Markdown table of a map's keys, with the required ones first, followed by a table for each map inside it.
 pub(crate) fn table(map: &Value, defs: &Value) -> String {
     let Some(properties) = map["properties"]
         .as_object()
@@ -130,6 +132,7 @@ pub(crate) fn table(map: &Value, defs: &Value) -> String {
     text
 }
 
+/// The row of one key. If the schema has no default, the description may end with one, as in `… Default: the first node.`
 fn row(map: &Value, key: &str, defs: &Value) -> String {
     let property = &map["properties"][key];
     let full_description = description_as_line(property);
@@ -199,7 +202,7 @@ fn elements(value: &Value) -> &[Value] {
     value.as_array().map_or(&[][..], Vec::as_slice)
 }
 
-/// Without the null of a key that may be left out.
+/// The schema of `T` for that of an `Option<T>`; any other schema as it is.
 fn without_null(schema: &Value) -> &Value {
     match elements(&schema["anyOf"]) {
         [inner, null] if null["type"] == "null" => inner,
@@ -215,6 +218,7 @@ fn known_type_name(schema: &Value) -> Option<&'static str> {
         .map(|(_, name)| *name)
 }
 
+/// What the reference calls the type of this schema, such as `text` or `list: duration`.
 fn type_name(schema: &Value, defs: &Value) -> String {
     if let Some(known) = known_type_name(schema) {
         return known.to_owned();

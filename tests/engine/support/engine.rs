@@ -1,7 +1,7 @@
 //! An engine in memory, for tests: each call is recorded, then executed by the rules of a real engine (Docker, `moby/daemon`), refused, or
 //! never answered.
 //!
-//! Like a real engine, it knows nothing of what runs in containers: the test provides processes as a [`Program`].
+//! Like a real engine, it knows nothing of what runs in containers: the test provides processes as a [`FakeProgram`].
 
 use std::collections::BTreeMap;
 use std::future::pending;
@@ -24,7 +24,7 @@ use joinder::engine::archive::read_files;
 use joinder::engine::label::Labels;
 use joinder::engine::{
     Container, ContainerEngine, ContainerSpec, EngineError, EngineErrorKind, EngineInfo, Exec,
-    Image, Network, NetworkSpec, PullProgress, Tar, Volume,
+    Image, Network, NetworkAttachment, NetworkSpec, OutputChunk, PullProgress, Tar, Volume,
 };
 use joinder::sys::lock;
 
@@ -63,17 +63,17 @@ pub enum FailingCalls {
 }
 
 impl FailingCalls {
-    /// Whether a call is one of these. If so, it counts against `times`.
-    fn claim(&mut self, number: usize, call: &EngineCall) -> bool {
+    /// Returns whether `call`, which is the engine's call number `number` (from 1), must fail. A match uses up one of `times`.
+    fn matches_and_count(&mut self, number: usize, call: &EngineCall) -> bool {
         match self {
             Self::Nth(failing) => number == *failing,
             Self::FromNth(first_failing) => number >= *first_failing,
             Self::Next {
-                action: op,
+                action,
                 target,
                 times,
             } => {
-                let is_match = *times > 0 && *op == call.action && *target == call.target;
+                let is_match = *times > 0 && *action == call.action && *target == call.target;
                 if is_match {
                     *times -= 1;
                 }
@@ -136,7 +136,7 @@ impl FakeProgram for FixedOutput {
 
 /// An engine in memory. Clones share the same state.
 ///
-/// A call that hangs only returns an error if a [`joinder::engine::timeouts::Deadline`] is used. Meant for tokio's paused time.
+/// A call that hangs only returns an error if a [`joinder::engine::timeouts::TimeoutEngine`] is used. Meant for tokio's paused time.
 #[derive(Clone)]
 pub struct FakeEngine {
     program: Arc<dyn FakeProgram>,
@@ -190,6 +190,7 @@ impl FakeEngine {
         self.state().early_exits.insert(name.to_owned(), exit);
     }
 
+    /// Makes the container exit with this code, and appends `log` to its log.
     pub fn exit_now(&self, name: &str, code: i64, log: &str) {
         if let Some(container) = self.state().containers.get_mut(name) {
             container.exit(code, log);
@@ -241,7 +242,8 @@ impl FakeEngine {
         reply.map_err(|refusal| refusal.into_error(action, target))
     }
 
-    /// Records a call, and executes it unless a rule makes it fail. `None` if it never gets an answer.
+    /// Records a call, and executes it unless a rule of [`Self::fail_calls`] makes it fail.
+    /// Returns `None` if the caller must never get an answer.
     fn dispatch<T>(
         &self,
         action: &'static str,
@@ -528,6 +530,7 @@ impl Refusal {
             target: target.to_owned(),
             message: self.message,
             kind: self.kind,
+            specific_hint: None,
         }
     }
 }
@@ -567,7 +570,7 @@ struct FakeVolume {
 
 struct FakeContainer {
     info: Container,
-    network: Option<(String, Ipv4Addr)>,
+    network: Option<NetworkAttachment>,
     log: String,
     files: Files,
     processes: JoinSet<()>,
@@ -582,7 +585,7 @@ impl FakeContainer {
             image: spec.image,
             state: "created".into(),
             exit_code: None,
-            address: spec.network.as_ref().map(|(_, address)| *address),
+            address: spec.network.as_ref().map(|attachment| attachment.address),
             ports: spec.ports,
         };
         Self {
@@ -601,14 +604,14 @@ impl FakeContainer {
     fn is_in_network(&self, name: &str) -> bool {
         self.network
             .as_ref()
-            .is_some_and(|(network, _)| network == name)
+            .is_some_and(|attachment| attachment.network == name)
     }
 
     fn uses_host_port(&self, port: u16) -> bool {
         self.info.ports.values().any(|used| *used == port)
     }
 
-    /// Fails if both need the same host port or the same address.
+    /// Fails if this container needs the same host port or the same address as `other`.
     fn check_no_conflict(&self, other: &Self) -> Reply<()> {
         for &port in self.info.ports.values() {
             if other.uses_host_port(port) {
@@ -636,7 +639,8 @@ impl FakeContainer {
         self.processes = JoinSet::new();
     }
 
-    /// An archive with the file at `path`. For a folder, `DIR/.`, it is only a placeholder.
+    /// Returns a tar archive with the file at `path`, as `docker cp` does.
+    /// For the contents of a folder (`DIR/.`) it returns placeholder bytes, which are no archive.
     fn pack(&self, path: &str) -> Reply<Vec<u8>> {
         if let Some(dir) = path.strip_suffix("/.") {
             let prefix = format!("{dir}/");
@@ -674,7 +678,7 @@ struct State {
 }
 
 impl State {
-    /// Returns the number of the call, from 1.
+    /// Records a call, cancels the tokens that wait for it, and returns its number, from 1.
     fn record_call(&mut self, call: EngineCall) -> usize {
         self.calls.push(call);
         let number = self.calls.len();
@@ -687,9 +691,10 @@ impl State {
         number
     }
 
+    /// How this call must fail according to the first rule that matches it; `None` if it must succeed.
     fn failure_mode(&mut self, number: usize, call: &EngineCall) -> Option<FailureMode> {
         for rule in &mut self.failure_rules {
-            if rule.calls.claim(number, call) {
+            if rule.calls.matches_and_count(number, call) {
                 return Some(rule.mode);
             }
         }
@@ -730,7 +735,7 @@ impl State {
             );
             return Err(Refusal::new(EngineErrorKind::NameTaken, message));
         }
-        if let Some((network, _)) = &spec.network
+        if let Some(NetworkAttachment { network, .. }) = &spec.network
             && !self.networks.contains_key(network)
         {
             let message = format!("network {network} not found");
@@ -774,6 +779,7 @@ impl State {
         Ok(())
     }
 
+    /// Runs `program` in the background of a running container, as `docker exec` does, and returns the pipes to it.
     fn start_process(
         &mut self,
         name: &str,
@@ -801,8 +807,12 @@ impl State {
         });
         self.exec_exit_codes.push(exit_code);
 
-        let output = ReaderStream::with_capacity(output_reader, PIPE_BUFFER_BYTES)
-            .map(|chunk| Ok((Pipe::Out, chunk.unwrap_or_default())));
+        let output = ReaderStream::with_capacity(output_reader, PIPE_BUFFER_BYTES).map(|bytes| {
+            Ok(OutputChunk {
+                pipe: Pipe::Out,
+                bytes: bytes.unwrap_or_default(),
+            })
+        });
         Ok(Exec {
             id,
             input: Box::pin(input_writer),
@@ -914,7 +924,7 @@ impl State {
     }
 }
 
-/// A filter is `key` or `key=value`.
+/// Whether the labels match all of Docker's label filters. A filter is `key` or `key=value`.
 fn matches_filters(labels: &Labels, filters: &[String]) -> bool {
     filters.iter().all(|filter| match filter.split_once('=') {
         Some((key, expected)) => labels.get(key).is_some_and(|value| value == expected),

@@ -16,18 +16,24 @@ pub(super) struct Kubernetes {
     /// etcd's members by node; a learner is no voter yet.
     members: BTreeMap<String, Member>,
     /// Nodes whose API server is ready.
-    apis: BTreeSet<String>,
+    ready_api_servers: BTreeSet<String>,
     /// Node objects, all Ready.
     nodes: BTreeSet<String>,
-    /// Nodes of an etcd alone whose etcd runs.
-    running: BTreeSet<String>,
+    /// In a cluster of only etcd: the nodes whose etcd runs.
+    running_etcds: BTreeSet<String>,
     /// An id is never given again.
     last_member_id: u64,
     store: Store,
     /// Pods that are not Ready.
-    unready: BTreeSet<String>,
+    unready_pods: BTreeSet<String>,
     /// Nodes that have another name than their container, by container.
     renamed: BTreeMap<String, RenamedNode>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Role {
+    Voter,
+    Learner,
 }
 
 struct RenamedNode {
@@ -36,13 +42,13 @@ struct RenamedNode {
 }
 
 impl Kubernetes {
-    /// `kubeadm init` makes it on this node. Pods that a test has declared not Ready stay so.
+    /// Starts the cluster again with this node as its only member, as `kubeadm init` does. Pods that a test has declared not Ready stay so.
     pub(super) fn init(&mut self, node: &str, address: Option<Ipv4Addr>) {
         *self = Self {
-            unready: std::mem::take(&mut self.unready),
+            unready_pods: std::mem::take(&mut self.unready_pods),
             ..Self::default()
         };
-        self.add(node, address, false);
+        self.add_member(&peer_url_of(address), node, Role::Voter);
         self.start_member(node);
     }
 
@@ -55,7 +61,7 @@ impl Kubernetes {
         if self.has_learner() {
             return Err("etcdserver: too many learner members in cluster");
         }
-        self.add(node, address, true);
+        self.add_member(&peer_url_of(address), node, Role::Learner);
         Ok(())
     }
 
@@ -63,18 +69,14 @@ impl Kubernetes {
         self.members.values().any(|member| member.is_learner)
     }
 
-    fn add(&mut self, node: &str, address: Option<Ipv4Addr>, learner: bool) {
-        let address = address.expect("nodes are in a network");
-        self.add_with_url(node, &format!("https://{address}:2380"), learner);
-    }
-
-    fn add_with_url(&mut self, node: &str, peer_url: &str, learner: bool) {
+    /// Adds a member that has not started yet, and so has no name.
+    fn add_member(&mut self, peer_url: &str, node: &str, role: Role) {
         self.last_member_id += 1;
         let member = Member {
             id: MemberId(self.last_member_id),
             name: String::new(),
             peer_urls: vec![peer_url.to_owned()],
-            is_learner: learner,
+            is_learner: role == Role::Learner,
         };
         self.members.insert(node.to_owned(), member);
     }
@@ -94,6 +96,7 @@ impl Kubernetes {
             .ok_or("etcdserver: member not found")
     }
 
+    /// Gives the node's member its name, as etcd does when a member starts for the first time.
     pub(super) fn start_member(&mut self, node: &str) {
         let name = self.name_of(node).to_owned();
         if let Some(member) = self.members.get_mut(node) {
@@ -110,13 +113,15 @@ impl Kubernetes {
         self.renamed.insert(node.to_owned(), renamed);
     }
 
+    /// The name that Kubernetes and etcd use for the node in this container.
     fn name_of<'a>(&'a self, node: &'a str) -> &'a str {
         self.renamed
             .get(node)
             .map_or(node, |renamed| renamed.name.as_str())
     }
 
-    /// What etcd's manifest says on a node whose learner has just been added.
+    /// The `--initial-cluster` and `--name` in etcd's manifest on this node.
+    /// `None` unless the node's learner has been added and has not started yet.
     pub(super) fn initial_cluster(&self, node: &str) -> Option<Notice> {
         let member = self.members.get(node)?;
         if !member.is_learner || member.has_started() {
@@ -134,37 +139,42 @@ impl Kubernetes {
         })
     }
 
-    /// A node's etcd begins; the first one of an etcd alone founds it with those that are named.
+    /// Starts etcd with these arguments in a cluster of only etcd. The first one to start creates all members of `--initial-cluster`.
     pub(super) fn start_etcd(&mut self, node: &str, argv: &[String]) {
         if flag_value(argv, "initial-cluster-state") == "new" && self.members.is_empty() {
             for entry in flag_value(argv, "initial-cluster").split(',') {
-                if let Some((name, url)) = entry.split_once('=') {
-                    self.add_with_url(name, url, false);
+                if let Some((name, peer_url)) = entry.split_once('=') {
+                    self.add_member(peer_url, name, Role::Voter);
                 }
             }
         }
 
+        // A member that was added by its URL is stored under a placeholder until its node is known.
         let peer_url = flag_value(argv, "initial-advertise-peer-urls");
-        if let Some(key) = self.node_with_peer_url(peer_url)
-            && let Some(member) = self.members.remove(&key)
+        if let Some(placeholder) = self.node_with_peer_url(peer_url)
+            && let Some(member) = self.members.remove(&placeholder)
         {
             self.members.insert(node.to_owned(), member);
         }
-        self.running.insert(node.to_owned());
+
+        self.running_etcds.insert(node.to_owned());
         self.start_member(node);
     }
 
     pub(super) fn is_etcd_running(&self, node: &str) -> bool {
-        self.running.contains(node)
+        self.running_etcds.contains(node)
     }
 
-    /// A node's etcd ends; did it run?
+    /// Stops the node's etcd, and returns whether it was running.
     pub(super) fn stop_etcd(&mut self, node: &str) -> bool {
-        self.running.remove(node)
+        self.running_etcds.remove(node)
     }
 
-    /// etcd's own rules, as far as the tests need them. A node is known by its URL.
-    pub(super) fn change(&mut self, change: &MemberChange) -> Result<Vec<Member>, &'static str> {
+    /// Applies a call of etcd's membership API. Returns the new member list, or the error with which etcd refuses the call.
+    pub(super) fn change_members(
+        &mut self,
+        change: &MemberChange,
+    ) -> Result<Vec<Member>, &'static str> {
         match change {
             MemberChange::Add { peer_url, learner } => {
                 if self.node_with_peer_url(peer_url).is_some() {
@@ -173,7 +183,9 @@ impl Kubernetes {
                 if *learner && self.has_learner() {
                     return Err("etcdserver: too many learner members in cluster");
                 }
-                self.add_with_url(&format!("at {peer_url}"), peer_url, *learner);
+                let role = if *learner { Role::Learner } else { Role::Voter };
+                let placeholder_node = format!("at {peer_url}");
+                self.add_member(peer_url, &placeholder_node, role);
             }
             MemberChange::Promote { id } => {
                 let node = self.node_with_id(*id)?;
@@ -187,7 +199,7 @@ impl Kubernetes {
             MemberChange::Remove { id } => {
                 let node = self.node_with_id(*id)?;
                 self.members.remove(&node);
-                self.running.remove(&node);
+                self.running_etcds.remove(&node);
             }
             MemberChange::Update { id, peer_url } => {
                 let node = self.node_with_id(*id)?;
@@ -196,7 +208,7 @@ impl Kubernetes {
                     .and_modify(|member| member.peer_urls = vec![peer_url.clone()]);
             }
         }
-        Ok(self.list())
+        Ok(self.member_list())
     }
 
     pub(super) fn promote(&mut self, node: &str) {
@@ -206,13 +218,13 @@ impl Kubernetes {
     }
 
     pub(super) fn serve_api(&mut self, node: &str) {
-        self.apis.insert(node.to_owned());
+        self.ready_api_servers.insert(node.to_owned());
     }
 
-    /// `kubeadm reset`: no member and no API server, but a Node object.
+    /// Removes the node's member and API server, as `kubeadm reset` does. Its Node object stays.
     pub(super) fn leave(&mut self, node: &str) {
         self.members.remove(node);
-        self.apis.remove(node);
+        self.ready_api_servers.remove(node);
     }
 
     /// Deletes the Node object with this name.
@@ -233,17 +245,19 @@ impl Kubernetes {
         self.nodes.insert(node.to_owned());
     }
 
-    /// This pod is not Ready.
+    /// Makes this pod not Ready.
     pub(super) fn set_unready(&mut self, pod: &str) {
-        self.unready.insert(pod.to_owned());
+        self.unready_pods.insert(pod.to_owned());
     }
 
-    /// What the API server of `node` answers. Pods and kubelets are of a version that nodes are upgraded to.
+    /// The HTTP status and body with which the API server of `node` answers a GET. Pods and kubelets always report v1.37.2,
+    /// the version that the tests upgrade to.
     pub(super) fn get(&self, node: &str, path: &str) -> Result<(u16, String), String> {
-        if !self.apis.contains(node) {
+        if !self.ready_api_servers.contains(node) {
             return Err("connection refused".into());
         }
         let not_found = (404, "not found".to_owned());
+        // Kubernetes does not know a renamed node by the name of its container.
         if self
             .renamed
             .keys()
@@ -284,7 +298,7 @@ impl Kubernetes {
     }
 
     fn pod_object(&self, pod: &str) -> Value {
-        let ready = if self.unready.contains(pod) {
+        let ready = if self.unready_pods.contains(pod) {
             "False"
         } else {
             "True"
@@ -296,66 +310,79 @@ impl Kubernetes {
         json!({"status": status})
     }
 
+    /// The `cluster-info` config map, which has a token's signature unless a test has declared `bootstrap-signer` not Ready.
     fn cluster_info(&self) -> Value {
-        if self.unready.contains("bootstrap-signer") {
+        if self.unready_pods.contains("bootstrap-signer") {
             json!({"data": {}})
         } else {
             json!({"data": {"jws-kubeconfig-abcdef": "signature"}})
         }
     }
 
-    /// etcd's store as a voter gives it.
-    pub(super) fn store(&mut self, node: &str) -> Result<&mut Store, String> {
+    /// The store, for a client that connects to this node's member. Fails unless that is a voter that has started.
+    pub(super) fn store_via_member(&mut self, node: &str) -> Result<&mut Store, String> {
         self.members_from_voter(node)?;
         Ok(&mut self.store)
     }
 
-    /// etcd's store as an API server gives it.
-    pub(super) fn store_by_api(&mut self) -> Result<&mut Store, String> {
-        if self.apis.is_empty() {
+    /// The store, for a client of Kubernetes. Fails if no API server is ready.
+    pub(super) fn store_via_api_server(&mut self) -> Result<&mut Store, String> {
+        if self.ready_api_servers.is_empty() {
             Err("connection refused".into())
         } else {
             Ok(&mut self.store)
         }
     }
 
-    /// The member list as a voter gives it.
+    /// The member list, as this node's member answers it. Fails unless that is a voter that has started.
     pub(super) fn members_from_voter(&self, node: &str) -> Result<Vec<Member>, String> {
         match self.members.get(node) {
-            Some(local) if local.has_started() && !local.is_learner => Ok(self.list()),
+            Some(local) if local.has_started() && !local.is_learner => Ok(self.member_list()),
             Some(_) => Err("etcdserver: rpc not supported for learner".into()),
             None => Err("connection refused".into()),
         }
     }
 
-    /// A sample of the member of `node`.
+    /// What the agent gets when it asks this node's member for its status and the member list.
     pub(super) fn sample(&self, node: &str) -> EtcdSample {
-        let local = self.members.get(node).filter(|member| member.has_started());
-        let status = local.map(|local| MemberStatus {
-            id: local.id,
-            leader: MemberId(1),
-            term: 2,
-            is_learner: local.is_learner,
-            ..Default::default()
-        });
-        EtcdSample {
+        let mut sample = EtcdSample {
             observed_at: Stamp::now(),
-            members: local.filter(|local| !local.is_learner).map(|_| self.list()),
-            error: status
-                .is_none()
-                .then(|| "127.0.0.1:2379: connection refused".to_owned()),
-            status,
+            members: None,
+            error: None,
+            status: None,
             samples_taken: 1,
             ms_since_last_list: Some(50),
             samples_missed: 0,
+        };
+        let Some(member) = self.members.get(node).filter(|member| member.has_started()) else {
+            sample.error = Some("127.0.0.1:2379: connection refused".to_owned());
+            return sample;
+        };
+
+        sample.status = Some(MemberStatus {
+            id: member.id,
+            leader: Some(MemberId(1)),
+            term: 2,
+            is_learner: member.is_learner,
+            ..Default::default()
+        });
+        // A learner refuses to list the members.
+        if !member.is_learner {
+            sample.members = Some(self.member_list());
         }
+        sample
     }
 
-    fn list(&self) -> Vec<Member> {
-        let mut list: Vec<Member> = self.members.values().cloned().collect();
-        list.sort();
-        list
+    fn member_list(&self) -> Vec<Member> {
+        let mut members: Vec<Member> = self.members.values().cloned().collect();
+        members.sort();
+        members
     }
+}
+
+fn peer_url_of(address: Option<Ipv4Addr>) -> String {
+    let address = address.expect("nodes are in a network");
+    format!("https://{address}:2380")
 }
 
 /// The value of `--NAME=VALUE`; empty if the flag is missing.

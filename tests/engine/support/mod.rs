@@ -3,12 +3,20 @@
 mod agent;
 #[expect(unreachable_pub, reason = "the crate's own tests use this file too")]
 pub(crate) mod engine;
+mod failing_calls;
+mod finished_run;
 mod kubernetes;
+mod plans;
 mod rig;
 mod store;
 
-pub(crate) use agent::{Blindness, Nodes, Script};
-pub(crate) use rig::{
-    FinishedRun, Rig, numbered, plan, plan_after_join, plan_after_join_of_size,
-    plan_without_cluster, task, workflow,
+pub(crate) use agent::{Behavior, HiddenEvidence, Nodes};
+pub(crate) use failing_calls::{
+    ALL_FAILURE_MODES, REFUSE, count_calls_before_deletion, every_call,
 };
+pub(crate) use finished_run::FinishedRun;
+pub(crate) use plans::{
+    numbered, plan, plan_after_join, plan_after_join_of_size, plan_without_cluster, selector,
+    standard_plan, task, wait_for_time,
+};
+pub(crate) use rig::{Rig, image_file};

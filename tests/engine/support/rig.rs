@@ -8,21 +8,19 @@ use joinder::cluster::ClusterImages;
 use joinder::cluster::node::FileOverrides;
 use joinder::engine::label::{self, Labels, Lifetime};
 use joinder::engine::timeouts::TimeoutEngine;
-use joinder::event::{Event, EventRecord, Outcome};
+use joinder::event::Event;
 use joinder::fault::FaultManager;
-use joinder::kinder;
 use joinder::kubeadm::overrides::KubeadmOverrides;
-use joinder::plan::{Plan, PlanOptions, Step, Task};
-use joinder::runner::{self, CaseResult};
+use joinder::plan::Plan;
+use joinder::runner;
 use joinder::state::Bus;
 use joinder::step::CaseContext;
 use joinder::sys::stop::Stop;
 use joinder::sys::wait::timeout;
-use joinder::workflow::DurationSpec;
 use tokio::time::Instant;
 
-use super::Nodes;
 use super::engine::FakeEngine;
+use super::{FinishedRun, Nodes};
 
 /// What kubeadm would have written; the load balancer's address.
 const ADMIN_CONF: &str = "server: https://10.213.0.2:6443\n";
@@ -31,170 +29,28 @@ const RUN_TIMEOUT: Duration = Duration::from_hours(1);
 /// After a run, for what the engine may still carry out.
 const SETTLE_TIME: Duration = Duration::from_mins(10);
 
-/// A plan from a workflow's text.
-pub(crate) fn plan(text: &str) -> Plan {
-    let loaded = kinder::plan_workflow_text("test.yaml".as_ref(), text, &PlanOptions::default());
-    let mut plan = loaded
-        .unwrap_or_else(|problems| panic!("{problems}"))
-        .plans
-        .remove(0);
-    // hours of virtual time are made of calls otherwise
-    plan.load.off |= !text.contains("load:");
-    plan
+/// How [`Rig::run_with`] runs a plan.
+struct RunOptions<'a> {
+    run_id: &'a str,
+    stop: &'a Stop,
+    /// Keeps the cluster, like `--retain`.
+    retain: bool,
+    /// How long to wait after the run before listing what is left in the engine.
+    settle_time: Duration,
 }
 
-/// Create, init, join in this order, delete, with expectations.
-pub(crate) fn workflow(name: &str, order: &str) -> Plan {
-    plan(&format!(
-        "{{version: 2, cluster: {{name: {name}, controlPlanes: 3, workers: 1}}, tasks: [
-           {{name: create, timeout: 5m, create: {{}}}},
-           {{name: init, timeout: 5m, init: {{}}, expect: {{members: {{voters: 1}}}}}},
-           {{name: join, timeout: 5m, join: {{order: {order}}},
-             expect: {{members: {{voters: 3, learners: 0}}, promotion: {{max: 30s}}, nodes: {{ready: 4, within: 10s}}}}}},
-           {{name: delete, force: true, delete: {{}}}}]}}"
-    ))
-}
-
-/// A task with nothing but a step; [`plan_after_join`] counts it.
-pub(crate) fn task(name: &str, step: Step) -> Task {
-    Task {
-        timeout: DurationSpec(Duration::from_mins(5)),
-        ..Task::new(name, step)
-    }
-}
-
-/// A cluster `one` of three control planes and a worker that has joined, then these tasks.
-pub(crate) fn plan_after_join(tasks: Vec<Task>) -> Plan {
-    plan_after_join_of_size(3, 1, tasks)
-}
-
-/// Like [`plan_after_join`], for a cluster of another size.
-pub(crate) fn plan_after_join_of_size(control_planes: u8, workers: u8, tasks: Vec<Task>) -> Plan {
-    let join = if control_planes + workers > 1 {
-        ", {name: join, join: {}}"
-    } else {
-        ""
-    };
-    let mut plan = plan(&format!(
-        "{{version: 2, cluster: {{name: one, controlPlanes: {control_planes}, workers: {workers}, loadBalancer: true}},
-          tasks: [{{name: init, init: {{}}}}{join}]}}"
-    ));
-    plan.tasks.extend(tasks);
-    numbered(plan)
-}
-
-/// For steps that need no cluster.
-pub(crate) fn plan_without_cluster(tasks: Vec<Task>) -> Plan {
-    let mut plan = plan_after_join_of_size(1, 0, tasks);
-    plan.tasks.remove(0);
-    numbered(plan)
-}
-
-/// The same tasks, counted as a plan counts them.
-pub(crate) fn numbered(mut plan: Plan) -> Plan {
-    let mut index = 0;
-    for task in &mut plan.tasks {
-        index += 1;
-        task.index = index;
-        if let Step::Group(group) = &mut task.step {
-            for inner in &mut group.tasks {
-                index += 1;
-                inner.index = index;
-            }
+impl<'a> RunOptions<'a> {
+    fn new(stop: &'a Stop) -> Self {
+        Self {
+            run_id: "r1",
+            stop,
+            retain: false,
+            settle_time: SETTLE_TIME,
         }
     }
-    plan
 }
 
-/// The result and the events of a run.
-pub(crate) struct FinishedRun {
-    pub(crate) result: CaseResult,
-    pub(crate) events: Vec<Event>,
-    /// The same with their numbers and times.
-    pub(crate) entries: Vec<EventRecord>,
-    /// How long it took, in virtual time.
-    pub(crate) took: Duration,
-    /// What still carries the run's label some time later.
-    pub(crate) left: Vec<String>,
-    /// The kubeconfig among the artifacts, if it is there at the end.
-    pub(crate) kubeconfig: Option<String>,
-}
-
-impl FinishedRun {
-    /// How each task ended, in order. [`Rig::run`] checks that each has exactly one end.
-    pub(crate) fn outcomes(&self) -> Vec<Outcome> {
-        self.events
-            .iter()
-            .filter_map(|event| match event {
-                Event::TaskFinished { outcome, .. } => Some(outcome.clone()),
-                _ => None,
-            })
-            .collect()
-    }
-
-    /// How the task of this name ended.
-    pub(crate) fn outcome(&self, task: &str) -> Outcome {
-        let outcome = self.events.iter().find_map(|event| match event {
-            Event::TaskFinished { name, outcome, .. } if name == task => Some(outcome.clone()),
-            _ => None,
-        });
-        outcome.expect("a task of that name")
-    }
-
-    /// Notes and warnings, one a line.
-    pub(crate) fn messages(&self) -> String {
-        let mut lines = Vec::new();
-        for event in &self.events {
-            if let Event::Note { text } | Event::Warning { text } = event {
-                lines.push(text.as_str());
-            }
-        }
-        lines.join("\n")
-    }
-
-    /// Lines of commands: `node: line`, or `node! line` for standard error.
-    pub(crate) fn output(&self) -> Vec<String> {
-        let mut lines = Vec::new();
-        for event in &self.events {
-            if let Event::Output {
-                node,
-                is_stderr: error,
-                line,
-                ..
-            } = event
-            {
-                let separator = if *error { '!' } else { ':' };
-                lines.push(format!("{node}{separator} {line}"));
-            }
-        }
-        lines
-    }
-
-    /// The reason of the first task that failed; empty if none did.
-    pub(crate) fn reason(&self) -> String {
-        for outcome in self.outcomes() {
-            if let Outcome::Failed { reason } = outcome {
-                return reason;
-            }
-        }
-        String::new()
-    }
-
-    /// What the last clean-up reported that it could not remove.
-    pub(crate) fn reported_leftovers(&self) -> Vec<String> {
-        for event in self.events.iter().rev() {
-            if let Event::Cleaned {
-                leftovers: left, ..
-            } = event
-            {
-                return left.clone();
-            }
-        }
-        Vec::new()
-    }
-}
-
-/// An engine with nodes that work.
+/// A fake engine with the image `node`, whose nodes work unless a test makes them fail.
 pub(crate) struct Rig {
     pub(crate) engine: FakeEngine,
     pub(crate) nodes: Nodes,
@@ -207,7 +63,7 @@ impl Rig {
         Self::with_kubernetes("v1.36.3")
     }
 
-    /// With nodes of this version.
+    /// A rig whose node image has this version of Kubernetes.
     pub(crate) fn with_kubernetes(version: &str) -> Self {
         let nodes = Nodes::default();
         let engine = FakeEngine::new(Arc::new(nodes.clone()));
@@ -219,85 +75,143 @@ impl Rig {
         }
     }
 
-    /// With one more file in each node.
-    pub(crate) fn add_to_image(&self, path: &str, text: &str) {
+    /// Replaces the node image by the default one with these additional files, each a path and its text.
+    pub(crate) fn add_to_image(&self, extra_files: &[(&str, &str)]) {
         let mut files = image_files("v1.36.3");
-        files.push(image_file(path, text));
+        for (path, text) in extra_files {
+            files.push(image_file(path, text));
+        }
         self.engine.add_image("node", Labels::new(), files);
     }
 
-    /// Runs a plan as the run `id`.
-    pub(crate) async fn run(&self, plan: &Plan, id: &str, stop: &Stop) -> FinishedRun {
-        self.run_with_retain(plan, id, stop, false).await
+    /// Runs a plan as the run `r1`, and deletes the cluster afterwards.
+    pub(crate) async fn run(&self, plan: &Plan) -> FinishedRun {
+        self.run_with_stop(plan, &Stop::new()).await
     }
 
-    /// Runs a plan and keeps the cluster where `retain`.
-    pub(crate) async fn run_with_retain(
-        &self,
-        plan: &Plan,
-        id: &str,
-        stop: &Stop,
-        retain: bool,
-    ) -> FinishedRun {
-        self.run_and_settle(plan, id, stop, retain, SETTLE_TIME)
-            .await
+    pub(crate) async fn run_with_stop(&self, plan: &Plan, stop: &Stop) -> FinishedRun {
+        self.run_with(plan, RunOptions::new(stop)).await
     }
 
-    /// Runs a plan, and waits for `settle_time` before it lists what is left. A real clock has no such time to spare.
-    pub(crate) async fn run_and_settle(
+    /// Runs a plan under another run id than `r1`, for tests with two runs on one engine.
+    pub(crate) async fn run_as(&self, run_id: &str, plan: &Plan) -> FinishedRun {
+        let stop = Stop::new();
+        let options = RunOptions {
+            run_id,
+            ..RunOptions::new(&stop)
+        };
+        self.run_with(plan, options).await
+    }
+
+    /// Runs a plan, and keeps the cluster.
+    pub(crate) async fn run_and_retain(&self, plan: &Plan) -> FinishedRun {
+        let stop = Stop::new();
+        let options = RunOptions {
+            retain: true,
+            ..RunOptions::new(&stop)
+        };
+        self.run_with(plan, options).await
+    }
+
+    /// Runs a plan without the minutes of waiting afterwards, for tests whose clock is not paused.
+    pub(crate) async fn run_in_real_time(&self, plan: &Plan) -> FinishedRun {
+        let stop = Stop::new();
+        let options = RunOptions {
+            settle_time: Duration::ZERO,
+            ..RunOptions::new(&stop)
+        };
+        self.run_with(plan, options).await
+    }
+
+    /// Runs a plan, and stops it after `delay` as the first Ctrl-C does.
+    pub(crate) async fn run_and_stop_after(&self, plan: &Plan, delay: Duration) -> FinishedRun {
+        let stop = Stop::new();
+        let send_signal = async {
+            tokio::time::sleep(delay).await;
+            stop.soft.cancel();
+        };
+        let (run, ()) = tokio::join!(self.run_with_stop(plan, &stop), send_signal);
+        run
+    }
+
+    /// Runs a plan, and calls `action` when `delay` has passed since the start.
+    pub(crate) async fn run_and_act_after(
         &self,
         plan: &Plan,
-        id: &str,
-        stop: &Stop,
-        retain: bool,
-        settle_time: Duration,
+        delay: Duration,
+        action: impl FnOnce(),
     ) -> FinishedRun {
+        let delayed_action = async {
+            tokio::time::sleep(delay).await;
+            action();
+        };
+        let (run, ()) = tokio::join!(self.run(plan), delayed_action);
+        run
+    }
+
+    /// The control planes to which the load balancer of the cluster `one` sends connections.
+    pub(crate) fn load_balancer_backends(&self) -> Vec<String> {
+        let mut nodes = Vec::new();
+        for line in self.read_file("one-lb", "/kind/backends").lines() {
+            if let Some((_address, node)) = line.split_once(":6443 ") {
+                nodes.push(node.to_owned());
+            }
+        }
+        nodes
+    }
+
+    /// The text of a file in a container; empty if there is no such file.
+    pub(crate) fn read_file(&self, container: &str, path: &str) -> String {
+        let bytes = self.engine.file(container, path).unwrap_or_default();
+        String::from_utf8(bytes).expect("text")
+    }
+
+    /// Runs a plan and collects its events. Asserts what holds of every run: it ends, and each task finishes exactly once.
+    async fn run_with(&self, plan: &Plan, options: RunOptions<'_>) -> FinishedRun {
         let bus = Bus::new();
         let mut subscription = bus.subscribe();
         let artifacts = tempfile::tempdir().expect("a folder");
-        let mut world = self.world(plan, id, &bus, artifacts.path());
+        let mut context = self.case_context(plan, options.run_id, &bus, artifacts.path());
 
         let began = Instant::now();
-        let run = timeout(
-            RUN_TIMEOUT,
-            runner::run_case(plan, &mut world, stop, retain),
-        );
-        let result = run.await.expect("a run ends, whatever the engine does");
-        let took = began.elapsed();
-        assert!(world.observer.is_none(), "nobody watches after the end");
-        drop(world);
+        let case = runner::run_case(plan, &mut context, options.stop, options.retain);
+        let result = timeout(RUN_TIMEOUT, case)
+            .await
+            .expect("a run ends, whatever the engine does");
+        let duration = began.elapsed();
+        assert!(context.observer.is_none(), "nobody watches after the end");
+        drop(context);
 
-        tokio::time::sleep(settle_time).await;
+        tokio::time::sleep(options.settle_time).await;
         bus.close();
-        let mut entries = Vec::new();
-        while let Some(entry) = subscription.recv().await {
-            entries.push(entry);
+        let mut records = Vec::new();
+        while let Some(record) = subscription.recv().await {
+            records.push(record);
         }
-        let events: Vec<Event> = entries.iter().map(|entry| entry.event.clone()).collect();
+        let events: Vec<Event> = records.iter().map(|record| record.event.clone()).collect();
         assert_each_task_finished_once(plan, &events);
 
+        let run_label = format!("{}={}", label::RUN, options.run_id);
         FinishedRun {
             result,
             events,
-            entries,
-            took,
-            left: self
-                .engine
-                .objects_with_labels(&[format!("{}={id}", label::RUN)]),
+            records,
+            duration,
+            leftovers: self.engine.objects_with_labels(&[run_label]),
             kubeconfig: std::fs::read_to_string(artifacts.path().join("kubeconfig")).ok(),
         }
     }
 
-    fn world(&self, plan: &Plan, id: &str, bus: &Bus, artifacts: &Path) -> CaseContext {
+    fn case_context(&self, plan: &Plan, run_id: &str, bus: &Bus, artifacts: &Path) -> CaseContext {
         CaseContext {
             topology: plan.topology.clone(),
             images: self.images(plan),
-            // any small file: nobody starts it
+            // Any small file can stand for joinder's binary, because the fake nodes never execute it.
             overrides: FileOverrides {
                 joinder: Some(concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.toml").into()),
                 ..FileOverrides::default()
             },
-            run_id: id.to_owned(),
+            run_id: run_id.to_owned(),
             seed: 7,
             lifetime: Lifetime::Process,
             removal_timeout: Duration::from_mins(2),
@@ -317,7 +231,7 @@ impl Rig {
         }
     }
 
-    /// `node`, and `node-VERSION` for each node with a version of its own.
+    /// The images of a plan: `node`, and `node-VERSION` for each node with a version of its own.
     fn images(&self, plan: &Plan) -> ClusterImages {
         let versions = plan
             .topology
@@ -358,6 +272,6 @@ fn image_files(version: &str) -> Vec<(String, Vec<u8>)> {
     ]
 }
 
-fn image_file(path: &str, text: &str) -> (String, Vec<u8>) {
+pub(crate) fn image_file(path: &str, text: &str) -> (String, Vec<u8>) {
     (path.to_owned(), text.as_bytes().to_vec())
 }

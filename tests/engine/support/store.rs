@@ -1,4 +1,4 @@
-//! A store that joinder's own clients write to and read from.
+//! A fake of etcd's key-value store, for the clients of joinder's load.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use joinder::event::write_ids::PlannedWrite;
 use joinder::event::{CallKind, CallOutcome, ClientCall, FinalRead, write_ids};
 use joinder::sys::clock::Stamp;
 
-/// Values by their keys, and how often there was a change.
+/// Values by their keys, and etcd's revision, which counts the writes.
 #[derive(Default)]
 pub(super) struct Store {
     values: BTreeMap<String, u64>,
@@ -15,16 +15,16 @@ pub(super) struct Store {
 }
 
 impl Store {
-    /// Carries out the call of a client that has this number.
-    pub(super) fn call(&mut self, load: &LoadSpec, number: u64) -> ClientCall {
+    /// Carries out the read or write with this sequence number of the client that `load` describes.
+    pub(super) fn execute(&mut self, load: &LoadSpec, number: u64) -> ClientCall {
         let mut call = new_call(load, number);
-        match call.value {
-            Some(value) => {
-                self.revision += 1;
-                self.values.insert(call.key.clone(), value);
-            }
-            None => call.value = self.values.get(&call.key).copied(),
+        if let Some(written_value) = call.value {
+            self.revision += 1;
+            self.values.insert(call.key.clone(), written_value);
+        } else {
+            call.value = self.values.get(&call.key).copied();
         }
+
         ClientCall {
             ended: Stamp::now(),
             revision: self.revision,
@@ -32,7 +32,8 @@ impl Store {
         }
     }
 
-    /// The final read: all keys that belong to one writer, and each register.
+    /// Reads the whole store, as joinder does after a step to find lost writes. Keys that are written only once (`own/NODE/NUMBER`)
+    /// are reported as ranges of numbers, here one for each key. Registers are the few keys that all writers overwrite.
     pub(super) fn read_all(&self, node: &str) -> FinalRead {
         let began = Stamp::now();
 
@@ -74,7 +75,7 @@ impl Store {
     }
 
     /// Deletes the keys with this prefix, without the clients' knowledge.
-    pub(super) fn forget(&mut self, prefix: &str) {
+    pub(super) fn delete_prefix(&mut self, prefix: &str) {
         self.values.retain(|key, _| !key.starts_with(prefix));
     }
 }
@@ -88,8 +89,9 @@ pub(super) fn failed_call(load: &LoadSpec, number: u64, error: String) -> Client
     }
 }
 
+/// The call with this sequence number that the client of `load` makes. Only a write has a value yet.
 fn new_call(load: &LoadSpec, number: u64) -> ClientCall {
-    let (op, key, value) = match &load.client {
+    let (kind, key, value) = match &load.client {
         LoadClient::Writer { index, .. } => {
             let PlannedWrite { key, value } = write_ids::plan_write(&load.node, *index, number);
             (CallKind::Write, key, Some(value))
@@ -101,7 +103,7 @@ fn new_call(load: &LoadSpec, number: u64) -> ClientCall {
     ClientCall {
         client: load.name.clone(),
         node: load.node.clone(),
-        kind: op,
+        kind,
         key,
         value,
         began: Stamp::now(),

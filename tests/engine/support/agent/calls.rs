@@ -7,14 +7,18 @@ use joinder::agent::{Call, CallResult, LoadClient, LoadSpec, MemberChange, Pipe,
 use joinder::event::upstream::etcd::CallFailure;
 use joinder::event::{EtcdSample, MemberId, Notice, ResourceUsage};
 use joinder::sys::clock::Stamp;
+use nix::sys::signal::Signal;
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 use super::inspection;
-use super::nodes::{Nodes, Script};
+use super::nodes::{Behavior, Nodes};
 use crate::support::kubernetes::Kubernetes;
 use crate::support::store;
+
+/// The gRPC status code with which etcd refuses a change of its members.
+const GRPC_FAILED_PRECONDITION: i32 = 9;
 
 /// Handles one call to one node.
 pub(super) struct CallHandler {
@@ -39,10 +43,10 @@ pub(super) fn exited(code: i32) -> CallResult {
     }
 }
 
-pub(super) fn killed_by(signal: i32) -> CallResult {
+pub(super) fn killed_by(signal: Signal) -> CallResult {
     CallResult::Exited {
         code: None,
-        signal: Some(signal),
+        signal: Some(signal as i32),
     }
 }
 
@@ -77,9 +81,7 @@ impl CallHandler {
             | Call::Preload { .. }
             | Call::Fill { .. } => CallResult::Done,
             Call::ApiGet { path, .. } => self.get(&path),
-            Call::SampleEtcd {
-                interval: every, ..
-            } => self.watch(every).await,
+            Call::SampleEtcd { interval, .. } => self.sample_etcd_until_stopped(interval).await,
             Call::Members { .. } => self.list_members(),
             Call::ChangeMembers { change, .. } => self.change_members(&change),
             Call::StartDaemon { argv, .. } => self.start_etcd(&argv),
@@ -94,15 +96,13 @@ impl CallHandler {
                 status: 200,
                 body: String::new(),
             },
-            Call::SampleNode {
-                interval: every, ..
-            } => self.meter(every).await,
+            Call::SampleNode { interval, .. } => self.sample_node_until_stopped(interval).await,
             Call::Usage => CallResult::Usage {
                 usage: ResourceUsage::default(),
             },
             Call::Proxy => self.run_proxy().await,
-            Call::AddFault { fault: disturb } => self.add_disturbance(disturb),
-            Call::RemoveFault { key } => self.lift_disturbance(&key),
+            Call::AddFault { fault } => self.add_call_fault(fault),
+            Call::RemoveFault { key } => self.remove_call_fault(&key),
             Call::Inspect { options } => CallResult::Inspected {
                 inspection: inspection::inspect(&options),
             },
@@ -135,7 +135,7 @@ impl CallHandler {
         self.print_to(Pipe::Out, text);
     }
 
-    /// Prints a line after some time, as a program does that works.
+    /// Prints a line after 200 ms, so that a fake program takes time as a real one does.
     pub(super) async fn print_slowly(&self, text: &str) {
         sleep(Duration::from_millis(200)).await;
         self.print(text);
@@ -145,8 +145,8 @@ impl CallHandler {
         self.nodes.with_cluster(&self.node, act)
     }
 
-    pub(super) fn script(&self) -> Option<Script> {
-        self.nodes.lock().scripts.get(&self.node).cloned()
+    pub(super) fn behavior(&self) -> Option<Behavior> {
+        self.nodes.lock().behaviors.get(&self.node).cloned()
     }
 
     fn send_notice(&self, notice: Notice) {
@@ -171,29 +171,35 @@ impl CallHandler {
     }
 
     fn change_members(&self, change: &MemberChange) -> CallResult {
-        match self.with_cluster(|cluster| cluster.change(change)) {
+        match self.with_cluster(|cluster| cluster.change_members(change)) {
             Ok(members) => CallResult::Members { members },
             Err(error) => CallResult::Refused {
                 reason: error.to_owned(),
-                failure: CallFailure::from_refusal(9, error),
+                failure: CallFailure::from_refusal(GRPC_FAILED_PRECONDITION, error),
             },
         }
     }
 
     fn start_etcd(&self, argv: &[String]) -> CallResult {
-        // one that fails has ended before the first sample
-        if !matches!(self.script(), Some(Script::Fails(_))) {
+        // An etcd that is meant to fail has exited before anybody can sample it, so it is not started at all.
+        if !matches!(self.behavior(), Some(Behavior::Fails(_))) {
             self.with_cluster(|cluster| cluster.start_etcd(&self.node, argv));
         }
         CallResult::Done
     }
 
+    /// Reports the hash of this node's etcd data, which is the same for all members unless a test has corrupted one.
     fn hash_data(&self, revision: Option<u64>) -> CallResult {
         if let Err(error) = self.with_cluster(|cluster| cluster.members_from_voter(&self.node)) {
             return failed(error);
         }
 
-        let hash = self.nodes.lock().hashes.get(&self.node).copied();
+        let hash = self
+            .nodes
+            .lock()
+            .corrupt_data_hashes
+            .get(&self.node)
+            .copied();
         self.send_notice(Notice::DataHash {
             member: MemberId(1),
             revision: revision.unwrap_or(100),
@@ -204,17 +210,17 @@ impl CallHandler {
     }
 
     fn read_store(&self, node: &str) -> CallResult {
-        match self
-            .with_cluster(|cluster| cluster.store(&self.node).map(|store| store.read_all(node)))
-        {
-            Ok(contents) => CallResult::FinalRead {
-                final_read: contents,
-            },
+        let final_read = self.with_cluster(|cluster| {
+            let store = cluster.store_via_member(&self.node);
+            store.map(|store| store.read_all(node))
+        });
+        match final_read {
+            Ok(final_read) => CallResult::FinalRead { final_read },
             Err(error) => failed(error),
         }
     }
 
-    /// Calls the store, one call after the other.
+    /// Runs one client of the load until it is cancelled: it reads or writes the store once per interval, and reports each call.
     async fn run_client(&self, load: &LoadSpec) -> CallResult {
         let uses_api = matches!(
             load.client,
@@ -224,11 +230,11 @@ impl CallHandler {
         loop {
             let answer = self.with_cluster(|cluster| {
                 let store = if uses_api {
-                    cluster.store_by_api()
+                    cluster.store_via_api_server()
                 } else {
-                    cluster.store(&self.node)
+                    cluster.store_via_member(&self.node)
                 };
-                store.map(|store| store.call(load, number))
+                store.map(|store| store.execute(load, number))
             });
             let call = answer.unwrap_or_else(|error| store::failed_call(load, number, error));
             self.reply(CallResult::ClientCall { call });
@@ -242,7 +248,7 @@ impl CallHandler {
     }
 
     /// Reports when etcd's manifest is written, and when the Node object appears, which is Ready at once.
-    async fn meter(&self, interval: Duration) -> CallResult {
+    async fn sample_node_until_stopped(&self, interval: Duration) -> CallResult {
         let mut had_manifest = false;
         let mut was_registered = false;
         loop {
@@ -267,19 +273,20 @@ impl CallHandler {
         }
     }
 
-    /// Reports each change, without the real agent's heartbeat.
-    async fn watch(&self, interval: Duration) -> CallResult {
-        let mut previous = None;
+    /// Samples this node's member once per interval, and reports each sample that differs from the last one.
+    /// Unlike the real agent, it never repeats an unchanged sample.
+    async fn sample_etcd_until_stopped(&self, interval: Duration) -> CallResult {
+        let mut last_reported: Option<EtcdSample> = None;
         loop {
             let sample = self.sample();
-            if previous
+            let has_changed = last_reported
                 .as_ref()
-                .is_none_or(|previous| sample.differs_from(previous))
-            {
+                .is_none_or(|last| sample.differs_from(last));
+            if has_changed {
                 self.reply(CallResult::Sample {
                     sample: sample.clone(),
                 });
-                previous = Some(sample);
+                last_reported = Some(sample);
             }
 
             tokio::select! {
@@ -289,14 +296,15 @@ impl CallHandler {
         }
     }
 
+    /// Samples this node's member, with the lost leader or the alarm that a test has set.
     fn sample(&self) -> EtcdSample {
         let mut sample = self.with_cluster(|cluster| cluster.sample(&self.node));
         if let Some(status) = &mut sample.status {
             let state = self.nodes.lock();
             if state.leaderless {
-                status.leader = MemberId(0);
+                status.leader = None;
             }
-            if state.alarms.contains(&self.node) {
+            if state.nodes_with_alarm.contains(&self.node) {
                 status.errors = vec!["memberID:1 alarm:NOSPACE ".into()];
             }
         }

@@ -7,7 +7,7 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 use super::calls::{CallHandler, exited, failed};
-use super::nodes::{Blindness, Disturbance, NodeItem, Proxy};
+use super::nodes::{ActiveCallFault, HiddenEvidence, NodeItem, Proxy};
 use super::programs::argument;
 use crate::support::kubernetes::Kubernetes;
 
@@ -15,7 +15,7 @@ use crate::support::kubernetes::Kubernetes;
 const MAX_PROCESS_NAME: usize = 15;
 
 impl CallHandler {
-    /// Runs a proxy until it is cancelled or dies.
+    /// Runs the proxy between kubeadm and etcd until joinder cancels it, or until a test makes it die.
     pub(super) async fn run_proxy(&self) -> CallResult {
         let delay = self.nodes.lock().proxy_delay;
         sleep(delay).await;
@@ -26,43 +26,50 @@ impl CallHandler {
         self.nodes.lock().proxies.insert(self.node.clone(), proxy);
         self.reply(CallResult::ProxyStarted { port: 4000 });
 
-        let result = loop {
-            let is_killed = self.nodes.lock().killed_proxies.contains(&self.node);
-            tokio::select! {
-                () = self.stop.cancelled() => break CallResult::Done,
-                () = sleep(Duration::from_millis(50)) => {}
-            }
-            if is_killed {
-                break failed("the proxy of etcd's calls: it was killed");
-            }
-        };
+        let result = self.wait_for_end_of_proxy().await;
         self.nodes.lock().proxies.remove(&self.node);
         result
     }
 
-    pub(super) fn add_disturbance(&self, disturb: CallFault) -> CallResult {
-        self.nodes.lock().disturbances.push(Disturbance {
+    /// Polls whether the proxy was killed, until joinder cancels it. A kill is reported one interval after it is noticed.
+    async fn wait_for_end_of_proxy(&self) -> CallResult {
+        loop {
+            let is_killed = self.nodes.lock().killed_proxies.contains(&self.node);
+            tokio::select! {
+                () = self.stop.cancelled() => return CallResult::Done,
+                () = sleep(Duration::from_millis(50)) => {}
+            }
+            if is_killed {
+                return failed("the proxy of etcd's calls: it was killed");
+            }
+        }
+    }
+
+    pub(super) fn add_call_fault(&self, fault: CallFault) -> CallResult {
+        self.nodes.lock().call_faults.push(ActiveCallFault {
             node: self.node.clone(),
-            disturb,
+            fault,
             call_count: 0,
             lifted: CancellationToken::new(),
         });
         CallResult::Done
     }
 
-    pub(super) fn lift_disturbance(&self, key: &str) -> CallResult {
+    /// Removes this node's fault with this key, and releases the calls that it holds.
+    pub(super) fn remove_call_fault(&self, key: &str) -> CallResult {
         let mut state = self.nodes.lock();
-        for disturbance in std::mem::take(&mut state.disturbances) {
-            if disturbance.node == self.node && disturbance.disturb.key == key {
-                disturbance.lifted.cancel();
+        for active in std::mem::take(&mut state.call_faults) {
+            if active.node == self.node && active.fault.key == key {
+                active.lifted.cancel();
             } else {
-                state.disturbances.push(disturbance);
+                state.call_faults.push(active);
             }
         }
         CallResult::Done
     }
 
-    /// kubeadm calls etcd, through the proxy if there is one, and etcd applies `effect`. Returns whether kubeadm gets an answer.
+    /// Imitates a call of kubeadm to etcd, and returns whether kubeadm gets an answer. `effect` is what the call changes in etcd.
+    /// It is applied at most once, and not at all if a fault of the node's proxy refuses the call first.
     pub(super) async fn call_etcd(
         &self,
         method: &str,
@@ -71,9 +78,9 @@ impl CallHandler {
         self.kill_proxy_if_fatal(method);
 
         let mut pending_effect = Some(effect);
-        for disturbance in self.count_call(method) {
+        for active in self.count_call(method) {
             let reaches_etcd = !matches!(
-                disturbance.disturb.action,
+                active.fault.action,
                 CallAction::Hold {
                     stage: CallStage::Request
                 } | CallAction::Refuse
@@ -82,23 +89,23 @@ impl CallHandler {
                 self.with_cluster(effect);
             }
 
-            match disturbance.disturb.action {
+            match active.fault.action {
                 CallAction::DropAnswer => {
-                    self.report_disturbed_call(&disturbance, method, "dropped");
+                    self.report_disturbed_call(&active, method, "dropped");
                     sleep(Duration::from_secs(2)).await;
                     return false;
                 }
                 CallAction::Refuse => {
-                    self.report_disturbed_call(&disturbance, method, "refused");
+                    self.report_disturbed_call(&active, method, "refused");
                     return false;
                 }
                 CallAction::Delay { millis } => {
                     sleep(Duration::from_millis(millis)).await;
-                    self.report_disturbed_call(&disturbance, method, "late");
+                    self.report_disturbed_call(&active, method, "late");
                 }
                 CallAction::Hold { .. } => {
-                    self.report_disturbed_call(&disturbance, method, "held");
-                    disturbance.lifted.cancelled().await;
+                    self.report_disturbed_call(&active, method, "held");
+                    active.lifted.cancelled().await;
                 }
             }
         }
@@ -119,33 +126,35 @@ impl CallHandler {
         }
     }
 
-    /// Counts a call that passes the proxy, and returns the disturbances that are due for it.
-    fn count_call(&self, method: &str) -> Vec<Disturbance> {
+    /// Counts a call of `method` for each fault of this node's proxy, and returns the faults that apply to it.
+    /// A fault applies to `times` calls, beginning with call number `nth`.
+    fn count_call(&self, method: &str) -> Vec<ActiveCallFault> {
         let mut state = self.nodes.lock();
-        if !state.proxies.contains_key(&self.node) || state.blindness.is_some() {
+        if !state.proxies.contains_key(&self.node) || state.hidden_evidence.is_some() {
             return Vec::new();
         }
 
         let mut due = Vec::new();
-        for disturbance in &mut state.disturbances {
-            if disturbance.node != self.node || disturbance.disturb.method != method {
+        for active in &mut state.call_faults {
+            if active.node != self.node || active.fault.method != method {
                 continue;
             }
-            disturbance.call_count += 1;
-            let earlier_hits = disturbance.call_count.checked_sub(disturbance.disturb.nth);
-            if earlier_hits.is_some_and(|hits| hits < disturbance.disturb.times) {
-                due.push(disturbance.clone());
+            active.call_count += 1;
+            let CallFault { nth, times, .. } = active.fault;
+            if active.call_count >= nth && active.call_count - nth < times {
+                due.push(active.clone());
             }
         }
         due
     }
 
-    fn report_disturbed_call(&self, disturbance: &Disturbance, method: &str, fate: &str) {
+    /// Reports to joinder, in a reply of the node's proxy, that a fault was applied to a call.
+    fn report_disturbed_call(&self, active: &ActiveCallFault, method: &str, effect_on_call: &str) {
         if let Some(proxy) = self.nodes.lock().proxies.get(&self.node) {
             let report = CallResult::FaultApplied {
-                key: disturbance.disturb.key.clone(),
-                description: format!("{method} {fate}"),
-                held: matches!(disturbance.disturb.action, CallAction::Hold { .. }),
+                key: active.fault.key.clone(),
+                description: format!("{method} {effect_on_call}"),
+                held: matches!(active.fault.action, CallAction::Hold { .. }),
             };
             let _ = proxy.replies.send(Reply {
                 id: proxy.call_id,
@@ -154,46 +163,41 @@ impl CallHandler {
         }
     }
 
-    /// The result of a script, if the node shows no evidence.
-    pub(super) fn run_blind_script(&self, script: &str, args: &[String]) -> Option<CallResult> {
-        let blindness = self.nodes.lock().blindness?;
+    /// Imitates a script on a node that hides the evidence of faults. `None` means that the script must run normally.
+    pub(super) fn run_script_without_evidence(
+        &self,
+        script: &str,
+        args: &[String],
+    ) -> Option<CallResult> {
+        let hidden_evidence = self.nodes.lock().hidden_evidence?;
+        // The script that reads `/proc/*/comm` lists a process, and sends it the signal in its second argument.
         let lists_processes = script.contains("/comm");
         let sends_signal = lists_processes && !argument(args, 1).is_empty();
 
-        match blindness {
-            Blindness::Empty => Some(exited(0)),
-            Blindness::Errors if sends_signal => None,
-            Blindness::Errors => {
+        match hidden_evidence {
+            HiddenEvidence::Empty => Some(exited(0)),
+            HiddenEvidence::Errors if sends_signal => None,
+            HiddenEvidence::Errors => {
                 self.print_to(Pipe::Err, "No such file or directory");
                 Some(exited(i32::from(lists_processes)))
             }
         }
     }
 
-    /// The result of a script, if it belongs to a fault.
+    /// Imitates a shell script of a fault, which it recognizes by a piece of the text. `None` if the script belongs to no fault.
     pub(super) fn run_fault_script(&self, script: &str, args: &[String]) -> Option<CallResult> {
         let target = NodeItem::new(&self.node, argument(args, 0));
+
         if script.contains("/comm") {
-            self.list_and_signal_process(target, argument(args, 1));
+            let signal = argument(args, 1);
+            self.list_and_signal_process(target, signal);
         } else if script.contains("was created with") {
-            if self.nodes.lock().edited_manifests.contains(&target) {
-                self.print(&format!(
-                    "a container of {} was created with {}{}",
-                    target.name,
-                    argument(args, 2),
-                    argument(args, 3)
-                ));
-            }
+            self.print_proof_of_edited_manifest(&target, args);
         } else if script.contains("kept=/etc/kubernetes/joinder-") {
-            let mut state = self.nodes.lock();
-            state
-                .edited_manifests
-                .retain(|manifest| *manifest != target);
-            if script.contains("until") {
-                state.edited_manifests.push(target);
-            }
+            self.edit_or_restore_manifest(script, target);
         } else if script.contains("grep -oE \"(x509|tls)") {
-            self.print(&format!("x509: certificate {}", argument(args, 1)));
+            let expected_error = argument(args, 1);
+            self.print(&format!("x509: certificate {expected_error}"));
         } else if script.contains("nft list") {
             self.print("5 packets dropped");
         } else if script.contains("nft -f") {
@@ -204,7 +208,30 @@ impl CallHandler {
         Some(exited(0))
     }
 
-    /// Prints the id and state of a process if it runs, and then sends the signal, which may be empty.
+    /// If a fault has edited this manifest, prints that a container has the change, which is in the third and fourth argument.
+    fn print_proof_of_edited_manifest(&self, manifest: &NodeItem, args: &[String]) {
+        if self.nodes.lock().edited_manifests.contains(manifest) {
+            let change = [argument(args, 2), argument(args, 3)].concat();
+            self.print(&format!(
+                "a container of {} was created with {change}",
+                manifest.name
+            ));
+        }
+    }
+
+    fn edit_or_restore_manifest(&self, script: &str, manifest: NodeItem) {
+        // Of the two scripts, only the one that edits has an `until` loop.
+        let is_edit = script.contains("until");
+
+        let mut state = self.nodes.lock();
+        state.edited_manifests.retain(|edited| *edited != manifest);
+        if is_edit {
+            state.edited_manifests.push(manifest);
+        }
+    }
+
+    /// Prints the id and state of a process (`T` if stopped, else `S`), and then sends it the signal, unless that is empty.
+    /// Does nothing if the process does not run, or if its name is longer than the kernel would show it.
     fn list_and_signal_process(&self, process: NodeItem, signal: &str) {
         let mut guard = self.nodes.lock();
         let state = &mut *guard;
@@ -238,10 +265,11 @@ impl CallHandler {
         }
     }
 
+    /// Imitates the script that adds or deletes the nftables table of a partition.
     fn change_nft_table(&self, script: &str, table: NodeItem) -> CallResult {
         let adds_table = !script.contains("delete");
         let mut state = self.nodes.lock();
-        if adds_table && state.no_nft {
+        if adds_table && state.lacks_nft {
             self.print("there is no nft in this image");
             return exited(3);
         }

@@ -10,21 +10,23 @@ use joinder::event::inspection::{
 };
 use joinder::event::{Event, EventRecord, Inspection};
 
+/// The first successful inspection in the record of a real run.
 static RECORDED: LazyLock<Box<Inspection>> = LazyLock::new(|| {
-    let events = include_str!("../../../data/invariants/events.jsonl").lines();
-    let mut inspections = events
-        .map(|line| {
-            serde_json::from_str::<EventRecord>(line)
-                .expect("an event")
-                .event
-        })
-        .filter_map(|event| match event {
-            Event::Inspected { inspection, .. } => inspection.ok(),
-            _ => None,
-        });
-    inspections.next().expect("an inspection")
+    for line in include_str!("../../../data/invariants/events.jsonl").lines() {
+        let record: EventRecord = serde_json::from_str(line).expect("an event");
+        if let Event::Inspected {
+            inspection: Ok(inspection),
+            ..
+        } = record.event
+        {
+            return inspection;
+        }
+    }
+    panic!("the record has no inspection")
 });
 
+/// Returns the recorded inspection with this node's name and address. Its certificates never expire, and it lacks
+/// `super-admin.conf`, which only the first control plane has.
 pub(super) fn inspect(options: &InspectOptions) -> Box<Inspection> {
     let recorded = serde_json::to_string(&*RECORDED).expect("JSON");
     let adapted = recorded
@@ -46,11 +48,11 @@ pub(super) fn inspect(options: &InspectOptions) -> Box<Inspection> {
             certificate.not_after = jiff::Timestamp::MAX;
         }
     }
-    inspection.probes = options.probes.then(|| probes(options.address));
+    inspection.probes = options.probes.then(|| successful_probes(options.address));
     inspection
 }
 
-fn probes(address: Ipv4Addr) -> ProbeResults {
+fn successful_probes(address: Ipv4Addr) -> ProbeResults {
     let advertised = [AdvertisedUrl {
         service: Service::Etcd,
         url: format!("https://{address}:2379"),
@@ -65,7 +67,7 @@ fn probes(address: Ipv4Addr) -> ProbeResults {
     }
 }
 
-/// Each URL leads to the address in it.
+/// Pretends to connect to the URLs that another node advertises: each one leads to the address in it.
 pub(super) fn reach(urls: &BTreeSet<AdvertisedUrl>) -> NeighbourView {
     NeighbourView {
         reached: urls

@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use joinder::agent::CallResult;
+use nix::sys::signal::Signal;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 use super::calls::{CallHandler, exited, killed_by};
-use super::nodes::Script;
+use super::nodes::Behavior;
 
 /// Which parts of a join one call of kubeadm carries out.
 #[derive(Clone, Copy)]
@@ -24,6 +25,7 @@ impl JoinPhases {
         after_etcd: false,
     };
 
+    /// The phases that remain after the `--skip-phases` of this command line. Whenever joinder skips phases, etcd's is among them.
     fn not_skipped_by(argv: &[String]) -> Self {
         let flag_index = argv.iter().position(|arg| arg == "--skip-phases");
         let skipped = flag_index.map_or("", |index| argv[index + 1].as_str());
@@ -36,10 +38,11 @@ impl JoinPhases {
 }
 
 impl CallHandler {
+    /// Runs the fake kubeadm until it exits, a fault kills it, or joinder cancels the call.
     pub(super) async fn run_kubeadm(&self, argv: &[String]) -> CallResult {
         self.reply(CallResult::Started { pid: 42 });
-        let script = self.script();
-        let work = self.run_subcommand(argv, script.as_ref());
+        let behavior = self.behavior();
+        let work = self.run_subcommand(argv, behavior.as_ref());
         tokio::pin!(work);
 
         let killed = CancellationToken::new();
@@ -49,34 +52,34 @@ impl CallHandler {
             .insert(self.node.clone(), killed.clone());
         let result = tokio::select! {
             code = &mut work => exited(code),
-            () = killed.cancelled() => killed_by(9),
+            () = killed.cancelled() => killed_by(Signal::SIGKILL),
             () = self.stop.cancelled() => {
                 self.nodes.lock().cancelled.push(self.node.clone());
-                if script == Some(Script::Stubborn) {
+                if behavior == Some(Behavior::IgnoresCancellation) {
                     work.await;
                 }
-                killed_by(15)
+                killed_by(Signal::SIGTERM)
             }
         };
         self.nodes.lock().running_kubeadms.remove(&self.node);
         result
     }
 
-    /// Returns the exit code.
-    async fn run_subcommand(&self, argv: &[String], script: Option<&Script>) -> i32 {
+    /// Runs `kubeadm init`, `reset`, `join` or `upgrade`, and returns the exit code.
+    async fn run_subcommand(&self, argv: &[String], behavior: Option<&Behavior>) -> i32 {
         match (argv[1].as_str(), argv[2].as_str()) {
-            ("init", _) => self.init(script).await,
-            ("reset", _) => self.reset(script).await,
-            ("join", "phase") => self.join(script, JoinPhases::ONLY_ETCD).await,
+            ("init", _) => self.init(behavior).await,
+            ("reset", _) => self.reset(behavior).await,
+            ("join", "phase") => self.join(behavior, JoinPhases::ONLY_ETCD).await,
             ("upgrade", _) => 0,
-            _ => self.join(script, JoinPhases::not_skipped_by(argv)).await,
+            _ => self.join(behavior, JoinPhases::not_skipped_by(argv)).await,
         }
     }
 
-    /// Prints an error and a stack and returns the exit code, or never returns, if the script demands it.
-    async fn misbehave(&self, script: Option<&Script>) -> Option<i32> {
-        match script? {
-            Script::Fails(error) => {
+    /// Fails or hangs if the test demands it. Returns the exit code of the failure, or `None` if kubeadm goes on normally.
+    async fn misbehave(&self, behavior: Option<&Behavior>) -> Option<i32> {
+        match behavior? {
+            Behavior::Fails(error) => {
                 self.print_slowly(error).await;
                 self.print_slowly(
                     "k8s.io/kubernetes/cmd/kubeadm/app/cmd/phases/workflow.(*Runner).Run",
@@ -84,14 +87,16 @@ impl CallHandler {
                 .await;
                 Some(1)
             }
-            Script::Hangs | Script::Stubborn => std::future::pending().await,
-            Script::NoApi | Script::WaitsForBalancer | Script::LeavesMember | Script::Named(_) => {
-                None
-            }
+            Behavior::Hangs | Behavior::IgnoresCancellation => std::future::pending().await,
+            Behavior::NeverServesApi
+            | Behavior::WaitsForLoadBalancer
+            | Behavior::LeavesMember
+            | Behavior::Named(_) => None,
         }
     }
 
-    async fn init(&self, script: Option<&Script>) -> i32 {
+    /// Imitates `kubeadm init`, and returns the exit code.
+    async fn init(&self, behavior: Option<&Behavior>) -> i32 {
         for text in [
             "[init] Using Kubernetes version: v1.36.3",
             "[certs] Generating certificates",
@@ -99,19 +104,21 @@ impl CallHandler {
         ] {
             self.print_slowly(text).await;
         }
-        if let Some(code) = self.misbehave(script).await {
+        if let Some(code) = self.misbehave(behavior).await {
             return code;
         }
+
         self.with_cluster(|cluster| cluster.init(&self.node, self.address));
         self.print_slowly(
             "[wait-control-plane] Waiting for the kubelet to boot up the control plane",
         )
         .await;
-        if script == Some(&Script::NoApi) {
+        if behavior == Some(&Behavior::NeverServesApi) {
             return 0;
         }
+
         self.with_cluster(|cluster| cluster.serve_api(&self.node));
-        if script == Some(&Script::WaitsForBalancer) {
+        if behavior == Some(&Behavior::WaitsForLoadBalancer) {
             std::future::pending::<()>().await;
         }
         self.print_slowly("[upload-certs] Storing the certificates in Secret")
@@ -120,13 +127,14 @@ impl CallHandler {
         0
     }
 
-    async fn reset(&self, script: Option<&Script>) -> i32 {
+    /// Imitates `kubeadm reset`, and returns the exit code.
+    async fn reset(&self, behavior: Option<&Behavior>) -> i32 {
         self.print_slowly("[reset] Stopping the kubelet service")
             .await;
-        if let Some(code) = self.misbehave(script).await {
+        if let Some(code) = self.misbehave(behavior).await {
             return code;
         }
-        if script == Some(&Script::LeavesMember) {
+        if behavior == Some(&Behavior::LeavesMember) {
             self.print_slowly("Failed to remove etcd member: context deadline exceeded, please manually remove this etcd member").await;
         } else {
             self.with_cluster(|cluster| cluster.leave(&self.node));
@@ -134,8 +142,9 @@ impl CallHandler {
         0
     }
 
-    async fn join(&self, script: Option<&Script>, phases: JoinPhases) -> i32 {
-        if let Some(Script::Named(name)) = script {
+    /// Imitates these phases of `kubeadm join`, and returns the exit code.
+    async fn join(&self, behavior: Option<&Behavior>, phases: JoinPhases) -> i32 {
+        if let Some(Behavior::Named(name)) = behavior {
             self.with_cluster(|cluster| cluster.rename(&self.node, name, self.address));
         }
 
@@ -160,7 +169,7 @@ impl CallHandler {
                 "[etcd] Announced new etcd member joining to the existing etcd cluster",
             )
             .await;
-            if let Some(code) = self.misbehave(script).await {
+            if let Some(code) = self.misbehave(behavior).await {
                 return code;
             }
             self.join_etcd().await;
@@ -177,20 +186,26 @@ impl CallHandler {
         0
     }
 
+    /// Adds this node as a learner, starts it and promotes it. Like kubeadm, it retries while etcd refuses or does not answer.
     async fn join_etcd(&self) {
         while let Err(error) =
             self.with_cluster(|cluster| cluster.add_learner(&self.node, self.address))
         {
             self.print_slowly(error).await;
         }
+        // The learner is added already; this call only lets faults on `MemberAdd` trigger.
         self.call_etcd("MemberAdd", |_| {}).await;
         sleep(Duration::from_millis(500)).await;
         self.with_cluster(|cluster| cluster.start_member(&self.node));
         sleep(Duration::from_millis(500)).await;
-        while !self
-            .call_etcd("MemberPromote", |cluster| cluster.promote(&self.node))
-            .await
-        {
+
+        loop {
+            let is_answered = self
+                .call_etcd("MemberPromote", |cluster| cluster.promote(&self.node))
+                .await;
+            if is_answered {
+                break;
+            }
             sleep(Duration::from_millis(500)).await;
         }
         // kubeadm checks the whole cluster's health before it goes on

@@ -8,4 +8,4 @@ mod nodes;
 mod programs;
 mod serve;
 
-pub(crate) use nodes::{Blindness, Nodes, Script};
+pub(crate) use nodes::{Behavior, HiddenEvidence, Nodes};

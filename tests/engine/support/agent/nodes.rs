@@ -36,22 +36,22 @@ pub(super) struct NodesState {
     /// By the cluster's name.
     clusters: BTreeMap<String, Kubernetes>,
     /// By node.
-    pub(super) scripts: BTreeMap<String, Script>,
+    pub(super) behaviors: BTreeMap<String, Behavior>,
     /// Nodes whose agent never greets.
-    pub(super) mute: Vec<String>,
+    pub(super) muted_agents: Vec<String>,
     /// How far the monotonic clock of all nodes is ahead of the host's, in nanoseconds.
-    clock_offset: i64,
+    clock_offset_ns: i64,
     pub(super) refused_calls: Option<fn(&Call) -> bool>,
     pub(super) cancelled: Vec<String>,
     pub(super) programs: BTreeMap<NodeItem, ProgramOutput>,
     pub(super) restart_counts: BTreeMap<NodeItem, usize>,
     /// Components that do not come back from a restart.
-    pub(super) staying_down: Vec<NodeItem>,
+    pub(super) down_after_restart: Vec<NodeItem>,
     pub(super) leaderless: bool,
     /// Members with an alarm, by node.
-    pub(super) alarms: Vec<String>,
+    pub(super) nodes_with_alarm: Vec<String>,
     /// The hash of each member's data where it is not the others', by node.
-    pub(super) hashes: BTreeMap<String, u32>,
+    pub(super) corrupt_data_hashes: BTreeMap<String, u32>,
     /// By node.
     pub(super) proxies: BTreeMap<String, Proxy>,
     /// How long a proxy takes to start.
@@ -60,18 +60,18 @@ pub(super) struct NodesState {
     pub(super) fatal_methods: Vec<NodeItem>,
     /// Nodes on which such a method was called.
     pub(super) killed_proxies: Vec<String>,
-    pub(super) disturbances: Vec<Disturbance>,
+    pub(super) call_faults: Vec<ActiveCallFault>,
     /// Cancelling one kills the kubeadm that runs on that node.
     pub(super) running_kubeadms: BTreeMap<String, CancellationToken>,
     pub(super) nft_tables: Vec<NodeItem>,
     /// Manifests that a fault has changed.
     pub(super) edited_manifests: Vec<NodeItem>,
-    pub(super) no_nft: bool,
+    pub(super) lacks_nft: bool,
     pub(super) process_ids: BTreeMap<NodeItem, u32>,
     pub(super) paused: Vec<NodeItem>,
     /// Processes that have ended, and for how many samples they are not back yet.
     pub(super) absent_samples: BTreeMap<NodeItem, u32>,
-    pub(super) blindness: Option<Blindness>,
+    pub(super) hidden_evidence: Option<HiddenEvidence>,
 }
 
 #[derive(Clone, Default)]
@@ -86,37 +86,38 @@ pub(super) struct Proxy {
     pub(super) replies: mpsc::UnboundedSender<Reply>,
 }
 
-/// An order to a proxy to disturb calls.
+/// A fault that a node's proxy applies to kubeadm's calls to etcd.
 #[derive(Clone)]
-pub(super) struct Disturbance {
+pub(super) struct ActiveCallFault {
     pub(super) node: String,
-    pub(super) disturb: CallFault,
+    pub(super) fault: CallFault,
+    /// How many calls of the fault's method have passed the proxy.
     pub(super) call_count: u32,
     pub(super) lifted: CancellationToken,
 }
 
-/// How kubeadm behaves on a node.
+/// How kubeadm misbehaves on a node. In a cluster of only etcd, `Fails` makes etcd exit at once.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Script {
+pub(crate) enum Behavior {
     /// It fails in its phase `etcd`, with this error line above a stack.
     Fails(&'static str),
     /// It never ends by itself.
     Hangs,
-    /// It does not even end when it is told to.
-    Stubborn,
+    /// It hangs, and does not even end when it is cancelled.
+    IgnoresCancellation,
     /// `init` ends well, but no API server ever answers.
-    NoApi,
+    NeverServesApi,
     /// `init` has its API server ready, but does not end: it cannot reach it through the load balancer.
-    WaitsForBalancer,
+    WaitsForLoadBalancer,
     /// `reset` ends well, but only warns that the member is still there.
     LeavesMember,
     /// `join` gives the node this name.
     Named(&'static str),
 }
 
-/// How nodes withhold the evidence of faults. Their proxies report no call either.
+/// How nodes hide the evidence that a fault took effect. Their proxies report no call either.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Blindness {
+pub(crate) enum HiddenEvidence {
     /// Scripts succeed and print nothing.
     Empty,
     /// Scripts print an error, and end with code 0 as a pipeline does. Signals are sent, but processes cannot be listed afterwards.
@@ -124,22 +125,22 @@ pub(crate) enum Blindness {
 }
 
 impl Nodes {
-    /// kubeadm on this node behaves so.
-    pub(crate) fn script(&self, node: &str, script: Script) {
-        self.lock().scripts.insert(node.to_owned(), script);
+    /// Sets how kubeadm behaves on this node.
+    pub(crate) fn set_behavior(&self, node: &str, behavior: Behavior) {
+        self.lock().behaviors.insert(node.to_owned(), behavior);
     }
 
-    /// The agent of this node never answers anything.
-    pub(crate) fn mute(&self, node: &str) {
-        self.lock().mute.push(node.to_owned());
+    /// Makes the agent of this node never answer anything.
+    pub(crate) fn mute_agent(&self, node: &str) {
+        self.lock().muted_agents.push(node.to_owned());
     }
 
-    /// The nodes run on a kernel that has been up for this many seconds longer than the host's.
+    /// Sets the monotonic clock of all nodes this many seconds ahead of the host's, as if they ran on another kernel.
     pub(crate) fn shift_clock(&self, seconds: i64) {
-        self.lock().clock_offset = seconds * 1_000_000_000;
+        self.lock().clock_offset_ns = seconds * 1_000_000_000;
     }
 
-    /// All agents answer these calls with the error `out of file descriptors`.
+    /// Makes all agents answer the calls that match with the error `out of file descriptors`.
     pub(crate) fn refuse_calls(&self, matches: fn(&Call) -> bool) {
         self.lock().refused_calls = Some(matches);
     }
@@ -147,80 +148,84 @@ impl Nodes {
     pub(super) fn now(&self) -> Stamp {
         let now = Stamp::now();
         Stamp {
-            mono: now.mono.saturating_add_signed(self.lock().clock_offset),
+            mono: now.mono.saturating_add_signed(self.lock().clock_offset_ns),
             ..now
         }
     }
 
-    /// Nodes on which kubeadm was told to end.
-    pub(crate) fn cancelled(&self) -> Vec<String> {
+    /// The nodes on which joinder has cancelled kubeadm or the program `endless`.
+    pub(crate) fn cancelled_nodes(&self) -> Vec<String> {
         self.lock().cancelled.clone()
     }
 
-    /// This program prints these lines on this node, and ends with this code; others print nothing and end with 0.
-    pub(crate) fn program(&self, node: &str, name: &str, lines: &[&str], code: i32) {
+    /// Makes a program on this node print these lines and exit with this code. Other programs print nothing and exit with 0.
+    pub(crate) fn set_program_output(&self, node: &str, name: &str, lines: &[&str], code: i32) {
         let lines = lines.iter().map(|line| (*line).to_owned()).collect();
         self.lock()
             .programs
             .insert(NodeItem::new(node, name), ProgramOutput { lines, code });
     }
 
-    /// No member knows a leader any more, in any cluster.
-    pub(crate) fn no_leader(&self) {
+    /// Makes all members of all clusters report that they have no leader.
+    pub(crate) fn remove_leader(&self) {
         self.lock().leaderless = true;
     }
 
-    /// This pod of the node's cluster is not Ready.
-    pub(crate) fn unready(&self, node: &str, pod: &str) {
+    /// Makes this pod of the node's cluster not Ready.
+    pub(crate) fn set_pod_unready(&self, node: &str, pod: &str) {
         self.with_cluster(node, |cluster| cluster.set_unready(pod));
     }
 
-    /// The data of this node's member is not the others'.
-    pub(crate) fn other_data(&self, node: &str) {
-        self.lock().hashes.insert(node.to_owned(), 0xbad);
+    /// Makes this node's member report another hash of its data than the other members.
+    pub(crate) fn corrupt_etcd_data(&self, node: &str) {
+        self.lock()
+            .corrupt_data_hashes
+            .insert(node.to_owned(), 0xbad);
     }
 
-    /// This part of the node does not come back when it is restarted.
-    pub(crate) fn stays_down(&self, node: &str, part: &str) {
-        self.lock().staying_down.push(NodeItem::new(node, part));
+    /// Keeps this component of the node down once it is restarted.
+    pub(crate) fn keep_down_after_restart(&self, node: &str, component: &str) {
+        self.lock()
+            .down_after_restart
+            .push(NodeItem::new(node, component));
     }
 
-    /// Each proxy takes this long to start.
+    /// Makes each proxy of etcd's calls take this long to start.
     pub(crate) fn delay_proxies(&self, delay: Duration) {
         self.lock().proxy_delay = delay;
     }
 
-    /// The proxy of this node dies when kubeadm calls this.
-    pub(crate) fn proxy_dies(&self, node: &str, method: &str) {
+    /// Makes this node's proxy die when kubeadm calls this method of etcd.
+    pub(crate) fn kill_proxy_at_call(&self, node: &str, method: &str) {
         self.lock().fatal_methods.push(NodeItem::new(node, method));
     }
 
-    /// No node shows any evidence of a fault.
-    pub(crate) fn blind(&self, blindness: Blindness) {
-        self.lock().blindness = Some(blindness);
+    /// Makes all nodes hide the evidence that a fault took effect.
+    pub(crate) fn hide_fault_evidence(&self, hidden_evidence: HiddenEvidence) {
+        self.lock().hidden_evidence = Some(hidden_evidence);
     }
 
-    /// No node has nft.
-    pub(crate) fn no_nft(&self) {
-        self.lock().no_nft = true;
+    /// Makes all nodes behave as if their image had no `nft`.
+    pub(crate) fn remove_nft(&self) {
+        self.lock().lacks_nft = true;
     }
 
-    /// This process of the node has just ended, and is back only after N samples.
-    pub(crate) fn just_ended(&self, node: &str, process: &str, samples: u32) {
+    /// Makes a process of the node absent the next `samples` times that it is looked up, as if it had just ended.
+    pub(crate) fn hide_process(&self, node: &str, process: &str, samples: u32) {
         self.lock()
             .absent_samples
             .insert(NodeItem::new(node, process), samples);
     }
 
-    /// What faults have left in nodes: proxies, what they disturb, tables, paused processes.
-    pub(crate) fn left(&self) -> Vec<String> {
+    /// Describes what faults have left in the nodes: proxies and their faults, nftables tables, paused processes and changed manifests.
+    pub(crate) fn fault_leftovers(&self) -> Vec<String> {
         let state = self.lock();
         let mut leftovers = Vec::new();
         for node in state.proxies.keys() {
             leftovers.push(format!("proxy of {node}"));
         }
-        for Disturbance { node, disturb, .. } in &state.disturbances {
-            leftovers.push(format!("{} on {node}", disturb.key));
+        for ActiveCallFault { node, fault, .. } in &state.call_faults {
+            leftovers.push(format!("{} on {node}", fault.key));
         }
         for NodeItem { node, name } in &state.nft_tables {
             leftovers.push(format!("{name} on {node}"));
@@ -238,16 +243,18 @@ impl Nodes {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Calls `act` with the cluster that the node belongs to, while the state of all nodes is locked.
     pub(super) fn with_cluster<T>(&self, node: &str, act: impl FnOnce(&mut Kubernetes) -> T) -> T {
         act(self.lock().clusters.entry(cluster_of(node)).or_default())
     }
 }
 
+/// The cluster's name in a node's name: `one` for `one-worker-1`.
 fn cluster_of(node: &str) -> String {
-    let parts = ["-control-plane-", "-worker-", "-etcd-"];
-    let end = parts
-        .iter()
-        .find_map(|part| node.find(part))
-        .unwrap_or(node.len());
-    node[..end].to_owned()
+    for role in ["-control-plane-", "-worker-", "-etcd-"] {
+        if let Some((cluster, _number)) = node.split_once(role) {
+            return cluster.to_owned();
+        }
+    }
+    node.to_owned()
 }

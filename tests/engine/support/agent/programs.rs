@@ -1,11 +1,12 @@
 //! Fake programs in a node, and the scripts that joinder runs there.
 
 use joinder::agent::CallResult;
+use nix::sys::signal::Signal;
 
 use super::calls::{CallHandler, exited, failed, killed_by};
 use super::nodes::NodeItem;
 
-/// Empty if there are fewer arguments.
+/// The argument at this index; empty if there are fewer arguments.
 pub(super) fn argument(args: &[String], index: usize) -> &str {
     args.get(index).map_or("", String::as_str)
 }
@@ -14,14 +15,15 @@ impl CallHandler {
     pub(super) async fn run_command(&self, argv: &[String]) -> CallResult {
         match argv[0].as_str() {
             "kubeadm" => self.run_kubeadm(argv).await,
+            // joinder runs its scripts as `sh FLAGS SCRIPT joinder ARGS...`.
             "sh" if argument(argv, 3) == "joinder" => self.run_script(&argv[2], &argv[4..]),
             _ => self.run_program(argv).await,
         }
     }
 
-    /// joinder's own scripts, recognized by what they do.
+    /// Imitates one of joinder's shell scripts, which it recognizes by a command in the text. Unknown scripts succeed without output.
     fn run_script(&self, script: &str, args: &[String]) -> CallResult {
-        if let Some(result) = self.run_blind_script(script, args) {
+        if let Some(result) = self.run_script_without_evidence(script, args) {
             return result;
         }
         if let Some(result) = self.run_fault_script(script, args) {
@@ -48,8 +50,8 @@ impl CallHandler {
         exited(0)
     }
 
+    /// Counts a restart of the component with this id, which [`Self::print_instance_id`] has printed.
     fn restart(&self, instance_id: &str) {
-        // an id begins with the component's name
         let name = instance_id.split('/').next().unwrap_or_default();
         let component = NodeItem::new(&self.node, name);
         *self
@@ -60,16 +62,19 @@ impl CallHandler {
             .or_default() += 1;
     }
 
-    /// Prints `NAME/RESTARTS` if the component runs.
+    /// Prints `NAME/RESTARTS`, which stands for a container id and changes with each restart. Prints nothing if the component is down.
     fn print_instance_id(&self, name: &str) {
         let state = self.nodes.lock();
         let component = NodeItem::new(&self.node, name);
         let restarts = state.restart_counts.get(&component).copied().unwrap_or(0);
-        if restarts == 0 || !state.staying_down.contains(&component) {
+        let is_down = restarts > 0 && state.down_after_restart.contains(&component);
+        if !is_down {
             self.print(&format!("{name}/{restarts}"));
         }
     }
 
+    /// Prints the output that a test has set for this program. Four names are special: `missing` cannot be started, `forget PREFIX`
+    /// deletes keys from etcd, `endless` runs until it is cancelled, and `fill-up` raises etcd's NOSPACE alarm.
     async fn run_program(&self, argv: &[String]) -> CallResult {
         let program = NodeItem::new(&self.node, &argv[0]);
         let output = self
@@ -86,16 +91,16 @@ impl CallHandler {
             }
             "forget" => self.with_cluster(|cluster| {
                 cluster
-                    .store_by_api()
+                    .store_via_api_server()
                     .expect("an API server")
-                    .forget(&argv[1]);
+                    .delete_prefix(&argv[1]);
             }),
             "endless" => {
                 self.stop.cancelled().await;
                 self.nodes.lock().cancelled.push(self.node.clone());
-                return killed_by(15);
+                return killed_by(Signal::SIGTERM);
             }
-            "fill-up" => self.nodes.lock().alarms.push(self.node.clone()),
+            "fill-up" => self.nodes.lock().nodes_with_alarm.push(self.node.clone()),
             _ => {}
         }
 
