@@ -6,7 +6,7 @@ use joinder::plan::Workflow;
 use schemars::generate::SchemaSettings;
 use serde_json::{Map, Value, json};
 
-/// The key of an enum whose own keys stand in the surrounding map (`src/workflow/file/decode.rs`).
+/// The key of an enum whose own keys stand in the surrounding map (`src/workflow/file/deserializer.rs`).
 const ONE_OF: &str = "one of";
 
 /// The schema as a file: JSON with a line feed at its end.
