@@ -32,7 +32,7 @@ const HELD_MANIFESTS_DIR: &str = "/etc/kubernetes/held";
 const IMAGE_ROOT: &str = "/run/etcd-image";
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
 const UNPACK_TIMEOUT: Duration = Duration::from_mins(2);
-/// Time limit for each effect of a change. A stopping API server waits half a minute for its clients.
+/// Time limit for each effect of a change, such as the start of an API server.
 const EFFECT_TIMEOUT: Duration = Duration::from_mins(3);
 
 /// Prints what a control plane has: an etcd member, and a backup of this time.
@@ -58,12 +58,19 @@ fi
 rm -rf "$new"
 "$program" snapshot restore "$backup" --data-dir "$new" "$@" 2>&1
 grep -aqF -- "$(sed -n 5p "$ca")" "$backup" || { echo "Error: the backup is of another cluster: it does not contain $ca"; exit 1; }"#;
-/// Makes the kubelet stop the API server and etcd.
-const HOLD_MANIFESTS: &str = r#"set -eu
+/// Stops the API server and etcd, and takes their manifests away, so that the kubelet does not start them again.
+///
+/// Taking the manifests away is not enough. A kubelet removes no pod until it has once listed the pods of the API server
+/// (kubernetes/kubernetes#116880). If it has just started, or etcd has no quorum, that may never happen.
+const STOP_ETCD_AND_API_SERVER: &str = r#"set -eu
 mkdir -p "$1"
-for name in etcd kube-apiserver; do
+systemctl stop kubelet
+trap 'systemctl start kubelet' EXIT
+for name in kube-apiserver etcd; do
   manifest=/etc/kubernetes/manifests/$name.yaml
   [ ! -e $manifest ] || mv $manifest "$1/"
+  ids=$(crictl ps --name "^$name\$" -q)
+  [ -z "$ids" ] || crictl --timeout 1m stop --timeout 5 $ids >/dev/null
 done"#;
 const LIST_ETCD_AND_API_SERVER: &str = "crictl ps --name '^(etcd|kube-apiserver)$' -q";
 /// Replaces the data, and lets etcd start.
@@ -359,8 +366,7 @@ impl RestoreProcedure<'_> {
         .await
     }
 
-    /// Moves the manifests of etcd and the API server out of the kubelet's folder on each node, and waits until their containers
-    /// are gone.
+    /// Stops etcd and the API server on each node, and waits until their containers are gone.
     async fn stop_etcd_and_api_servers(&self) -> Result<()> {
         let began = Stamp::now();
         for node in self.nodes {
@@ -368,7 +374,7 @@ impl RestoreProcedure<'_> {
                 .publish_node_change(node, NodeChange::EtcdStopped { began });
         }
 
-        self.run_script(self.nodes, HOLD_MANIFESTS, &[HELD_MANIFESTS_DIR])
+        self.run_script(self.nodes, STOP_ETCD_AND_API_SERVER, &[HELD_MANIFESTS_DIR])
             .await?;
         self.wait_on_each_node("no API server and no etcd runs", async |node| {
             let containers = node

@@ -68,6 +68,7 @@ const RESTORE: &str = "
 - {name: truncated, exec: {nodes: cp1, script: 'cp /var/lib/etcd-backup.db /root; truncate -s 50K /var/lib/etcd-backup.db'}}
 - {name: not with this, ignoreError: true, restore: {}}
 - {name: whole again, exec: {nodes: cp1, script: 'cp /root/etcd-backup.db /var/lib/etcd-backup.db'}}
+- {name: the kubelet has never seen the API server, exec: {nodes: cp1, script: 'pkill -STOP kube-apiserver; systemctl restart kubelet; sleep 3'}}
 - {name: restore, timeout: 5m, restore: {}, expect: {members: {voters: 1, started: 1}, lostWrites: {max: 0}}}
 ";
 

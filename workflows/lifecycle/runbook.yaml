@@ -93,10 +93,11 @@ tasks:
       etcdctl endpoint status --write-out fields | grep '"ClusterID"' | tee /root/old-id
 - name: all others burn
   fault: {id: more, do: {kill: {what: node, nodes: [cp2, cp3, cp4]}}}
-- name: etcd is restarted, and answers nobody
+- name: etcd and the kubelet are restarted, and etcd answers nobody
   exec:
     nodes: cp1
     script: |
+      systemctl restart kubelet
       crictl --timeout 1m stop $(crictl ps --name '^etcd$' -q)
       until crictl ps | grep ' etcd '; do sleep 1; done
 - name: copy its file
@@ -123,7 +124,8 @@ tasks:
         --name "$name" --initial-cluster "$name=$url" --initial-advertise-peer-urls "$url" --bump-revision 1000000000 --mark-compacted
 
       mv $manifests/etcd.yaml $manifests/kube-apiserver.yaml "$held/"
-      while crictl ps | grep -qE ' (etcd|kube-apiserver) '; do sleep 1; done
+      systemctl restart kubelet
+      crictl ps --name '^(etcd|kube-apiserver)$' -q | xargs -r crictl --timeout 1m stop --timeout 10
       mv /var/lib/etcd/member "$held/"
       mv "$held/new/member" /var/lib/etcd/
       mv "$held/etcd.yaml" "$held/kube-apiserver.yaml" $manifests/
