@@ -32,10 +32,20 @@ impl CheckPath {
         }
     }
 
-    /// The check after the last separator; `None` if only a task is named.
+    /// The check after the task's name; `None` if only a task is named.
     pub(crate) fn check_id(&self) -> Option<CheckId> {
-        let (_, check) = self.0.rsplit_once(SEPARATOR)?;
-        Some(CheckId::parse(check))
+        let mut rest = self.0.as_str();
+        let mut check = None;
+        while let Some((_, after_separator)) = rest.split_once(SEPARATOR) {
+            rest = after_separator;
+            check = Some(CheckId::parse(rest));
+
+            // The name of a known bug is the user's text, and may contain the separator too.
+            if matches!(check, Some(CheckId::KnownBad { .. })) {
+                break;
+            }
+        }
+        check
     }
 }
 
@@ -48,5 +58,24 @@ impl From<&str> for CheckPath {
 impl fmt::Display for CheckPath {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_separator_may_be_in_the_name_of_a_task_or_of_a_known_bug() {
+        let known_bug = CheckId::KnownBad {
+            issue: "kubeadm#1 / etcd#2".to_owned(),
+        };
+
+        for check in [known_bug, CheckId::BesidesKnownBug] {
+            let path = CheckPath::for_check("reset / join", &check);
+
+            assert_eq!(path.check_id(), Some(check));
+        }
+        assert_eq!(CheckPath::from("join").check_id(), None);
     }
 }
