@@ -247,18 +247,18 @@ fn sum_v2_io(io_stat: &str, prefix: &str) -> u64 {
     io_stat
         .split_whitespace()
         .filter_map(|field| field.strip_prefix(prefix)?.parse::<u64>().ok())
-        .sum()
+        .fold(0, u64::saturating_add)
 }
 
 /// Adds up the bytes of one operation, `Read` or `Write`, over all disks. The lines have the form `8:0 Read 4096`.
 fn sum_v1_io(io_stat: &str, operation: &str) -> u64 {
-    let mut total = 0;
+    let mut total: u64 = 0;
     for line in io_stat.lines() {
         let fields: Vec<&str> = line.split(' ').collect();
         if let [_disk, name, bytes, ..] = fields[..]
             && name == operation
         {
-            total += bytes.parse::<u64>().unwrap_or(0);
+            total = total.saturating_add(bytes.parse().unwrap_or(0));
         }
     }
     total
@@ -483,5 +483,23 @@ mod tests {
     #[test]
     fn a_component_that_does_not_run_has_no_usage() {
         assert_eq!(FakeNode::with_processes(V2_FILES).usage_of("kubelet"), None);
+    }
+
+    #[test]
+    fn huge_counters_do_not_overflow() {
+        let max = u64::MAX;
+        let v1 = format!("8:0 Read {max}\n8:16 Read 1\n");
+        let v2 = format!("8:0 rbytes={max}\n8:16 rbytes=1\n");
+        let interfaces = format!(
+            "a\nb\neth0: {max} 0 0 0 0 0 0 0 {max} 0 0 0 0 0 0 0\neth1: 1 0 0 0 0 0 0 0 1 0 0 0 0 0 0 0\n"
+        );
+
+        let traffic = FakeNode::new(&[("proc/net/dev", &interfaces)])
+            .proc
+            .network_traffic();
+
+        assert_eq!(sum_v1_io(&v1, "Read"), max);
+        assert_eq!(sum_v2_io(&v2, "rbytes="), max);
+        assert_eq!((traffic.received, traffic.sent), (max, max));
     }
 }

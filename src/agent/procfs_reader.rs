@@ -128,8 +128,8 @@ impl ProcFs {
             .values()
             .filter(|interface| interface.name != "lo")
         {
-            traffic.received += interface.recv_bytes;
-            traffic.sent += interface.sent_bytes;
+            traffic.received = traffic.received.saturating_add(interface.recv_bytes);
+            traffic.sent = traffic.sent.saturating_add(interface.sent_bytes);
         }
         traffic
     }
@@ -170,7 +170,9 @@ impl ProcFs {
 
 /// An amount of memory from the text of `/proc/PID/status`, converted from KiB to bytes; 0 if it is missing.
 fn status_bytes(status: &str, name: &str) -> u64 {
-    proc::find_number(status, name).unwrap_or(0) << 10
+    proc::find_number(status, name)
+        .unwrap_or(0)
+        .saturating_mul(1024)
 }
 
 #[cfg(test)]

@@ -17,13 +17,17 @@ pub(super) type Hasher = Box<dyn DynDigest + Send>;
 
 #[derive(Debug, Error)]
 pub enum ChecksumError {
-    #[error("{checksum_file} holds no {algorithm}: {excerpt:?}")]
+    #[error(
+        "{checksum_file} holds no {algorithm}: {excerpt:?}; get it again, or use another source"
+    )]
     Malformed {
         checksum_file: String,
         algorithm: Algorithm,
         excerpt: String,
     },
-    #[error("the {algorithm} of {file} is {actual}, and {checksum_file} says {expected}")]
+    #[error(
+        "the {algorithm} of {file} is {actual}, and {checksum_file} says {expected}; one of them is damaged or outdated: get both again, or use another source"
+    )]
     Mismatch {
         algorithm: Algorithm,
         file: String,
@@ -170,6 +174,10 @@ mod tests {
         assert!(error.contains("the SHA-256 of kubeadm is a52d"), "{error}");
         assert!(
             error.contains(&format!("kubeadm.sha256 says {ABC_SHA256}")),
+            "{error}"
+        );
+        assert!(
+            error.ends_with("get both again, or use another source"),
             "{error}"
         );
 

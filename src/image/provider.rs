@@ -97,6 +97,17 @@ impl<'a> ImageProvider<'a> {
         }
     }
 
+    /// The version of Kubernetes that a cluster gets if it names none. Nothing is pulled to find it out.
+    pub(crate) async fn default_kubernetes(&self) -> Result<VersionRequest, ImageError> {
+        let default_minor = VersionRequest::default();
+        if self.choose_node_image(&default_minor).await?.is_some() {
+            return Ok(default_minor);
+        }
+        Ok(VersionRequest::Exact(
+            self.published.newest_node_image().kubernetes.clone(),
+        ))
+    }
+
     /// Returns the node image of a release of Kubernetes, with the version of etcd that its kubeadm installs by default.
     ///
     /// Only that kubeadm knows the version of etcd, so an image with any etcd is fetched first, to ask it. An image that
@@ -470,9 +481,7 @@ impl<'a> ImageProvider<'a> {
         // This releases the lock.
         drop(work_dir);
         result.map_err(|error| error.with_leftovers(&leftovers))?;
-        for folder in leftovers {
-            self.report(&format!("warning: cannot remove {folder}"));
-        }
+        self.session().warn_about_leftovers(&leftovers);
 
         self.named_image(name).await
     }

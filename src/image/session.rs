@@ -18,4 +18,11 @@ impl Session<'_> {
     pub(crate) fn report(&self, message: &str) {
         (self.on_progress)(message);
     }
+
+    /// Tells the user what could not be removed after work that has otherwise succeeded.
+    pub(crate) fn warn_about_leftovers(&self, leftovers: &[String]) {
+        for leftover in leftovers {
+            self.report(&format!("warning: cannot remove {leftover}"));
+        }
+    }
 }

@@ -47,7 +47,7 @@ impl KubeadmOverrides {
     /// is returned, and an IPv6 one adds a warning.
     ///
     /// # Errors
-    /// If the value is not a list of subnets, or has no IPv4 subnet.
+    /// If the value is not a list of subnets, has two of one IP family, or has no IPv4 subnet.
     fn ipv4_subnet(
         &self,
         key: &'static str,
@@ -58,14 +58,14 @@ impl KubeadmOverrides {
             _ => return Ok(None),
         };
 
-        let mut ipv4_subnets = Vec::new();
+        let mut ipv4 = None;
+        let mut ipv6 = None;
         for text in value.as_str().unwrap_or_default().split(',') {
             match text.trim().parse() {
-                Ok(IpNet::V4(subnet)) => ipv4_subnets.push(subnet),
-                Ok(IpNet::V6(subnet)) => warnings.push(format!(
-                    "networking.{key}: {subnet} is not routed: joinder's nodes have only IPv4"
-                )),
-                Err(_) => {
+                Ok(IpNet::V4(subnet)) if ipv4.is_none() => ipv4 = Some(subnet),
+                Ok(IpNet::V6(subnet)) if ipv6.is_none() => ipv6 = Some(subnet),
+                // No subnet, or a second one of the same family, which kubeadm refuses.
+                _ => {
                     return Err(PodSubnetError::NotASubnet {
                         key,
                         given: value.to_string(),
@@ -74,7 +74,12 @@ impl KubeadmOverrides {
             }
         }
 
-        match ipv4_subnets.first() {
+        if let Some(subnet) = ipv6 {
+            warnings.push(format!(
+                "networking.{key}: {subnet} is not routed: joinder's nodes have only IPv4"
+            ));
+        }
+        match ipv4 {
             // `trunc` clears the host bits, as in 172.29.3.0/20
             Some(subnet) => Ok(Some(subnet.trunc())),
             None => Err(PodSubnetError::NoIpv4 {
@@ -173,6 +178,14 @@ mod tests {
             (
                 "networking: {serviceSubnet: [10.96.0.0/12]}",
                 "networking.serviceSubnet: [\"10.96.0.0/12\"] is not a subnet",
+            ),
+            (
+                "networking: {podSubnet: '10.1.0.0/16,10.2.0.0/16'}",
+                "is not a subnet",
+            ),
+            (
+                "networking: {serviceSubnet: '10.1.0.0/16,fd00::/112,fd01::/112'}",
+                "is not a subnet",
             ),
             ("networking: {podSubnet: 'fd00::/56'}", "has no IPv4 subnet"),
             (

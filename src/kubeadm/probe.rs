@@ -289,10 +289,15 @@ fn parse_max_learners(etcd_argv: &[&str]) -> Result<usize, UnknownLearnerLimit> 
 /// The value in `--NAME=VALUE` or `--NAME VALUE`.
 fn find_flag_value<'a>(argv: &[&'a str], name: &str) -> Option<&'a str> {
     argv.iter().enumerate().find_map(|(index, arg)| {
-        let after_name = arg.trim_start_matches('-').strip_prefix(name)?;
-        after_name
-            .strip_prefix('=')
-            .or_else(|| argv.get(index + 1).copied())
+        let after_name = arg
+            .strip_prefix('-')?
+            .trim_start_matches('-')
+            .strip_prefix(name)?;
+        if after_name.is_empty() {
+            argv.get(index + 1).copied()
+        } else {
+            after_name.strip_prefix('=')
+        }
     })
 }
 
@@ -460,5 +465,16 @@ mod tests {
 
         state.apply_sample(12, "cp-1", &refused_sample(12));
         assert_eq!(state.connections_of(MemberId(1)), None);
+    }
+
+    #[test]
+    fn only_a_flag_with_the_whole_name_is_found() {
+        for (argv, value) in [
+            (["--max-learners-x", "5", "--max-learners=2"], Some("2")),
+            (["--max-learners-x=5", "-max-learners", "2"], Some("2")),
+            (["--name", "max-learners", "--debug"], None),
+        ] {
+            assert_eq!(find_flag_value(&argv, "max-learners"), value, "{argv:?}");
+        }
     }
 }

@@ -345,6 +345,30 @@ fn a_signal_during_a_pull_is_recorded_as_the_exit_code() {
 }
 
 #[test]
+fn after_a_signal_no_further_cluster_is_deleted() {
+    let engine = ScriptedEngine::new(&[]);
+    let silent_socket = engine.dir.path().join("silent.sock");
+    let listener = UnixListener::bind(&silent_socket).expect("bound");
+    let delete = engine
+        .command(&["delete", "clusters", "one", "two", "three"])
+        .env("DOCKER_HOST", format!("unix://{}", silent_socket.display()))
+        .stderr(Stdio::piped())
+        .spawn()
+        .expect("joinder starts");
+    // joinder handles signals by the time that it connects.
+    let _connection = listener.accept().expect("joinder connects");
+
+    kill(Pid::from_raw(delete.id().cast_signed()), Signal::SIGTERM).expect("sent");
+
+    let output = delete.wait_with_output().expect("it ends");
+    assert_eq!(output.status.code(), Some(143));
+    assert_contains(
+        &combined_output(&output),
+        "stopped before deleting two, three",
+    );
+}
+
+#[test]
 fn an_image_that_is_too_old_is_refused() {
     const OLD: &str = r#"{"Id":"sha256:1","RepoTags":["mine:1"],"Config":{"Labels":{"io.joinder.kubernetes":"v1.21.1","io.joinder.etcd":"3.5.16"}}}"#;
 

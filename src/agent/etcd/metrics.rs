@@ -7,6 +7,8 @@ use crate::event::{EtcdMetrics, MemberId};
 
 const LEADER_CHANGES: &str = "etcd_server_leader_changes_seen_total";
 const PROPOSALS: &str = "etcd_server_proposals_committed_total";
+/// etcd's largest bucket for fsync is about 8 s. A bound above this limit is nonsense, and could overflow as a duration.
+const MAX_BUCKET_SECONDS: f64 = 86_400.0;
 
 /// Extracts the metrics that joinder uses from the text of etcd's `/metrics`.
 ///
@@ -76,10 +78,15 @@ impl<'a> MetricLine<'a> {
         self.name.strip_prefix(base_name) == Some(suffix)
     }
 
-    /// Reads this line as a bucket of a histogram, whose upper bound is in the label `le`.
+    /// Reads this line as a bucket of a histogram, whose upper bound is in the label `le`. `None` if that is no plausible number of
+    /// seconds, which includes `+Inf`.
     fn to_bucket(&self) -> Option<Bucket> {
+        let upper_bound: f64 = self.parse_label("le")?;
+        if !(0.0..=MAX_BUCKET_SECONDS).contains(&upper_bound) {
+            return None;
+        }
         Some(Bucket {
-            upper_bound: self.parse_label("le")?,
+            upper_bound,
             count: self.count(),
         })
     }
@@ -195,6 +202,16 @@ mod tests {
 
         let slow = [(0.001, 1), (f64::INFINITY, 100)].map(bucket);
         assert_eq!(percentile_99(&slow, 100), Some(0.002));
+    }
+
+    #[test]
+    fn a_bucket_with_an_impossible_bound_is_ignored() {
+        for bound in ["1.7e308", "-1", "NaN"] {
+            let name = metric::FSYNC;
+            let text = format!("{name}_bucket{{le=\"{bound}\"}} 1\n{name}_count 100\n");
+
+            assert_eq!(parse_metrics(&text).fsync_p99, None, "{bound}");
+        }
     }
 
     fn bucket((upper_bound, count): (f64, u64)) -> Bucket {

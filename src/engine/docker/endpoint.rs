@@ -80,10 +80,16 @@ impl Endpoint {
         .choose()
     }
 
-    /// The path of the engine's Unix socket. For any other kind of address, the error says how to select the local engine.
+    /// The path of the engine's Unix socket. For any other kind of address, the error says what to change.
     pub(super) fn socket_path(&self) -> Result<&str, EngineError> {
         if let Some(path) = self.address.strip_prefix("unix://") {
             return Ok(path);
+        }
+
+        if self.address.starts_with('/') {
+            let message = "this is a path, not an address".to_owned();
+            let hint = format!("write it as unix://{}", self.address);
+            return Err(self.error(EngineErrorKind::Other, message).with_hint(hint));
         }
 
         let remedy = match &self.source {
@@ -371,5 +377,14 @@ mod tests {
         let error = endpoint.socket_path().expect_err("remote").to_string();
         assert!(error.contains("at ssh://builder.test (from the current Docker context \"desktop-linux\"): only unix://"), "{error}");
         assert!(error.ends_with("docker context use default"), "{error}");
+    }
+
+    #[test]
+    fn a_path_without_a_scheme_is_refused_with_the_right_spelling() {
+        let endpoint = choose(Some("/h.sock"), None, "{}", DESKTOP).expect("chosen");
+
+        let error = endpoint.socket_path().expect_err("no scheme");
+
+        assert_eq!(error.hint(), Some("write it as unix:///h.sock"));
     }
 }

@@ -1,7 +1,7 @@
 //! The credentials that `docker login` has stored for a registry, in `config.json` or with a credential helper.
 
-use std::fs::File;
-use std::io::{BufReader, ErrorKind};
+use std::fs;
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -24,14 +24,42 @@ const HELPER_HAS_NOTHING: &str = "credentials not found";
 /// Why stored credentials cannot be used. It never holds what a file or a helper contains.
 #[derive(Debug, Error)]
 pub(super) enum LoginError {
-    #[error("{} cannot be read", .0.display())]
-    Config(PathBuf),
+    #[error("{} cannot be read: {source}", path.display())]
+    Config { path: PathBuf, source: ConfigError },
     #[error("the credential helper in {} cannot be started", .0.display())]
     HelperMissing(PathBuf),
     #[error("the credential helper in {} has failed", .0.display())]
     HelperFailed(PathBuf),
     #[error("the credential helper in {} does not answer", .0.display())]
     HelperTimeout(PathBuf),
+}
+
+/// What is wrong with Docker's `config.json`.
+#[derive(Debug, Error)]
+pub(super) enum ConfigError {
+    #[error(transparent)]
+    Io(io::Error),
+    #[error("it is not valid JSON: {0}")]
+    Syntax(#[source] serde_json::Error),
+    #[error("auths, credsStore or credHelpers is not in the form that `docker login` writes")]
+    Structure,
+    #[error("the login for this registry is damaged")]
+    DamagedLogin,
+}
+
+impl ConfigError {
+    /// Finds out why the library `docker_credential`, which gives no reason, has refused a file with these contents.
+    fn diagnose(contents: &[u8]) -> Self {
+        // Any JSON fits a `Value`, so this error has only a position, and never quotes a password.
+        match serde_json::from_slice::<serde_json::Value>(contents) {
+            Ok(_) => Self::Structure,
+            Err(error) => Self::Syntax(error),
+        }
+    }
+
+    fn in_file(self, path: PathBuf) -> LoginError {
+        LoginError::Config { path, source: self }
+    }
 }
 
 /// A registry, by the name under which its credentials are stored.
@@ -83,13 +111,13 @@ impl Registry {
     /// Reads this registry's credentials from Docker's `config.json`, or from the credential helper that the file names. Blocks
     /// while the helper runs. `None` if the user is not logged in.
     fn read_credentials(&self, config: PathBuf) -> Result<Option<DockerCredentials>, LoginError> {
-        let file = match File::open(&config) {
-            Ok(file) => file,
+        let contents = match fs::read(&config) {
+            Ok(contents) => contents,
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
-            Err(_) => return Err(LoginError::Config(config)),
+            Err(error) => return Err(ConfigError::Io(error).in_file(config)),
         };
 
-        match docker_credential::get_credential_from_reader(BufReader::new(file), &self.0) {
+        match docker_credential::get_credential_from_reader(contents.as_slice(), &self.0) {
             Ok(credential) => Ok(Some(self.to_api_credentials(credential))),
             Err(CredentialRetrievalError::NoCredentialConfigured) => Ok(None),
             Err(CredentialRetrievalError::HelperFailure { stdout, .. })
@@ -104,7 +132,10 @@ impl Registry {
                 CredentialRetrievalError::HelperFailure { .. }
                 | CredentialRetrievalError::MalformedHelperResponse,
             ) => Err(LoginError::HelperFailed(config)),
-            Err(_) => Err(LoginError::Config(config)),
+            Err(CredentialRetrievalError::ConfigReadError) => {
+                Err(ConfigError::diagnose(&contents).in_file(config))
+            }
+            Err(_) => Err(ConfigError::DamagedLogin.in_file(config)),
         }
     }
 
@@ -172,5 +203,43 @@ mod tests {
         ] {
             assert_eq!(Registry::for_image(image).0, registry, "{image}");
         }
+    }
+
+    #[test]
+    fn the_error_says_why_the_configuration_cannot_be_read_without_quoting_it() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("config.json");
+        let registry = Registry::for_image("r.test/node");
+
+        for (contents, reason) in [
+            (
+                "{\n\"auths\": s3cret",
+                "it is not valid JSON: expected value at line 2",
+            ),
+            (
+                r#"{"auths": "s3cret"}"#,
+                "auths, credsStore or credHelpers is not",
+            ),
+            (
+                r#"{"auths": {"r.test": {"auth": "s3cret!"}}}"#,
+                "the login for this registry is damaged",
+            ),
+        ] {
+            fs::write(&path, contents).unwrap();
+
+            let error = registry
+                .read_credentials(path.clone())
+                .unwrap_err()
+                .to_string();
+
+            assert!(
+                error.contains(&format!("config.json cannot be read: {reason}")),
+                "{error}"
+            );
+            assert!(!error.contains("s3cret"), "{error}");
+        }
+
+        let error = registry.read_credentials(dir.path().into()).unwrap_err();
+        assert!(error.to_string().contains("Is a directory"), "{error}");
     }
 }

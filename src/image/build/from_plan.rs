@@ -17,7 +17,7 @@ use crate::image::error::{EngineContext, ImageError};
 use crate::image::host::apt::find_debian_mirror;
 use crate::image::host::kubeadm::default_etcd_version;
 use crate::image::host::requirements::Requirements;
-use crate::image::lookup::local_images::{kind_filter, list_built_images};
+use crate::image::lookup::local_images::{has_name, kind_filter, list_built_images};
 use crate::image::session::{OnProgress, Session};
 use crate::image::version::Version;
 use crate::sys::stop::Stop;
@@ -206,10 +206,16 @@ impl PlannedImage<'_> {
             format!("{}={}", label::PLAN, self.digest),
         ];
         let images = list_built_images(engine, &filters).await?;
-        Ok(images
-            .iter()
-            .flat_map(|image| &image.tags)
-            .any(|tag| tag == self.name))
+        if !images.iter().any(|image| has_name(image, self.name)) {
+            return Ok(false);
+        }
+
+        // Only Podman finds `localhost/NAME` as `NAME`. For Docker these are two names.
+        let found_by_name = engine
+            .inspect_image(self.name)
+            .await
+            .engine_context("look for the image")?;
+        Ok(found_by_name.is_some())
     }
 
     /// Assembles the image under a lock, unless another build has made it while this one waited for the lock.
@@ -271,5 +277,37 @@ async fn remove_replaced_image(engine: &dyn ContainerEngine, replaced: &Image) {
         && image.tags.is_empty()
     {
         let _ = engine.remove_image(&replaced.id).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::engine::fake::FakeEngine;
+    use crate::engine::label::Labels;
+
+    #[tokio::test]
+    async fn an_image_with_the_prefix_localhost_exists_if_the_engine_finds_it_without() {
+        let planned = PlannedImage {
+            kind: NODE_IMAGE_KIND,
+            name: "my/node:1",
+            digest: "abc",
+            progress_name: "image",
+        };
+        let labels = label::from_pairs([
+            (label::IMAGE, NODE_IMAGE_KIND),
+            (label::PLAN, "abc"),
+            (label::CREATED, "1970-01-01T00:00:00Z"),
+        ]);
+        let engine = FakeEngine::new(Arc::new(()));
+
+        engine.add_image("localhost/my/node:1", labels, []);
+        assert!(!planned.exists(&engine).await.unwrap(), "as in Docker");
+
+        // Without labels, this name is not in the list of built images, but can be inspected.
+        engine.add_image("my/node:1", Labels::new(), []);
+        assert!(planned.exists(&engine).await.unwrap(), "as in Podman");
     }
 }

@@ -46,7 +46,7 @@ impl<'a> DockerfileBuild<'a> {
     /// Lets the engine build the image `name` from a Dockerfile and the `files` that it copies.
     ///
     /// Afterwards the intermediate images are removed, and after a failure or a soft stop all images of the build. Only
-    /// a hard stop skips this clean-up. The error lists whatever is left.
+    /// a hard stop skips this clean-up. Whatever is left is named in the error, or else in a warning.
     pub(crate) async fn run(
         &self,
         name: &str,
@@ -79,6 +79,7 @@ impl<'a> DockerfileBuild<'a> {
         let leftovers = self.remove_unneeded_images(has_failed).await;
         let build_log = outcome.map_err(|error| error.with_leftovers(&leftovers))?;
         self.report_warnings(&build_log);
+        self.session.warn_about_leftovers(&leftovers);
         Ok(())
     }
 
@@ -113,19 +114,25 @@ impl<'a> DockerfileBuild<'a> {
 
     /// The error after a hard stop, which leaves no time for the clean-up.
     fn abandoned_error(&self, name: &str) -> ImageError {
+        stopped_error(name).with_leftovers(&[self.describe_all_images()])
+    }
+
+    /// Describes the images of this build as a leftover, for when it is not known which there are.
+    fn describe_all_images(&self) -> String {
         let filter = self.label_filter();
-        let leftover = format!("images (docker image prune --filter label={filter})");
-        stopped_error(name).with_leftovers(&[leftover])
+        format!("images (docker image prune --filter label={filter})")
     }
 
     /// Removes the build's intermediate images, which have no tag. If the build has failed, removes all its images.
     /// Returns descriptions of those that could not be removed.
     async fn remove_unneeded_images(&self, has_failed: bool) -> Vec<String> {
         let engine = self.session.engine;
-        let images = engine.list_images(&[self.label_filter()]).await;
+        let Ok(images) = engine.list_images(&[self.label_filter()]).await else {
+            return vec![self.describe_all_images()];
+        };
 
         let mut leftovers = Vec::new();
-        for image in images.unwrap_or_default() {
+        for image in images {
             let is_unneeded = has_failed || image.tags.is_empty();
             if is_unneeded && engine.remove_image(&image.id).await.is_err() {
                 leftovers.push(describe_leftover_image(&image.id));
@@ -150,4 +157,39 @@ fn pack_build_context(mut files: TarBuilder, dockerfile: &str) -> io::Result<Tar
         CONTAINERD_IMPORT_CONFIG.as_bytes(),
     )?;
     files.finish()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::{Arc, Mutex};
+
+    use super::*;
+    use crate::engine::EngineErrorKind;
+    use crate::engine::fake::{FailingCalls, FailureMode, FakeEngine};
+    use crate::sys::stop::Stop;
+
+    #[tokio::test]
+    async fn a_failed_clean_up_after_a_successful_build_gives_a_warning() {
+        let engine = FakeEngine::new(Arc::new(()));
+        let after_the_build = FailingCalls::FromNth(2);
+        engine.fail_calls(after_the_build, FailureMode::Refuse(EngineErrorKind::Other));
+        let progress = Mutex::new(String::new());
+        let session = Session {
+            engine: &engine,
+            stop: &Stop::new(),
+            on_progress: &|line| progress.lock().unwrap().push_str(line),
+        };
+
+        let build = DockerfileBuild::new(session).unwrap();
+        build
+            .run("a:1", "FROM b", TarBuilder::default())
+            .await
+            .unwrap();
+
+        let output = progress.lock().unwrap().clone();
+        assert!(
+            output.starts_with("warning: cannot remove images (docker image prune "),
+            "{output}"
+        );
+    }
 }

@@ -69,8 +69,7 @@ pub async fn choose_default_node_image(
         return Ok(choice);
     }
 
-    // The list is sorted with the newest first, and is never empty.
-    let newest = &published.node_images()[0];
+    let newest = published.newest_node_image();
     let request = VersionRequest::Exact(newest.kubernetes.clone());
     let choice = choose_node_image(engine, published, &request).await?;
     Ok(choice.unwrap_or_else(|| NodeImageChoice::ToPull(newest.name.clone())))
@@ -322,11 +321,11 @@ fn has_label(image: &Image, key: &str, value: &str) -> bool {
 
 /// Whether the image has this tag. Podman puts `localhost/` before the tags of images that were built locally, which is
 /// ignored.
-fn has_name(image: &Image, name: &str) -> bool {
+pub(crate) fn has_name(image: &Image, name: &str) -> bool {
     image
         .tags
         .iter()
-        .any(|tag| tag.strip_prefix("localhost/").unwrap_or(tag) == name)
+        .any(|tag| tag == name || tag.strip_prefix("localhost/") == Some(name))
 }
 
 #[cfg(test)]

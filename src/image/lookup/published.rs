@@ -96,6 +96,10 @@ impl PublishedImages {
         &self.node_images
     }
 
+    pub(crate) fn newest_node_image(&self) -> &NodeImageName {
+        &self.node_images[0]
+    }
+
     /// The newest node image that fits.
     pub(super) fn find_node_image(&self, request: &VersionRequest) -> Option<&NodeImageName> {
         self.node_images
@@ -160,8 +164,11 @@ fn parse_line(line: &str) -> Result<Line<'_>, LineError> {
 
     let name = name.to_owned();
     match version_in_tag(&name) {
-        Some(kubernetes) => Ok(Line::NodeImage(NodeImageName { kubernetes, name })),
-        None => Err(LineError::NoVersionInTag { name }),
+        // Any other major version is that of another program, as in `mirror/etcd-amd64:v3.6.8`.
+        Some(kubernetes) if kubernetes.minor_version().major == 1 => {
+            Ok(Line::NodeImage(NodeImageName { kubernetes, name }))
+        }
+        _ => Err(LineError::NoVersionInTag { name }),
     }
 }
 
@@ -236,6 +243,10 @@ mod tests {
                 "list:1: etcd's repository has no tag: write m/etcd",
             ),
             (
+                "m/etcd-amd64:v3.6.8",
+                "list:1: the tag of m/etcd-amd64:v3.6.8 is not a version of Kubernetes",
+            ),
+            (
                 "- kindest/node:v1.36.4",
                 "list:1: this is not the name of an image",
             ),
@@ -250,6 +261,7 @@ mod tests {
                 .expect_err(text)
                 .to_string();
             assert!(error.contains(message), "{error}");
+            assert!(error.contains(LIST_VARIABLE), "{error}");
         }
     }
 }

@@ -49,6 +49,7 @@ pub(super) async fn extract_files(
     };
     let leftovers = temporary.remove_all(session.engine, session.stop).await;
     let tar = result.map_err(|error| error.with_leftovers(&leftovers))?;
+    session.warn_about_leftovers(&leftovers);
 
     let dir = dir.to_owned();
     run_blocking(move || {
