@@ -163,7 +163,9 @@ pub(super) async fn create_cluster(args: CreateArgs, invoked_as: InvokedAs) -> C
 
     let plan = plan_cluster(&args)?;
     if args.dry_run {
-        return stdout::print_text(&make_printable(&dry_run::describe_plan(&plan)));
+        let nodes = args.nodes.options();
+        runner::check_replaced_programs(&plan, &nodes)?;
+        return stdout::print_text(&make_printable(&dry_run::describe_plan(&plan, &nodes)));
     }
 
     let signals = Signals::listen();

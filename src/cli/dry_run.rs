@@ -5,20 +5,22 @@ use std::fmt::Write;
 use crate::cluster::Topology;
 use crate::image::default_versions;
 use crate::plan::{Language, Plan, Task};
+use crate::runner::NodeOptions;
 use crate::sys::clock::human_duration;
 use crate::workflow::{CaseFilter, Discovery, Load};
 
-/// The text of `--dry-run` for one case: its cluster, warnings, known bugs and tasks.
-pub(super) fn describe_plan(plan: &Plan) -> String {
+/// The text of `--dry-run` for one case: its cluster, warnings, known bugs and tasks. `nodes` has the images and programs of the
+/// command line.
+pub(super) fn describe_plan(plan: &Plan, nodes: &NodeOptions) -> String {
     let mut text = format!("{}\n", title(plan));
     match &plan.language {
-        Language::V2 => write_cluster(plan, &mut text),
+        Language::V2 => write_cluster(plan, nodes, &mut text),
         Language::V1 { artifacts } => {
             let _ = writeln!(text, "  artifacts: {}", artifacts.display());
         }
     }
 
-    for warning in &plan.topology.warnings {
+    for warning in plan.warnings() {
         let _ = writeln!(text, "  warning: {warning}");
     }
     for bug in &plan.known_bad {
@@ -46,8 +48,18 @@ fn title(plan: &Plan) -> String {
 }
 
 /// Appends the lines about the cluster to `text`: versions, nodes, and the settings that differ from the defaults.
-fn write_cluster(plan: &Plan, text: &mut String) {
-    let _ = writeln!(text, "  {}", describe_versions(plan));
+fn write_cluster(plan: &Plan, nodes: &NodeOptions, text: &mut String) {
+    let _ = writeln!(
+        text,
+        "  {}",
+        describe_versions(plan, nodes.image.as_deref())
+    );
+    if let Some(image) = &nodes.upgrade_image {
+        let _ = writeln!(text, "  upgrade image: {image}");
+    }
+    for (program, path) in nodes.replaced_programs() {
+        let _ = writeln!(text, "  {program}: {}", path.display());
+    }
     let _ = writeln!(text, "  nodes: {}", container_names(&plan.topology));
 
     if let Some(etcd) = &plan.topology.etcd_only {
@@ -76,10 +88,11 @@ fn write_cluster(plan: &Plan, text: &mut String) {
     }
 }
 
-/// One line with the planned versions of Kubernetes and etcd, the image, and kubeadm's discovery mode.
-fn describe_versions(plan: &Plan) -> String {
+/// One line with the planned versions of Kubernetes and etcd, the image, and kubeadm's discovery mode. The image of `--image`
+/// (`image_flag`) replaces the workflow's image and its version of Kubernetes.
+fn describe_versions(plan: &Plan, image_flag: Option<&str>) -> String {
     let spec = &plan.cluster;
-    let image = match &spec.image {
+    let image = match image_flag.or(spec.image.as_deref()) {
         Some(name) => format!(", image {name}"),
         None => String::new(),
     };
@@ -93,9 +106,11 @@ fn describe_versions(plan: &Plan) -> String {
     }
 
     let kubernetes = match spec.kubernetes.as_deref() {
-        Some(version) => version,
-        None if spec.image.is_some() => "of the image",
-        None => default_versions::kubernetes_minor(),
+        Some(version) if image_flag.is_none() => version,
+        None if image_flag.is_none() && spec.image.is_none() => {
+            default_versions::kubernetes_minor()
+        }
+        _ => "of the image",
     };
     let etcd = match &spec.etcd.version {
         Some(version) => format!(", etcd {version}"),

@@ -29,23 +29,18 @@ pub(super) fn lint(paths: &[PathBuf], vars: &VarArgs) -> CommandResult {
     print_result
 }
 
-/// Prints the warnings of a file's cases, each only once. The file's path is put before a warning that does not begin with it
-/// already.
+/// Prints the warnings of a file's cases, each only once, and each with the line or the file that it is about.
 fn print_warnings(file: &WorkflowFile) {
-    let plans = &file.contents.plans;
-    let warnings: BTreeSet<&String> = plans
-        .iter()
-        .flat_map(|plan| &plan.topology.warnings)
-        .collect();
+    let mut warnings = BTreeSet::new();
+    for plan in &file.contents.plans {
+        warnings.extend(plan.line_warnings.iter().cloned());
+        for warning in &plan.topology.warnings {
+            warnings.insert(format!("{}: {warning}", file.path.display()));
+        }
+    }
 
-    let path = file.path.display().to_string();
     for warning in warnings {
-        let message = if warning.starts_with(&path) {
-            format!("warning: {warning}")
-        } else {
-            format!("warning: {path}: {warning}")
-        };
-        stderr::print(&make_printable(&message));
+        stderr::warn(make_printable(&warning));
     }
 }
 

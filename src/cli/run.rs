@@ -15,8 +15,9 @@ use super::{
 };
 use crate::plan::{ArtifactsLocation, Language, Plan, PlanOptions};
 use crate::runner::{
-    ConnectedEngine, FolderLayout, InconclusivePolicy, LATEST_LINK, RoundOptions, Run, RunFolder,
-    RunOptions, RunSummary, ScheduledCase, SeededCase, base_plan_options, schedule_rounds,
+    ConnectedEngine, FolderLayout, InconclusivePolicy, LATEST_LINK, NodeOptions, RoundOptions, Run,
+    RunFolder, RunOptions, RunSummary, ScheduledCase, SeededCase, base_plan_options,
+    check_replaced_programs, schedule_rounds,
 };
 use crate::state::Bus;
 use crate::sys::clock::Stamp;
@@ -57,7 +58,7 @@ pub(super) async fn run(args: &RunArgs, style: OutputStyle) -> CommandResult {
         return Ok(Exit::Passed);
     }
     if args.dry_run {
-        return print_dry_run(&plans, style);
+        return print_dry_run(&plans, &options.nodes, style);
     }
 
     let schedule = schedule_rounds(&cases, &options.rounds)?;
@@ -154,15 +155,19 @@ fn explain_empty_selection(args: &RunArgs) -> String {
 }
 
 /// Prints the plans. `test workflow` prints a workflow in kinder's language (version 1) as kinder does; all else has joinder's
-/// format.
-fn print_dry_run(plans: &[&Plan], style: OutputStyle) -> CommandResult {
+/// format. Fails if a real run would refuse the programs in `nodes`.
+fn print_dry_run(plans: &[&Plan], nodes: &NodeOptions, style: OutputStyle) -> CommandResult {
     let mut text = String::new();
     for plan in plans {
+        if plan.language == Language::V2 {
+            check_replaced_programs(plan, nodes)?;
+        }
+
         if style == OutputStyle::Kinder && plan.language != Language::V2 {
-            stderr::warn_each(&plan.topology.warnings);
+            plan.warnings().for_each(stderr::warn);
             text += &workflow_output::describe_plan(plan);
         } else {
-            text += &make_printable(&dry_run::describe_plan(plan));
+            text += &make_printable(&dry_run::describe_plan(plan, nodes));
         }
     }
     stdout::print_text(&text)

@@ -135,6 +135,7 @@ pub(super) fn plan_case(
         known_bad: workflow.known_bad,
         invariants: workflow.invariants,
         tasks: workflow.tasks,
+        line_warnings: Vec::new(),
     };
     check_supported_by_kubernetes(&plan, &mut findings);
     Ok(plan)

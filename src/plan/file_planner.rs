@@ -12,9 +12,11 @@ use crate::workflow::expand::{
     TemplateValues, UnknownNames,
 };
 use crate::workflow::file::{
-    self, Dialect, Position, Problem, Problems, Sources, YamlNode, YamlValue,
+    self, Dialect, Position, Problem, Problems, Sources, YamlNode, YamlValue, should_stop_checking,
 };
-use crate::workflow::limits::{MAX_PROBLEMS, PLANNED_SIZE_LIMIT, PLANNED_TASKS_LIMIT};
+use crate::workflow::limits::{
+    BYTES_PER_VALUE, MAX_PROBLEMS, PLANNED_SIZE_LIMIT, PLANNED_TASKS_LIMIT,
+};
 
 /// What is given in addition to the file.
 #[derive(Clone, Debug, Default)]
@@ -162,6 +164,9 @@ fn plan_workflow(
     let var_overrides = select_var_overrides(options, &var_names);
     let axes = expand::read_axes(matrix.as_ref(), &var_overrides, problems);
     let combinations = expand::combine_axes(&axes, matrix.as_ref(), problems);
+    if should_stop_checking(problems) {
+        return PlannedFile::default();
+    }
 
     // refuse a file that is too large before planning anything; how many cases `--case` selects is not known yet
     let min_case_count = if options.cases.is_empty() {
@@ -250,7 +255,7 @@ impl MatrixPlanner<'_> {
         let mut case_count = 0;
 
         for combination in combinations {
-            if tally.is_full() {
+            if tally.should_stop_checking() {
                 break;
             }
 
@@ -321,6 +326,9 @@ impl MatrixPlanner<'_> {
         case_problems: &mut Vec<Problem>,
     ) -> Result<Plan, NoPlan> {
         let root = expand::render_case(&self.workflow, values, self.sources, case_problems);
+        if should_stop_checking(case_problems) {
+            return Err(NoPlan::TasksUnchecked);
+        }
 
         // `values.env` also has joinder's own environment; the plan only gets what the file defines
         let mut env = Vec::new();
@@ -364,22 +372,19 @@ struct CaseSize {
 }
 
 impl CaseSize {
-    /// The memory of a value, in addition to its text.
-    const BYTES_PER_VALUE: usize = 64;
-
     /// Estimates how many tasks and how much memory each case of a file will have.
     fn measure(workflow: &FlattenedFile) -> Self {
         let tree_size = workflow.root.size();
         let vars = workflow.vars.iter().chain(&workflow.env);
         let var_bytes = vars
-            .map(|(name, value)| name.len() + value.text.len() + Self::BYTES_PER_VALUE)
+            .map(|(name, value)| name.len() + value.text.len() + BYTES_PER_VALUE)
             .sum();
 
         Self {
             position: workflow.root.position,
             tasks: count_tasks(&workflow.root),
             var_bytes,
-            plan_bytes: tree_size.bytes + tree_size.values * Self::BYTES_PER_VALUE,
+            plan_bytes: tree_size.bytes + tree_size.values * BYTES_PER_VALUE,
         }
     }
 
@@ -428,8 +433,10 @@ struct CountedProblem {
 }
 
 impl ProblemTally {
-    fn is_full(&self) -> bool {
-        self.entries.len() >= MAX_PROBLEMS
+    /// Whether the remaining cases are left unchecked: there are too many errors, or a limit is exceeded.
+    fn should_stop_checking(&self) -> bool {
+        let exceeds_limit = self.entries.iter().any(|entry| entry.problem.exceeds_limit);
+        exceeds_limit || self.entries.len() >= MAX_PROBLEMS
     }
 
     /// Counts the errors of one case. For an error that no earlier case had, this `case` is remembered as the first.

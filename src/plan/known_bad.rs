@@ -54,7 +54,7 @@ fn check_versions(entry: &KnownBad, path: &KeyPath, findings: &mut Findings<'_>)
     }
 }
 
-/// The task with this name. If there is none, that is reported at `path`, with a similar name as advice.
+/// The task with this name. An unknown name is reported at `path`, with a similar name as advice.
 fn find_task<'a>(
     name: &str,
     tasks: &[&'a Task],

@@ -134,7 +134,7 @@ impl TaskChecker<'_> {
         self.unhealed_faults.iter().position(|fault| fault.id == id)
     }
 
-    /// Applies a step `heal`: removes the fault with this id from those that are in effect. If there is none, reports that with advice.
+    /// Applies a step `heal`: removes the fault with this id from those that are in effect. Reports an unknown id, with advice.
     fn heal_fault(&mut self, id: &str, path: &KeyPath, findings: &mut Findings<'_>) {
         if let Some(index) = self.index_of_unhealed_fault(id) {
             self.unhealed_faults.remove(index);

@@ -78,9 +78,16 @@ pub struct Plan {
     pub tasks: Vec<Task>,
     /// The case as a standalone workflow; null for kinder's workflows and for cases without a file.
     pub workflow: serde_json::Value,
+    /// Warnings about single lines of its files. Each begins with `FILE:LINE`.
+    pub line_warnings: Vec<String>,
 }
 
 impl Plan {
+    /// All warnings: those about single lines, then those about the whole case.
+    pub fn warnings(&self) -> impl Iterator<Item = &String> {
+        self.line_warnings.iter().chain(&self.topology.warnings)
+    }
+
     /// Does any task create nodes?
     pub fn creates_nodes(&self) -> bool {
         self.tasks

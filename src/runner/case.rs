@@ -38,7 +38,7 @@ pub async fn run_case(
     let tasks_stop = stop.child();
     let invariants = InvariantMonitor::start(plan, &context.events, stop, &tasks_stop);
     context.inspects_nodes = plan.invariants.need_inspections();
-    for warning in &plan.topology.warnings {
+    for warning in plan.warnings() {
         context.events.warn(warning.clone());
     }
 

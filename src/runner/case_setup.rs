@@ -152,7 +152,7 @@ impl ContextBuilder<'_> {
 
 /// Checks the programs of `--kubeadm`, `--kubelet` and `--etcd`: the cluster must have a use for
 /// them, and they must be able to run in a Linux container.
-fn check_replaced_programs(plan: &Plan, nodes: &NodeOptions) -> Result<(), SetupError> {
+pub(crate) fn check_replaced_programs(plan: &Plan, nodes: &NodeOptions) -> Result<(), SetupError> {
     let runs_only_etcd = plan.topology.etcd_only.is_some();
     if runs_only_etcd && (nodes.kubeadm.is_some() || nodes.kubelet.is_some()) {
         return Err(SetupError::KubernetesProgramForEtcd {

@@ -9,8 +9,9 @@ use crate::cluster::ClusterImages;
 use crate::engine::{Image, label};
 use crate::event::UsedImage;
 use crate::image::lookup::local_images::{self, image_reference};
-use crate::image::version::VersionRequest;
+use crate::image::version::{Version, VersionRequest};
 use crate::image::{ImageError, ImageProvider, PublishedImages, is_custom_build, node_versions};
+use crate::kubeadm::version_rules::VersionRules;
 use crate::plan::{Plan, Task};
 use crate::step::UpgradeTarget;
 
@@ -24,6 +25,7 @@ pub(super) async fn provide_images(
     options: &NodeOptions,
     provider: &ImageProvider<'_>,
 ) -> Result<ClusterImages, SetupError> {
+    check_kubeadm_can_start_etcd(plan, options, provider).await?;
     let mut images = provide_initial_image(plan, options, provider).await?;
 
     for version in skewed_kubernetes_versions(plan) {
@@ -107,6 +109,35 @@ pub(crate) async fn describe_node_image(
 ) -> Result<UsedImage, ImageError> {
     let contents = inspect_node_image(image, provider).await?;
     Ok(describe_image(image, Some(name), &contents))
+}
+
+/// Refuses a workflow whose kubeadm cannot start its version of etcd, before an image is pulled or
+/// built for them. The versions in an image that the user names are not known yet, so it passes.
+async fn check_kubeadm_can_start_etcd(
+    plan: &Plan,
+    options: &NodeOptions,
+    provider: &ImageProvider<'_>,
+) -> Result<(), SetupError> {
+    if requested_image_name(plan, options).is_some() || plan.topology.is_etcd_only() {
+        return Ok(());
+    }
+    let Some(etcd) = &plan.cluster.etcd.version else {
+        return Ok(());
+    };
+
+    let etcd = Version::parse_etcd(etcd)?;
+    let kubernetes = match &plan.cluster.kubernetes {
+        Some(version) => VersionRequest::parse(version)?,
+        None => provider.default_kubernetes().await?,
+    };
+
+    VersionRules::for_version(&kubernetes.oldest_release())
+        .and_then(|rules| rules.check_can_start_etcd(&etcd.to_string()))
+        .map_err(|reason| SetupError::UnsupportedImage {
+            file: plan.file.clone(),
+            image: format!("for Kubernetes {kubernetes}"),
+            reason: Box::new(reason.into()),
+        })
 }
 
 /// Gets the image that the cluster is created from, and returns it with the versions that it
@@ -482,5 +513,27 @@ mod tests {
             unpublished_needs(&load_plans(file), &PublishedImages::built_in()),
             ["etcd 3.7.4", "release v1.36.1"]
         );
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_etcd_that_kubeadm_cannot_start_is_refused_before_any_pull() {
+        for (kubernetes, is_refused) in
+            [(Some("v1.36"), true), (None, true), (Some("v1.35"), false)]
+        {
+            let mut plan = Plan::default();
+            plan.cluster.kubernetes = kubernetes.map(str::to_owned);
+            plan.cluster.etcd.version = Some("v3.5.35".to_owned());
+            let engine = new_engine();
+
+            let result = provide_from(&engine, &plan, &NodeOptions::default()).await;
+
+            let was_refused = matches!(result, Err(SetupError::UnsupportedImage { .. }));
+            let has_pulled = engine
+                .calls()
+                .iter()
+                .any(|call| call.action == "pull image");
+            assert_eq!(was_refused, is_refused, "{kubernetes:?}");
+            assert_eq!(has_pulled, !is_refused, "{kubernetes:?}");
+        }
     }
 }

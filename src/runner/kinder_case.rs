@@ -28,7 +28,7 @@ const GRACE_PERIOD: Duration = Duration::from_secs(10);
 /// Runs the tasks of a workflow in kinder's language one after the other, and reports each exactly
 /// once. After a failure, a timeout or a signal, only tasks with `force: true` still run.
 pub(super) async fn run_kinder_case(plan: &Plan, events: &Bus, stop: &Stop) -> CaseResult {
-    for warning in &plan.topology.warnings {
+    for warning in plan.warnings() {
         events.warn(warning.clone());
     }
 

@@ -28,7 +28,9 @@ pub use decision::CaseResult;
 pub use replay::Replay;
 
 pub(crate) use case::run_and_keep_on_success;
-pub(crate) use case_setup::{CasePaths, ConnectedEngine, ContextBuilder, REMOVAL_TIMEOUT};
+pub(crate) use case_setup::{
+    CasePaths, ConnectedEngine, ContextBuilder, REMOVAL_TIMEOUT, check_replaced_programs,
+};
 pub(crate) use decision::{Conclusion, InconclusivePolicy};
 pub(crate) use frontend::{Frontend, PreflightError};
 pub(crate) use images::{describe_node_image, external_etcd_image, unpublished_needs};

@@ -50,7 +50,7 @@ pub(crate) struct NodeOptions {
 
 impl NodeOptions {
     /// The name of each replaced program, and the file that replaces it.
-    pub(super) fn replaced_programs(&self) -> impl Iterator<Item = (&'static str, &Path)> {
+    pub(crate) fn replaced_programs(&self) -> impl Iterator<Item = (&'static str, &Path)> {
         let programs = [
             ("kubeadm", &self.kubeadm),
             ("kubelet", &self.kubelet),

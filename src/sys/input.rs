@@ -117,11 +117,36 @@ pub fn read_to_string(path: &Path, max_bytes: u64) -> io::Result<String> {
 
     String::from_utf8(bytes).map_err(|error| {
         let valid_part = &error.as_bytes()[..error.utf8_error().valid_up_to()];
-        let line_number = valid_part.split(|byte| *byte == b'\n').count();
+        let line_number = line_number_at(&String::from_utf8_lossy(valid_part), valid_part.len());
         invalid_data(format!(
             "line {line_number} is not UTF-8; save the file as UTF-8"
         ))
     })
+}
+
+/// The line that the byte at `offset` is in, counted from 1. Lines may end with LF, CRLF or CR.
+pub fn line_number_at(text: &str, offset: usize) -> usize {
+    let earlier_text = &text[..offset];
+    let cr_line_ends = earlier_text
+        .match_indices('\r')
+        .filter(|(index, _)| is_cr_line_end(text, *index));
+    earlier_text.matches('\n').count() + cr_line_ends.count() + 1
+}
+
+/// Replaces each CR that ends a line by itself with LF. All offsets stay the same.
+pub fn replace_cr_line_ends(text: &str) -> String {
+    let mut replaced = text.to_owned();
+    for (index, _) in text.match_indices('\r') {
+        if is_cr_line_end(text, index) {
+            replaced.replace_range(index..=index, "\n");
+        }
+    }
+    replaced
+}
+
+/// Whether the CR at `index` ends a line by itself, and is not part of a CRLF.
+fn is_cr_line_end(text: &str, index: usize) -> bool {
+    !text[index..].starts_with("\r\n")
 }
 
 /// Whether lines in UTF-8 can be appended to a file that begins with these bytes.

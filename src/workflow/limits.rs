@@ -40,10 +40,15 @@ pub(crate) const TEMPLATE_DEPTH_LIMIT: Limit = Limit::count("depth of a template
 /// The results of all templates in all cases of a file.
 pub(crate) const TOTAL_TEMPLATE_OUTPUT_LIMIT: Limit =
     Limit::mebibytes("output of all templates", 32);
+/// A template that may use any name, such as one with `range .vars`, gets a copy of all vars and of the environment.
+pub(crate) const COPIED_VALUES_LIMIT: Limit = Limit::mebibytes("vars copied for templates", 64);
 /// `--repeat`.
 pub(crate) const ROUNDS_LIMIT: Limit = Limit::count("rounds", 10_000);
 /// The order of a run is made before its first case.
 pub const SCHEDULED_CASES_LIMIT: Limit = Limit::count("cases times rounds", 1_000_000);
+
+/// The memory of a value in addition to its text, as the limits count it.
+pub(crate) const BYTES_PER_VALUE: usize = 64;
 
 /// After this many mistakes, the rest of a file is not checked.
 pub(crate) const MAX_PROBLEMS: usize = 100;
@@ -87,7 +92,15 @@ impl Limit {
         if value <= self.max {
             Ok(())
         } else {
-            Err(Problem::at(position, self.exceeded_message()))
+            Err(self.exceeded_at(position))
+        }
+    }
+
+    /// The error for a file that is above this limit.
+    pub(crate) fn exceeded_at(self, position: Position) -> Problem {
+        Problem {
+            exceeds_limit: true,
+            ..Problem::at(position, self.exceeded_message())
         }
     }
 }
@@ -112,6 +125,7 @@ mod tests {
             TEMPLATE_OUTPUT_LIMIT,
             TEMPLATE_DEPTH_LIMIT,
             TOTAL_TEMPLATE_OUTPUT_LIMIT,
+            COPIED_VALUES_LIMIT,
         ];
         let of_runs = [
             CASES_LIMIT,

@@ -271,3 +271,55 @@ fn a_run_is_reported_from_its_events_with_a_warning_if_they_are_truncated() {
     let html = fs::read_to_string(&page).expect("a page");
     assert!(html.contains(">Stopped<"), "nothing is claimed of the rest");
 }
+
+const DRY_RUNS: [[&str; 3]; 2] = [
+    ["run", "workflows/join/single.yaml", "--dry-run"],
+    ["create", "cluster", "--dry-run"],
+];
+
+#[test]
+fn a_dry_run_refuses_a_program_that_does_not_exist() {
+    for dry_run in DRY_RUNS {
+        let output = command(&dry_run)
+            .args(["--kubeadm", "no-such-kubeadm"])
+            .output()
+            .expect("joinder starts");
+
+        assert_exit_code(&output, 4);
+        assert_contains(&stderr_of(&output), "cannot read no-such-kubeadm");
+    }
+}
+
+#[test]
+fn a_dry_run_shows_the_image_and_the_programs_of_the_command_line() {
+    let dir = tempfile::tempdir().expect("a folder");
+    let kubeadm = dir.path().join("kubeadm");
+    fs::write(&kubeadm, b"\x7fELF").expect("written");
+
+    for dry_run in DRY_RUNS {
+        let output = command(&dry_run)
+            .args(["--image", "mine:1", "--kubeadm", path_arg(&kubeadm)])
+            .output()
+            .expect("joinder starts");
+
+        assert_exit_code(&output, 0);
+        let plan = stdout_of(&output);
+        assert_contains(&plan, "Kubernetes of the image");
+        assert_contains(&plan, ", image mine:1,");
+        assert_contains(&plan, &format!("  kubeadm: {}\n", kubeadm.display()));
+    }
+}
+
+#[test]
+fn lint_names_the_file_also_if_a_warning_begins_like_its_name() {
+    let dir = tempfile::tempdir().expect("a folder");
+    let workflow = "version: 1\ntasks:\n- {name: a, cmd: echo, timeout: 90}\n";
+    fs::write(dir.path().join("task"), workflow).expect("written");
+
+    let output = command(&["lint", "task"])
+        .current_dir(dir.path())
+        .output()
+        .expect("joinder starts");
+
+    assert_contains(&stderr_of(&output), "warning: task: task-00 has 90 ns");
+}

@@ -457,6 +457,61 @@ fn checking_ends_after_a_hundred_mistakes() {
         .assert_lint_refuses_with("after 100 mistakes, the rest is not checked");
 }
 
+/// In quadratic time, each of these would take minutes.
+#[test]
+fn many_vars_axes_and_merged_keys_are_planned() {
+    let vars = |value: &str| numbered_lines(40_000, |index| format!("  a{index}: {value}"));
+    let env_vars = vars("'{{ .env.PATH }}'");
+    let axes = vars("[x]");
+    let plain_vars = vars("x");
+    let lookups = numbered_lines(500, |index| {
+        format!("  b{index}: '{{{{ index .vars \"a1\" }}}}'")
+    });
+
+    for text in [
+        format!("version: 1\nvars:\n{env_vars}{ECHO}"),
+        format!("version: 2\nmatrix:\n{axes}{ECHO}"),
+        format!("version: 1\nvars:\n <<:\n{plain_vars}{ECHO}"),
+        format!("version: 2\nvars:\n{plain_vars}{lookups}{ECHO}"),
+    ] {
+        Project::new(text).succeeds("timeout 60 \"$JOINDER\" lint w.yaml");
+    }
+}
+
+#[test]
+fn what_multiplies_many_vars_or_axes_is_refused() {
+    let vars = numbered_lines(2_000, |index| format!("  a{index}: x"));
+    let templates = numbered_lines(2_000, |index| format!("  b{index}: '{{{{ len .vars }}}}'"));
+    Project::new(format!("version: 2\nvars:\n{vars}{templates}{ECHO}"))
+        .assert_lint_refuses_with("vars copied for templates");
+
+    let axes = numbered_lines(10_000, |index| format!("  b{index}: [x]"));
+    Project::new(format!("{}{axes}{ECHO}", matrix_of_10000_cases()))
+        .assert_lint_refuses_with("cases times size");
+}
+
+#[test]
+fn the_advice_on_an_unknown_var_lists_only_some_vars() {
+    let vars = numbered_lines(50, |index| format!("  a{index:02}: x"));
+    let text = format!("version: 2\nsummary: '{{{{ .vars.other }}}}'\nvars:\n{vars}{ECHO}");
+    Project::new(text).assert_lint_refuses_with("a19 and 30 more");
+}
+
+#[test]
+fn messages_name_the_line_whatever_ends_it() {
+    for line_end in ["\n", "\r\n", "\r"] {
+        let project = |start: &str| Project::new(format!("{start}{ECHO}").replace('\n', line_end));
+
+        let repeated_key = project("version: 2\nsummary: a\nsummary: b\n");
+        repeated_key.assert_lint_refuses_with("already exists in line 2");
+        repeated_key.assert_lint_refuses_with("w.yaml:3:1");
+
+        let misread_value = project("version: 1\nvars: {k8s: 1.30}\n");
+        let warnings = misread_value.succeeds("joinder lint w.yaml").stderr;
+        assert_contains(&warnings, "w.yaml:2: 1.30");
+    }
+}
+
 #[test]
 fn a_ledger_or_record_that_another_program_has_changed_is_refused_with_the_cause() {
     let project = Project::new(format!("version: 1\n{ECHO}"));

@@ -1,5 +1,7 @@
 //! Merge keys, `<<: *name`, of YAML 1.1: they add the entries of another map, except for keys that the map has itself.
 
+use std::collections::HashSet;
+
 use crate::workflow::file::{MapEntry, Problem, YamlNode, YamlValue};
 
 const MERGE_KEY: &str = "<<";
@@ -33,6 +35,7 @@ fn merge_into(entries: &mut Vec<MapEntry>, source: YamlNode, problems: &mut Vec<
         _ => vec![source],
     };
 
+    let mut keys: HashSet<String> = entries.iter().map(|entry| entry.key.clone()).collect();
     for map in maps {
         let YamlValue::Map(new_entries) = map.value else {
             problems.push(Problem::at(
@@ -42,7 +45,7 @@ fn merge_into(entries: &mut Vec<MapEntry>, source: YamlNode, problems: &mut Vec<
             continue;
         };
         for new_entry in new_entries {
-            if !entries.iter().any(|entry| entry.key == new_entry.key) {
+            if keys.insert(new_entry.key.clone()) {
                 entries.push(new_entry);
             }
         }

@@ -137,7 +137,6 @@ fn plan_decoded_file(
 
     let mut topology =
         Topology::from_spec(&ClusterSpec::default(), options.cluster_name.as_deref()).ok()?;
-    topology.warnings.extend(file.warnings);
     topology
         .warnings
         .extend(tasks.iter().filter_map(short_timeout_warning));
@@ -156,6 +155,7 @@ fn plan_decoded_file(
         },
         invariants: Invariants::none(),
         tasks,
+        line_warnings: file.warnings,
         ..Plan::default()
     })
 }
@@ -214,12 +214,11 @@ impl TaskPlanner<'_> {
     /// Expands the templates in a task's command and arguments. A command that expands to nothing is a problem, unless
     /// its templates have already caused one.
     fn plan_command(&mut self, task: &KinderTask) -> Cmd {
-        let problems_before = self.problems.len();
         let program = self.expand(&task.cmd);
-        let args = task.args.iter().map(|arg| self.expand(arg)).collect();
+        let expanded_args: Vec<_> = task.args.iter().map(|arg| self.expand(arg)).collect();
+        let args: Option<Vec<String>> = expanded_args.into_iter().collect();
 
-        let has_problems = self.problems.len() > problems_before;
-        if program.is_empty() && !task.cmd.text.is_empty() && !has_problems {
+        if program.as_deref() == Some("") && !task.cmd.text.is_empty() && args.is_some() {
             self.problems.push(Problem::at(
                 task.cmd.position.unwrap_or(task.position),
                 "`cmd` is empty after its templates are expanded",
@@ -230,23 +229,26 @@ impl TaskPlanner<'_> {
             "" => None,
             dir => Some(dir.into()),
         };
-        Cmd { program, args, dir }
+        Cmd {
+            program: program.unwrap_or_default(),
+            args: args.unwrap_or_default(),
+            dir,
+        }
     }
 
     /// Expands the templates in a text. The result is empty if the key is missing, which leaves the text without a
-    /// position, or if a template has a problem, which is recorded.
-    fn expand(&mut self, template: &RawText) -> String {
+    /// position. It is `None` if this template or an earlier part of the file has a problem that prevents that.
+    fn expand(&mut self, template: &RawText) -> Option<String> {
         let Some(position) = template.position else {
-            return String::new();
+            return Some(String::new());
         };
-
-        match render_template(&template.text, position, self.values, self.sources) {
-            Ok(text) => text,
-            Err(problems) => {
-                self.problems.extend(problems);
-                String::new()
-            }
-        }
+        render_template(
+            &template.text,
+            position,
+            self.values,
+            self.sources,
+            self.problems,
+        )
     }
 }
 

@@ -7,6 +7,7 @@ use std::sync::{LazyLock, Mutex};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use gtmpl_ng::{Func, Value, funcs};
 
 use super::ordinary_values::is_ordinary;
 use super::replacement::MASK;
@@ -41,7 +42,7 @@ pub fn remember(value: &str) {
 }
 
 /// The forms in which a secret can appear in a text: as it is, in base64, escaped for a shell's single quotes or for double quotes,
-/// and line by line. Empty if the value is too short or too common to be masked.
+/// escaped by a template, and line by line. Empty if the value is too short or too common to be masked.
 fn spellings(untrimmed: &str) -> Spellings {
     let value = untrimmed.trim();
     if is_ordinary(value) {
@@ -57,6 +58,7 @@ fn spellings(untrimmed: &str) -> Spellings {
         escaped_for_shell,
         escaped_for_double_quotes,
     ];
+    forms.extend(escaped_by_templates(value));
     for line in value.lines().map(str::trim) {
         if is_secret_line(line) {
             forms.push(line.to_owned());
@@ -68,6 +70,20 @@ fn spellings(untrimmed: &str) -> Spellings {
         .into_iter()
         .map(|form| (Reverse(form.len()), form))
         .collect()
+}
+
+/// What the template functions `urlquery`, `html` and `js` make of a value.
+fn escaped_by_templates(value: &str) -> Vec<String> {
+    let functions: [Func; 3] = [funcs::urlquery, funcs::html, funcs::js];
+    let args = [Value::String(value.to_owned())];
+
+    let mut forms = Vec::new();
+    for escape in functions {
+        if let Ok(Value::String(form)) = escape(&args) {
+            forms.push(form);
+        }
+    }
+    forms
 }
 
 /// Whether one line of a secret is masked when it appears alone.
@@ -102,5 +118,18 @@ mod tests {
         assert_eq!(replace_known(&STANDARD.encode(value)), MASK);
         assert_eq!(replace_known("| and its second line 4712"), "| [redacted]");
         assert_eq!(replace_known("no secret 4713"), "no secret 4713");
+    }
+
+    #[test]
+    fn a_value_is_masked_after_a_template_has_escaped_it() {
+        remember("left<4714 right");
+
+        for escaped in [
+            "left%3C4714+right",
+            "left&lt;4714 right",
+            r"left\u003C4714 right",
+        ] {
+            assert_eq!(replace_known(escaped), MASK);
+        }
     }
 }

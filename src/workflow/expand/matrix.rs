@@ -6,7 +6,7 @@ use std::str::FromStr;
 
 use super::RawText;
 use crate::workflow::file::{MapEntry, Problem, YamlNode, YamlValue, decode};
-use crate::workflow::limits::CASES_LIMIT;
+use crate::workflow::limits::{BYTES_PER_VALUE, CASES_LIMIT, PLANNED_SIZE_LIMIT};
 use crate::workflow::{OrderedMap, Scalar};
 
 /// What may stand between two pairs of a [`CaseFilter`].
@@ -107,6 +107,7 @@ impl fmt::Display for CaseFilter {
 #[derive(Clone, Debug)]
 pub(crate) struct Axis {
     name: String,
+    /// Never empty.
     values: Vec<RawText>,
 }
 
@@ -172,62 +173,66 @@ fn read_axis(entry: &MapEntry, problems: &mut Vec<Problem>) -> Option<Axis> {
 pub(crate) type Combination = Vec<(String, RawText)>;
 
 /// All combinations of one value from each axis, the last axis changing fastest. Without any axis there is one, empty combination. If
-/// there are too many, that is reported at the node `matrix`.
+/// they are too many or too large, that is reported at the node `matrix`, and none is returned.
 pub(crate) fn combine_axes(
     axes: &[Axis],
     matrix: Option<&YamlNode>,
     problems: &mut Vec<Problem>,
 ) -> Vec<Combination> {
-    if let Some(excess) = describe_too_many_cases(axes) {
-        let message = format!(
-            "the matrix has {excess}; {}",
-            CASES_LIMIT.exceeded_message()
-        );
-        problems.push(Problem {
-            position: matrix.map(|node| node.position),
-            ..Problem::without_position(message)
-        });
-        // return one of them, so that the rest of the file is checked too
-        return vec![first_combination(axes)];
+    match count_combinations(axes) {
+        Ok(count) => (0..count)
+            .map(|index| combination_at(axes, index))
+            .collect(),
+        Err(message) => {
+            problems.push(Problem {
+                position: matrix.map(|node| node.position),
+                exceeds_limit: true,
+                ..Problem::without_position(message)
+            });
+            Vec::new()
+        }
     }
-
-    let mut combinations = vec![Combination::new()];
-    for axis in axes {
-        combinations = extend_with_axis(&combinations, axis);
-    }
-    combinations
 }
 
-/// The number of cases that these axes give, in words, if it is above the limit; otherwise `None`.
-fn describe_too_many_cases(axes: &[Axis]) -> Option<String> {
+/// The number of combinations of these axes, or the message for the limit that they exceed.
+fn count_combinations(axes: &[Axis]) -> Result<usize, String> {
+    let too_many =
+        |cases: &str| format!("the matrix has {cases}; {}", CASES_LIMIT.exceeded_message());
+
     let count = axes
         .iter()
         .map(|axis| axis.values.len())
-        .try_fold(1, usize::checked_mul);
-    match count {
-        Some(count) if count <= CASES_LIMIT.max => None,
-        Some(count) => Some(format!("{count} cases")),
-        None => Some("more cases than can be counted".to_owned()),
+        .try_fold(1, usize::checked_mul)
+        .ok_or_else(|| too_many("more cases than can be counted"))?;
+    if count > CASES_LIMIT.max {
+        return Err(too_many(&format!("{count} cases")));
     }
-}
 
-fn first_combination(axes: &[Axis]) -> Combination {
-    axes.iter()
-        .filter_map(|axis| Some((axis.name.clone(), axis.values.first()?.clone())))
-        .collect()
-}
-
-/// Each of the combinations, once with each value of a further axis appended.
-fn extend_with_axis(combinations: &[Combination], axis: &Axis) -> Vec<Combination> {
-    let mut extended = Vec::new();
-    for combination in combinations {
+    let mut bytes = 0;
+    for axis in axes {
+        let cases_per_value = count / axis.values.len();
         for value in &axis.values {
-            let mut longer = combination.clone();
-            longer.push((axis.name.clone(), value.clone()));
-            extended.push(longer);
+            bytes += cases_per_value * (axis.name.len() + value.text.len() + BYTES_PER_VALUE);
         }
     }
-    extended
+    if bytes > PLANNED_SIZE_LIMIT.max {
+        return Err(PLANNED_SIZE_LIMIT.exceeded_message());
+    }
+    Ok(count)
+}
+
+/// The combination with this index, which is read as a number with one digit for each axis.
+fn combination_at(axes: &[Axis], index: usize) -> Combination {
+    let mut combination = Combination::new();
+    let mut higher_digits = index;
+    for axis in axes.iter().rev() {
+        let value = &axis.values[higher_digits % axis.values.len()];
+        combination.push((axis.name.clone(), value.clone()));
+        higher_digits /= axis.values.len();
+    }
+
+    combination.reverse();
+    combination
 }
 
 #[cfg(test)]

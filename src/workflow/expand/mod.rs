@@ -5,6 +5,7 @@ mod labels;
 mod matrix;
 mod references;
 mod render_tree;
+mod substitute;
 mod template;
 mod template_values;
 mod unknown_name;

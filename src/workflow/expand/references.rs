@@ -1,5 +1,9 @@
 //! Finds the actions of a template, `{{ … }}`, and the names that they refer to, without evaluating it.
 
+/// How the lookup of a name in quotes begins, as in `index .vars "a-b"`.
+const INDEX_VARS: &str = "index .vars \"";
+const INDEX_ENV: &str = "index .env \"";
+
 /// The maps of values that templates can use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Namespace {
@@ -139,6 +143,7 @@ impl QuoteTracker {
 /// A block of a template that `{{ end }}` closes.
 #[derive(PartialEq, Eq)]
 enum Block {
+    /// `range`, `with`, or any block inside one of them.
     ChangesDot,
     KeepsDot,
 }
@@ -159,7 +164,8 @@ pub(super) fn find_references(text: &str) -> Vec<Reference> {
     while let Some(distance) = text[offset..].find("{{") {
         let start = offset + distance + "{{".len();
         let mut action = Action::scan(text, start);
-        if open_blocks.contains(&Block::ChangesDot) {
+        let is_dot_changed = open_blocks.last() == Some(&Block::ChangesDot);
+        if is_dot_changed {
             action
                 .references
                 .retain(|reference| reference.namespace.is_some());
@@ -168,6 +174,7 @@ pub(super) fn find_references(text: &str) -> Vec<Reference> {
 
         match first_word(&text[start..action.end]) {
             "range" | "with" => open_blocks.push(Block::ChangesDot),
+            "if" | "block" | "define" if is_dot_changed => open_blocks.push(Block::ChangesDot),
             "if" | "block" | "define" => open_blocks.push(Block::KeepsDot),
             "end" => {
                 open_blocks.pop();
@@ -179,11 +186,28 @@ pub(super) fn find_references(text: &str) -> Vec<Reference> {
     references
 }
 
-/// Whether a Go template may reach values that it does not name as `.vars.NAME` or `.env.NAME`, as `index .vars "a-b"`, `range .env`,
-/// `.` and `$` do. It looks for any other dot or dollar sign in the actions, and in doubt says yes.
+/// The names that a Go template looks up as in `index .vars "a-b"`, with their escapes as written.
+pub(super) fn find_indexed_names(text: &str) -> impl Iterator<Item = &str> {
+    let after_vars = text.split(INDEX_VARS).skip(1);
+    let after_env = text.split(INDEX_ENV).skip(1);
+    after_vars
+        .chain(after_env)
+        .filter_map(|rest| rest.split('"').next())
+}
+
+/// Whether a Go template may reach values that it does not name as `.vars.NAME` or `index .vars "NAME"` (or the same with `.env`), as
+/// `range .env`, `.` and `$` do. It looks for any other dot or dollar sign in the actions, and in doubt says yes.
 pub(super) fn may_use_any_name(text: &str) -> bool {
+    if find_indexed_names(text).any(|name| name.contains('\\')) {
+        return true;
+    }
+
     text.split("{{").skip(1).any(|action| {
-        let without_names = action.replace(".vars.", "").replace(".env.", "");
+        let without_names = action
+            .replace(".vars.", "")
+            .replace(".env.", "")
+            .replace(INDEX_VARS, "")
+            .replace(INDEX_ENV, "");
         let has_string = action.contains(['"', '`']);
         // a `}}` may be inside a string, so with a string everything up to the next action counts as code
         let code = match without_names.split_once("}}") {

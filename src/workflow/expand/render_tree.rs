@@ -98,15 +98,12 @@ impl TreeRenderer<'_> {
             return;
         }
 
-        match render_template(&scalar.text, position, values, self.sources) {
-            Ok(output) => {
-                scalar.text = output;
-                scalar.style = ScalarStyle::Rendered;
-            }
-            Err(problems) => {
-                scalar.style = ScalarStyle::FailedTemplate;
-                self.problems.extend(problems);
-            }
+        let rendered = render_template(&scalar.text, position, values, self.sources, self.problems);
+        if let Some(output) = rendered {
+            scalar.text = output;
+            scalar.style = ScalarStyle::Rendered;
+        } else {
+            scalar.style = ScalarStyle::FailedTemplate;
         }
     }
 }

@@ -3,22 +3,27 @@
 //! Names are checked before a template is evaluated, since the engine writes `<no value>` for unknown ones.
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use gtmpl_ng::{Context, FuncError, Function, Limits, Template, Value};
 
 use super::references::{
-    Action, Namespace, Reference, contains_template, find_references, may_use_any_name,
+    Action, Namespace, Reference, contains_template, find_indexed_names, find_references,
+    may_use_any_name,
 };
+use super::substitute::substitute_names;
 use super::unknown_name::TemplateSource;
 use super::{ReleaseLabels, TemplateValues, UnknownNames};
-use crate::workflow::file::{Position, Problem, Sources};
-use crate::workflow::limits::{TEMPLATE_DEPTH_LIMIT, TEMPLATE_OUTPUT_LIMIT};
+use crate::workflow::file::{Position, Problem, Sources, should_stop_checking};
+use crate::workflow::limits::{BYTES_PER_VALUE, TEMPLATE_DEPTH_LIMIT, TEMPLATE_OUTPUT_LIMIT};
 
 /// The engine's output for a missing value.
 const NO_VALUE: &str = "<no value>";
 /// Marks the engine's error for an unknown name that is used: errors only pass through it as texts.
 const UNKNOWN_NAME_MARKER: &str = "joinder:unknown-name";
+/// Of the values that are copied for one template, this much is not counted, so that the size of an ordinary environment never decides
+/// whether a file is accepted.
+const UNCOUNTED_COPY_BYTES: usize = 64 << 10;
 
 thread_local! {
     // The engine only accepts plain functions, which cannot capture values.
@@ -27,23 +32,53 @@ thread_local! {
 
 /// Evaluates a Go template, such as `{{ .vars.x }}`, that stands at `position` of a workflow file.
 ///
-/// # Errors
-/// Unknown names, each with its own position if it can be found; the template engine's errors; and exceeded size limits.
+/// Returns `None` after an error, which is added to `problems`. Also returns `None`, without evaluating anything, if the earlier
+/// `problems` end the checking of the file.
 pub(crate) fn render_template(
     text: &str,
     position: Position,
     values: &TemplateValues,
     sources: &Sources,
-) -> Result<String, Vec<Problem>> {
-    sources
-        .check_template_output_so_far(position)
-        .map_err(|problem| vec![problem])?;
+    problems: &mut Vec<Problem>,
+) -> Option<String> {
+    if should_stop_checking(problems) {
+        return None;
+    }
 
     let source = TemplateSource {
         text,
         position,
         sources,
     };
+    match evaluate(source, values) {
+        Ok(output) => Some(output),
+        Err(new_problems) => {
+            problems.extend(new_problems);
+            None
+        }
+    }
+}
+
+/// Evaluates a template, and checks the limits on its depth and its output.
+fn evaluate(source: TemplateSource<'_>, values: &TemplateValues) -> Result<String, Vec<Problem>> {
+    if is_too_deep(source.text) {
+        return Err(vec![TEMPLATE_DEPTH_LIMIT.exceeded_at(source.position)]);
+    }
+
+    let output = match substitute_names(source.text, values) {
+        Some(output) => output,
+        None => evaluate_with_engine(source, values)?,
+    };
+    check_output(&output, source).map_err(|problem| vec![problem])?;
+    Ok(output)
+}
+
+/// Evaluates any template. The errors are unknown names, each with its own position if it can be found, or else that of the engine.
+fn evaluate_with_engine(
+    source: TemplateSource<'_>,
+    values: &TemplateValues,
+) -> Result<String, Vec<Problem>> {
+    let TemplateSource { text, position, .. } = source;
     let references = find_references(text);
     // in kinder's files, an unknown name is only an error if the evaluation comes to it
     if values.unknown_names == UnknownNames::RejectAlways {
@@ -54,6 +89,7 @@ pub(crate) fn render_template(
     }
 
     let template = parse_template(text, position).map_err(|problem| vec![problem])?;
+    check_copied_values(source, values).map_err(|problem| vec![problem])?;
     let context = Context::from(build_context(text, &references, values));
 
     // the template function `resolve` cannot capture anything, and gets the release labels through this thread-local
@@ -62,10 +98,7 @@ pub(crate) fn render_template(
     LABELS.take();
 
     match result {
-        Ok(output) => {
-            check_output(&output, source).map_err(|problem| vec![problem])?;
-            Ok(output)
-        }
+        Ok(output) => Ok(output),
         // `build_context` makes unknown names fail with this marker, since errors only pass through the engine as text
         Err(message) if message.contains(UNKNOWN_NAME_MARKER) => {
             Err(source.find_unknown_names(&references, values))
@@ -74,16 +107,9 @@ pub(crate) fn render_template(
     }
 }
 
-/// Parses a Go template, with limits on its depth and its output. It gets kinder's function `resolve`, and an `index` that behaves as
+/// Parses a Go template, with a limit on its output. It gets kinder's function `resolve`, and an `index` that behaves as
 /// Go's does.
 fn parse_template(text: &str, position: Position) -> Result<Template, Problem> {
-    if is_too_deep(text) {
-        return Err(Problem::at(
-            position,
-            TEMPLATE_DEPTH_LIMIT.exceeded_message(),
-        ));
-    }
-
     let mut template =
         Template::with_limits(Limits::default().with_output_bytes(TEMPLATE_OUTPUT_LIMIT.max));
     template.add_func("resolve", resolve_label);
@@ -93,6 +119,23 @@ fn parse_template(text: &str, position: Position) -> Result<Template, Problem> {
         Ok(()) => Ok(template),
         Err(error) => Err(evaluation_problem(position, &error.to_string())),
     }
+}
+
+/// If the template gets a copy of all values, counts them and checks the limit for all templates.
+fn check_copied_values(source: TemplateSource<'_>, values: &TemplateValues) -> Result<(), Problem> {
+    if !may_use_any_name(source.text) {
+        return Ok(());
+    }
+
+    let all_values = values.vars.iter().chain(&values.env);
+    let bytes: usize = all_values
+        .map(|(name, value)| name.len() + value.len() + BYTES_PER_VALUE)
+        .sum();
+    let counted_bytes = bytes.saturating_sub(UNCOUNTED_COPY_BYTES);
+    source
+        .sources
+        .add_copied_values(counted_bytes, source.position)
+        .map_err(|problem| problem.with_help("name the values that it uses, as in `.vars.NAME`"))
 }
 
 /// Checks the result of a template: it must not use a value that does not exist, nor take the output of all templates above its limit.
@@ -142,8 +185,11 @@ fn fail_as_unknown_name(_: &[Value]) -> Result<Value, FuncError> {
 /// that fails when the evaluation comes to it.
 fn build_context(text: &str, references: &[Reference], values: &TemplateValues) -> Value {
     let needs_all = may_use_any_name(text);
-    let mut vars = copy_values(&values.vars, references, needs_all);
-    let mut env = copy_values(&values.env, references, needs_all);
+    let mut names: BTreeSet<&str> = find_indexed_names(text).collect();
+    names.extend(references.iter().map(|reference| reference.name.as_str()));
+
+    let mut vars = copy_values(&values.vars, &names, needs_all);
+    let mut env = copy_values(&values.env, &names, needs_all);
     let mut root = HashMap::new();
 
     for reference in references {
@@ -164,19 +210,19 @@ fn build_context(text: &str, references: &[Reference], values: &TemplateValues) 
     Value::Map(root)
 }
 
-/// Converts values for the template engine: all of them if `needs_all`, and otherwise only those that `references` name, which saves
+/// Converts values for the template engine: all of them if `needs_all`, and otherwise only those with these `names`, which saves
 /// copying the whole environment for each template.
 fn copy_values(
     values: &BTreeMap<String, String>,
-    references: &[Reference],
+    names: &BTreeSet<&str>,
     needs_all: bool,
 ) -> HashMap<String, Value> {
     let needed: Vec<(&String, &String)> = if needs_all {
         values.iter().collect()
     } else {
-        references
+        names
             .iter()
-            .filter_map(|reference| values.get_key_value(&reference.name))
+            .filter_map(|name| values.get_key_value(*name))
             .collect()
     };
     needed
@@ -266,10 +312,16 @@ fn count_blocks(text: &str) -> usize {
 
 fn evaluation_problem(position: Position, engine_error: &str) -> Problem {
     let explanation = explain_engine_error(engine_error);
-    Problem::at(
-        position,
-        format!("this template cannot be evaluated: {explanation}"),
-    )
+    let message = format!("this template cannot be evaluated: {explanation}");
+    Problem {
+        exceeds_limit: is_output_limit_error(engine_error),
+        ..Problem::at(position, message)
+    }
+}
+
+/// The engine's error for too much output is recognized by the limit that it quotes.
+fn is_output_limit_error(engine_error: &str) -> bool {
+    engine_error.contains(&TEMPLATE_OUTPUT_LIMIT.max.to_string())
 }
 
 /// Turns an error of the template engine, such as `template: :1:20:0:unexpected EOF`, into a message for the user. Its position is
@@ -289,10 +341,7 @@ fn explain_engine_error(error: &str) -> String {
         "function env not defined" => {
             "`env` is not a function: write `.env.NAME`, with a leading dot".into()
         }
-        // the engine's error for too much output is recognized by the limit that it quotes
-        _ if message.contains(&TEMPLATE_OUTPUT_LIMIT.max.to_string()) => {
-            TEMPLATE_OUTPUT_LIMIT.exceeded_message()
-        }
+        _ if is_output_limit_error(message) => TEMPLATE_OUTPUT_LIMIT.exceeded_message(),
         _ => message.to_owned(),
     }
 }
@@ -310,13 +359,10 @@ mod tests {
 
     /// The output, or the messages of the problems.
     fn render_with(text: &str, values: &TemplateValues) -> Result<String, Vec<String>> {
-        render_template(
-            text,
-            Position::start_of_file(0),
-            values,
-            &Sources::default(),
-        )
-        .map_err(|problems| {
+        let mut problems = Vec::new();
+        let position = Position::start_of_file(0);
+        let output = render_template(text, position, values, &Sources::default(), &mut problems);
+        output.ok_or_else(|| {
             problems
                 .into_iter()
                 .map(|problem| problem.message)
@@ -465,5 +511,39 @@ mod tests {
     fn too_much_output_is_refused_by_the_name_of_the_limit() {
         let errors = render(&r#"{{ printf "%900000d" 1 }}"#.repeat(2)).expect_err("too long");
         assert!(errors[0].contains(TEMPLATE_OUTPUT_LIMIT.name), "{errors:?}");
+    }
+
+    #[test]
+    fn no_template_is_evaluated_after_a_limit_or_too_many_mistakes() {
+        let position = Position::start_of_file(0);
+        let (values, sources) = (TemplateValues::default(), Sources::default());
+        let mistake = Problem::at(position, "a mistake");
+
+        for (mut problems, is_evaluated) in [
+            (vec![mistake.clone(); 99], true),
+            (vec![mistake; 100], false),
+            (vec![TEMPLATE_DEPTH_LIMIT.exceeded_at(position)], false),
+        ] {
+            let output = render_template("{{ 1 }}", position, &values, &sources, &mut problems);
+            assert_eq!(output.is_some(), is_evaluated);
+        }
+    }
+
+    #[test]
+    fn substitution_gives_what_the_engine_gives() {
+        let values = TemplateValues {
+            vars: string_map(&[("a_1", "{{ x }}")]),
+            env: string_map(&[("HOME", "/h")]),
+            ..TemplateValues::default()
+        };
+        for text in ["", " }} \n", "é {{.vars.a_1}}} {{  .env.HOME }}\n"] {
+            let source = TemplateSource {
+                text,
+                position: Position::start_of_file(0),
+                sources: &Sources::default(),
+            };
+            let expected = evaluate_with_engine(source, &values).expect("evaluated");
+            assert_eq!(substitute_names(text, &values), Some(expected));
+        }
     }
 }

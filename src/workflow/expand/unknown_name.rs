@@ -3,7 +3,10 @@
 use super::TemplateValues;
 use super::references::{Namespace, Reference};
 use crate::workflow::file::{Position, Problem, Sources, closest_name};
+use crate::workflow::limits::MAX_PROBLEMS;
 
+/// The advice on an unknown var only counts further vars.
+const MAX_LISTED_VARS: usize = 20;
 /// With quotes, escapes and indentation, a template is assumed to take at most twice its length in the file, and this much more.
 const SEARCH_MARGIN_BYTES: usize = 200;
 
@@ -16,7 +19,7 @@ pub(super) struct TemplateSource<'a> {
 }
 
 impl TemplateSource<'_> {
-    /// A problem for each of its references that has no value.
+    /// A problem for each of its references that has no value, up to the number after which checking ends.
     pub(super) fn find_unknown_names(
         self,
         references: &[Reference],
@@ -25,6 +28,7 @@ impl TemplateSource<'_> {
         references
             .iter()
             .filter_map(|reference| self.check_reference(reference, values).err())
+            .take(MAX_PROBLEMS)
             .collect()
     }
 
@@ -123,6 +127,11 @@ fn advise_on_unknown_name(namespace: Namespace, name: &str, values: &TemplateVal
         Namespace::Vars if known.is_empty() => {
             "the file has no vars: add `vars: {NAME: VALUE}`, or a matrix".into()
         }
+        Namespace::Vars if known.len() > MAX_LISTED_VARS => format!(
+            "vars are: {} and {} more",
+            known[..MAX_LISTED_VARS].join(", "),
+            known.len() - MAX_LISTED_VARS
+        ),
         Namespace::Vars => format!("vars are: {}", known.join(", ")),
         Namespace::Env if name == "ARTIFACTS" => "only `cmd`, `args` and `dir` can use it: \
              the folder for artifacts is chosen when the run begins"

@@ -6,7 +6,7 @@ use std::fmt;
 use super::references::{Namespace, contains_template, find_references};
 use super::{ReleaseLabels, TemplateValues, UnknownNames, render_template};
 use crate::sys::secret;
-use crate::workflow::file::{Position, Problem, Sources, YamlNode};
+use crate::workflow::file::{Position, Problem, Sources, YamlNode, should_stop_checking};
 use crate::workflow::limits::VAR_DEPTH_LIMIT;
 
 /// A text before its template is evaluated.
@@ -155,6 +155,10 @@ impl Resolver<'_> {
     /// Evaluates the `template` that defines a variable, after the variables that it refers to, and stores the result. A variable that
     /// is reached again through its own references is reported, and gets an empty value.
     fn resolve_template(&mut self, variable: &Variable, template: &str, position: Position) {
+        if should_stop_checking(self.problems) {
+            self.set(variable, String::new());
+            return;
+        }
         if let Err(problem) = self.check_chain(variable, position) {
             self.problems.push(problem);
             self.set(variable, String::new());
@@ -247,21 +251,22 @@ impl Resolver<'_> {
         position: Position,
         env_overrides: BTreeMap<String, String>,
     ) -> String {
-        let result = if env_overrides.is_empty() {
-            render_template(text, position, &self.values, self.sources)
-        } else {
-            let mut values = self.values.clone();
-            values.env.extend(env_overrides);
-            render_template(text, position, &values, self.sources)
-        };
-
-        match result {
-            Ok(output) => output,
-            Err(problems) => {
-                self.problems.extend(problems);
-                String::new()
-            }
+        // the overrides are put in and taken out again, since a copy of all values for each template would take quadratic time
+        let mut replaced_values = Vec::new();
+        for (name, value) in env_overrides {
+            let previous = self.values.env.insert(name.clone(), value);
+            replaced_values.push((name, previous));
         }
+
+        let output = render_template(text, position, &self.values, self.sources, self.problems);
+
+        for (name, previous) in replaced_values {
+            match previous {
+                Some(value) => self.values.env.insert(name, value),
+                None => self.values.env.remove(&name),
+            };
+        }
+        output.unwrap_or_default()
     }
 
     fn is_resolved(&self, variable: &Variable) -> bool {

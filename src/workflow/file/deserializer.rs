@@ -257,7 +257,7 @@ impl<'a> MapEntries<'a> {
         MapReader::new(items)
     }
 
-    /// The entry whose key names a variant of an enum. It is an error if there is none, more than one, or a key that is no variant.
+    /// The entry whose key names a variant of an enum. It is an error if the map is empty, has several such entries, or has a key that is no variant.
     fn find_variant_entry(
         &self,
         variants: &'static [&'static str],

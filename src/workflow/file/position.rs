@@ -1,5 +1,7 @@
 //! Positions in files.
 
+use crate::sys::input;
+
 /// A range of bytes in a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Position {
@@ -26,7 +28,7 @@ impl Position {
 
     /// The line in which it starts, counted from 1. `text` is that of its file.
     pub(super) fn line_in(self, text: &str) -> usize {
-        text[..self.start].matches('\n').count() + 1
+        input::line_number_at(text, self.start)
     }
 
     /// The character of its line at which it starts, counted from 1. `text` is that of its file.

@@ -1,6 +1,7 @@
 //! An error in a file: what is wrong, where, and how to fix it.
 
 use super::Position;
+use crate::workflow::limits::MAX_PROBLEMS;
 
 /// Names are only suggested if their Jaro-Winkler similarity, from 0 to 1, is above this.
 const MIN_SIMILARITY: f64 = 0.8;
@@ -12,6 +13,8 @@ pub(crate) struct Problem {
     pub(crate) help: Option<String>,
     /// The name of the var, if the error is that a template uses one that does not exist.
     pub(crate) missing_var: Option<String>,
+    /// Whether the error is that the file is above a limit.
+    pub(crate) exceeds_limit: bool,
 }
 
 impl Problem {
@@ -28,6 +31,7 @@ impl Problem {
             message: message.into(),
             help: None,
             missing_var: None,
+            exceeds_limit: false,
         }
     }
 
@@ -36,6 +40,11 @@ impl Problem {
         self.help = Some(help.into());
         self
     }
+}
+
+/// Whether the rest of a file is left unchecked after these `problems`: there are too many, or a limit is exceeded.
+pub(crate) fn should_stop_checking(problems: &[Problem]) -> bool {
+    problems.len() >= MAX_PROBLEMS || problems.iter().any(|problem| problem.exceeds_limit)
 }
 
 /// The name in `known` that a mistyped `word` was probably meant to be; `None` if none is similar enough. Case is ignored.

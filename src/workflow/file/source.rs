@@ -11,7 +11,7 @@ use super::{Dialect, Position, Problem, YamlNode, syntax_advice};
 use crate::sys::input;
 use crate::workflow::examples::find_example;
 use crate::workflow::limits::{
-    EXPANDED_SIZE_LIMIT, FILE_SIZE_LIMIT, IMPORT_DEPTH_LIMIT, IMPORTS_LIMIT,
+    COPIED_VALUES_LIMIT, EXPANDED_SIZE_LIMIT, FILE_SIZE_LIMIT, IMPORT_DEPTH_LIMIT, IMPORTS_LIMIT,
     TOTAL_TEMPLATE_OUTPUT_LIMIT,
 };
 
@@ -24,6 +24,7 @@ pub(crate) struct Sources {
     /// A limit for all files together was exceeded and reported, so no more are read.
     has_exceeded_total_limit: bool,
     template_output_bytes: Arc<AtomicUsize>,
+    copied_value_bytes: Arc<AtomicUsize>,
 }
 
 #[derive(Clone, Debug)]
@@ -65,10 +66,14 @@ impl Sources {
             .find_map(|(index, source)| syntax_advice::find_unicode_space(index, &source.text))
     }
 
-    /// Fails if the results of all templates so far are above their limit, so that no more should be evaluated.
-    pub(crate) fn check_template_output_so_far(&self, position: Position) -> Result<(), Problem> {
-        let bytes = self.template_output_bytes.load(Ordering::Relaxed);
-        TOTAL_TEMPLATE_OUTPUT_LIMIT.check(bytes, position)
+    /// Counts the values that are copied for a template, and checks the limit for all templates.
+    pub(crate) fn add_copied_values(
+        &self,
+        bytes: usize,
+        position: Position,
+    ) -> Result<(), Problem> {
+        let earlier_bytes = self.copied_value_bytes.fetch_add(bytes, Ordering::Relaxed);
+        COPIED_VALUES_LIMIT.check(earlier_bytes + bytes, position)
     }
 
     /// Counts the result of a template, and checks the limit for all of them.
@@ -123,10 +128,11 @@ impl Sources {
     /// # Errors
     /// If it is empty or not YAML, or if it takes all files together above a size limit.
     pub(crate) fn parse(&mut self, path: &Path, text: &str) -> Result<Document, Problem> {
+        let text = &input::replace_cr_line_ends(text);
         let file = self.files.len();
         self.files.push(SourceFile {
             path: path.to_owned(),
-            text: text.to_owned(),
+            text: text.clone(),
         });
         if text.trim_start_matches('\u{feff}').trim().is_empty() {
             return Err(not_a_workflow(path, "it is empty"));
