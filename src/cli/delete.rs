@@ -10,14 +10,23 @@ use crate::cluster;
 use crate::engine::label;
 use crate::runner::REMOVAL_TIMEOUT;
 
-/// Removes all objects with the cluster's label from the engine, and then the cluster's entries from the user's kubeconfig. As in
-/// kind, a cluster that does not exist is not an error.
+/// Runs `joinder delete cluster`.
 pub(super) async fn delete_cluster(
     name: &str,
     kubeconfig_file: Option<&Path>,
     invoked_as: InvokedAs,
 ) -> CommandResult {
-    let signals = Signals::listen();
+    remove_cluster(name, kubeconfig_file, invoked_as, &Signals::listen()).await
+}
+
+/// Removes all objects with the cluster's label from the engine, and then the cluster's entries from the user's kubeconfig. As in
+/// kind, a cluster that does not exist is not an error.
+async fn remove_cluster(
+    name: &str,
+    kubeconfig_file: Option<&Path>,
+    invoked_as: InvokedAs,
+    signals: &Signals,
+) -> CommandResult {
     let runtime = signals.connect_runtime().await?;
 
     let labels = [format!("{}={name}", label::CLUSTER)];
@@ -47,15 +56,25 @@ pub(super) async fn delete_cluster(
     Ok(signals.apply_to_exit(Exit::Passed))
 }
 
-/// Deletes one cluster after the other, also after a failure. The exit code is that of the first failure.
+/// Deletes one cluster after the other, also after a failure. The exit code is that of the first failure. After a signal, no
+/// further cluster is deleted.
 pub(super) async fn delete_clusters(
     names: &[String],
     kubeconfig_file: Option<&Path>,
     invoked_as: InvokedAs,
 ) -> Exit {
+    let signals = Signals::listen();
+
     let mut overall_exit = Exit::Passed;
-    for name in names {
-        let exit = stderr::report_result(delete_cluster(name, kubeconfig_file, invoked_as).await);
+    for (index, name) in names.iter().enumerate() {
+        if signals.stop.soft.is_cancelled() {
+            let remaining = names[index..].join(", ");
+            stderr::print(&format!("stopped before deleting {remaining}"));
+            return signals.apply_to_exit(overall_exit);
+        }
+
+        let result = remove_cluster(name, kubeconfig_file, invoked_as, &signals).await;
+        let exit = stderr::report_result(result);
         if overall_exit == Exit::Passed {
             overall_exit = exit;
         }

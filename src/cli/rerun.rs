@@ -47,6 +47,8 @@ pub(super) fn plan_failed_cases(
 }
 
 /// Warns if the earlier run's command had flags that change the nodes, such as `--image`, and this command lacks them.
+///
+/// The record has the flags only as part of that command, so its text is searched.
 fn warn_of_missing_flags(earlier_command: &str, args: &RunArgs) {
     let mut missing = Vec::new();
     for (flag, value) in args.node_flags() {

@@ -31,7 +31,7 @@ pub async fn create(options: &CreateOptions<'_>) -> Result<Cluster, CreateError>
     check_names_are_free(topology, options.engine.as_ref()).await?;
     check_linking(options).await?;
 
-    let secrets = Secrets::random()?;
+    let secrets = Secrets::random().map_err(CreateError::Random)?;
     let subnet = create_network(options).await?;
     let etcd_authority = create_etcd_authority(topology)?;
     let pod_ranges = topology.pod_ranges(Some(subnet), &PodRanges::new())?;

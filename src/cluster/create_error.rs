@@ -32,7 +32,9 @@ pub enum CreateError {
     Pki(#[from] PkiError),
     /// Ids and secrets could not be made.
     #[error("cannot read random bytes: {0}")]
-    Random(#[from] io::Error),
+    Random(#[source] io::Error),
+    #[error("cannot find a free port on 127.0.0.1: {0}")]
+    NoFreePort(#[source] io::Error),
     #[error("creating the cluster was stopped")]
     Stopped,
 }

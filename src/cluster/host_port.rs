@@ -1,6 +1,5 @@
 //! The ports on the host's 127.0.0.1 that lead to API servers.
 
-use std::io;
 use std::net::Ipv4Addr;
 
 use tokio::net::TcpListener;
@@ -56,23 +55,26 @@ fn is_port_taken(error: &CreateError) -> bool {
     }
 }
 
-pub(super) async fn free_port() -> io::Result<u16> {
+pub(super) async fn free_port() -> Result<u16, CreateError> {
     Ok(free_ports(1).await?[0])
 }
 
 /// Finds `count` different ports that are free on 127.0.0.1. The engine is not left to choose them, because it would choose others each
 /// time that a container restarts.
-pub(super) async fn free_ports(count: usize) -> io::Result<Vec<u16>> {
+pub(super) async fn free_ports(count: usize) -> Result<Vec<u16>, CreateError> {
     // all listeners stay open until the last port is found, because a released port could be found twice
     let mut listeners = Vec::new();
+    let mut ports = Vec::new();
     for _ in 0..count {
-        listeners.push(TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?);
-    }
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))
+            .await
+            .map_err(CreateError::NoFreePort)?;
+        let address = listener.local_addr().map_err(CreateError::NoFreePort)?;
 
-    listeners
-        .iter()
-        .map(|listener| Ok(listener.local_addr()?.port()))
-        .collect()
+        ports.push(address.port());
+        listeners.push(listener);
+    }
+    Ok(ports)
 }
 
 #[cfg(test)]

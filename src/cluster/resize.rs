@@ -85,7 +85,7 @@ impl Cluster {
             nodes: vec![node],
             skew: BTreeMap::new(),
             kubeadm_settings: KubeadmSettings::default(),
-            secrets: Secrets::random()?,
+            secrets: Secrets::random().map_err(CreateError::Random)?,
             etcd_starts: Arc::default(),
             absent: Vec::new(),
             pod_ranges,

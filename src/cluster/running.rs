@@ -75,7 +75,7 @@ pub struct AbsentNode {
     pub name: String,
     pub role: Role,
     pub index: u8,
-    /// The state of its container, as the engine names it.
+    /// The state of its container, in words that can follow "is": `paused`, `exited`.
     pub state: String,
 }
 
@@ -135,7 +135,7 @@ impl Cluster {
                         name: node.name.clone(),
                         role: node.role,
                         index: node.index,
-                        state: problem.to_string(),
+                        state: problem.state(),
                     });
                 }
                 _ => running.push(node.clone()),

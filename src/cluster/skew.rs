@@ -69,9 +69,10 @@ impl SkewedImage {
         labels: &Labels,
         engine: &dyn ContainerEngine,
     ) -> Result<(), CreateError> {
+        let suffix = random::word(8).map_err(CreateError::Random)?;
         // with the cluster's labels, the container is removed with the cluster if its removal below fails
         let container = ContainerSpec {
-            name: format!("joinder-programs-{}", random::word(8)?),
+            name: format!("joinder-programs-{suffix}"),
             image: self.name.clone(),
             labels: label::with_role(labels.clone(), "programs"),
             ..ContainerSpec::default()

@@ -242,7 +242,7 @@ impl<'a> GatherContext<'a> {
     }
 
     /// Runs the query on the nodes with an etcd member, one after the other, and returns the first
-    /// successful answer. If there is none, the error has the failure of each node.
+    /// successful answer. If all fail, the error has the failure of each node.
     pub(super) async fn query_any_member<T, E: Display>(
         &self,
         query: impl AsyncFn(&Node) -> Result<T, E>,

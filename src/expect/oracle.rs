@@ -233,7 +233,7 @@ fn kubeadm_timeouts(cluster: &Cluster) -> JoinTimeouts {
 
 /// Judges `joins: oracle`: compares how the task's joins have ended with the prediction. The
 /// prediction is computed again from the state that was recorded before the step. Inconclusive if
-/// there is none.
+/// nothing could be predicted.
 pub(super) fn judge(context: &JudgeContext<'_>) -> Judgement {
     let recorded_state = context.last_evidence(|evidence| match evidence {
         Evidence::Prediction {

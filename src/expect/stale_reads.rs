@@ -210,7 +210,7 @@ impl<'a> ReadAudit<'a> {
     }
 
     /// Checks that the calls to one test key (register) are linearizable: there must be an order of
-    /// them in which each read returns the last written value. Records an anomaly if there is none,
+    /// them in which each read returns the last written value. Records an anomaly if there is no such order,
     /// and missing evidence if the search is too large.
     fn check_linearizability_of(&mut self, key: &str, register: &RegisterHistory) {
         let recorded_calls = self.calls_for_order_check(register);
@@ -401,7 +401,7 @@ struct RevisionAnswer<'a> {
 }
 
 /// Returns the calls to all test keys that have ended and reported a revision, sorted by their end
-/// times. Revision 0 means that there is none.
+/// times. A call without a revision has the value 0.
 fn answers_with_revision(history: &ClientHistory) -> Vec<RevisionAnswer<'_>> {
     let mut answers = Vec::new();
     for (key, register) in &history.registers {

@@ -329,7 +329,7 @@ impl ArmedFaults {
         }
     }
 
-    /// Tells the faults that their step has ended, so that they heal themselves, and returns their verdicts.
+    /// Tells the faults that their step has ended, so that they heal themselves, and returns their verdicts, sorted by name.
     ///
     /// If one of them lasts until the end of the run, `manager` keeps them all until then. Otherwise this waits for the healing, and releases
     /// the proxies.
@@ -339,6 +339,7 @@ impl ArmedFaults {
         if judgements.len() < self.fault_count {
             judgements.push(self.judge_missing_verdicts(judgements.len()));
         }
+        judgements.sort_by_cached_key(|judgement| judgement.name.to_string());
 
         if self.lasts_until_run_end {
             manager
@@ -358,8 +359,6 @@ impl ArmedFaults {
         if self.fault_count > 0 {
             self.report_health("after").await;
         }
-
-        judgements.sort_by_cached_key(|judgement| judgement.name.to_string());
         judgements
     }
 

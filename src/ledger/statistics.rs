@@ -189,7 +189,7 @@ pub(crate) fn count_as_f64(number: usize) -> f64 {
     f64::from(u32::try_from(number).unwrap_or(u32::MAX))
 }
 
-/// The smallest of the durations that at least this `fraction` of them do not exceed (the nearest-rank quantile); `None` if there are none.
+/// The smallest of the durations that at least this `fraction` of them do not exceed (the nearest-rank quantile); `None` for an empty list.
 pub(crate) fn quantile(durations: &[Duration], fraction: f64) -> Option<Duration> {
     let mut sorted = durations.to_vec();
     sorted.sort();

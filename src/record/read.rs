@@ -72,7 +72,7 @@ struct LineParser {
 }
 
 impl LineParser {
-    /// Reads the next line of the record as an event. A line that is none is counted for the warnings, and gives `Ok(None)`. An error means
+    /// Reads the next line of the record as an event. A line that is not an event is counted for the warnings, and gives `Ok(None)`. An error means
     /// that the whole record must not be used.
     fn parse(&mut self, line: &Line) -> Result<Option<EventRecord>, RecordError> {
         self.line_number += 1;

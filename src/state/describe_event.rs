@@ -51,10 +51,10 @@ fn milestone_name(milestone: MemberMilestone) -> &'static str {
         MemberMilestone::Announced => "announced",
         MemberMilestone::Founded => "founded",
         MemberMilestone::Started => "started",
-        MemberMilestone::PeerActive => "peeractive",
-        MemberMilestone::CaughtUp => "caughtup",
+        MemberMilestone::PeerActive => "connected to each voter",
+        MemberMilestone::CaughtUp => "caught up",
         MemberMilestone::Promoted => "promoted",
-        MemberMilestone::GatePassed => "gatepassed",
+        MemberMilestone::GatePassed => "connected to each voter for 5 s",
         MemberMilestone::Removed => "removed",
     }
 }
@@ -140,5 +140,24 @@ fn describe_answer(sample: &EtcdSample) -> String {
     match &sample.error {
         Some(error) => format!("does not answer: {error}"),
         None => "does not answer".into(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn milestones_are_written_as_words() {
+        for (milestone, words) in [
+            (MemberMilestone::PeerActive, "connected to each voter"),
+            (MemberMilestone::CaughtUp, "caught up"),
+            (
+                MemberMilestone::GatePassed,
+                "connected to each voter for 5 s",
+            ),
+        ] {
+            assert_eq!(milestone_name(milestone), words);
+        }
     }
 }

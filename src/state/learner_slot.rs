@@ -55,10 +55,13 @@ fn describe_wait(
             )
         })
         .collect();
-    parts.push(format!(
-        "{} without a learner: etcd's 5 s wait after a promotion, and kubeadm's retry",
-        human_duration(free_time)
-    ));
+    // less than a millisecond would be shown as `0ms`
+    if free_time >= Duration::from_millis(1) {
+        parts.push(format!(
+            "{} without a learner: etcd's 5 s wait after a promotion, and kubeadm's retry",
+            human_duration(free_time)
+        ));
+    }
 
     format!(
         "{node} waited {} for the learner slot: {}",
@@ -163,9 +166,7 @@ mod tests {
             began: at_millis(1_000),
             duration: Duration::from_secs(2),
         };
-        assert!(
-            describe_waits(&members, "cp-3", &[wait])[0]
-                .contains("ab held it for 2.0s, 0ms without a learner")
-        );
+        let lines = describe_waits(&members, "cp-3", &[wait]);
+        assert!(lines[0].ends_with("ab held it for 2.0s"), "{lines:?}");
     }
 }

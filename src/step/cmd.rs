@@ -100,7 +100,7 @@ impl RunStep for Cmd {
         if !result.leaked.is_empty() {
             context.events.warn(format!(
                 "{} left processes running, which joinder killed: {}",
-                program.program,
+                redactor.apply(&program.program),
                 redactor.apply(&result.leaked.join(", "))
             ));
         }
@@ -144,18 +144,55 @@ impl Cmd {
 fn check_exit(program: &Program, result: ProcessResult, redactor: &Redactor) -> Result<()> {
     let mut argv = program.args.clone();
     argv.insert(0, program.program.clone());
-    let command = argv.join(" ");
+    let command = redactor.apply(&argv.join(" "));
 
     match result.exit {
-        ProcessExit::NotStarted(reason) => Err(StepError::NotStarted { command, reason }),
+        ProcessExit::NotStarted(reason) => Err(StepError::NotStarted {
+            command,
+            reason: redactor.apply(&reason),
+        }),
         ProcessExit::Stopped if result.survivors.is_empty() => Err(StepError::Stopped),
         ProcessExit::Exited(0) if result.survivors.is_empty() => Ok(()),
         ProcessExit::Exited(0) | ProcessExit::Stopped => Err(StepError::Failed(format!(
             "{command} has ended, but these processes of it could not be killed: {}",
-            result.survivors.join(", ")
+            redactor.apply(&result.survivors.join(", "))
         ))),
         exit @ (ProcessExit::Exited(_) | ProcessExit::Signalled(_)) => {
-            Err(StepError::failed(redactor.apply(&command), exit))
+            Err(StepError::failed(command, exit))
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_failure_shows_a_secret() {
+        let redactor = Redactor::new(["hunter2".to_owned()]);
+        let program = Program {
+            program: "login".to_owned(),
+            args: vec!["hunter2".to_owned()],
+            ..Program::default()
+        };
+
+        for exit in [
+            ProcessExit::NotStarted("no folder hunter2".to_owned()),
+            ProcessExit::Stopped,
+            ProcessExit::Exited(0),
+            ProcessExit::Exited(1),
+        ] {
+            let result = ProcessResult {
+                exit,
+                leaked: Vec::new(),
+                survivors: vec!["4711 (login hunter2)".to_owned()],
+            };
+
+            let error = check_exit(&program, result, &redactor).expect_err("it fails");
+
+            let message = error.to_string();
+            assert!(message.contains("login"), "{message}");
+            assert!(!message.contains("hunter2"), "{message}");
         }
     }
 }

@@ -435,6 +435,23 @@ async fn a_fault_until_the_runs_end_is_undone_before_the_nodes_go() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn verdicts_are_sorted_also_with_a_fault_until_the_runs_end() {
+    // `b` sends its verdict first, because it is not healed when the step ends.
+    let faults = "{id: b, on: {event: learner-announced}, do: {partition: {from: cp2, to: first}}, until: run-end},
+        {id: a, on: {event: learner-announced}, do: {pause: {what: kubelet, nodes: first}}}";
+
+    let run = run_join_with_fault(&Rig::new(), faults).await;
+
+    let fault_names: Vec<String> = run
+        .judgements()
+        .iter()
+        .map(|judgement| judgement.name.to_string())
+        .filter(|name| name.starts_with("fault "))
+        .collect();
+    assert_eq!(fault_names, ["fault a", "fault b"]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn calls_are_watched_without_a_fault_if_the_join_asks_for_it() {
     let rig = Rig::new();
     rig.nodes

@@ -74,6 +74,14 @@ async fn a_cluster_is_found_and_spoken_to_by_its_labels() {
         "{missing_logs:?}"
     );
 
+    // So is a control plane that exits later.
+    rig.engine.exit_now("one-control-plane-3", 137, "");
+    let nodes = without_worker.running_and_absent_nodes().await;
+    assert_eq!(
+        nodes.absent[1].to_string(),
+        "one-control-plane-3 does not run: it is exited (code 137)"
+    );
+
     // Without any running node, nothing can be attached.
     for node in CONTROL_PLANES {
         rig.engine.exit_now(node, 0, "");

@@ -49,6 +49,17 @@ pub enum ContainerProblem {
     OtherState(String),
 }
 
+impl ContainerProblem {
+    /// The container's state without a verb: `paused`, `exited (code 137)`.
+    pub(crate) fn state(&self) -> String {
+        match self {
+            Self::Exited { code } => format!("exited (code {code})"),
+            Self::Paused => "paused".to_owned(),
+            Self::OtherState(state) => state.clone(),
+        }
+    }
+}
+
 impl fmt::Display for ContainerProblem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

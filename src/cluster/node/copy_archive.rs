@@ -10,6 +10,9 @@ use tar::{Builder, EntryType, Header};
 /// The error for devices, FIFOs and sockets.
 const NOT_FILE_OR_FOLDER: &str = "neither a file nor a folder";
 
+/// The reason for skipping an entry that would be written through a link, which could lead anywhere.
+const THROUGH_LINK: &str = "its name leads through a link";
+
 /// An archive that unpacks below `/`. Modes and links are kept, and the owner is root.
 #[derive(Debug)]
 pub(super) struct Packed {
@@ -153,7 +156,10 @@ struct Unpacker<'a> {
 }
 
 struct PendingSymlink {
-    path: PathBuf,
+    /// Its name in the archive.
+    name: PathBuf,
+    /// Its path below the root.
+    relative_path: PathBuf,
     target: PathBuf,
 }
 
@@ -171,11 +177,17 @@ impl Unpacker<'_> {
             self.skip(&name, "its name leads out of the folder");
             return Ok(());
         };
+        if self.is_below_link(&relative_path) {
+            self.skip(&name, THROUGH_LINK);
+            return Ok(());
+        }
+
         let path = self.host_path(&relative_path);
         // without setuid, setgid and the sticky bit
         let mode = entry.header().mode()? & 0o777;
 
         match entry.header().entry_type() {
+            EntryType::Directory if self.is_link(&relative_path) => self.skip(&name, THROUGH_LINK),
             EntryType::Directory => {
                 fs::create_dir_all(&path)?;
                 self.folders.push(PendingFolder { path, mode });
@@ -186,11 +198,12 @@ impl Unpacker<'_> {
             EntryType::Symlink => match entry.link_name()? {
                 Some(target) if link_stays_inside(&relative_path, &target) => {
                     self.symlinks.push(PendingSymlink {
-                        path,
+                        name,
+                        relative_path,
                         target: target.into_owned(),
                     });
                 }
-                _ => self.skip(&name, "a link that leads out of the folder"),
+                _ => self.skip(&name, "a link that may lead out of the folder"),
             },
             // a hard link becomes a copy of the file that was unpacked earlier
             EntryType::Link => {
@@ -214,9 +227,26 @@ impl Unpacker<'_> {
         }
     }
 
+    /// Whether there is a symbolic link at this path below the root. The root itself does not count: the user has chosen it.
+    fn is_link(&self, relative: &Path) -> bool {
+        let is_root = relative.as_os_str().is_empty();
+        !is_root && self.root.join(relative).is_symlink()
+    }
+
+    /// Whether one of the folders between the root and this path is a symbolic link.
+    fn is_below_link(&self, relative: &Path) -> bool {
+        let mut folders = relative.ancestors().skip(1);
+        folders.any(|folder| self.is_link(folder))
+    }
+
     /// The regular file that an earlier entry of this name has become.
     fn find_unpacked_file(&self, name: &Path) -> Option<PathBuf> {
-        let path = self.root.join(strip_top_folder(name)?);
+        let relative_path = strip_top_folder(name)?;
+        if self.is_below_link(&relative_path) {
+            return None;
+        }
+
+        let path = self.root.join(relative_path);
         let metadata = path.symlink_metadata().ok()?;
         if metadata.is_file() { Some(path) } else { None }
     }
@@ -227,10 +257,17 @@ impl Unpacker<'_> {
 
     /// Creates the symbolic links and sets the modes of the folders, inner ones first. Both wait until all files are written: no file may be
     /// written through a link, and a read-only folder could not be filled. Returns the entries that were skipped.
-    fn finish(self) -> io::Result<Vec<String>> {
-        for link in self.symlinks {
-            remove_file_or_link(&link.path)?;
-            symlink(link.target, link.path)?;
+    fn finish(mut self) -> io::Result<Vec<String>> {
+        for link in std::mem::take(&mut self.symlinks) {
+            // checked again, because this loop may have created a link above this one
+            if self.is_below_link(&link.relative_path) {
+                self.skip(&link.name, THROUGH_LINK);
+                continue;
+            }
+
+            let path = self.host_path(&link.relative_path);
+            remove_file_or_link(&path)?;
+            symlink(link.target, path)?;
         }
         for folder in self.folders.into_iter().rev() {
             fs::set_permissions(folder.path, Permissions::from_mode(folder.mode))?;
@@ -280,14 +317,21 @@ fn strip_top_folder(name: &Path) -> Option<PathBuf> {
 
 /// Whether a symbolic link in the unpacked folder points to something in that folder, judging by the paths alone. `link` is relative to
 /// the folder, and `target` to the link's parent.
+///
+/// `..` is only accepted at the beginning of `target`. A name before it could be another link, and then `..` leads to the parent of that
+/// link's target.
 fn link_stays_inside(link: &Path, target: &Path) -> bool {
-    // how many levels below the folder the walk along `target` is; it begins at the link's parent
-    let mut depth = link.components().count().saturating_sub(1);
+    // a link in place of the folder itself can only point to something else
+    let Some(parent) = link.parent() else {
+        return false;
+    };
+
+    let mut allowed_steps_up = parent.components().count();
     for component in target.components() {
         match component {
-            Component::Normal(_) => depth += 1,
+            Component::Normal(_) => allowed_steps_up = 0,
             Component::CurDir => {}
-            Component::ParentDir if depth > 0 => depth -= 1,
+            Component::ParentDir if allowed_steps_up > 0 => allowed_steps_up -= 1,
             Component::ParentDir | Component::RootDir | Component::Prefix(_) => return false,
         }
     }
@@ -498,5 +542,82 @@ mod tests {
         );
         assert!(!to.join("up").exists() && !to.join("root").exists());
         assert!(!Path::new("/outside").exists());
+    }
+
+    /// Unpacks entries, each a name, a kind and the target of a link, and returns those that were skipped.
+    fn unpack_entries(entries: &[(&str, EntryType, Option<&str>)], to: &Path) -> Vec<String> {
+        let mut tar = builder();
+        for &(name, kind, link) in entries {
+            append_unchecked(&mut tar, name, kind, link);
+        }
+        unpack(&tar.into_inner().expect("a tar")[..], to).expect("unpacked")
+    }
+
+    #[test]
+    fn a_chain_of_links_does_not_lead_out_of_the_target() {
+        let dir = tempfile::tempdir().expect("a folder");
+        let outside = dir.path().join("outside");
+        fs::write(&outside, "mine").expect("written");
+        let to = dir.path().join("to");
+        fs::create_dir_all(to.join("sub")).expect("made");
+
+        let skipped = unpack_entries(
+            &[
+                ("top/sub/up", EntryType::Symlink, Some("..")),
+                ("top/sub/out", EntryType::Symlink, Some("up/..")),
+                ("top/sub/up/out", EntryType::Symlink, Some("..")),
+                ("top/out", EntryType::Symlink, Some("sub/up/..")),
+            ],
+            &to,
+        );
+
+        assert_eq!(
+            skipped,
+            [
+                "top/sub/out: a link that may lead out of the folder",
+                "top/out: a link that may lead out of the folder",
+                "top/sub/up/out: its name leads through a link",
+            ]
+        );
+        assert!(to.join("sub/up").is_symlink());
+        assert!(!to.join("out/outside").exists() && !to.join("sub/out/outside").exists());
+    }
+
+    #[test]
+    fn the_target_itself_does_not_become_a_link() {
+        let dir = tempfile::tempdir().expect("a folder");
+        let to = dir.path().join("to");
+
+        let skipped = unpack_entries(&[("top", EntryType::Symlink, Some("outside"))], &to);
+
+        assert_eq!(skipped, ["top: a link that may lead out of the folder"]);
+        assert!(!to.is_symlink());
+    }
+
+    #[test]
+    fn a_link_that_is_in_the_target_already_is_not_followed() {
+        let dir = tempfile::tempdir().expect("a folder");
+        let outside = dir.path().join("outside");
+        fs::create_dir(&outside).expect("made");
+        fs::write(outside.join("file"), "mine").expect("written");
+        let mode_before = mode(&outside);
+        let to = dir.path().join("to");
+        fs::create_dir(&to).expect("made");
+        symlink(&outside, to.join("link")).expect("linked");
+
+        let skipped = unpack_entries(
+            &[
+                ("top/link", EntryType::Directory, Some("")),
+                ("top/copy", EntryType::Link, Some("top/link/file")),
+                ("top/link/file", EntryType::Regular, None),
+                ("top/link/file", EntryType::Symlink, Some("other")),
+            ],
+            &to,
+        );
+
+        assert_eq!(skipped.len(), 4, "{skipped:#?}");
+        assert_eq!(mode(&outside), mode_before);
+        assert_eq!(fs::read(outside.join("file")).expect("there"), b"mine");
+        assert!(!to.join("copy").exists());
     }
 }

@@ -36,7 +36,7 @@ pub fn is_in_sync(learner_index: u64, leader_index: u64) -> bool {
     learner_index.saturating_mul(10) >= leader_index.saturating_mul(9)
 }
 
-/// A text that should be a version of etcd, and is none.
+/// A text that cannot be read as a version of etcd.
 #[derive(Debug, thiserror::Error)]
 #[error("{text:?} is not an etcd version such as 3.6.16: {cause}")]
 pub struct InvalidEtcdVersion {

@@ -362,7 +362,7 @@ impl Measurements {
     }
 
     /// Returns the last value before the task, to which a percentage refers. Returns `None` if
-    /// there is none or it is zero, or if a sum would lack the earlier value of some node.
+    /// it is missing or zero, or if a sum would lack the earlier value of some node.
     fn earlier_value(&self, node: &str) -> Option<u64> {
         let lacks_earlier_value = self
             .unmeasured

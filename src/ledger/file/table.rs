@@ -144,7 +144,7 @@ fn or_dash(cell: Option<String>) -> String {
     cell.unwrap_or_else(|| "–".into())
 }
 
-/// One of the lists below the table, with its title. It has an item for each group of similar rounds, and is empty if there is none.
+/// One of the lists below the table, with its title. It has an item for each group of similar rounds, and is empty without such rounds.
 fn format_section(section: Section, rows: &BTreeMap<RowKey, Vec<&LedgerEntry>>) -> String {
     let mut items = String::new();
     for (key, rounds) in rows {
