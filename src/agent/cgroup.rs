@@ -15,7 +15,7 @@ use super::procfs_reader::{Component, ProcFs};
 use crate::event::ResourceUsage;
 
 /// Written to `cgroup.procs` in place of a PID, this moves the process that writes it.
-const WRITING_PROCESS: &str = "0";
+const PID_OF_THIS_PROCESS: &str = "0";
 const NANOS_PER_MICRO: u64 = 1_000;
 
 #[derive(Debug, Error)]
@@ -46,8 +46,10 @@ impl CgroupFs {
         Self { root: root.into() }
     }
 
-    /// Moves this process from the node's root cgroup to one named `joinder`. It ends up in the root if it starts at the same time
-    /// as systemd, and with a process there, cgroup v2 lets systemd use no controller (kubernetes-sigs/kind#2409).
+    /// If this process is in the node's root cgroup, moves it to a new cgroup named `joinder`.
+    ///
+    /// With cgroup v2, systemd cannot enable any controller while a process is in the root (kubernetes-sigs/kind#2409). This
+    /// process lands there if it starts at the same time as systemd.
     pub(super) fn leave_root(&self, proc: &ProcFs) {
         if !self.is_v2() {
             return;
@@ -61,7 +63,7 @@ impl CgroupFs {
         // started, which then moves all processes itself.
         let dir = self.root.join("joinder");
         if fs::create_dir_all(&dir).is_ok() {
-            let _ = fs::write(dir.join("cgroup.procs"), WRITING_PROCESS);
+            let _ = fs::write(dir.join("cgroup.procs"), PID_OF_THIS_PROCESS);
         }
     }
 
@@ -109,31 +111,44 @@ impl CgroupFs {
     /// Reads the usage of the cgroup that systemd has created for one process. `cgroups` are the lines of its `/proc/PID/cgroup`.
     /// `None` if it has no cgroup of its own, or that cannot be read.
     fn dedicated_cgroup_usage(&self, cgroups: &[ProcessCGroup]) -> Option<ResourceUsage> {
-        let dedicated = cgroups
-            .iter()
-            .find(|cgroup| is_managed_by_systemd(cgroup))?;
-        if is_root(dedicated) {
+        let path = dedicated_cgroup_path(cgroups)?;
+        let usage = if self.is_v2() {
+            read_v2_usage(&self.root.join(path.trim_start_matches('/')))
+        } else {
+            read_v1_usage(|controller| self.v1_controller_dir(controller, path, cgroups))
+        };
+        usage.ok()
+    }
+
+    /// The folder of the cgroup `path` in the tree of one controller of cgroup v1. `None` unless the process with these `cgroups`
+    /// is in that folder: a controller may put it into another cgroup, which also counts other processes.
+    fn v1_controller_dir(
+        &self,
+        controller: &str,
+        path: &str,
+        cgroups: &[ProcessCGroup],
+    ) -> Option<PathBuf> {
+        let cgroup = find_by_controller(cgroups, controller)?;
+        if cgroup.pathname != path {
             return None;
         }
-
-        let relative_path = dedicated.pathname.trim_start_matches('/');
-        if self.is_v2() {
-            return read_v2_usage(&self.root.join(relative_path)).ok();
-        }
-
-        // In cgroup v1, each controller has its own tree. One that puts the process into another, shared cgroup is skipped.
-        let dir_of_controller = |controller: &str| {
-            let cgroup = find_by_controller(cgroups, controller)?;
-            if cgroup.pathname != dedicated.pathname {
-                return None;
-            }
-            Some(self.root.join(controller).join(relative_path))
-        };
-        read_v1_usage(dir_of_controller).ok()
+        Some(
+            self.root
+                .join(controller)
+                .join(path.trim_start_matches('/')),
+        )
     }
 
     fn is_v2(&self) -> bool {
         self.root.join("cgroup.controllers").exists()
+    }
+}
+
+/// The path of the cgroup into which systemd has put a process with these `cgroups`. `None` if there is only the root.
+fn dedicated_cgroup_path(cgroups: &[ProcessCGroup]) -> Option<&str> {
+    match cgroups.iter().find(|cgroup| is_managed_by_systemd(cgroup)) {
+        Some(cgroup) if !is_root(cgroup) => Some(&cgroup.pathname),
+        _ => None,
     }
 }
 

@@ -41,8 +41,8 @@ pub(super) enum DaemonError {
     Wait(#[from] WaitError),
 }
 
-/// Starts a process that outlives the agent, and appends its output to the file `log`. Returns once the process has its own name,
-/// so that [`find`] finds it.
+/// Starts a process that outlives the agent, and appends its output to the file `log`. Returns once [`find`] can find it by
+/// the name of its program.
 pub(super) async fn start(
     argv: &[String],
     env: &BTreeMap<String, String>,
@@ -54,22 +54,27 @@ pub(super) async fn start(
         .try_clone()
         .map_err(|source| FileError::new(log, source))?;
 
-    let starting_thread_name = read_name("thread-self");
-    // Nobody waits for the child here: tokio or the container's first process reaps it.
+    let this_thread_name = read_name("thread-self");
+    // Nobody waits for the child's exit here: tokio or the container's first process reaps it.
     let child = command.spawn(stdout.into(), stderr.into())?;
 
-    // For a moment, the new process still has the name of the thread that started it.
+    // A new process inherits the name of the thread that starts it, and only gets its program's name a moment later.
     let options = WaitOptions::without_stop(NAME_TIMEOUT, NAME_POLL_INTERVAL);
     wait(format!("name of {}", command.program), &options, || async {
-        let child_name = child.id().and_then(|pid| read_name(&pid.to_string()));
-        if child_name.is_some() && child_name == starting_thread_name {
-            Attempt::NotYet("it has that of its parent".into())
-        } else {
-            Attempt::Done(())
-        }
+        check_renamed(child.id(), this_thread_name.as_deref())
     })
     .await?;
     Ok(())
+}
+
+/// One attempt of the wait for a new process to lose its `inherited_name`. A process that has exited needs no more waiting.
+fn check_renamed(pid: Option<u32>, inherited_name: Option<&str>) -> Attempt<()> {
+    let current_name = pid.and_then(|pid| read_name(&pid.to_string()));
+    if current_name.is_some() && current_name.as_deref() == inherited_name {
+        Attempt::NotYet("it has that of its parent".into())
+    } else {
+        Attempt::Done(())
+    }
 }
 
 fn open_log(path: &Path) -> io::Result<File> {

@@ -13,7 +13,7 @@ use super::daemon::{self, DaemonError};
 use super::etcd_calls::{self, EtcdCallError};
 use super::etcd_sampler::sample_etcd;
 use super::http_client::{ApiClient, HttpError, HttpResponse, Method};
-use super::inspect::{self, InspectError};
+use super::inspect::{self, InspectError, InspectOptions};
 use super::load::{self, MemberError};
 use super::node_sampler::{fetch_etcd_metrics, sample_node};
 use super::process_group::{ProcessError, run_process};
@@ -81,27 +81,45 @@ impl CallHandler {
         }
     }
 
-    /// Executes a call of the host, and returns its last reply. Calls with several replies send the earlier ones through
-    /// `responder`.
+    /// Executes a call, which joinder on the host has sent to this agent in a node, and returns the call's last reply. That is
+    /// its result, or [`CallResult::Done`] if it has no result. Earlier replies, such as samples, go through `self.responder`.
     async fn execute(&self, call: Call) -> Result<CallResult, CallError> {
         let responder = &self.responder;
         match call {
-            // The last reply to these calls carries their result.
             Call::Hello => return Ok(CallResult::hello()),
+            // The main loop cancels calls itself, so this never arrives here.
+            Call::Cancel { .. } => {}
+
+            // Processes.
             Call::Run { argv, env } => {
                 let exit =
                     run_process(&argv, &env, responder, &self.stop, self.process_grace).await?;
                 return Ok(exit);
             }
-            Call::ApiGet { server, path } => {
-                let client = ApiClient::admin(Some(&server));
-                return Ok(http_reply(client.request(Method::Get, &path).await?));
+            Call::StartDaemon { argv, env, log } => daemon::start(&argv, &env, &log).await?,
+            Call::StopDaemon { program, kill } => {
+                daemon::end(&program, stop_signal(kill), &self.stop).await?;
             }
+            Call::CheckDaemon { program } => {
+                daemon::find(&program)?;
+            }
+
+            // Questions about the node.
+            Call::CheckCri { socket } => cri::check_ready(&socket).await?,
+            Call::ApiGet { server, path } => return get_from_api_server(&server, &path).await,
+            Call::Usage => return read_node_usage(),
+            Call::Inspect { options } => return inspect_node(&options).await,
+            Call::Reach {
+                urls,
+                etcd,
+                retry_for,
+            } => {
+                let neighbour = inspect::reach_neighbour(&urls, &etcd, retry_for).await?;
+                return Ok(CallResult::Reached { neighbour });
+            }
+
+            // Single calls to etcd.
             Call::Metrics => return Ok(http_reply(fetch_etcd_metrics().await?)),
-            Call::Usage => {
-                let usage = CgroupFs::of_node().node_usage(&ProcFs::of_node())?;
-                return Ok(CallResult::Usage { usage });
-            }
             Call::Members { etcd } => {
                 let members = etcd_calls::read_members(&etcd).await?;
                 return Ok(CallResult::Members { members });
@@ -114,28 +132,12 @@ impl CallHandler {
                 entries,
                 size,
             } => return Ok(etcd_calls::fill(&etcd, entries, size).await),
-            Call::FinalRead { etcd, prefix, node } => {
-                let final_read = load::read_final_state(&etcd, &prefix, &node).await?;
-                return Ok(CallResult::FinalRead { final_read });
-            }
-            Call::Inspect { options } => {
-                // The future is boxed because it is large.
-                let inspection = Box::pin(inspect::inspect_node(&options)).await?;
-                return Ok(CallResult::Inspected {
-                    inspection: Box::new(inspection),
-                });
-            }
-            Call::Reach {
-                urls,
-                etcd,
-                retry_for,
-            } => {
-                let neighbour = inspect::reach_neighbour(&urls, &etcd, retry_for).await?;
-                return Ok(CallResult::Reached { neighbour });
+            Call::DataHash { etcd, revision } => {
+                let hash = etcd_calls::read_data_hash(&etcd, revision).await?;
+                responder.send_notice(Stamp::now(), hash);
             }
 
-            // The last reply to the other calls only says that they are done.
-            Call::CheckCri { socket } => cri::check_ready(&socket).await?,
+            // Samplers, which run until they are cancelled.
             Call::SampleEtcd {
                 etcd,
                 interval,
@@ -146,33 +148,23 @@ impl CallHandler {
                 interval,
                 log,
             } => sample_node(&node, log, interval, responder).await,
-            Call::DataHash { etcd, revision } => {
-                let hash = etcd_calls::read_data_hash(&etcd, revision).await?;
-                responder.send_notice(Stamp::now(), hash);
-            }
-            Call::StartDaemon { argv, env, log } => daemon::start(&argv, &env, &log).await?,
-            Call::StopDaemon { program, kill } => {
-                let signal = if kill {
-                    Signal::SIGKILL
-                } else {
-                    Signal::SIGTERM
-                };
-                daemon::end(&program, signal, &self.stop).await?;
-            }
-            Call::CheckDaemon { program } => {
-                daemon::find(&program)?;
-            }
+
+            // The proxy between kubeadm and etcd, which disturbs calls on purpose.
             Call::Proxy => self.run_proxy().await?,
             Call::AddFault { fault } => self.proxy_faults.add(fault),
             Call::RemoveFault { key } => self.proxy_faults.remove(&key),
-            Call::Load { load } => load::run_client(&load, responder).await,
+
+            // Test traffic: data before a run, clients during it, and a read of what they have written after it.
             Call::Preload {
                 etcd,
                 prefix,
                 bytes,
             } => load::preload(&etcd, &prefix, bytes).await?,
-            // The main loop cancels calls itself, so this never arrives here.
-            Call::Cancel { .. } => {}
+            Call::Load { load } => load::run_client(&load, responder).await,
+            Call::FinalRead { etcd, prefix, node } => {
+                let final_read = load::read_final_state(&etcd, &prefix, &node).await?;
+                return Ok(CallResult::FinalRead { final_read });
+            }
         }
         Ok(CallResult::Done)
     }
@@ -192,6 +184,32 @@ fn must_run_to_its_end(call: &Call) -> bool {
         call,
         Call::Run { .. } | Call::Proxy | Call::ChangeMembers { .. }
     )
+}
+
+fn stop_signal(kill: bool) -> Signal {
+    if kill {
+        Signal::SIGKILL
+    } else {
+        Signal::SIGTERM
+    }
+}
+
+async fn get_from_api_server(server: &str, path: &str) -> Result<CallResult, CallError> {
+    let client = ApiClient::admin(Some(server));
+    Ok(http_reply(client.request(Method::Get, path).await?))
+}
+
+fn read_node_usage() -> Result<CallResult, CallError> {
+    let usage = CgroupFs::of_node().node_usage(&ProcFs::of_node())?;
+    Ok(CallResult::Usage { usage })
+}
+
+async fn inspect_node(options: &InspectOptions) -> Result<CallResult, CallError> {
+    // The future is boxed because it is large.
+    let inspection = Box::pin(inspect::inspect_node(options)).await?;
+    Ok(CallResult::Inspected {
+        inspection: Box::new(inspection),
+    })
 }
 
 fn http_reply(response: HttpResponse) -> CallResult {

@@ -56,7 +56,7 @@ pub(super) async fn change_members(etcd: &EtcdAccess, change: &MemberChange) -> 
     let result: Result<_, EtcdCallError> = call.await;
     match result {
         Ok(members) => CallResult::Members { members },
-        Err(error) => refusal(&error),
+        Err(error) => failure_reply(&error),
     }
 }
 
@@ -70,12 +70,13 @@ pub(super) async fn fill(etcd: &EtcdAccess, entries: u32, value_size: usize) -> 
     let result: Result<_, EtcdCallError> = call.await;
     match result {
         Ok(()) => CallResult::Done,
-        Err(error) => refusal(&error),
+        Err(error) => failure_reply(&error),
     }
 }
 
-/// The reply for a failed call to etcd, which also tells the host whether the call may have taken effect.
-fn refusal(error: &EtcdCallError) -> CallResult {
+/// Turns the error of a call to etcd into the reply for the host. Its `failure` says whether the call was never sent, was
+/// refused, or got no answer and so may have taken effect.
+fn failure_reply(error: &EtcdCallError) -> CallResult {
     let failure = match error {
         EtcdCallError::NoCertificates(_) => CallFailure::NotSent,
         EtcdCallError::Etcd(error) => error.failure,

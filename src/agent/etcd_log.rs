@@ -58,20 +58,19 @@ impl EtcdLog {
             return entries;
         }
 
-        // The current file has not grown, so look for a newer one.
-        let Some(newest_path) = self.pod_logs_dir.as_deref().and_then(find_newest_log) else {
+        // The current file has not grown, or there is no file yet.
+        let Some(path) = self.find_newer_file() else {
             return Vec::new();
         };
-        if self
-            .file
-            .as_ref()
-            .is_some_and(|file| file.path == newest_path)
-        {
-            return Vec::new();
-        }
+        let newer_file = self.file.insert(FollowedFile::new(path));
+        newer_file.read_entries().unwrap_or_default()
+    }
 
-        let newest_file = self.file.insert(FollowedFile::new(newest_path));
-        newest_file.read_entries().unwrap_or_default()
+    /// The newest log of etcd's pod, unless that is the file that is followed already.
+    fn find_newer_file(&self) -> Option<PathBuf> {
+        let newest = find_newest_log(self.pod_logs_dir.as_deref()?)?;
+        let is_followed = self.file.as_ref().is_some_and(|file| file.path == newest);
+        if is_followed { None } else { Some(newest) }
     }
 }
 
@@ -155,32 +154,43 @@ fn file_name(path: &Path) -> String {
         .into_owned()
 }
 
-/// Parses a line of etcd's log, which is JSON, perhaps after containerd's prefix `TIME stderr F `. `None` unless its message is one
-/// of [`LOG_PATTERNS`].
+/// Turns a line of etcd's log into an event. `None` if the line has no valid time, or its message is not among those that joinder
+/// reports, the [`LOG_PATTERNS`].
 pub(super) fn parse_line(line: &str) -> Option<LogEntry> {
-    let json = &line[line.find('{')?..];
-    // A search for the texts is cheaper than parsing, and rules most lines out.
-    if !LOG_PATTERNS
+    let fields = parse_if_relevant(line)?;
+    let pattern = LOG_PATTERNS
         .iter()
-        .any(|pattern| json.contains(pattern.text))
-    {
-        return None;
-    }
-
-    let fields: Value = serde_json::from_str(json.trim_end()).ok()?;
-    let text = fields["msg"].as_str()?;
-    let pattern = LOG_PATTERNS.iter().find(|pattern| pattern.text == text)?;
-    let member_id_text = pattern.member_key.and_then(|key| fields[key].as_str());
-    let member = member_id_text.and_then(|id| id.parse::<MemberId>().ok());
+        .find(|pattern| fields["msg"] == pattern.text)?;
     let wall_time = fields["ts"].as_str()?.parse().ok()?;
 
     Some(LogEntry {
         time: Stamp::from_wall(wall_time),
         notice: Notice::EtcdLog {
             message: pattern.message,
-            member,
+            member: pattern
+                .member_key
+                .and_then(|key| parse_member_id(&fields[key])),
         },
     })
+}
+
+/// Parses the JSON object in a line of etcd's log, which may follow containerd's prefix `TIME stderr F `. `None` if there is no valid
+/// object. Also `None` if it contains no text of the [`LOG_PATTERNS`]: that search is cheaper than parsing, and rules out most lines.
+fn parse_if_relevant(line: &str) -> Option<Value> {
+    let json_start = line.find('{')?;
+    let json = line[json_start..].trim_end();
+
+    let is_relevant = LOG_PATTERNS
+        .iter()
+        .any(|pattern| json.contains(pattern.text));
+    if !is_relevant {
+        return None;
+    }
+    serde_json::from_str(json).ok()
+}
+
+fn parse_member_id(value: &Value) -> Option<MemberId> {
+    value.as_str()?.parse().ok()
 }
 
 #[cfg(test)]

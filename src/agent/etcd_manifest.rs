@@ -24,8 +24,11 @@ impl ManifestWatcher {
         }
     }
 
-    /// Reads `--initial-cluster` from etcd's manifest, and returns it if it has changed since the last call; otherwise `None`. A
-    /// manifest that was deleted and written again counts as changed.
+    /// Reads etcd's manifest. If its `--initial-cluster` or `--name` has changed since the last call, returns the notice that
+    /// tells the host the new values.
+    ///
+    /// `None` if they are unchanged, or if the manifest is missing or incomplete. The latter is remembered, so a manifest
+    /// that is deleted and written again counts as changed.
     pub(super) fn detect_change(&mut self) -> Option<Notice> {
         let manifest = std::fs::read_to_string(&self.path).ok();
         let current = manifest.as_deref().and_then(parse_initial_cluster);

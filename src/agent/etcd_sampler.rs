@@ -39,7 +39,7 @@ pub(super) async fn sample_etcd(
     responder: &Responder,
 ) {
     let mut sampler = Sampler { etcd, client: None };
-    let mut list_timer = MemberListTimer::default();
+    let mut member_list_timer = MemberListTimer::default();
     let mut reporter = ChangeReporter::default();
 
     loop {
@@ -47,7 +47,8 @@ pub(super) async fn sample_etcd(
         let requested_at = Stamp::now();
         let mut sample = sampler.take_sample().await;
         if sample.members.is_some() {
-            sample.ms_since_last_list = list_timer.restart(requested_at, &sample);
+            // This tells the host how precisely it knows the time of a change in the member list.
+            sample.ms_since_last_list = member_list_timer.measure_gap(requested_at, &sample);
         }
 
         let interval = if is_member_joining(&sample) {
@@ -55,10 +56,10 @@ pub(super) async fn sample_etcd(
         } else {
             usual_interval
         };
-        let missed = count_full_intervals(start.elapsed(), interval);
-        reporter.report_if_due(sample, missed, responder);
+        let missed_samples = count_full_intervals(start.elapsed(), interval);
+        reporter.report_if_due(sample, missed_samples, responder);
 
-        sleep_until(start + interval * missed.saturating_add(1)).await;
+        sleep_until(start + interval * missed_samples.saturating_add(1)).await;
     }
 }
 
@@ -173,23 +174,26 @@ struct ListRequest {
 }
 
 impl MemberListTimer {
-    /// Notes that the member list in `sample` was requested at `requested_at`. Returns the milliseconds from the previous request
-    /// to this answer, the time within which any change in the list must have happened. `None` for the first list of a member.
+    /// Returns the milliseconds from the previous request for the member list to the answer in `sample`. Any change in the list must
+    /// have happened within that time. `None` for the first list of a member.
     ///
-    /// The time counts from the previous request, not from its answer, because a slow answer can hold a list as old as its request.
-    fn restart(&mut self, requested_at: Stamp, sample: &EtcdSample) -> Option<u64> {
+    /// `requested_at` is when this sample's list was requested; it is stored for the next call.
+    fn measure_gap(&mut self, requested_at: Stamp, sample: &EtcdSample) -> Option<u64> {
         let current = ListRequest {
             member: sample.status.as_ref().map(|status| status.id),
             time: requested_at,
         };
-        let previous = self.last_request.replace(current)?;
-        // After `kubeadm reset` and a new join, the node has another member.
-        if previous.member != current.member {
-            return None;
-        }
+        let previous = self.last_request.replace(current);
 
-        let gap = sample.observed_at.since(previous.time);
-        Some(u64::try_from(gap.as_millis()).unwrap_or(u64::MAX))
+        match previous {
+            Some(previous) if previous.member == current.member => {
+                // The gap starts at the previous request, not at its answer: a slow answer can hold a list as old as its request.
+                let gap = sample.observed_at.since(previous.time);
+                Some(u64::try_from(gap.as_millis()).unwrap_or(u64::MAX))
+            }
+            // This is the first list, or the node has another member after `kubeadm reset` and a new join.
+            _ => None,
+        }
     }
 }
 
@@ -207,11 +211,19 @@ struct Report {
 }
 
 impl ChangeReporter {
-    /// Counts a sample, and the `missed` ones that were skipped because of it. If a report is due, sends the sample to the host
-    /// with the counts since the last report.
-    fn report_if_due(&mut self, mut sample: EtcdSample, missed: u32, responder: &Responder) {
+    /// Sends a sample to the host if it differs from the last one that was sent, or if that is long ago. Otherwise it is only
+    /// counted.
+    ///
+    /// A sample that is sent says how many were taken and missed since the last one. `missed_samples` is the number that
+    /// could not be taken because this one took so long.
+    fn report_if_due(
+        &mut self,
+        mut sample: EtcdSample,
+        missed_samples: u32,
+        responder: &Responder,
+    ) {
         self.unreported_samples += 1;
-        self.unreported_misses += u64::from(missed);
+        self.unreported_misses += u64::from(missed_samples);
         sample.samples_taken = self.unreported_samples;
         sample.samples_missed = self.unreported_misses;
 
@@ -258,7 +270,7 @@ mod tests {
                 ..empty_sample()
             };
 
-            assert_eq!(timer.restart(requested_at, &sample), expected);
+            assert_eq!(timer.measure_gap(requested_at, &sample), expected);
         }
     }
 }

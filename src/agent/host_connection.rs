@@ -69,8 +69,8 @@ pub struct Agent {
 }
 
 impl Agent {
-    /// Connects to the agent of `node` over its standard input and output. One background task writes the requests, and another
-    /// passes each reply to the call that it belongs to.
+    /// Connects to the agent, the joinder process that runs inside `node`, over that process' standard `input` and `output`.
+    /// One background task writes the requests, and another passes each reply to the call that it belongs to.
     pub fn connect(
         node: &str,
         input: impl AsyncWrite + Unpin + Send + 'static,
@@ -78,6 +78,7 @@ impl Agent {
     ) -> Self {
         let (requests, request_queue) = mpsc::unbounded_channel();
         let router = ReplyRouter::default();
+        // With this, the reading task tells the writing task that the agent's output has ended.
         let output_ended = CancellationToken::new();
 
         let mut tasks = JoinSet::new();

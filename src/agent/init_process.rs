@@ -28,7 +28,7 @@ enum Children {
 ///
 /// # Errors
 /// If it cannot listen for signals.
-pub async fn run_init_process() -> std::io::Result<()> {
+pub(crate) async fn run_init_process() -> std::io::Result<()> {
     let mut child_exits = signal(SignalKind::child())?;
     let mut terminations = signal(SignalKind::terminate())?;
     loop {

@@ -22,14 +22,14 @@ const CERTIFICATE_SOURCE_FILES: [&str; 3] =
 /// pause.
 pub(super) async fn follow_journal(responder: &Responder) {
     loop {
-        let _ = report_until_closed(responder).await;
+        let _ = report_certificate_lines(responder).await;
         sleep(REOPEN_DELAY).await;
     }
 }
 
 /// Follows the kubelet's journal with `journalctl` until that exits, and sends the host each new line about the kubelet's
 /// certificate request.
-async fn report_until_closed(responder: &Responder) -> io::Result<()> {
+async fn report_certificate_lines(responder: &Responder) -> io::Result<()> {
     let mut journalctl = Command::new("journalctl")
         // only new lines: the old ones are in the exported logs
         .args([

@@ -23,7 +23,7 @@ use crate::sys::lock;
 use crate::sys::wait::timeout;
 
 /// The API servers, `ADDRESS:PORT NODE` a line. Never empty: it has a comment where there is no backend.
-pub const BACKENDS_FILE: &str = "/kind/backends";
+pub(crate) const BACKENDS_FILE: &str = "/kind/backends";
 const HEALTH_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const HEALTH_CHECK_TIMEOUT: Duration = Duration::from_secs(1);
 /// A backend is down after this many failed checks in a row.
@@ -36,7 +36,7 @@ const ACCEPT_RETRY_DELAY: Duration = Duration::from_secs(1);
 ///
 /// # Errors
 /// If it cannot listen on the port or for signals.
-pub async fn run_load_balancer(port: u16) -> io::Result<()> {
+pub(crate) async fn run_load_balancer(port: u16) -> io::Result<()> {
     let listener = TcpListener::bind((Ipv4Addr::UNSPECIFIED, port)).await?;
     let pool = Pool::new(BACKENDS_FILE);
 
@@ -64,6 +64,10 @@ impl PoolState {
     fn failures_of(&self, backend: SocketAddr) -> u32 {
         self.failures_in_a_row.get(&backend).copied().unwrap_or(0)
     }
+
+    fn is_down(&self, backend: SocketAddr) -> bool {
+        self.failures_of(backend) >= FAILURE_THRESHOLD
+    }
 }
 
 impl Pool {
@@ -78,7 +82,7 @@ impl Pool {
     /// Backends that fail their health checks come last.
     fn rotate_backends(&self) -> Vec<SocketAddr> {
         let mut state = lock(&self.state);
-        // while the engine replaces the file, it may be missing or empty
+        // While the file is being replaced, it may be missing or empty. Then the old list stays.
         if let Ok(text) = fs::read_to_string(&self.file)
             && !text.is_empty()
         {
@@ -92,9 +96,8 @@ impl Pool {
             order.rotate_left(first_index);
         }
 
-        // The sort is stable, and `false` comes first.
-        let is_down = |backend: &SocketAddr| state.failures_of(*backend) >= FAILURE_THRESHOLD;
-        order.sort_by_key(is_down);
+        // This moves the backends that are down to the end, and otherwise keeps the order.
+        order.sort_by_key(|backend| state.is_down(*backend));
         order
     }
 
@@ -172,6 +175,8 @@ async fn is_backend_ready(backend: SocketAddr, tls: &TlsConnector) -> bool {
     status == Ok(Some(200))
 }
 
+/// The HTTP status with which the API server at `backend` answers `/readyz`. `None` if the connection, the handshake or the
+/// request fails.
 async fn fetch_readyz_status(backend: SocketAddr, tls: &TlsConnector) -> Option<u16> {
     let tcp = TcpStream::connect(backend).await.ok()?;
     let name = ServerName::IpAddress(backend.ip().into());

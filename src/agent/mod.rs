@@ -26,7 +26,7 @@ mod load_balancer;
 mod main_loop;
 mod node_registration;
 mod node_sampler;
-pub mod pki;
+pub(crate) mod pki;
 mod process_group;
 mod procfs_reader;
 mod protocol;
@@ -35,18 +35,19 @@ mod remote_process;
 mod reply_router;
 mod tls;
 
-pub use dry_run::dry_run_reply;
-pub use etcd::{EtcdAccess, MemberChange};
-pub use host_connection::{Agent, AgentError, Replies};
-pub use init_process::run_init_process;
+pub(crate) use dry_run::dry_run_reply;
+pub(crate) use etcd::EtcdAccess;
+pub use etcd::MemberChange;
+pub(crate) use host_connection::{Agent, AgentError, Replies};
+pub(crate) use init_process::run_init_process;
 pub use inspect::InspectOptions;
 pub use load::{LoadClient, LoadSpec};
-pub use load_balancer::{BACKENDS_FILE, run_load_balancer};
-pub use main_loop::serve;
-pub use node_registration::is_node_ready;
+pub(crate) use load_balancer::{BACKENDS_FILE, run_load_balancer};
+pub(crate) use main_loop::serve;
+pub(crate) use node_registration::is_node_ready;
 pub use protocol::{Call, CallResult, Reply, Request};
 pub use proxy::{CallAction, CallFault, CallStage};
-pub use remote_process::{ProcessEvent, RemoteProcess};
+pub(crate) use remote_process::{ProcessEvent, RemoteProcess};
 
 pub use crate::sys::process::Pipe;
 

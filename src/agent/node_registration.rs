@@ -36,39 +36,66 @@ enum Awaited {
     Readiness,
 }
 
-/// Reports the three steps by which the kubelet registers its node: it gets its client certificate, the Node object exists, and the
-/// Node is Ready. Runs forever, and starts over with each new certificate.
-pub(super) async fn follow_registration(default_name: &str, responder: &Responder) {
-    let mut previous_certificate_time = None;
-    let mut awaited = Awaited::Certificate;
-
-    loop {
-        let certificate_time = certificate_link_modified();
-        if certificate_time != previous_certificate_time
-            && let Some(modified) = certificate_time
-            && let Ok(wall_time) = Timestamp::try_from(modified)
-        {
-            responder.send_notice(Stamp::from_wall(wall_time), Notice::KubeletCertificate);
-            awaited = Awaited::NodeObject;
+impl Awaited {
+    fn poll_interval(self) -> Duration {
+        match self {
+            Self::Certificate => CERTIFICATE_POLL_INTERVAL,
+            Self::NodeObject | Self::Readiness => NODE_POLL_INTERVAL,
         }
-        previous_certificate_time = certificate_time;
-
-        if awaited != Awaited::Certificate
-            && certificate_time.is_some()
-            && let Some(node_json) = fetch_node_object(default_name).await
-        {
-            awaited = report_node_object(&node_json, awaited, responder);
-        }
-
-        let interval = match awaited {
-            Awaited::Certificate => CERTIFICATE_POLL_INTERVAL,
-            Awaited::NodeObject | Awaited::Readiness => NODE_POLL_INTERVAL,
-        };
-        sleep(interval).await;
     }
 }
 
-/// Reports that the Node object exists, if that was `awaited`, and that it is Ready, if it is. Returns what to wait for next.
+/// Notices when the kubelet gets a new client certificate.
+#[derive(Default)]
+struct CertificateWatcher {
+    /// When the certificate of the last check was written; `None` if there was no certificate.
+    last_modified: Option<SystemTime>,
+}
+
+impl CertificateWatcher {
+    /// If the kubelet has got a new certificate since the last call, returns the time at which that was written.
+    fn detect_new(&mut self) -> Option<Timestamp> {
+        let modified = certificate_link_modified();
+        if modified == self.last_modified {
+            return None;
+        }
+
+        self.last_modified = modified;
+        modified.and_then(|time| Timestamp::try_from(time).ok())
+    }
+
+    fn exists(&self) -> bool {
+        self.last_modified.is_some()
+    }
+}
+
+/// Reports the three steps by which the kubelet registers its node: it gets its client certificate, the Node object exists, and the
+/// Node is Ready. Runs forever, and starts over with each new certificate.
+///
+/// `default_name` is the name of the Node object if the certificate does not tell it.
+pub(super) async fn follow_registration(default_name: &str, responder: &Responder) {
+    let mut certificate = CertificateWatcher::default();
+    let mut awaited = Awaited::Certificate;
+
+    loop {
+        if let Some(written) = certificate.detect_new() {
+            responder.send_notice(Stamp::from_wall(written), Notice::KubeletCertificate);
+            awaited = Awaited::NodeObject;
+        }
+
+        let is_registering = awaited != Awaited::Certificate && certificate.exists();
+        if is_registering && let Some(node_json) = fetch_node_object(default_name).await {
+            awaited = report_node_object(&node_json, awaited, responder);
+        }
+
+        sleep(awaited.poll_interval()).await;
+    }
+}
+
+/// Tells the host what a Node object that was just fetched shows about the kubelet's registration, and returns the next step
+/// to wait for.
+///
+/// That the object exists is only reported the first time, while `awaited` is still [`Awaited::NodeObject`].
 fn report_node_object(node_json: &str, awaited: Awaited, responder: &Responder) -> Awaited {
     let now = Stamp::now();
     if awaited == Awaited::NodeObject {
@@ -99,16 +126,19 @@ async fn fetch_node_object(default_name: &str) -> Option<String> {
     let name = certificate.as_deref().and_then(node_name_in_certificate);
     let path = format!("/api/v1/nodes/{}", name.as_deref().unwrap_or(default_name));
 
-    // Only a control plane has the administrator's kubeconfig; a worker uses the kubelet's.
-    let client = [CONTROL_PLANE_CLIENT, WORKER_CLIENT]
-        .into_iter()
-        .find(|client| Path::new(client.kubeconfig).exists())
-        .unwrap_or(CONTROL_PLANE_CLIENT);
-    let response = client.request(Method::Get, &path).await.ok()?;
-    if response.status == 200 {
-        Some(response.body)
+    match api_client().request(Method::Get, &path).await {
+        Ok(response) if response.status == 200 => Some(response.body),
+        _ => None,
+    }
+}
+
+/// The client whose kubeconfig this node has. Only a control plane has the administrator's; a worker uses the kubelet's.
+fn api_client() -> ApiClient<'static> {
+    let has_admin_kubeconfig = Path::new(CONTROL_PLANE_CLIENT.kubeconfig).exists();
+    if !has_admin_kubeconfig && Path::new(WORKER_CLIENT.kubeconfig).exists() {
+        WORKER_CLIENT
     } else {
-        None
+        CONTROL_PLANE_CLIENT
     }
 }
 
@@ -123,7 +153,7 @@ fn node_name_in_certificate(pem: &[u8]) -> Option<String> {
 }
 
 /// Whether this Node object is Ready.
-pub fn is_node_ready(node: &Value) -> bool {
+pub(crate) fn is_node_ready(node: &Value) -> bool {
     let Some(conditions) = node["status"]["conditions"].as_array() else {
         return false;
     };

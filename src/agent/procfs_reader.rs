@@ -23,17 +23,21 @@ pub(super) struct Component {
 }
 
 impl Component {
-    /// When the process started, with a precision of 10 ms. The kernel counts that in ticks since boot, like the monotonic clock;
-    /// the wall time follows from the process' age.
+    /// When the process started, with a precision of 10 ms. A [`Stamp`] has that time twice: as `mono`, the nanoseconds since boot,
+    /// and as `wall`, the date and time.
     pub(super) fn start_time(&self) -> Stamp {
         let now = Stamp::now();
-        let nanos_per_tick = proc::MICROS_PER_TICK * 1_000;
-        let start_ns = self.start_ticks.saturating_mul(nanos_per_tick);
-        let mono = start_ns.min(now.mono);
 
-        let age = Duration::from_nanos(now.mono - mono);
+        // The kernel records the start in ticks since boot. The result must not lie in the future.
+        let nanos_per_tick = proc::MICROS_PER_TICK * 1_000;
+        let start_since_boot = self
+            .start_ticks
+            .saturating_mul(nanos_per_tick)
+            .min(now.mono);
+
+        let age = Duration::from_nanos(now.mono - start_since_boot);
         Stamp {
-            mono,
+            mono: start_since_boot,
             wall: now.wall.checked_sub(age).unwrap_or(now.wall),
         }
     }

@@ -58,9 +58,8 @@ impl TarBuilder {
     /// Adds the file `source` of this machine as `path`. The file is opened now, but only read when the archive is sent, so that it
     /// is not held in memory.
     pub fn add_local_file(&mut self, path: &str, mode: u32, source: &Path) -> io::Result<()> {
-        let name_source = |error| error_with_path(&error, source);
-        let file = File::open(source).map_err(name_source)?;
-        let size = file.metadata().map_err(name_source)?.len();
+        let (file, size) =
+            open_with_size(source).map_err(|error| error_with_path(&error, source))?;
 
         // Only the header goes into the builder. It states the real size.
         let relative_path = path.trim_start_matches('/');
@@ -183,6 +182,12 @@ pub(crate) fn append_symlink(
 ) -> io::Result<()> {
     let mut header = fixed_header(EntryType::Symlink, 0o777, 0);
     builder.append_link(&mut header, path, target)
+}
+
+fn open_with_size(path: &Path) -> io::Result<(File, u64)> {
+    let file = File::open(path)?;
+    let size = file.metadata()?.len();
+    Ok((file, size))
 }
 
 pub(crate) fn error_with_path(error: &io::Error, path: &Path) -> io::Error {

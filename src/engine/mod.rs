@@ -7,17 +7,18 @@ pub mod archive;
 pub mod docker;
 mod error;
 pub mod label;
-pub mod ownership;
+pub(crate) mod ownership;
 pub mod timeouts;
 
 /// The fake engine of `tests/engine`, for the tests of this crate.
 #[cfg(test)]
 #[path = "../../tests/engine/support/engine.rs"]
-pub mod fake;
+pub(crate) mod fake;
 
+pub(crate) use api::ExecOutputStream;
 pub use api::{
-    Container, ContainerEngine, ContainerSpec, EngineInfo, Exec, ExecOutputStream, Image, Network,
-    NetworkAttachment, NetworkSpec, OutputChunk, PullProgress, Volume,
+    Container, ContainerEngine, ContainerSpec, EngineInfo, Exec, Image, Network, NetworkAttachment,
+    NetworkSpec, OutputChunk, PullProgress, Volume,
 };
 pub use archive::{Tar, TarBuilder};
 pub use error::{EngineError, EngineErrorKind};

@@ -11,7 +11,7 @@ const STOPPED_STATES: [&str; 4] = ["created", "exited", "stopped", "dead"];
 
 /// Finds out whether the joinder process that created an object with these labels still runs. `None` if the labels name no such
 /// owner. `containers` must include all containers of that owner.
-pub fn owner_liveness(labels: &Labels, containers: &[Container]) -> Option<Liveness> {
+pub(crate) fn owner_liveness(labels: &Labels, containers: &[Container]) -> Option<Liveness> {
     let owner = labels.get(label::OWNER)?;
     let has_active_container = containers
         .iter()
@@ -45,24 +45,27 @@ struct Machine {
 }
 
 impl Machine {
-    /// Decides whether the process that the label `owner` describes still runs. `labels` are those of an object that it has
-    /// created, and `has_active_container` says whether one of its containers is not stopped.
+    /// Decides whether the joinder process that has created a Docker object, its owner, still runs. `owner` is the label that
+    /// identifies the process, `labels` are all labels of the object, and `has_active_container` says whether a container of
+    /// that owner is not stopped.
     ///
-    /// The process table alone is not enough, because several machines may share one engine.
+    /// This machine's process table is asked first. But several machines may share one Docker engine, so its answer is
+    /// corrected by what the labels say about the owner's machine.
     fn judge_owner(&self, owner: &str, labels: &Labels, has_active_container: bool) -> Liveness {
         let Ok(owner_process) = owner.parse::<Owner>() else {
             return Liveness::Unknown(Uncertainty::Unidentified);
         };
         let origin = self.origin_of(labels);
 
-        // A clone of this machine may have the same fingerprint, so the rest must fit a restart too, which stops all containers.
+        // A clone of this machine may pass for it, so the other signs must fit a restart too, which stops all containers.
         let was_machine_restarted =
             origin == Origin::ThisMachine && self.has_booted_after(labels) && !has_active_container;
 
         match owner_process.liveness() {
-            // The process ran under another boot id, and the restart has ended it.
+            // The process ran under another boot id. That was this machine before its restart, which has ended the process.
             Liveness::Unknown(Uncertainty::OtherKernel) if was_machine_restarted => Liveness::Ended,
-            // Virtual machines that are resumed from one snapshot share their boot id, so the process may run on the other one.
+            // The boot id matches, and there is no such process here. But virtual machines that are resumed from one snapshot
+            // share their boot id, so it may run on the other one.
             Liveness::Ended if origin == Origin::OtherMachine => {
                 Liveness::Unknown(Uncertainty::OtherKernel)
             }

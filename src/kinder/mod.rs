@@ -4,5 +4,6 @@ pub mod action;
 mod language;
 mod migrate;
 
-pub use language::{DurationError, parse_go_duration, plan_workflow_file, plan_workflow_text};
-pub use migrate::{Migration, migrate_workflow};
+pub(crate) use language::parse_go_duration;
+pub use language::{plan_workflow_file, plan_workflow_text};
+pub(crate) use migrate::{Migration, migrate_workflow};

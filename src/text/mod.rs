@@ -3,4 +3,4 @@
 pub(crate) mod markdown;
 pub(crate) mod style;
 
-pub use style::make_printable;
+pub(crate) use style::make_printable;

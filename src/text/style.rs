@@ -1,7 +1,7 @@
 //! The colour of text, and how much of it fits.
 
 use crate::event::Verdict;
-pub use crate::sys::terminal::make_printable;
+pub(crate) use crate::sys::terminal::make_printable;
 
 /// What the colour of a line says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

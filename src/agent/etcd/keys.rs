@@ -1,6 +1,6 @@
 //! Keys and values, through one member.
 
-use etcd_client::{GetOptions, ResponseHeader};
+use etcd_client::{GetOptions, GetResponse, ResponseHeader};
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 
 use super::call_error::EtcdError;
@@ -43,38 +43,46 @@ impl EtcdClient {
         })
     }
 
-    /// Lists all keys with this prefix, sorted. They are read in pages: the first one linearizably, and the others at the same
-    /// revision.
+    /// Lists all keys with this prefix, sorted. They are read in pages, all at the revision of the first page, so that the list is
+    /// consistent.
     pub(in crate::agent) async fn list_keys(&self, prefix: &str) -> Result<Vec<String>, EtcdError> {
         let mut keys = Vec::new();
-        let mut page_start = prefix.as_bytes().to_vec();
+        let mut start_key = prefix.as_bytes().to_vec();
         let mut revision = NEWEST_REVISION;
 
         loop {
-            let options = GetOptions::new()
-                .with_range(range_end(prefix))
-                .with_keys_only()
-                .with_limit(KEYS_PER_PAGE)
-                .with_revision(revision);
-            let page = self
-                .call("list keys", self.grpc().get(page_start, Some(options)))
-                .await?;
-
-            let is_first_page = revision == NEWEST_REVISION;
-            if is_first_page {
-                revision = page
-                    .header()
-                    .map_or(NEWEST_REVISION, ResponseHeader::revision);
-            }
+            let page = self.read_page_of_keys(prefix, start_key, revision).await?;
             for entry in page.kvs() {
                 keys.push(String::from_utf8_lossy(entry.key()).into_owned());
             }
 
+            // The first page tells the number of the newest revision.
+            if revision == NEWEST_REVISION
+                && let Some(header) = page.header()
+            {
+                revision = header.revision();
+            }
             match page.kvs().last() {
-                Some(last) if page.more() => page_start = next_possible_key(last.key()),
+                Some(last) if page.more() => start_key = next_possible_key(last.key()),
                 _ => return Ok(keys),
             }
         }
+    }
+
+    /// Reads up to [`KEYS_PER_PAGE`] keys with this prefix, from `start_key` on, without their values.
+    async fn read_page_of_keys(
+        &self,
+        prefix: &str,
+        start_key: Vec<u8>,
+        revision: i64,
+    ) -> Result<GetResponse, EtcdError> {
+        let options = GetOptions::new()
+            .with_range(range_end(prefix))
+            .with_keys_only()
+            .with_limit(KEYS_PER_PAGE)
+            .with_revision(revision);
+        self.call("list keys", self.grpc().get(start_key, Some(options)))
+            .await
     }
 
     /// Makes the store larger by writing this many entries below [`FILL_PREFIX`], several in parallel.

@@ -12,8 +12,8 @@ const MAX_BUCKET_SECONDS: f64 = 86_400.0;
 
 /// Extracts the metrics that joinder uses from the text of etcd's `/metrics`.
 ///
-/// One that is missing or invalid counts as zero, because versions differ, and a member that has not started has only a few. If the
-/// metric of active peers is missing, that is reported, because having no active peer means something else.
+/// A metric that is missing or invalid counts as zero, because etcd's versions differ, and a member that has not started has
+/// only a few.
 pub(in crate::agent) fn parse_metrics(text: &str) -> EtcdMetrics {
     let mut metrics = EtcdMetrics::default();
     let mut fsync_buckets = Vec::new();
@@ -21,12 +21,13 @@ pub(in crate::agent) fn parse_metrics(text: &str) -> EtcdMetrics {
 
     for line in text.lines().filter_map(MetricLine::parse) {
         match line.name {
+            // This has a line for each peer, whose id is in the label `Remote`.
             metric::ACTIVE_PEERS => {
                 if let Some(peer) = line.parse_label("Remote") {
                     connections_by_peer.insert(peer, line.value);
                 }
             }
-            // These two have a line for each peer.
+            // These two have a line for each peer too, and are added up.
             metric::PEER_SENT => {
                 metrics.peer_sent_bytes = metrics.peer_sent_bytes.saturating_add(line.count());
             }
@@ -44,9 +45,11 @@ pub(in crate::agent) fn parse_metrics(text: &str) -> EtcdMetrics {
         }
     }
 
+    // This flag tells a missing metric from one which says that no peer is connected.
     metrics.lacks_active_peers = connections_by_peer.is_empty();
     connections_by_peer.retain(|_, connections| *connections > 0.0);
     metrics.active_peers = connections_by_peer.into_keys().collect();
+
     metrics.fsync_p99 = percentile_99(&fsync_buckets, metrics.fsyncs);
     metrics
 }
@@ -121,31 +124,30 @@ struct Bucket {
     count: u64,
 }
 
-/// Estimates the 99th percentile of a histogram of `total` values, as the upper bound of the first bucket that includes 99 % of
-/// them. `None` if there are no values, or no finite buckets.
+/// Estimates the 99th percentile of a Prometheus histogram of `total` values, as the upper bound of the smallest bucket that
+/// includes 99 % of them. `None` if there are no values, or no finite buckets.
 fn percentile_99(buckets: &[Bucket], total: u64) -> Option<f64> {
     if total == 0 {
         return None;
     }
 
-    let required_count = total - total / 100;
-    let finite_buckets = buckets
+    let mut finite_buckets: Vec<&Bucket> = buckets
         .iter()
-        .filter(|bucket| bucket.upper_bound.is_finite());
-    let smallest_sufficient_bound = finite_buckets
-        .clone()
-        .filter(|bucket| bucket.count >= required_count)
-        .map(|bucket| bucket.upper_bound)
-        .min_by(f64::total_cmp);
-    if smallest_sufficient_bound.is_some() {
-        return smallest_sufficient_bound;
+        .filter(|bucket| bucket.upper_bound.is_finite())
+        .collect();
+    finite_buckets.sort_by(|left, right| left.upper_bound.total_cmp(&right.upper_bound));
+
+    let required_count = total - total / 100;
+    for bucket in &finite_buckets {
+        if bucket.count >= required_count {
+            return Some(bucket.upper_bound);
+        }
     }
 
     // Only the bucket `+Inf` has enough values. JSON has no infinity, so twice the largest finite bound stands for it.
-    let largest_bound = finite_buckets
-        .map(|bucket| bucket.upper_bound)
-        .max_by(f64::total_cmp)?;
-    Some(largest_bound * 2.0)
+    finite_buckets
+        .last()
+        .map(|largest| largest.upper_bound * 2.0)
 }
 
 #[cfg(test)]

@@ -20,6 +20,7 @@ use super::{InspectError, kubeadm_files, retry};
 use crate::agent::api_credentials::{ADMIN_CONF, ApiAccess};
 use crate::agent::etcd::EtcdAccess;
 use crate::agent::tls;
+use crate::event::Collected;
 use crate::event::inspection::{AdvertisedUrl, InspectedFile, NeighbourView, SHARED_KEYS, Service};
 use crate::sys::resolve::resolve;
 
@@ -87,9 +88,10 @@ fn last_flag_value<'a>(command: &'a [Value], prefix: &str) -> Option<&'a str> {
         .find_map(|argument| argument.as_str()?.strip_prefix(prefix))
 }
 
-/// Tries to connect from this node to each of the `urls` of another control plane, with this node's client certificates, and
-/// repeats failed attempts for `retry_for`. Also reads the public keys of this node's CAs and service account, which all control
-/// planes must share.
+/// Tests whether this node reaches another control plane, its neighbour, at each of the `urls` that the neighbour advertises. It uses
+/// this node's client certificates, and repeats failed attempts for `retry_for`.
+///
+/// The result also has this node's public keys, so that the host can compare them with the neighbour's.
 pub(in crate::agent) async fn reach_neighbour(
     urls: &BTreeSet<AdvertisedUrl>,
     etcd: &EtcdAccess,
@@ -98,26 +100,42 @@ pub(in crate::agent) async fn reach_neighbour(
     let mut probes = Vec::new();
     for AdvertisedUrl { service, url } in urls {
         let tls = client_config(*service, etcd)?;
-        probes.push(async move {
-            let attempt = || with_probe_timeout(url, handshake(url, tls.clone()));
-            let address_or_error = retry(retry_for, attempt).await;
-            (url.clone(), address_or_error)
-        });
+        probes.push(probe_url(url, tls, retry_for));
     }
-    let reached = join_all(probes).await.into_iter().collect();
+    let results_by_url = join_all(probes).await;
 
-    // It does not matter here whether kubeadm has just written a file, so none counts as new.
-    let new_since = Timestamp::MAX;
-    let mut shared_keys = BTreeMap::new();
+    Ok(NeighbourView {
+        reached: results_by_url.into_iter().collect(),
+        shared_keys: read_shared_keys()?,
+    })
+}
+
+/// Tries for `retry_for` to connect to a URL. Returns the URL together with the address that answered, or with the last error.
+async fn probe_url(
+    url: &str,
+    tls: Arc<ClientConfig>,
+    retry_for: Duration,
+) -> (String, Collected<IpAddr>) {
+    let address = retry(retry_for, || {
+        with_probe_timeout(url, handshake(url, tls.clone()))
+    })
+    .await;
+    (url.to_owned(), address)
+}
+
+/// Reads the files that all control planes must have in common: those of the CAs and of the service account key. Returns the
+/// fingerprints of the public keys in each, by path. Missing files are left out.
+fn read_shared_keys() -> Result<BTreeMap<String, BTreeSet<String>>, InspectError> {
+    // `read_entry` marks a file as new if it was written after this time. The mark is not used here.
+    let never = Timestamp::MAX;
+
+    let mut keys_by_path = BTreeMap::new();
     for path in SHARED_KEYS {
-        if let Some(file) = kubeadm_files::read_entry(path, new_since)? {
-            shared_keys.insert(path.to_owned(), file.content.public_keys());
+        if let Some(file) = kubeadm_files::read_entry(path, never)? {
+            keys_by_path.insert(path.to_owned(), file.content.public_keys());
         }
     }
-    Ok(NeighbourView {
-        reached,
-        shared_keys,
-    })
+    Ok(keys_by_path)
 }
 
 /// The TLS settings with which this node calls a service: those of `admin.conf` for an API server, and the client certificate in

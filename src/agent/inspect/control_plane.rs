@@ -1,11 +1,12 @@
 //! The inspection of this node, part by part.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use super::advertised_urls::collect_urls;
 use super::api_objects::ApiServer;
@@ -13,7 +14,9 @@ use super::etcd_process::EtcdProcess;
 use super::kubeadm_inputs::{NodeConfig, kubeadm_version};
 use super::{InspectError, kubeadm_files, retry};
 use crate::agent::etcd::{Credentials, EtcdAccess, EtcdClient};
-use crate::event::inspection::{InspectedFile, KubeadmInputs, ProbeResults};
+use crate::event::inspection::{
+    AdvertisedUrl, InspectedFile, KubeadmInputs, Listener, ProbeResults, StoredFile,
+};
 use crate::event::{Collected, Inspection, NotCollected};
 
 /// Timeout of one call to etcd.
@@ -40,8 +43,8 @@ pub struct InspectOptions {
     pub retry_for: Duration,
 }
 
-/// Collects what kubeadm has set up on this control plane, for the invariants to judge: its configuration, its files, its objects
-/// in the API, and where etcd stores its data. If the options ask for it, also probes that these work.
+/// Collects what kubeadm has set up on this control plane, so that the host can check it: its configuration, its files, its Node
+/// object, and where etcd stores its data. If the options ask for it, also tests that etcd and the API server work.
 pub(in crate::agent) async fn inspect_node(
     options: &InspectOptions,
 ) -> Result<Inspection, InspectError> {
@@ -49,23 +52,13 @@ pub(in crate::agent) async fn inspect_node(
     let name = config.name().unwrap_or_else(|| options.host_name.clone());
     let files = kubeadm_files::read_kubeadm_files(options.kubeadm_start)?;
 
-    // These run in parallel. If one keeps failing, its error becomes part of the inspection.
+    // These run in parallel, and repeat what fails. If a request keeps failing, its error becomes part of the inspection.
     let api_server = ApiServer::new(options.address);
-    let read_cluster_config = retry(options.retry_for, || {
-        api_server.read_stored_config("kubeadm-config", "ClusterConfiguration")
-    });
-    let read_kubelet_config = retry(options.retry_for, || {
-        api_server.read_stored_config("kubelet-config", "kubelet")
-    });
-    let read_node_object = retry(options.retry_for, || api_server.read_node_object(&name));
-    let locate_etcd_storage =
-        retry_with_etcd(options, |_| async { EtcdProcess::find()?.locate_storage() });
-    let (version, cluster_config, kubelet_config, node_object, etcd_storage, probes) = tokio::join!(
+    let (version, stored_configs, node_object, etcd_storage, probes) = tokio::join!(
         kubeadm_version(),
-        read_cluster_config,
-        read_kubelet_config,
-        read_node_object,
-        locate_etcd_storage,
+        read_stored_configs(&api_server, options.retry_for),
+        retry(options.retry_for, || api_server.read_node_object(&name)),
+        locate_etcd_storage(options),
         run_probes(options, &api_server, &files)
     );
 
@@ -73,8 +66,8 @@ pub(in crate::agent) async fn inspect_node(
         version,
         node: config.settings(),
         patches: config.patches()?,
-        cluster: cluster_config,
-        kubelet: kubelet_config,
+        cluster: stored_configs.cluster,
+        kubelet: stored_configs.kubelet,
     };
     Ok(Inspection {
         name,
@@ -85,6 +78,30 @@ pub(in crate::agent) async fn inspect_node(
         etcd_storage,
         probes,
     })
+}
+
+/// The configurations that kubeadm stores in the cluster, or why they could not be read.
+struct StoredConfigs {
+    cluster: Collected<Value>,
+    kubelet: Collected<Value>,
+}
+
+/// Reads the cluster's and the kubelet's configuration from their `ConfigMap`s, in parallel. Failed requests are repeated for
+/// `retry_for`.
+async fn read_stored_configs(api_server: &ApiServer, retry_for: Duration) -> StoredConfigs {
+    let read_cluster_config = retry(retry_for, || {
+        api_server.read_stored_config("kubeadm-config", "ClusterConfiguration")
+    });
+    let read_kubelet_config = retry(retry_for, || {
+        api_server.read_stored_config("kubelet-config", "kubelet")
+    });
+
+    let (cluster, kubelet) = tokio::join!(read_cluster_config, read_kubelet_config);
+    StoredConfigs { cluster, kubelet }
+}
+
+async fn locate_etcd_storage(options: &InspectOptions) -> Collected<Vec<StoredFile>> {
+    retry_with_etcd(options, |_| async { EtcdProcess::find()?.locate_storage() }).await
 }
 
 /// Tests this control plane: whether etcd serves clients without a certificate, and whether writes to etcd and to the API server
@@ -98,34 +115,40 @@ async fn run_probes(
         return None;
     }
 
-    let probe_listeners = retry_with_etcd(options, |_| async {
-        EtcdProcess::find()?.probe_listeners().await
-    });
-    let try_etcd_write = retry_with_etcd(options, |etcd| write_to_etcd(etcd, &options.host_name));
-    let try_api_write = retry(options.retry_for, || {
-        api_server.write_probe(&options.host_name)
-    });
-    let (listeners, etcd_write, api_write, member_urls) = tokio::join!(
-        probe_listeners,
-        try_etcd_write,
-        try_api_write,
-        retry_with_etcd(options, read_member_urls)
+    let node = &options.host_name;
+    let (listeners, etcd_write, api_write, advertised) = tokio::join!(
+        retry_with_etcd(options, |_| probe_etcd_listeners()),
+        retry_with_etcd(options, |etcd| write_to_etcd(etcd, node)),
+        retry(options.retry_for, || api_server.write_probe(node)),
+        read_advertised_urls(options, files)
     );
 
-    let advertised = if options.etcd.is_some() {
-        member_urls.map(|urls| collect_urls(urls, files))
-    } else {
-        // With an external etcd the node has no member, so only its manifests have URLs.
-        Ok(collect_urls(Vec::new(), files))
-    };
     Some(ProbeResults {
         listeners,
         etcd_write,
         api_write,
         advertised,
-        // The host fills this in, after it has asked the other control planes.
+        // Whether the other control planes reach this one is filled in later, by the host, which can ask them.
         neighbours: BTreeMap::new(),
     })
+}
+
+async fn probe_etcd_listeners() -> Result<Vec<Listener>, InspectError> {
+    EtcdProcess::find()?.probe_listeners().await
+}
+
+/// The URLs under which this node offers etcd and the API server, from etcd's member list and from the manifests among `files`.
+async fn read_advertised_urls(
+    options: &InspectOptions,
+    files: &BTreeMap<String, InspectedFile>,
+) -> Collected<BTreeSet<AdvertisedUrl>> {
+    let member_urls = if options.etcd.is_some() {
+        retry_with_etcd(options, read_member_urls).await?
+    } else {
+        // With an external etcd, the node has no member.
+        Vec::new()
+    };
+    Ok(collect_urls(member_urls, files))
 }
 
 /// Repeats an attempt that needs the node's etcd member until it succeeds or `retry_for` is over. With an external etcd, the result

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use futures_util::future::try_join_all;
 use procfs::net::TcpState;
-use procfs::process::{FDTarget, MountInfo, Process};
+use procfs::process::{FDTarget, MountInfo, MountInfos, Process};
 use rustls::pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::TlsConnector;
@@ -23,7 +23,9 @@ use crate::event::inspection::{Listener, StoredFile};
 const CLIENT_AND_PEER_PATH: &str = "/version";
 
 /// The etcd that runs on this node.
-pub(super) struct EtcdProcess(Process);
+pub(super) struct EtcdProcess {
+    process: Process,
+}
 
 impl EtcdProcess {
     pub(super) fn find() -> Result<Self, InspectError> {
@@ -31,13 +33,15 @@ impl EtcdProcess {
             .find_oldest(&["etcd"])
             .pop()
             .ok_or_else(|| InspectError::missing("a running etcd"))?;
-        Ok(Self(Process::new(etcd.pid.cast_signed())?))
+        let process = Process::new(etcd.pid.cast_signed())?;
+        Ok(Self { process })
     }
 
     /// Finds etcd's database and its write-ahead log among its open files, and for each, where it is stored on the node.
     pub(super) fn locate_storage(&self) -> Result<Vec<StoredFile>, InspectError> {
-        let container_mounts = self.0.mountinfo()?.0;
-        let node_mounts = Process::myself()?.mountinfo()?.0;
+        // etcd runs in a container, whereas this process sees the mounts of the node.
+        let MountInfos(container_mounts) = self.process.mountinfo()?;
+        let MountInfos(node_mounts) = Process::myself()?.mountinfo()?;
 
         let open_files = self.open_files()?;
         let database = open_files.iter().find(|path| path.ends_with("snap/db"));
@@ -72,9 +76,9 @@ impl EtcdProcess {
     /// selected by inode.
     fn listening_addresses(&self) -> Result<BTreeSet<SocketAddr>, InspectError> {
         let inodes = self.socket_inodes()?;
-        let mut sockets = self.0.tcp()?;
+        let mut sockets = self.process.tcp()?;
         // a kernel without IPv6 has no such table
-        sockets.extend(self.0.tcp6().unwrap_or_default());
+        sockets.extend(self.process.tcp6().unwrap_or_default());
 
         let listening = sockets
             .into_iter()
@@ -100,7 +104,11 @@ impl EtcdProcess {
 
     fn descriptors(&self) -> Result<impl Iterator<Item = FDTarget>, InspectError> {
         // `flatten` skips descriptors that are closed while the list is read.
-        Ok(self.0.fd()?.flatten().map(|descriptor| descriptor.target))
+        Ok(self
+            .process
+            .fd()?
+            .flatten()
+            .map(|descriptor| descriptor.target))
     }
 }
 
@@ -131,22 +139,31 @@ fn locate_file(
     })
 }
 
-/// Translates the path of a file in a container's `volume` into its path on the node. `None` if the node has not mounted that part
-/// of the file system.
+/// Translates the `path` of a file in a container, where it is below the mount `volume`, into its path on the node. `None` if the
+/// node has not mounted that part of the file system.
+///
+/// Each mount shows the folder `root` of a file system at its `mount_point`. So the path is first translated into one within the
+/// file system, and from there into one below a mount of the node.
 fn find_on_node(path: &Path, volume: &MountInfo, node_mounts: &[MountInfo]) -> Option<PathBuf> {
-    // A mount shows the folder `root` of a file system at `mount_point`. `majmin` identifies the file system's device.
-    let path_in_volume = path.strip_prefix(&volume.mount_point).ok()?;
-    let path_in_file_system = Path::new(&volume.root).join(path_in_volume);
+    let path_in_file_system = replace_prefix(path, &volume.mount_point, Path::new(&volume.root))?;
+    let device = &volume.majmin;
 
     // Of the node's mounts that contain the file, take the one that shows the most of the file system.
     let node_mount = node_mounts
         .iter()
-        .filter(|mount| {
-            mount.majmin == volume.majmin && path_in_file_system.starts_with(&mount.root)
-        })
+        .filter(|mount| mount.majmin == *device && path_in_file_system.starts_with(&mount.root))
         .min_by_key(|mount| mount.root.len())?;
-    let path_in_node_mount = path_in_file_system.strip_prefix(&node_mount.root).ok()?;
-    Some(node_mount.mount_point.join(path_in_node_mount))
+    replace_prefix(
+        &path_in_file_system,
+        Path::new(&node_mount.root),
+        &node_mount.mount_point,
+    )
+}
+
+/// `None` if the path does not start with `old_prefix`.
+fn replace_prefix(path: &Path, old_prefix: &Path, new_prefix: &Path) -> Option<PathBuf> {
+    let rest = path.strip_prefix(old_prefix).ok()?;
+    Some(new_prefix.join(rest))
 }
 
 /// Tests whether etcd serves a client without a certificate on one of its sockets, over HTTP and over HTTPS. The connections come

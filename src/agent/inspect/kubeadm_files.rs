@@ -113,14 +113,15 @@ fn written_at(metadata: &Metadata) -> Timestamp {
         .unwrap_or_default()
 }
 
-/// Parses one of kubeadm's files according to its name. `written` is when the file was written, from which the lifetimes of
-/// certificates are counted.
+/// Parses a file that kubeadm has written, in the format that its name indicates. Of a key, only a fingerprint is kept. The
+/// lifetime of a certificate is counted from `written`, the time at which the file was written.
 fn parse_content(
     path: &str,
     bytes: &[u8],
     written: Timestamp,
 ) -> Result<FileContent, InspectError> {
     let text = String::from_utf8_lossy(bytes);
+    // This is `kubeadm-flags.env`.
     if path == KUBELET_FLAGS {
         return Ok(FileContent::Document(parse_kubelet_flags(&text)));
     }

@@ -8,8 +8,16 @@ use crate::event::write_ids::{REGISTER_COUNT, register_key};
 use crate::event::{CallKind, ClientCall, FinalRead};
 use crate::sys::clock::Stamp;
 
-/// Reads what joinder's writers have left in etcd below `prefix`, so that lost writes can be found. The writers use two kinds of
-/// keys: unique ones below `own/`, which are written once, and a few shared "registers", which are overwritten.
+/// Where the keys are that are written only once, below the prefix.
+const UNIQUE_KEYS_FOLDER: &str = "own/";
+/// The name of the client under which the reads at the end of a run are recorded.
+const FINAL_READER_NAME: &str = "judge";
+
+/// Reads, at the end of a run, what joinder's test clients have written to etcd below `prefix`, so that lost writes can be
+/// found. `node` is the name of this node.
+///
+/// The clients use two kinds of keys. Unique keys are written once, so it is enough to list them. Registers are a few keys
+/// that all clients overwrite, so their values are read.
 pub(in crate::agent) async fn read_final_state(
     access: &EtcdAccess,
     prefix: &str,
@@ -19,8 +27,11 @@ pub(in crate::agent) async fn read_final_state(
     let began = Stamp::now();
 
     let client = member.client().await?;
-    let keys = client.list_keys(&format!("{prefix}own/")).await?;
-    let unique_keys = group_into_ranges(keys.iter().filter_map(|key| key.strip_prefix(prefix)));
+    let full_keys = client
+        .list_keys(&format!("{prefix}{UNIQUE_KEYS_FOLDER}"))
+        .await?;
+    let keys_below_prefix = full_keys.iter().filter_map(|key| key.strip_prefix(prefix));
+    let unique_keys = group_into_ranges(keys_below_prefix);
 
     let mut registers = Vec::new();
     for index in 0..REGISTER_COUNT {
@@ -33,13 +44,14 @@ pub(in crate::agent) async fn read_final_state(
     })
 }
 
-/// Reads one of the shared keys that all writers overwrite, and records the read as a call of the client `judge`.
+/// Reads a register, one of the etcd keys that all of joinder's test clients overwrite. Returns a record of the read in the
+/// same form as those of the clients' own calls, so that they can be checked together.
 async fn read_register(member: &MemberConnection, key: String, node: &str) -> ClientCall {
     let began = Stamp::now();
     let finished = member.get(&key).await;
 
     ClientCall {
-        client: "judge".to_owned(),
+        client: FINAL_READER_NAME.to_owned(),
         node: node.to_owned(),
         kind: CallKind::Read,
         key,

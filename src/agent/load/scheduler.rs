@@ -7,6 +7,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use super::config_map_register::ConfigMapRegister;
+use super::finished_call::FinishedCall;
 use super::load_spec::{LoadClient, LoadSpec};
 use super::member_connection::MemberConnection;
 use crate::agent::protocol::{CallResult, Responder};
@@ -78,6 +79,32 @@ enum Role {
     ApiReader(ConfigMapRegister),
 }
 
+/// A read or a write that has ended.
+struct Operation {
+    key: String,
+    /// `None` for a read.
+    value_written: Option<u64>,
+    finished: FinishedCall,
+}
+
+impl Operation {
+    fn read(key: String, finished: FinishedCall) -> Self {
+        Self {
+            key,
+            value_written: None,
+            finished,
+        }
+    }
+
+    fn write(key: String, value: u64, finished: FinishedCall) -> Self {
+        Self {
+            key,
+            value_written: Some(value),
+            finished,
+        }
+    }
+}
+
 impl Caller {
     /// Prepares the client that `load` describes: a writer or a reader, of etcd or of the API server. Nothing is sent yet.
     fn new(load: &LoadSpec) -> Self {
@@ -109,45 +136,59 @@ impl Caller {
         }
     }
 
-    /// Makes this client's call with this number, which determines its key and value, and returns the record of the call.
+    /// Makes this test client's call with this number, and returns a record of it, with its times and its result.
     async fn call(&self, call_number: u64) -> ClientCall {
         let began = Stamp::now();
-        let (key, value_written, finished) = match &self.role {
-            Role::EtcdWriter {
-                member,
-                index,
-                value_size,
-            } => {
-                let write = write_ids::plan_write(&self.node, *index, call_number);
-                let finished = member.put(&write.key, write.value, *value_size).await;
-                (write.key, Some(write.value), finished)
-            }
-            Role::EtcdReader(member) => {
-                let key = write_ids::register_key(call_number);
-                let finished = member.get(&key).await;
-                (key, None, finished)
-            }
-            Role::ApiWriter(config_map) => {
-                let finished = config_map.write(call_number).await;
-                (CONFIG_MAP_KEY.into(), Some(call_number), finished)
-            }
-            Role::ApiReader(config_map) => (CONFIG_MAP_KEY.into(), None, config_map.read().await),
-        };
+        let Operation {
+            key,
+            value_written,
+            finished,
+        } = self.read_or_write(call_number).await;
 
-        let (kind, value) = match value_written {
-            Some(value) => (CallKind::Write, Some(value)),
-            None => (CallKind::Read, finished.value_read),
+        let kind = if value_written.is_some() {
+            CallKind::Write
+        } else {
+            CallKind::Read
         };
         ClientCall {
             client: self.name.clone(),
             node: self.node.clone(),
             kind,
             key,
-            value,
+            value: value_written.or(finished.value_read),
             began,
             ended: Stamp::now(),
             outcome: finished.outcome,
             revision: finished.revision,
+        }
+    }
+
+    /// Makes one read or write, as this test client's role demands. Its key and its value are derived from the `call_number`.
+    async fn read_or_write(&self, call_number: u64) -> Operation {
+        match &self.role {
+            Role::EtcdWriter {
+                member,
+                index: writer_index,
+                value_size,
+            } => {
+                let write = write_ids::plan_write(&self.node, *writer_index, call_number);
+                let finished = member.put(&write.key, write.value, *value_size).await;
+                Operation::write(write.key, write.value, finished)
+            }
+            Role::EtcdReader(member) => {
+                // A reader takes turns among the registers, the few keys that all writers overwrite.
+                let key = write_ids::register_key(call_number);
+                let finished = member.get(&key).await;
+                Operation::read(key, finished)
+            }
+            Role::ApiWriter(config_map) => {
+                let finished = config_map.write(call_number).await;
+                Operation::write(CONFIG_MAP_KEY.into(), call_number, finished)
+            }
+            Role::ApiReader(config_map) => {
+                let finished = config_map.read().await;
+                Operation::read(CONFIG_MAP_KEY.into(), finished)
+            }
         }
     }
 }

@@ -21,8 +21,10 @@ enum ClosedBy {
     Etcd,
 }
 
-/// Forwards the gRPC calls of one connection from kubeadm to the member at `endpoint`, each in its own task, until either side
-/// closes its connection. Calls that are still open then get some time to end and be reported.
+/// Forwards the gRPC calls of one connection from kubeadm to the etcd member at `endpoint`, each in its own task, until
+/// either side closes its connection. Calls that are still open then get some time to end.
+///
+/// `faults` say which calls to disturb on purpose, and `publish` reports each call to the host.
 ///
 /// # Errors
 /// If an HTTP/2 connection could not be established.
@@ -43,8 +45,8 @@ where
         .handshake::<_, Bytes>(etcd_stream)
         .await?;
     // This task transfers the bytes to and from etcd, and ends with that connection.
-    let mut etcd_task = JoinSet::new();
-    etcd_task.spawn(etcd_connection);
+    let mut etcd_connection_task = JoinSet::new();
+    etcd_connection_task.spawn(etcd_connection);
 
     let context = CallContext {
         endpoint: endpoint.to_owned(),
@@ -52,51 +54,63 @@ where
         faults: faults.clone(),
         publish: publish.clone(),
     };
-    let mut calls = JoinSet::new();
-    // The streams of calls that lost etcd are kept until the end. Dropping one would reset it, which etcd did not do.
-    let mut unanswered_streams = Vec::new();
+    let mut calls = OpenCalls::default();
 
+    // Start each new call, until one of the two connections ends.
     let closed_by = loop {
         tokio::select! {
-            accepted = kubeadm_connection.accept() => {
-                let Some(Ok((request, respond))) = accepted else {
-                    break ClosedBy::Kubeadm;
-                };
-                calls.spawn(handle_call(request, respond, context.clone()));
-            }
-            Some(call_end) = calls.join_next() => {
-                if let Ok(CallEnd::EtcdConnectionBroken(stream)) = call_end {
-                    unanswered_streams.push(stream);
+            accepted = kubeadm_connection.accept() => match accepted {
+                Some(Ok((request, respond))) => {
+                    calls.tasks.spawn(handle_call(request, respond, context.clone()));
+                }
+                Some(Err(_)) | None => break ClosedBy::Kubeadm,
+            },
+            Some(ended_call) = calls.tasks.join_next() => {
+                if let Ok(CallEnd::EtcdConnectionBroken(stream)) = ended_call {
+                    calls.unanswered_streams.push(stream);
                     break ClosedBy::Etcd;
                 }
             }
-            _ = etcd_task.join_next() => break ClosedBy::Etcd,
+            _ = etcd_connection_task.join_next() => break ClosedBy::Etcd,
         }
     };
 
     match closed_by {
-        ClosedBy::Etcd => {
-            let remaining_calls = join_broken_calls(&mut calls, &mut unanswered_streams);
-            let _ = timeout(BROKEN_CALLS_TIMEOUT, remaining_calls).await;
-        }
+        ClosedBy::Etcd => calls.finish_without_etcd().await,
         ClosedBy::Kubeadm => {
-            // etcd's answers are still awaited, because they show what it has done.
             drop(kubeadm_connection);
-            let remaining_calls = async { while calls.join_next().await.is_some() {} };
-            let _ = timeout(ORPHANED_CALLS_TIMEOUT, remaining_calls).await;
+            calls.finish_without_kubeadm().await;
         }
     }
     Ok(())
 }
 
-/// Waits for all calls after the connection to etcd has ended, and keeps the streams of those that got no answer.
-async fn join_broken_calls(
-    calls: &mut JoinSet<CallEnd>,
-    unanswered_streams: &mut Vec<SendResponse<Bytes>>,
-) {
-    while let Some(call_end) = calls.join_next().await {
-        if let Ok(CallEnd::EtcdConnectionBroken(stream)) = call_end {
-            unanswered_streams.push(stream);
-        }
+/// The calls of one connection that have not been completed.
+#[derive(Default)]
+struct OpenCalls {
+    /// kubeadm's streams of the calls during which the connection to etcd broke. They are kept until the end: dropping one would
+    /// reset it, which etcd did not do.
+    unanswered_streams: Vec<SendResponse<Bytes>>,
+    tasks: JoinSet<CallEnd>,
+}
+
+impl OpenCalls {
+    /// After the connection to etcd has ended, gives the calls a short time to end and be reported. The streams of those that got
+    /// no answer are kept, because dropping one would send kubeadm a reset that etcd did not send.
+    async fn finish_without_etcd(&mut self) {
+        let all_ended = async {
+            while let Some(ended_call) = self.tasks.join_next().await {
+                if let Ok(CallEnd::EtcdConnectionBroken(stream)) = ended_call {
+                    self.unanswered_streams.push(stream);
+                }
+            }
+        };
+        let _ = timeout(BROKEN_CALLS_TIMEOUT, all_ended).await;
+    }
+
+    /// After kubeadm's connection has ended, waits a limited time for etcd's answers, because they show what etcd has done.
+    async fn finish_without_kubeadm(&mut self) {
+        let all_ended = async { while self.tasks.join_next().await.is_some() {} };
+        let _ = timeout(ORPHANED_CALLS_TIMEOUT, all_ended).await;
     }
 }

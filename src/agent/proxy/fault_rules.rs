@@ -35,7 +35,7 @@ impl CallFault {
     }
 
     /// Whether this fault changes the matching call with this number, counted from 1: it changes `times` calls, from the `nth` on.
-    fn selects(&self, number: u32) -> bool {
+    fn changes_call_number(&self, number: u32) -> bool {
         number >= self.nth && number - self.nth < self.times
     }
 }
@@ -109,7 +109,7 @@ impl ActiveFault {
     }
 
     /// Whether this fault counts such a call at this stage. Which of the counted calls it changes depends on their number.
-    fn watches(&self, method: &str, endpoint: &str, stage: CallStage) -> bool {
+    fn counts_calls_of(&self, method: &str, endpoint: &str, stage: CallStage) -> bool {
         self.action().counting_stage() == stage && self.fault.matches(method, endpoint)
     }
 }
@@ -145,12 +145,15 @@ impl FaultRules {
     pub(super) fn may_change_answer(&self, method: &str, endpoint: &str) -> bool {
         lock(&self.0)
             .iter()
-            .any(|active| active.watches(method, endpoint, CallStage::Answer))
+            .any(|active| active.counts_calls_of(method, endpoint, CallStage::Answer))
     }
 
-    /// Counts a call for each fault that watches this method, endpoint and stage. Returns the faults for which it is one of the
-    /// calls to change, such as the second `MemberAdd`. Record an answer only if etcd has executed the call.
-    pub(super) fn record_call(
+    /// Counts a call to etcd, and returns the faults that must disturb it.
+    ///
+    /// A fault disturbs only certain calls, such as the second `MemberAdd` to one member. So each fault has its own count of
+    /// the calls that match its method and endpoint. It counts them at one `stage`: when the request arrives, or when etcd
+    /// has executed it.
+    pub(super) fn count_and_find_faults(
         &self,
         method: &str,
         endpoint: &str,
@@ -158,12 +161,12 @@ impl FaultRules {
     ) -> Vec<ActiveFault> {
         let mut applying = Vec::new();
         for active in lock(&self.0).iter_mut() {
-            if !active.watches(method, endpoint, stage) {
+            if !active.counts_calls_of(method, endpoint, stage) {
                 continue;
             }
 
             active.matching_calls = active.matching_calls.saturating_add(1);
-            if active.fault.selects(active.matching_calls) {
+            if active.fault.changes_call_number(active.matching_calls) {
                 applying.push(active.clone());
             }
         }
@@ -200,7 +203,7 @@ mod tests {
             ("MemberAdd", "b:2379", vec!["second"]),
             ("MemberAdd", "b:2379", vec![]),
         ] {
-            let applying = rules.record_call(method, endpoint, CallStage::Request);
+            let applying = rules.count_and_find_faults(method, endpoint, CallStage::Request);
             let names: Vec<&str> = applying.iter().map(ActiveFault::name).collect();
             assert_eq!(names, expected, "{method} to {endpoint}");
         }
@@ -210,13 +213,13 @@ mod tests {
     fn a_removed_fault_releases_its_calls_and_changes_no_more() {
         let rules = FaultRules::default();
         rules.add(refuse_member_add("held", 1, 5, &[]));
-        let before = rules.record_call("MemberAdd", "a:2379", CallStage::Request);
+        let before = rules.count_and_find_faults("MemberAdd", "a:2379", CallStage::Request);
         assert!(!before[0].removed.is_cancelled());
 
         rules.remove("held");
 
         assert!(before[0].removed.is_cancelled());
-        let after = rules.record_call("MemberAdd", "a:2379", CallStage::Request);
+        let after = rules.count_and_find_faults("MemberAdd", "a:2379", CallStage::Request);
         assert!(after.is_empty());
     }
 }

@@ -36,13 +36,18 @@ impl Outcome {
         }
     }
 
-    /// The outcome of a call that has failed between the proxy and etcd. If etcd has reset its stream, `reset_call` is called to
-    /// reset kubeadm's for the same reason. Any other error means that the connection to etcd is broken.
-    pub(super) fn propagate_error(error: &Error, reset_call: impl FnOnce(Reason)) -> Self {
+    /// The outcome of a call that has failed between the proxy and etcd: either etcd has reset the call's HTTP/2 stream, or the whole
+    /// connection is broken.
+    ///
+    /// kubeadm must see the same as without the proxy. So after a reset, `reset_kubeadm_stream` is called with etcd's reason.
+    pub(super) fn from_etcd_error(
+        error: &Error,
+        reset_kubeadm_stream: impl FnOnce(Reason),
+    ) -> Self {
         if error.is_reset()
             && let Some(reason) = error.reason()
         {
-            reset_call(reason);
+            reset_kubeadm_stream(reason);
         }
         Self {
             code: None,
@@ -81,24 +86,24 @@ pub(super) async fn forward_streaming(
     respond: &mut SendResponse<Bytes>,
     etcd: SendRequest<Bytes>,
 ) -> Outcome {
-    let (pending_response, copy_request) = match start_request(request, etcd).await {
+    let (pending_response, send_request_body) = match start_request(request, etcd).await {
         Ok(started) => started,
-        Err(error) => return Outcome::propagate_error(&error, |reason| respond.send_reset(reason)),
+        Err(error) => return Outcome::from_etcd_error(&error, |reason| respond.send_reset(reason)),
     };
 
-    let copy_response = async {
+    let forward_response = async {
         match pending_response.await {
             Ok(response) => stream_response(response, respond).await,
-            Err(error) => Outcome::propagate_error(&error, |reason| respond.send_reset(reason)),
+            Err(error) => Outcome::from_etcd_error(&error, |reason| respond.send_reset(reason)),
         }
     };
 
-    // The call is over when the response has ended, whether or not the request has.
-    tokio::pin!(copy_response);
+    // Both run together. The call is over when the response has ended, so if the request ends first, the response is still awaited.
+    tokio::pin!(forward_response);
     tokio::select! {
         biased;
-        outcome = &mut copy_response => outcome,
-        () = copy_request => copy_response.await,
+        outcome = &mut forward_response => outcome,
+        () = send_request_body => forward_response.await,
     }
 }
 
@@ -114,12 +119,12 @@ async fn start_request(
     let mut sender = etcd.ready().await?;
     let (pending_response, to_etcd) =
         sender.send_request(Request::from_parts(head, ()), is_headers_only)?;
-    let copy_request = async move {
+    let send_request_body = async move {
         if !is_headers_only {
             copy_body_or_reset(body, to_etcd).await;
         }
     };
-    Ok((pending_response, copy_request))
+    Ok((pending_response, send_request_body))
 }
 
 /// Forwards etcd's response to kubeadm as it arrives, and returns its gRPC status. That is in the trailers, or in the headers of a
@@ -128,7 +133,7 @@ async fn stream_response(
     response: Response<RecvStream>,
     respond: &mut SendResponse<Bytes>,
 ) -> Outcome {
-    let (head, mut body) = response.into_parts();
+    let (head, body) = response.into_parts();
     let outcome_in_headers = Outcome::from_headers(&head.headers);
     let is_headers_only = body.is_end_stream();
 
@@ -136,11 +141,21 @@ async fn stream_response(
     if is_headers_only {
         return outcome_in_headers;
     }
-    let Ok(mut to_kubeadm) = sent_headers else {
-        return read_abandoned_response(body).await;
-    };
+    match sent_headers {
+        Ok(to_kubeadm) => stream_body(body, to_kubeadm, outcome_in_headers).await,
+        // kubeadm has given up on the call.
+        Err(_) => read_abandoned_response(body).await,
+    }
+}
 
-    match forward_body(&mut body, &mut to_kubeadm).await {
+/// Forwards the body and the trailers of etcd's response to kubeadm, and returns how the call has ended. That is the gRPC status in
+/// the trailers; a response without trailers has the `outcome_in_headers`.
+async fn stream_body(
+    mut from_etcd: RecvStream,
+    mut to_kubeadm: SendStream<Bytes>,
+    outcome_in_headers: Outcome,
+) -> Outcome {
+    match forward_body(&mut from_etcd, &mut to_kubeadm).await {
         Ok(trailers) => {
             let outcome = match &trailers {
                 Some(trailers) => Outcome::from_headers(trailers),
@@ -149,9 +164,9 @@ async fn stream_response(
             let _ = end_body(trailers, &mut to_kubeadm);
             outcome
         }
-        Err(Interruption::KubeadmGaveUp) => read_abandoned_response(body).await,
+        Err(Interruption::KubeadmGaveUp) => read_abandoned_response(from_etcd).await,
         Err(Interruption::EtcdFailed(error)) => {
-            Outcome::propagate_error(&error, |reason| to_kubeadm.send_reset(reason))
+            Outcome::from_etcd_error(&error, |reason| to_kubeadm.send_reset(reason))
         }
     }
 }
@@ -206,13 +221,13 @@ pub(super) struct BufferedResponse {
 }
 
 impl BufferedResponse {
-    /// Sends the request to etcd, and reads the response.
+    /// Sends kubeadm's whole request to etcd, and then reads the whole response into memory.
     pub(super) async fn fetch(
         request: Request<RecvStream>,
         etcd: SendRequest<Bytes>,
     ) -> Result<Self, Error> {
-        let (pending_response, copy_request) = start_request(request, etcd).await?;
-        copy_request.await;
+        let (pending_response, send_request_body) = start_request(request, etcd).await?;
+        send_request_body.await;
 
         let (head, body_stream) = pending_response.await?.into_parts();
         let body = read_body(body_stream).await?;

@@ -12,6 +12,9 @@ use super::proxied_call::Publisher;
 use crate::sys::wait::timeout;
 
 const CLIENT_PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
+/// Only appears in reports; nothing connects to it.
+const ETCD_ENDPOINT: &str = "10.0.0.2:2379";
+const FAULT_NAME: &str = "f";
 const BUFFER_BYTES: usize = 1 << 20;
 /// All times are virtual.
 const ANSWER_DELAY: Duration = Duration::from_secs(1);
@@ -32,7 +35,8 @@ const FAULTS: [CallAction; 5] = [
     },
 ];
 
-/// Runs the proxy with arbitrary bytes from both sides, and asserts that it ends after they have closed their connections.
+/// A fuzz target: feeds the proxy arbitrary bytes as HTTP/2 frames from kubeadm and from etcd, and asserts that it ends after both
+/// have closed their connections.
 ///
 /// The first byte of `input` selects a fault, and the second says how many of the following bytes kubeadm sends. etcd sends the
 /// rest.
@@ -40,49 +44,47 @@ pub(crate) fn check_proxy_frames(input: &[u8]) {
     let &[fault_byte, kubeadm_length, ref frames @ ..] = input else {
         return;
     };
-    let (kubeadm_frames, from_etcd) =
-        frames.split_at(frames.len().min(usize::from(kubeadm_length)));
-    let from_kubeadm = [CLIENT_PREFACE, kubeadm_frames].concat();
+    let kubeadm_length = usize::from(kubeadm_length).min(frames.len());
+    let (kubeadm_frames, etcd_frames) = frames.split_at(kubeadm_length);
+    let faults = choose_faults(fault_byte);
 
-    // The indexes after the last fault select none.
-    let fault_index = usize::from(fault_byte % FAULT_CHOICES);
-    let rules = rules_with(FAULTS.get(fault_index).copied());
-
-    let (kubeadm, to_kubeadm) = duplex(BUFFER_BYTES);
-    let (etcd, to_etcd) = duplex(BUFFER_BYTES);
-    let ignore_reports: Publisher = Arc::new(drop);
-
+    // The clock is virtual, so that delays take no real time.
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_time()
         .start_paused(true)
         .build()
         .expect("a runtime");
-    let (ended, (), ()) = runtime.block_on(async {
-        tokio::join!(
-            timeout(
-                PROXY_TIMEOUT,
-                forward_calls(
-                    to_kubeadm,
-                    to_etcd,
-                    "10.0.0.2:2379",
-                    &rules,
-                    &ignore_reports
-                )
-            ),
-            send_and_close(kubeadm, &from_kubeadm, Duration::ZERO),
-            send_and_close(etcd, from_etcd, ANSWER_DELAY),
-        )
-    });
-    assert!(ended.is_ok(), "the proxy outlives both connections");
+    let has_ended = runtime.block_on(proxy_ends(kubeadm_frames, etcd_frames, &faults));
+    assert!(has_ended, "the proxy outlives both connections");
 }
 
-/// Fault rules that apply this action to the first `MemberAdd`; no rules for `None`.
-fn rules_with(fault: Option<CallAction>) -> FaultRules {
+/// Runs the proxy between a fake kubeadm and a fake etcd, which each send their frames and then close their connection. Returns
+/// whether the proxy ends within [`PROXY_TIMEOUT`].
+async fn proxy_ends(kubeadm_frames: &[u8], etcd_frames: &[u8], faults: &FaultRules) -> bool {
+    let (kubeadm, to_kubeadm) = duplex(BUFFER_BYTES);
+    let (etcd, to_etcd) = duplex(BUFFER_BYTES);
+    let ignore_reports: Publisher = Arc::new(drop);
+    let proxy = forward_calls(to_kubeadm, to_etcd, ETCD_ENDPOINT, faults, &ignore_reports);
+
+    // An HTTP/2 client begins with a fixed preface.
+    let kubeadm_bytes = [CLIENT_PREFACE, kubeadm_frames].concat();
+    let fake_kubeadm = send_and_close(kubeadm, &kubeadm_bytes, Duration::ZERO);
+    let fake_etcd = send_and_close(etcd, etcd_frames, ANSWER_DELAY);
+
+    let (result, (), ()) = tokio::join!(timeout(PROXY_TIMEOUT, proxy), fake_kubeadm, fake_etcd);
+    result.is_ok()
+}
+
+/// Lets a byte of the fuzzer's input choose which of the [`FAULTS`], if any, disturbs the first `MemberAdd` to any member.
+fn choose_faults(byte: u8) -> FaultRules {
     let rules = FaultRules::default();
-    if let Some(action) = fault {
+
+    // There are more choices than faults, so that some inputs have no fault.
+    let choice = usize::from(byte % FAULT_CHOICES);
+    if let Some(&action) = FAULTS.get(choice) {
         rules.add(CallFault {
-            key: "f".into(),
-            id: "f".into(),
+            key: FAULT_NAME.into(),
+            id: FAULT_NAME.into(),
             method: "MemberAdd".into(),
             endpoints: Vec::new(),
             nth: 1,

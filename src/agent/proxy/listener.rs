@@ -11,7 +11,7 @@ use thiserror::Error;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::task::JoinSet;
-use tokio_rustls::{TlsAcceptor, TlsConnector};
+use tokio_rustls::{TlsAcceptor, TlsConnector, client, server};
 use tokio_util::sync::CancellationToken;
 
 use super::certificates::{CertificateError, ProxyTls};
@@ -142,8 +142,8 @@ impl Proxy {
         self.forward_over_tls(kubeadm, etcd, member).await
     }
 
-    /// Makes the TLS handshakes, first with etcd as a client and then with kubeadm in the member's place, and forwards calls until
-    /// a connection ends.
+    /// Sets up TLS on the open connections to kubeadm and to the etcd `member`, with new certificates from etcd's CA. Then it
+    /// forwards calls until a connection ends.
     pub(super) async fn forward_over_tls<K, E>(
         &self,
         kubeadm: K,
@@ -155,33 +155,48 @@ impl Proxy {
         E: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
         let tls = ProxyTls::issue(&self.ca_dir, *member.ip())?;
-        let name = ServerName::IpAddress(IpAddr::V4(*member.ip()).into());
-
-        let handshakes = async {
-            let etcd_tls = TlsConnector::from(tls.as_client)
-                .connect(name, etcd)
-                .await
-                .map_err(ConnectionError::EtcdHandshake)?;
-            let kubeadm_tls = TlsAcceptor::from(tls.as_member)
-                .accept(kubeadm)
-                .await
-                .map_err(ConnectionError::KubeadmHandshake)?;
-            Ok::<_, ConnectionError>((kubeadm_tls, etcd_tls))
+        let handshakes = make_handshakes(tls, kubeadm, etcd, *member.ip());
+        let (kubeadm_tls, etcd_tls) = match timeout(CONNECT_TIMEOUT, handshakes).await {
+            Ok(result) => result?,
+            Err(_elapsed) => return Err(ConnectionError::HandshakeTimeout),
         };
-        let (kubeadm_tls, etcd_tls) = timeout(CONNECT_TIMEOUT, handshakes)
-            .await
-            .map_err(|_| ConnectionError::HandshakeTimeout)??;
 
         let endpoint = member.to_string();
-        Ok(forward_calls(
+        forward_calls(
             kubeadm_tls,
             etcd_tls,
             &endpoint,
             &self.faults,
             &self.publish,
         )
-        .await?)
+        .await?;
+        Ok(())
     }
+}
+
+/// Makes the proxy's two TLS handshakes: first with etcd, as a client, and then with kubeadm, in the place of the etcd member at
+/// `member_address`. Returns the encrypted streams to kubeadm and to etcd.
+async fn make_handshakes<K, E>(
+    tls: ProxyTls,
+    kubeadm: K,
+    etcd: E,
+    member_address: Ipv4Addr,
+) -> Result<(server::TlsStream<K>, client::TlsStream<E>), ConnectionError>
+where
+    K: AsyncRead + AsyncWrite + Unpin,
+    E: AsyncRead + AsyncWrite + Unpin,
+{
+    let member_name = ServerName::IpAddress(IpAddr::V4(member_address).into());
+    let etcd_tls = TlsConnector::from(tls.as_client)
+        .connect(member_name, etcd)
+        .await
+        .map_err(ConnectionError::EtcdHandshake)?;
+
+    let kubeadm_tls = TlsAcceptor::from(tls.as_member)
+        .accept(kubeadm)
+        .await
+        .map_err(ConnectionError::KubeadmHandshake)?;
+    Ok((kubeadm_tls, etcd_tls))
 }
 
 /// The address that kubeadm tried to connect to.

@@ -86,8 +86,8 @@ struct ProxiedCall {
 }
 
 impl ProxiedCall {
-    /// Forwards the call to etcd and the answer to kubeadm. The call is streamed unchanged, unless a fault applies to its request
-    /// or may apply to its answer.
+    /// Forwards the call to etcd and the answer to kubeadm. A workflow may have set faults, which disturb certain calls on
+    /// purpose. If no fault applies to this request or can apply to its answer, both are streamed unchanged.
     async fn forward(&mut self, request: Request<RecvStream>) -> Outcome {
         let CallContext {
             endpoint,
@@ -95,7 +95,8 @@ impl ProxiedCall {
             etcd,
             ..
         } = &self.context;
-        let request_faults = faults.record_call(&self.method, endpoint, CallStage::Request);
+        let request_faults =
+            faults.count_and_find_faults(&self.method, endpoint, CallStage::Request);
 
         if request_faults.is_empty() && !faults.may_change_answer(&self.method, endpoint) {
             forward_streaming(request, &mut self.respond, etcd.clone()).await
@@ -104,10 +105,11 @@ impl ProxiedCall {
         }
     }
 
-    /// Forwards a call, and applies faults to it: a request may be refused or held, and an answer delayed, held or dropped.
-    /// `request_faults` are those that selected the call when its request arrived.
+    /// Forwards a call to etcd, and disturbs it on purpose. The `request_faults` were chosen for this call when its request
+    /// arrived. They may refuse the request, hold it back until the fault ends, or delay the answer.
     ///
-    /// etcd's answer is buffered, which is possible because faults only select calls with one request and one answer.
+    /// etcd's answer is read into memory, which is possible because faults only apply to calls with one request and one
+    /// answer.
     async fn forward_with_faults(
         &mut self,
         request: Request<RecvStream>,
@@ -129,15 +131,16 @@ impl ProxiedCall {
         match BufferedResponse::fetch(request, self.context.etcd.clone()).await {
             Ok(response) => self.answer_with_faults(response, request_faults).await,
             Err(error) => {
-                Outcome::propagate_error(&error, |reason| self.respond.send_reset(reason))
+                Outcome::from_etcd_error(&error, |reason| self.respond.send_reset(reason))
             }
         }
     }
 
-    /// Passes etcd's response on to kubeadm, after faults have delayed or held it, unless one drops it.
+    /// Passes etcd's response on to kubeadm, and disturbs it on purpose: first faults may delay it, then hold it back, and
+    /// then drop it.
     ///
-    /// Delays are among `request_faults`, which selected the call when its request arrived. Faults that hold or drop an answer select
-    /// the call only now, because they depend on whether etcd has executed it.
+    /// The faults that delay it are among the `request_faults`, which were chosen when the request arrived. The others are
+    /// only chosen now, because they apply only to calls that etcd has executed.
     async fn answer_with_faults(
         &mut self,
         response: BufferedResponse,
@@ -150,7 +153,7 @@ impl ProxiedCall {
             }
         }
 
-        let answer_faults = self.record_answer(&outcome);
+        let answer_faults = self.count_answer_and_find_faults(&outcome);
         for fault in &answer_faults {
             if fault.holds(CallStage::Answer) {
                 self.hold_answer(fault, &outcome).await;
@@ -169,17 +172,17 @@ impl ProxiedCall {
 
     /// Counts etcd's answer for the faults that wait for their nth answer, and returns those that apply to this one. An answer
     /// counts only if etcd has executed the call.
-    fn record_answer(&self, outcome: &Outcome) -> Vec<ActiveFault> {
+    fn count_answer_and_find_faults(&self, outcome: &Outcome) -> Vec<ActiveFault> {
         if !outcome.was_executed() {
             return Vec::new();
         }
         let CallContext {
             endpoint, faults, ..
         } = &self.context;
-        faults.record_call(&self.method, endpoint, CallStage::Answer)
+        faults.count_and_find_faults(&self.method, endpoint, CallStage::Answer)
     }
 
-    /// Answers kubeadm with gRPC's error `Unavailable`, without calling etcd.
+    /// Answers kubeadm with gRPC's error `Unavailable`, as `fault` demands, without calling etcd.
     async fn refuse(&mut self, request: Request<RecvStream>, fault: &ActiveFault) {
         // The request is read to its end first, because an earlier answer would make it fail with another error.
         let _ = read_body(request.into_body()).await;
@@ -188,18 +191,24 @@ impl ProxiedCall {
             .respond
             .send_response(unavailable_response(&message), END_OF_STREAM);
 
-        let description = format!("{} was refused and did not reach etcd", self.describe());
-        self.publish_fault(fault, description);
-        self.set_effect("refused", fault);
+        let description = format!(
+            "{} was refused and did not reach etcd",
+            self.method_and_endpoint()
+        );
+        self.report_fault_to_host(fault, description);
+        self.record_fault_effect("refused", fault);
     }
 
     /// Keeps the request from etcd until the fault ends.
     async fn hold_request(&mut self, fault: &ActiveFault) {
-        let description = format!("{} was held before it reached etcd", self.describe());
-        self.publish_fault(fault, description);
+        let description = format!(
+            "{} was held before it reached etcd",
+            self.method_and_endpoint()
+        );
+        self.report_fault_to_host(fault, description);
 
         fault.removed.cancelled().await;
-        self.set_effect("held before etcd saw it", fault);
+        self.record_fault_effect("held before etcd saw it", fault);
     }
 
     /// Keeps etcd's answer from kubeadm for `millis`, or until the fault ends.
@@ -210,27 +219,27 @@ impl ProxiedCall {
         }
 
         let description = self.describe_answer(outcome, &format!("delayed by {millis} ms"));
-        self.publish_fault(fault, description);
-        self.set_effect("answered late", fault);
+        self.report_fault_to_host(fault, description);
+        self.record_fault_effect("answered late", fault);
     }
 
     /// Keeps etcd's answer from kubeadm until the fault ends.
     async fn hold_answer(&mut self, fault: &ActiveFault, outcome: &Outcome) {
-        self.publish_fault(fault, self.describe_answer(outcome, "held"));
+        self.report_fault_to_host(fault, self.describe_answer(outcome, "held"));
 
         fault.removed.cancelled().await;
-        self.set_effect("its answer held", fault);
+        self.record_fault_effect("its answer held", fault);
     }
 
     /// Sends kubeadm no answer. Waits until kubeadm gives up and resets the stream, or until the fault ends, and then resets it.
     async fn drop_answer(&mut self, fault: &ActiveFault, outcome: &Outcome) {
-        self.publish_fault(fault, self.describe_answer(outcome, "dropped"));
+        self.report_fault_to_host(fault, self.describe_answer(outcome, "dropped"));
 
         tokio::select! {
             _ = poll_fn(|context| self.respond.poll_reset(context)) => {}
             () = fault.removed.cancelled() => self.respond.send_reset(Reason::CANCEL),
         }
-        self.set_effect("its answer dropped", fault);
+        self.record_fault_effect("its answer dropped", fault);
     }
 
     /// Whether kubeadm has cancelled the call, or has exited. It waits briefly for that: a fault that kills kubeadm may end before
@@ -240,7 +249,7 @@ impl ProxiedCall {
         timeout(DISCONNECT_DETECTION_TIME, reset).await.is_ok()
     }
 
-    fn describe(&self) -> String {
+    fn method_and_endpoint(&self) -> String {
         format!("{} to {}", self.method, self.context.endpoint)
     }
 
@@ -251,11 +260,14 @@ impl ProxiedCall {
         } else {
             format!("etcd had answered {}", outcome.message)
         };
-        format!("{}: {result}, and the answer was {effect}", self.describe())
+        format!(
+            "{}: {result}, and the answer was {effect}",
+            self.method_and_endpoint()
+        )
     }
 
     /// Tells the host that a fault has changed this call.
-    fn publish_fault(&self, fault: &ActiveFault, description: String) {
+    fn report_fault_to_host(&self, fault: &ActiveFault, description: String) {
         (self.context.publish)(CallResult::FaultApplied {
             key: fault.key().to_owned(),
             description,
@@ -263,7 +275,7 @@ impl ProxiedCall {
         });
     }
 
-    fn set_effect(&mut self, effect: &str, fault: &ActiveFault) {
+    fn record_fault_effect(&mut self, effect: &str, fault: &ActiveFault) {
         self.fault_effect = Some(format!("{effect} by {:?}", fault.name()));
     }
 }

@@ -21,7 +21,7 @@ const DEFAULT_CONTEXT: &str = "default";
 
 /// The address of an engine, and why it was chosen.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Endpoint {
+pub(crate) struct Endpoint {
     /// Such as `unix:///var/run/docker.sock`.
     pub address: String,
     pub source: EndpointSource,
@@ -29,7 +29,7 @@ pub struct Endpoint {
 
 /// What has named an engine.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum EndpointSource {
+pub(crate) enum EndpointSource {
     /// The variable `DOCKER_HOST`.
     Variable,
     /// A context other than the default one.
@@ -39,7 +39,7 @@ pub enum EndpointSource {
 
 /// A selected context of the `docker` program.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Context {
+pub(crate) struct Context {
     name: String,
     /// Whether `DOCKER_CONTEXT` has selected it, and not `docker context use`.
     is_from_variable: bool,
@@ -71,7 +71,7 @@ impl Endpoint {
     ///
     /// # Errors
     /// If the selected context cannot be read.
-    pub fn choose() -> Result<Self, EngineError> {
+    pub(crate) fn choose() -> Result<Self, EngineError> {
         Settings {
             host: env::var("DOCKER_HOST"),
             context: env::var("DOCKER_CONTEXT"),

@@ -44,25 +44,35 @@ impl DockerEngine {
         on_progress: &mut OnProgress<'_>,
     ) -> Result<()> {
         let registry = Registry::for_image(name);
-        let credentials = match &self.config_dir {
+        let stored_login = match &self.config_dir {
             Some(dir) => registry.credentials(dir).await,
             None => Ok(None),
         };
 
-        // Why no login is used for the pull below. This is only shown if that pull is refused.
-        let login_problem = match credentials {
+        let login_problem = match stored_login {
             Ok(Some(credentials)) => {
                 match self.pull_once(name, Some(credentials), on_progress).await {
-                    Err(error) if is_login_refusal(&error) => {
-                        format!("with your login: {}", mask(&error.message))
-                    }
-                    success_or_other_error => return success_or_other_error,
+                    Ok(()) => return Ok(()),
+                    Err(error) if !is_login_refusal(&error) => return Err(error),
+                    Err(refusal) => format!("with your login: {}", mask(&refusal.message)),
                 }
             }
             Ok(None) => "you are not logged in".to_owned(),
             Err(error) => error.to_string(),
         };
+        self.pull_without_login(name, &registry, &login_problem, on_progress)
+            .await
+    }
 
+    /// Pulls an image without credentials. If the registry refuses that, the error says how to log in, and includes `login_problem`,
+    /// the reason why no login was used.
+    async fn pull_without_login(
+        &self,
+        name: &str,
+        registry: &Registry,
+        login_problem: &str,
+        on_progress: &mut OnProgress<'_>,
+    ) -> Result<()> {
         let no_credentials = None;
         match self.pull_once(name, no_credentials, on_progress).await {
             Err(error) if is_login_refusal(&error) => {
@@ -131,6 +141,17 @@ struct LayerBytes {
     total: u64,
 }
 
+impl LayerBytes {
+    /// `None` if one of the counts is missing or negative.
+    fn from_message(message: &CreateImageInfo) -> Option<Self> {
+        let detail = message.progress_detail.as_ref()?;
+        Some(Self {
+            done: u64::try_from(detail.current?).ok()?,
+            total: u64::try_from(detail.total?).ok()?,
+        })
+    }
+}
+
 impl PullState {
     fn new() -> Self {
         Self {
@@ -173,24 +194,20 @@ impl PullState {
         }
     }
 
-    /// Stores the byte counts of the message's layer, and returns their sums over all layers that have had the same status, such as
-    /// `Downloading`. `None` if the message has no byte counts.
+    /// Takes a progress message of Docker about one layer of the image, and stores its byte counts. Returns the sums over all layers
+    /// that have reported the same status, such as `Downloading`. `None` if the message lacks its status, layer or byte counts.
     fn update_bytes(&mut self, message: CreateImageInfo) -> Option<PullProgress> {
+        let layer_bytes = LayerBytes::from_message(&message)?;
         let status = message.status?;
         let layer_id = message.id?;
-        let detail = message.progress_detail?;
-        let bytes = LayerBytes {
-            done: u64::try_from(detail.current?).ok()?,
-            total: u64::try_from(detail.total?).ok()?,
-        };
 
-        let layers = self.bytes.entry(status.clone()).or_default();
-        layers.insert(layer_id, bytes);
+        let layers_with_status = self.bytes.entry(status.clone()).or_default();
+        layers_with_status.insert(layer_id, layer_bytes);
 
         Some(PullProgress {
             status,
-            done_bytes: layers.values().map(|layer| layer.done).sum(),
-            total_bytes: layers.values().map(|layer| layer.total).sum(),
+            done_bytes: layers_with_status.values().map(|layer| layer.done).sum(),
+            total_bytes: layers_with_status.values().map(|layer| layer.total).sum(),
         })
     }
 }

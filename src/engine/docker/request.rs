@@ -121,6 +121,8 @@ fn device_mapping(path: &str) -> DeviceMapping {
     }
 }
 
+/// The mount of a new volume without a name at `path` in a container. The volume gets these labels, by which it can be found
+/// later.
 fn anonymous_volume(path: &str, labels: &Labels) -> Mount {
     Mount {
         target: Some(path.to_owned()),

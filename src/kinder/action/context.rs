@@ -57,9 +57,16 @@ pub(super) struct ActionContext {
     pub(super) stop: Stop,
 }
 
+/// How a command in a node has ended.
+enum CommandEnd {
+    Succeeded { stdout: String },
+    Failed(CommandFailure),
+}
+
 impl ActionContext {
-    /// Finds the cluster that the options name, and connects to its nodes. For a dry run, the engine is wrapped in one
-    /// that only reports what it would change.
+    /// Prepares an action, one of kinder's commands such as `kubeadm-join`: finds the containers of the cluster that the
+    /// options name, and connects to its nodes. For a dry run, the engine is wrapped in one that only reports what it would
+    /// change.
     pub(super) async fn connect(
         mut options: ActionOptions,
         engine: &Arc<dyn ContainerEngine>,
@@ -74,16 +81,16 @@ impl ActionContext {
             options.kubeadm_overrides.allow_no_ca = true;
         }
 
-        let existing = cluster::find_cluster(engine.as_ref(), &options.cluster_name).await?;
+        let containers = cluster::find_cluster(engine.as_ref(), &options.cluster_name).await?;
         let cluster = Arc::new(attach_cluster(&engine, &options).await?);
         let context = Self {
-            step_context: new_step_context(&existing, &cluster, &options, engine, events),
+            step_context: new_step_context(&containers, &cluster, &options, engine, events),
             cluster,
             options,
             stop: stop.clone(),
         };
 
-        // Refuse an unknown node here, so that actions that ignore `--only-node` do so too.
+        // An unknown node in `--only-node` is an error even for actions that do not use that flag.
         if let Some(name) = &context.options.only_node {
             context.find_node(name)?;
         }
@@ -205,6 +212,8 @@ impl ActionContext {
             .map(String::from)
             .to_vec();
         argv.extend(args.iter().copied().map(String::from));
+
+        // This text is for messages, so secrets in it are masked.
         let command = self
             .step_context
             .redactor()
@@ -213,12 +222,22 @@ impl ActionContext {
             self.note(format!("{} $ {command}", node.name));
         }
 
+        match self.run_and_print(node, argv).await? {
+            CommandEnd::Succeeded { stdout } => Ok(stdout),
+            CommandEnd::Failed(failure) => Err(ActionError::Command {
+                node: node.name.clone(),
+                command,
+                failure,
+            }),
+        }
+    }
+
+    /// Runs a command in a node, and prints each line of its output, until it exits or the user stops it with Ctrl-C.
+    async fn run_and_print(&self, node: &Node, argv: Vec<String>) -> Result<CommandEnd> {
         let mut process = node.spawn(argv, BTreeMap::new());
         let mut stdout = String::new();
-        let failure = loop {
-            let Some(event) = process.next_or_stop(&self.stop).await else {
-                break CommandFailure::Stopped;
-            };
+
+        while let Some(event) = process.next_or_stop(&self.stop).await {
             match event? {
                 ProcessEvent::Line { pipe, text, .. } => {
                     self.print(node, &text);
@@ -227,22 +246,17 @@ impl ActionContext {
                         stdout.push('\n');
                     }
                 }
-                ProcessEvent::Exited { .. } if process.is_stopped() => {
-                    break CommandFailure::Stopped;
+                ProcessEvent::Exited { .. } if process.is_stopped() => break,
+                ProcessEvent::Exited { code, .. } => {
+                    return Ok(match code {
+                        Some(0) => CommandEnd::Succeeded { stdout },
+                        Some(code) => CommandEnd::Failed(CommandFailure::ExitCode(code)),
+                        None => CommandEnd::Failed(CommandFailure::Killed),
+                    });
                 }
-                ProcessEvent::Exited { code: Some(0), .. } => return Ok(stdout),
-                ProcessEvent::Exited {
-                    code: Some(code), ..
-                } => break CommandFailure::ExitCode(code),
-                ProcessEvent::Exited { code: None, .. } => break CommandFailure::Killed,
             }
-        };
-
-        Err(ActionError::Command {
-            node: node.name.clone(),
-            command,
-            failure,
-        })
+        }
+        Ok(CommandEnd::Failed(CommandFailure::Stopped))
     }
 
     /// Runs a shell script with these arguments in a node, and returns its output. A stop ends the wait for it.
@@ -280,8 +294,8 @@ fn dry_run_engine(engine: Arc<dyn ContainerEngine>, events: Bus) -> Arc<dyn Cont
     Arc::new(DryRunEngine::new(engine, sink))
 }
 
-/// Connects to the nodes of an existing Kubernetes cluster. The cluster gets kinder's fixed token and certificate key,
-/// and a record of each node whose kubeadm has another version than the cluster (`skew`).
+/// Connects to the nodes of an existing Kubernetes cluster, and completes what is known about it: its secrets, and the nodes
+/// whose kubeadm has another version than the cluster.
 async fn attach_cluster(
     engine: &Arc<dyn ContainerEngine>,
     options: &ActionOptions,
@@ -292,6 +306,7 @@ async fn attach_cluster(
             cluster: options.cluster_name.clone(),
         }));
     }
+    // kinder, kubeadm's own test tool, gives all its clusters the same bootstrap token and certificate key.
     cluster.secrets = secrets::kinder_secrets();
 
     for node in cluster.nodes.clone() {
@@ -319,8 +334,11 @@ async fn kubeadm_version(node: &Node, dry_run: bool) -> Result<String> {
     Ok(String::from_utf8_lossy(&version_file).trim().to_owned())
 }
 
-/// Actions are made of the steps of workflows, which expect the context of a running workflow. This makes such a
-/// context for a cluster that already exists, with everything that only a workflow has switched off.
+/// Makes the context in which an action, such as `kubeadm-join`, runs the steps of a workflow on a cluster that already
+/// exists.
+///
+/// Outside a workflow there is no test traffic, no observer, no fault, no collection of logs and no clean-up, so those fields
+/// are empty. `existing` describes the cluster's containers, and `cluster` holds the connections to its nodes.
 fn new_step_context(
     existing: &ExistingCluster,
     cluster: &Arc<Cluster>,
@@ -340,23 +358,25 @@ fn new_step_context(
             kubernetes: Some(cluster.kubernetes.clone()),
             ..ClusterImages::default()
         },
-        overrides: FileOverrides::default(),
+        cluster: Some(cluster.clone()),
         run_id: existing.run_id.clone(),
-        seed: random::seed().unwrap_or_default(),
         lifetime: Lifetime::UntilDeleted,
-        removal_timeout: Duration::ZERO,
-        node_logs_dir: None,
         kubeconfig,
-        env: Vec::new(),
-        load: None,
+        kubeadm_overrides: options.kubeadm_overrides.clone(),
         engine,
         events: events.clone(),
-        cluster: Some(cluster.clone()),
+        seed: random::seed().unwrap_or_default(),
+
+        // Only a workflow has these.
+        overrides: FileOverrides::default(),
+        removal_timeout: Duration::ZERO,
+        node_logs_dir: None,
+        env: Vec::new(),
+        load: None,
         management: None,
         observer: None,
         inspects_nodes: false,
         faults: FaultManager::default(),
-        kubeadm_overrides: options.kubeadm_overrides.clone(),
     }
 }
 

@@ -17,6 +17,8 @@ const CONTROL_PLANE_FILES: &[&str] = &[
 ];
 const STACKED_ETCD_FILES: &[&str] = &["etcd/ca.crt", "etcd/ca.key"];
 
+/// The action `copy-certs`: copies the certificate authorities from the first control plane, which has run `kubeadm init`, to
+/// all others.
 pub(super) async fn copy_to_other_control_planes(context: &ActionContext) -> Result<()> {
     let others: Vec<Arc<Node>> = context
         .cluster

@@ -80,13 +80,13 @@ async fn run_init_phase(context: &ActionContext, node: &Node, phase: &str) -> Re
 
     let config = step::kubeadm_init_config(step_context, cluster, node, stop)?;
     let command = format!("init phase {phase}");
-    let config_and_flags: (Option<&str>, &[&str]) = (Some(&config), &[]);
+    let no_flags: &[&str] = &[];
     step::run_kubeadm(
         step_context,
         cluster,
         node,
         &command,
-        config_and_flags,
+        (Some(config.as_str()), no_flags),
         stop,
     )
     .await?;

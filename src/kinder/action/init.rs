@@ -57,39 +57,33 @@ async fn remove_taint(context: &ActionContext, node: &Node) -> Result<()> {
     Ok(())
 }
 
-/// Waits until the controller manager has signed the `ConfigMap` `cluster-info` for a bootstrap token. A timeout is
-/// only a warning.
+/// Waits until the controller manager has signed the `ConfigMap` `cluster-info` for a bootstrap token, unless `--wait` is 0. A
+/// timeout is only a warning.
 ///
-/// With kinder, the controllers are always running by the time a node is Ready, and its workflows rely on that:
-/// `kubeadm join --dry-run` fails if a token is not signed at once. With joinder's network, a node can be Ready
-/// earlier.
+/// Workflows run `kubeadm join --dry-run` as soon as the first node is Ready, and that fails if the signature is not there yet.
 async fn wait_for_signed_token(context: &ActionContext) -> Result<()> {
     if context.options.wait.is_zero() {
         return Ok(());
     }
 
-    let wait_options = WaitOptions {
+    let condition = "a token's signature in the ConfigMap cluster-info";
+    let options = WaitOptions {
         limit: context.options.wait.min(SIGNATURE_TIMEOUT),
         ..context.wait_options()
     };
-    let wait_result = wait(
-        "a token's signature in the ConfigMap cluster-info",
-        &wait_options,
-        || async {
-            match context.cluster.get_from_api(CLUSTER_INFO).await {
-                Ok(body) if body.contains(SIGNATURE_KEY) => Attempt::Done(()),
-                Ok(_) => Attempt::NotYet("the controller manager has signed none".to_owned()),
-                Err(error) => Attempt::NotYet(error.to_string()),
-            }
-        },
-    )
-    .await;
-
-    match wait_result {
+    match wait(condition, &options, || check_token_is_signed(context)).await {
         Ok(()) => {}
         Err(error @ WaitError::Stopped { .. }) => return Err(error.into()),
-        // a configuration may leave out the token, or the controller that signs it
+        // A configuration may leave out the token, or the controller that signs it.
         Err(error) => context.warn(error.to_string()),
     }
     Ok(())
+}
+
+async fn check_token_is_signed(context: &ActionContext) -> Attempt<()> {
+    match context.cluster.get_from_api(CLUSTER_INFO).await {
+        Ok(body) if body.contains(SIGNATURE_KEY) => Attempt::Done(()),
+        Ok(_) => Attempt::NotYet("the controller manager has signed none".to_owned()),
+        Err(error) => Attempt::NotYet(error.to_string()),
+    }
 }

@@ -19,7 +19,8 @@ mod upgrade;
 
 pub use context::ActionOptions;
 pub use dispatch::{KinderAction, run_action};
-pub use error::{ActionError, CommandFailure, Refusal, SmokeFailure};
+pub use error::ActionError;
+pub(crate) use error::{CommandFailure, Refusal, SmokeFailure};
 
 use context::ActionContext;
 use error::Result;

@@ -205,19 +205,7 @@ impl Decoder<'_> {
     fn decode_task(&mut self, node: &YamlNode) -> Option<KinderTask> {
         let problems_before = self.problems.len();
         let fields = self.decode_fields(node, &TASK_KEYS);
-        let args = self.decode_text_list(fields.get("args"));
-        let task = KinderTask {
-            position: node.position,
-            name: self.decode_text(fields.get("name")),
-            description: self.decode_text(fields.get("description")).text,
-            dir: self.decode_text(fields.get("dir")).text,
-            cmd: self.decode_text(fields.get("cmd")),
-            args,
-            import: self.decode_text(fields.get("import")),
-            force: self.decode_bool(fields.get("force")),
-            ignore_error: self.decode_bool(fields.get("ignoreError")),
-            timeout: self.decode_timeout(fields.get("timeout")),
-        };
+        let task = self.decode_task_values(node.position, &fields);
 
         // A missing `cmd` is not reported on top of another problem, which may be its cause, such as a misspelled key.
         let has_problems = self.problems.len() > problems_before;
@@ -234,6 +222,22 @@ impl Decoder<'_> {
         match node.value {
             YamlValue::Map(_) => Some(task),
             YamlValue::Scalar(_) | YamlValue::List(_) => None,
+        }
+    }
+
+    /// Decodes the value of each key of the task at `position`. A key that is missing or wrong gets its default.
+    fn decode_task_values(&mut self, position: Position, fields: &Fields<'_>) -> KinderTask {
+        KinderTask {
+            position,
+            args: self.decode_text_list(fields.get("args")),
+            name: self.decode_text(fields.get("name")),
+            description: self.decode_text(fields.get("description")).text,
+            dir: self.decode_text(fields.get("dir")).text,
+            cmd: self.decode_text(fields.get("cmd")),
+            import: self.decode_text(fields.get("import")),
+            force: self.decode_bool(fields.get("force")),
+            ignore_error: self.decode_bool(fields.get("ignoreError")),
+            timeout: self.decode_timeout(fields.get("timeout")),
         }
     }
 

@@ -15,7 +15,7 @@ const UNITS: [(&str, u64); 8] = [
 ];
 
 #[derive(Debug, Error, PartialEq, Eq)]
-pub enum DurationError {
+pub(crate) enum DurationError {
     #[error("{text:?} is not a duration")]
     Invalid { text: String },
     #[error("the duration {text:?} has no unit")]
@@ -34,16 +34,27 @@ impl DurationError {
 
 /// Reads a duration as Go's `time.ParseDuration` does, and returns its nanoseconds. A duration is an optional sign and
 /// one or more pairs of a number and a unit, such as `-1h30.5m`.
-pub fn parse_go_duration(text: &str) -> Result<i64, DurationError> {
-    let mut rest = text.strip_prefix(['+', '-']).unwrap_or(text);
-    match rest {
-        "0" => return Ok(0),
+pub(crate) fn parse_go_duration(text: &str) -> Result<i64, DurationError> {
+    let unsigned = text.strip_prefix(['+', '-']).unwrap_or(text);
+    let magnitude = match unsigned {
         "" => return Err(DurationError::invalid(text)),
-        _ => {}
-    }
+        // Only zero needs no unit.
+        "0" => 0,
+        pairs => sum_pairs(pairs, text)?,
+    };
 
-    let too_large = || DurationError::invalid(text);
-    let mut total = 0_u64;
+    let nanoseconds = i64::try_from(magnitude).map_err(|_| DurationError::invalid(text))?;
+    Ok(if text.starts_with('-') {
+        -nanoseconds
+    } else {
+        nanoseconds
+    })
+}
+
+/// Adds up the nanoseconds of `pairs` of a number and a unit, such as `1h30.5m`. `text` is the whole duration, for errors.
+fn sum_pairs(pairs: &str, text: &str) -> Result<u64, DurationError> {
+    let mut total: u64 = 0;
+    let mut rest = pairs;
     while !rest.is_empty() {
         let (number, after_number) = split_prefix(rest, is_number_char);
         let (unit, after_unit) = split_prefix(after_number, |c| !is_number_char(c));
@@ -51,18 +62,13 @@ pub fn parse_go_duration(text: &str) -> Result<i64, DurationError> {
             return Err(DurationError::invalid(text));
         }
 
-        let factor = unit_nanoseconds(unit, text)?;
-        let summand = to_nanoseconds(number, factor).ok_or_else(too_large)?;
-        total = total.checked_add(summand).ok_or_else(too_large)?;
+        // The multiplication and the addition fail if the result is too large.
+        total = to_nanoseconds(number, unit_nanoseconds(unit, text)?)
+            .and_then(|nanoseconds| total.checked_add(nanoseconds))
+            .ok_or_else(|| DurationError::invalid(text))?;
         rest = after_unit;
     }
-
-    let magnitude = i64::try_from(total).map_err(|_| too_large())?;
-    Ok(if text.starts_with('-') {
-        -magnitude
-    } else {
-        magnitude
-    })
+    Ok(total)
 }
 
 fn split_prefix(text: &str, is_in_prefix: fn(char) -> bool) -> (&str, &str) {
@@ -96,18 +102,22 @@ fn unit_nanoseconds(unit: &str, text: &str) -> Result<u64, DurationError> {
 /// nanosecond is dropped. `None` if the result is too large.
 fn to_nanoseconds(number: &str, unit_nanoseconds: u64) -> Option<u64> {
     // More than enough: a nanosecond is in the 13th decimal place of an hour.
-    const FRACTION_DIGITS: usize = 18;
-    const FRACTION_DENOMINATOR: u128 = 1_000_000_000_000_000_000;
+    const MAX_FRACTION_DIGITS: usize = 18;
 
-    let (integer_text, fraction_text) = number.split_once('.').unwrap_or((number, ""));
+    let (integer_digits, fraction_digits) = number.split_once('.').unwrap_or((number, ""));
     // The leading zero is for numbers such as `.5`.
-    let integer: u64 = format!("0{integer_text}").parse().ok()?;
-    // The fraction is cut off, or filled up with zeros, to exactly that many digits.
-    let numerator_text = format!("{fraction_text:0<FRACTION_DIGITS$.FRACTION_DIGITS$}");
-    let numerator: u64 = numerator_text.parse().ok()?;
+    let integer: u64 = format!("0{integer_digits}").parse().ok()?;
+
+    // The fraction `.25` becomes 25 / 100.
+    let mut numerator: u128 = 0;
+    let mut denominator: u128 = 1;
+    for digit in fraction_digits.chars().take(MAX_FRACTION_DIGITS) {
+        numerator = numerator * 10 + u128::from(digit.to_digit(10)?);
+        denominator *= 10;
+    }
 
     let unit = u128::from(unit_nanoseconds);
-    let total = u128::from(integer) * unit + u128::from(numerator) * unit / FRACTION_DENOMINATOR;
+    let total = u128::from(integer) * unit + numerator * unit / denominator;
     u64::try_from(total).ok()
 }
 

@@ -9,7 +9,11 @@ use super::misread_values::misread_value_warnings;
 use crate::workflow::expand::RawText;
 use crate::workflow::file::{Dialect, Problem, Sources, YamlNode};
 
-/// The file, with each task that imports replaced by the imported tasks.
+/// Decodes `root`, the YAML tree of the kinder workflow at `path`. Each task with the key `import` is replaced by the tasks
+/// of the file that it names.
+///
+/// The texts of the imported files are added to `sources`, so that messages can quote them, and mistakes are added to
+/// `problems`.
 pub(super) fn decode_with_imports(
     root: YamlNode,
     path: &Path,
@@ -47,7 +51,7 @@ impl Importer<'_> {
         for task in written_tasks {
             if !task.is_import() {
                 file.tasks.push(task);
-            } else if let Some(imported) = self.import(&task, path) {
+            } else if let Some(imported) = self.decode_imported_file(&task, path) {
                 file.tasks.extend(imported.tasks);
                 file.warnings.extend(imported.warnings);
                 // The importing file's own variables win, and then those of earlier imports.
@@ -60,19 +64,25 @@ impl Importer<'_> {
         file
     }
 
-    /// Reads and decodes the file that a task imports. `None` if it cannot be read or closes a circle of imports, which
-    /// is reported as a problem.
-    fn import(&mut self, task: &KinderTask, importing_file: &Path) -> Option<KinderFile> {
-        let position = task.import.position.unwrap_or(task.position);
-        let (path, root) = self.sources.import(
-            &task.import.text,
-            position,
+    /// Reads and decodes the file that `task` names in its key `import`; the task itself stands in `importing_file`. `None` if the
+    /// file cannot be read, or is among the `open_files` and so would import itself. Both are reported as problems.
+    fn decode_imported_file(
+        &mut self,
+        task: &KinderTask,
+        importing_file: &Path,
+    ) -> Option<KinderFile> {
+        let written_path = &task.import.text;
+        let position_for_errors = task.import.position.unwrap_or(task.position);
+
+        let (path, yaml_tree) = self.sources.import(
+            written_path,
+            position_for_errors,
             importing_file,
             &self.open_files,
             Dialect::Yaml11,
             self.problems,
         )?;
-        Some(self.decode(root, &path))
+        Some(self.decode(yaml_tree, &path))
     }
 }
 

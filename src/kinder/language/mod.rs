@@ -10,5 +10,5 @@ mod planning;
 pub(super) mod tree;
 
 pub(super) use decode::task_timeout;
-pub use duration::{DurationError, parse_go_duration};
+pub(crate) use duration::parse_go_duration;
 pub use planning::{plan_workflow_file, plan_workflow_text};

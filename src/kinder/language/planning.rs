@@ -54,8 +54,8 @@ fn is_version_1(root: &YamlNode) -> bool {
         || matches!(&version.value, YamlValue::Scalar(scalar) if scalar.text == "1")
 }
 
-/// Makes the plan for a file in kinder's language from its YAML tree. Errors in the file and in its imports are added
-/// to `problems`.
+/// Makes the plan, the list of tasks to run, from the YAML tree of a workflow in kinder's language (version 1). The result has at
+/// most one plan, and the names of the file's variables. Errors in the file and in its imports are added to `problems`.
 fn load_version_1(
     path: &Path,
     root: YamlNode,
@@ -64,8 +64,25 @@ fn load_version_1(
     problems: &mut Vec<Problem>,
 ) -> PlannedFile {
     let mut file = decode_with_imports(root, path, sources, problems);
+    override_vars(&mut file, options);
+    let var_names = file.vars.keys().cloned().collect();
 
-    // `--var` replaces the values of variables that the file defines, and adds no others.
+    let plan = plan_decoded_file(path, file, options, sources, problems);
+    let plans = match plan {
+        // `--case` selects among the variants of a workflow. kinder's files have no variants, so it selects nothing.
+        Some(plan) if options.cases.is_empty() => vec![plan],
+        _ => Vec::new(),
+    };
+
+    PlannedFile {
+        plans,
+        vars: var_names,
+        ..PlannedFile::default()
+    }
+}
+
+/// Gives the file's variables the values of `--var`. Names that the file does not define are ignored.
+fn override_vars(file: &mut KinderFile, options: &PlanOptions) {
     for (name, value) in &options.vars {
         if let Some(var) = file.vars.get_mut(name) {
             *var = RawText {
@@ -74,22 +91,9 @@ fn load_version_1(
             };
         }
     }
-
-    let mut planned = PlannedFile {
-        vars: file.vars.keys().cloned().collect(),
-        ..PlannedFile::default()
-    };
-    let plan = plan_decoded_file(path, file, options, sources, problems);
-    // kinder's files have no matrix of cases, so with `--case` nothing matches.
-    if let Some(plan) = plan
-        && options.cases.is_empty()
-    {
-        planned.plans.push(plan);
-    }
-    planned
 }
 
-/// Expands the templates of a decoded file, and makes a plan in which each task runs one process. Errors in templates
+/// Expands the Go templates in one of kinder's workflows, and makes a plan in which each task runs one process. Errors in templates
 /// are added to `problems`. `None` if the name for the cluster in the `options` is invalid.
 fn plan_decoded_file(
     path: &Path,
@@ -99,18 +103,7 @@ fn plan_decoded_file(
     problems: &mut Vec<Problem>,
 ) -> Option<Plan> {
     let first_new_problem = problems.len();
-    let resolve_options = ResolveOptions {
-        labels: options.labels.clone(),
-        unknown_names: UnknownNames::RejectIfEvaluated,
-    };
-    let mut values = resolve_values(
-        &file.vars,
-        &file.env,
-        &options.env,
-        resolve_options,
-        sources,
-        problems,
-    );
+    let mut values = expand_vars_and_env(&file, options, sources, problems);
 
     // As in kinder, `ARTIFACTS` is set only after `vars` and `env` are expanded, so that they see its inherited value.
     let artifacts = artifacts_folder(&options.artifacts, &values);
@@ -125,37 +118,61 @@ fn plan_decoded_file(
         sources,
         problems,
     };
-    let tasks: Vec<Task> = file
-        .tasks
-        .into_iter()
-        .enumerate()
-        .map(|(index, task)| planner.plan_task(index, task))
-        .collect();
+    let tasks = planner.plan_tasks(file.tasks);
     for problem in &mut problems[first_new_problem..] {
         explain_misread_var_name(problem, &file.vars);
     }
 
-    let mut topology =
-        Topology::from_spec(&ClusterSpec::default(), options.cluster_name.as_deref()).ok()?;
-    topology
-        .warnings
-        .extend(tasks.iter().filter_map(short_timeout_warning));
-
-    Some(Plan {
+    let mut plan = Plan {
         language: Language::V1 { artifacts },
-        file: path.display().to_string(),
-        case: path.file_stem().unwrap_or_default().display().to_string(),
         summary: file.summary,
         env,
+        tasks,
+        line_warnings: file.warnings,
+        ..empty_plan(path, options)?
+    };
+    let timeout_warnings = plan.tasks.iter().filter_map(short_timeout_warning);
+    plan.topology.warnings.extend(timeout_warnings);
+    Some(plan)
+}
+
+/// Expands the Go templates in the file's `vars` and `env`. The results are the values that the templates of tasks can use.
+fn expand_vars_and_env(
+    file: &KinderFile,
+    options: &PlanOptions,
+    sources: &Sources,
+    problems: &mut Vec<Problem>,
+) -> TemplateValues {
+    let resolve_options = ResolveOptions {
+        labels: options.labels.clone(),
+        unknown_names: UnknownNames::RejectIfEvaluated,
+    };
+    resolve_values(
+        &file.vars,
+        &file.env,
+        &options.env,
+        resolve_options,
+        sources,
+        problems,
+    )
+}
+
+/// The plan for the kinder workflow at `path`, still without its tasks. `None` if the name for the cluster in the `options` is
+/// invalid.
+fn empty_plan(path: &Path, options: &PlanOptions) -> Option<Plan> {
+    let cluster_name = options.cluster_name.as_deref();
+    let topology = Topology::from_spec(&ClusterSpec::default(), cluster_name).ok()?;
+
+    Some(Plan {
+        file: path.display().to_string(),
+        case: path.file_stem().unwrap_or_default().display().to_string(),
         topology,
-        // joinder cannot see what kinder's tasks do: they are other processes
+        // The tasks are other processes, so joinder cannot see their cluster. It neither sends test traffic nor checks invariants.
         load: Load {
             off: true,
             ..Load::default()
         },
         invariants: Invariants::none(),
-        tasks,
-        line_warnings: file.warnings,
         ..Plan::default()
     })
 }
@@ -191,6 +208,14 @@ struct TaskPlanner<'a> {
 }
 
 impl TaskPlanner<'_> {
+    fn plan_tasks(&mut self, tasks: Vec<KinderTask>) -> Vec<Task> {
+        tasks
+            .into_iter()
+            .enumerate()
+            .map(|(index, task)| self.plan_task(index, task))
+            .collect()
+    }
+
     /// Turns one of kinder's tasks into a task that runs its command. One without a name is named after its `index`, as
     /// in kinder.
     fn plan_task(&mut self, index: usize, task: KinderTask) -> Task {
@@ -211,14 +236,15 @@ impl TaskPlanner<'_> {
         }
     }
 
-    /// Expands the templates in a task's command and arguments. A command that expands to nothing is a problem, unless
-    /// its templates have already caused one.
+    /// Expands the Go templates in a task's command and arguments. If a template has an error, which is reported, the program or the
+    /// list of arguments is left empty.
     fn plan_command(&mut self, task: &KinderTask) -> Cmd {
         let program = self.expand(&task.cmd);
-        let expanded_args: Vec<_> = task.args.iter().map(|arg| self.expand(arg)).collect();
-        let args: Option<Vec<String>> = expanded_args.into_iter().collect();
+        let args = self.expand_all(&task.args);
 
-        if program.as_deref() == Some("") && !task.cmd.text.is_empty() && args.is_some() {
+        // An empty program is not reported on top of an error in the arguments.
+        let expands_to_nothing = !task.cmd.text.is_empty() && program.as_deref() == Some("");
+        if expands_to_nothing && args.is_some() {
             self.problems.push(Problem::at(
                 task.cmd.position.unwrap_or(task.position),
                 "`cmd` is empty after its templates are expanded",
@@ -236,10 +262,17 @@ impl TaskPlanner<'_> {
         }
     }
 
-    /// Expands the templates in a text. The result is empty if the key is missing, which leaves the text without a
-    /// position. It is `None` if this template or an earlier part of the file has a problem that prevents that.
+    /// `None` if any of the templates has an error. The later ones are still expanded, so that their errors are reported too.
+    fn expand_all(&mut self, templates: &[RawText]) -> Option<Vec<String>> {
+        let results: Vec<Option<String>> = templates.iter().map(|text| self.expand(text)).collect();
+        results.into_iter().collect()
+    }
+
+    /// Expands the Go templates in the value of a task's key. `None` if a template has an error, which is added to the
+    /// problems, or if earlier problems have ended the checking of the file.
     fn expand(&mut self, template: &RawText) -> Option<String> {
         let Some(position) = template.position else {
+            // The value has no position in the file, because the task does not have this key.
             return Some(String::new());
         };
         render_template(
@@ -252,7 +285,8 @@ impl TaskPlanner<'_> {
     }
 }
 
-/// A warning if a task's timeout is so short that its unit was surely forgotten.
+/// A warning if a task's timeout is so short that its unit was surely forgotten. The task is named by its index, as kinder
+/// does: `task-03`.
 fn short_timeout_warning(task: &Task) -> Option<String> {
     let DurationSpec(timeout) = task.timeout;
     if timeout >= MIN_PLAUSIBLE_TIMEOUT {
@@ -266,14 +300,18 @@ fn short_timeout_warning(task: &Task) -> Option<String> {
     ))
 }
 
-/// Adds help to a problem about a missing variable, if the file defines it under a name that YAML 1.1 misreads. For
-/// example, the unquoted key `y` defines a variable called `true`.
+/// If the `problem` is that a template uses an undefined variable, checks whether YAML 1.1 has changed the name of its definition in
+/// `vars`, and if so adds that as help. For example, the unquoted key `y` is a boolean, and defines a variable called `true`.
 fn explain_misread_var_name(problem: &mut Problem, vars: &BTreeMap<String, RawText>) {
-    if let Some(name) = &problem.missing_var
-        && let Some(read_as) = yaml11_key(name)
-        && read_as != *name
-        && vars.contains_key(&read_as)
-    {
+    let Some(name) = &problem.missing_var else {
+        return;
+    };
+    let Some(read_as) = yaml11_key(name) else {
+        return;
+    };
+
+    let is_defined_under_other_name = read_as != *name && vars.contains_key(&read_as);
+    if is_defined_under_other_name {
         problem.help = Some(format!(
             "the key {name} without quotes is {read_as} in YAML 1.1: write \"{name}\" in `vars`"
         ));

@@ -28,16 +28,18 @@ pub(super) fn comments_above(text: &str, start: usize, position: usize) -> Vec<S
     comment_lines(text[start.min(end)..end].lines())
 }
 
-/// Splits the blank lines and comment lines off the end of a byte `range` of `text`, because they belong to whatever
-/// follows. A comment that is indented by more than `max_indent` stays, and so does the range's first line.
+/// Shortens the byte `range` of a YAML key or list item in `text` by the blank lines and comment lines at its end, because
+/// those belong to the next key or item. Returns the new end of the range, and the comments that were removed.
 ///
-/// Returns the new end of the range, and the comments that were split off.
+/// A comment that is indented by more than `max_indent` is still part of the value, and stays. So does the first line of the
+/// range.
 pub(super) fn split_trailing_comments(
     text: &str,
     range: Range<usize>,
     max_indent: usize,
 ) -> (usize, Vec<String>) {
     let mut end = range.end;
+    // Go backwards, one line at a time.
     while end > range.start {
         let last_line_start = line_start(text, end - 1);
         let last_line = &text[last_line_start..end];

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use super::equivalence;
 use super::fields::Layout;
-use super::source_file::{self, SourceFile};
+use super::source_file::{self, Command, SourceFile};
 use super::steps::{self, Steps};
 use super::writer::write_workflow;
 use crate::kinder::language::plan_workflow_text;
@@ -14,7 +14,7 @@ use crate::workflow::{ARTIFACTS_PLACEHOLDER, Problems, ReleaseLabels};
 
 /// A workflow in version 2.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Migration {
+pub(crate) struct Migration {
     pub text: String,
     /// How it differs from the file: commands that stayed, what steps do in another way, comments that are lost.
     pub notes: Vec<String>,
@@ -23,23 +23,16 @@ pub struct Migration {
 /// Translates a workflow from kinder's language (version 1) into joinder's (version 2). `None` if the file is of
 /// version 2 already.
 ///
-/// The first attempt keeps the file's lines and comments. If that would change its meaning, the file is written from
-/// its parsed tree instead.
-///
 /// # Errors
 /// What is wrong with the file, or with the text that was made of it.
-pub fn migrate_workflow(
+pub(crate) fn migrate_workflow(
     path: &Path,
     user_options: &PlanOptions,
 ) -> Result<Option<Migration>, Problems> {
-    // The result depends neither on what a release label stands for nor on where artifacts go, so both get stand-ins.
-    let options = PlanOptions {
-        labels: ReleaseLabels::new(|_| Ok("v1.0.0".into())),
-        artifacts: ArtifactsLocation::Fixed(ARTIFACTS_PLACEHOLDER.into()),
-        ..user_options.clone()
-    };
-
+    let options = with_placeholders(user_options);
     let text = read_workflow(path)?;
+
+    // The plan of the original is what the translation is compared with.
     let planned = plan_workflow_text(path, &text, &options)?;
     let is_version_2 = planned
         .plans
@@ -49,53 +42,85 @@ pub fn migrate_workflow(
         return Ok(None);
     }
 
-    let original = Original {
+    let workflow = KinderWorkflow {
         path,
         file: source_file::load_with_imports(path, text)?,
         planned,
         options,
     };
-    let first_attempt_problems = match original.convert(Layout::Preserved) {
-        Ok(migration) => return Ok(Some(migration)),
-        Err(problems) => problems,
-    };
+    Ok(Some(workflow.migrate()?))
+}
 
-    let Ok(mut migration) = original.convert(Layout::Rewritten) else {
-        return Err(first_attempt_problems);
-    };
-    migration.notes.push(format!(
-        "its lines could not stay, so all but the comments at its top are lost: {}",
-        first_attempt_problems.first_message()
-    ));
-    Ok(Some(migration))
+/// Replaces the two options that a translation does not depend on by fixed values: the version that a release label such as
+/// `ci/latest` stands for, and the folder for artifacts.
+fn with_placeholders(options: &PlanOptions) -> PlanOptions {
+    PlanOptions {
+        labels: ReleaseLabels::new(|_| Ok("v1.0.0".into())),
+        artifacts: ArtifactsLocation::Fixed(ARTIFACTS_PLACEHOLDER.into()),
+        ..options.clone()
+    }
 }
 
 /// The workflow of version 1.
-struct Original<'a> {
+struct KinderWorkflow<'a> {
     path: &'a Path,
     file: SourceFile,
     planned: PlannedFile,
     options: PlanOptions,
 }
 
-impl Original<'_> {
-    /// Writes the workflow in version 2, with joinder's steps in place of kinder's commands. If that is impossible, or
-    /// would change its meaning, the commands stay, and a note says why.
-    fn convert(&self, layout: Layout) -> Result<Migration, Problems> {
-        let commands = self.file.commands();
-        let why_no_steps = match steps::convert_commands(&commands) {
-            Ok(steps) => match self.write_checked(steps, layout) {
-                Ok(migration) => return Ok(migration),
-                Err(problems) => problems.first_message().replace('\n', " "),
-            },
-            Err(obstacle) => obstacle.to_string(),
+impl KinderWorkflow<'_> {
+    /// Translates the workflow into joinder's language. The first attempt keeps the file's lines and comments. If that would change
+    /// its meaning, the file is written from its parsed tree instead. If both fail, the problems of the first attempt are returned.
+    fn migrate(&self) -> Result<Migration, Problems> {
+        let first_attempt_problems = match self.convert(Layout::Preserved) {
+            Ok(migration) => return Ok(migration),
+            Err(problems) => problems,
         };
 
+        let Ok(mut migration) = self.convert(Layout::Rewritten) else {
+            return Err(first_attempt_problems);
+        };
+        migration.notes.push(format!(
+            "its lines could not stay, so all but the comments at its top are lost: {}",
+            first_attempt_problems.first_message()
+        ));
+        Ok(migration)
+    }
+
+    /// Writes the workflow in joinder's language. Commands that call kinder are replaced by joinder's built-in steps, such as `join`.
+    /// If that is impossible, or would change the workflow's meaning, all commands stay, and a note says why.
+    fn convert(&self, layout: Layout) -> Result<Migration, Problems> {
+        let commands = self.file.commands();
+        let steps = match steps::convert_commands(&commands) {
+            Ok(steps) => steps,
+            Err(obstacle) => {
+                return self.write_with_commands(&commands, &obstacle.to_string(), layout);
+            }
+        };
+
+        match self.write_checked(steps, layout) {
+            Ok(migration) => Ok(migration),
+            Err(problems) => {
+                let reason = problems.first_message().replace('\n', " ");
+                self.write_with_commands(&commands, &reason, layout)
+            }
+        }
+    }
+
+    /// Writes the workflow in joinder's language, but keeps all its `commands`. If one of them calls kinder, a note gives the `reason`
+    /// why it has not become a built-in step.
+    fn write_with_commands(
+        &self,
+        commands: &[Command],
+        reason: &str,
+        layout: Layout,
+    ) -> Result<Migration, Problems> {
         let mut no_steps = Steps::default();
-        if commands.iter().any(source_file::Command::is_kinder) {
+        if commands.iter().any(Command::is_kinder) {
             no_steps
                 .notes
-                .push(format!("kinder's commands stay commands: {why_no_steps}"));
+                .push(format!("kinder's commands stay commands: {reason}"));
         }
         self.write_checked(no_steps, layout)
     }

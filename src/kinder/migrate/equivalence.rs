@@ -99,13 +99,18 @@ fn task_difference(old: &Task, new: &Task, artifacts_folder: &str) -> Option<&'s
     }
 }
 
-/// Names the first thing in which two commands differ, for a message. Where the old command has the placeholder for
-/// the artifacts folder, the new one has `artifacts_folder`.
+/// Names the first thing in which a command differs before and after the migration, for a message; `None` if nothing does.
+///
+/// The old command has a placeholder where the new one has the `artifacts_folder`, which does not count as a difference.
 fn command_difference(old: &Cmd, new: &Cmd, artifacts_folder: &str) -> Option<&'static str> {
-    let fill_in_folder = |text: &String| text.replace(ARTIFACTS_PLACEHOLDER, artifacts_folder);
-    let old_args: Vec<String> = old.args.iter().map(fill_in_folder).collect();
+    let old_program = old.program.replace(ARTIFACTS_PLACEHOLDER, artifacts_folder);
+    let old_args: Vec<String> = old
+        .args
+        .iter()
+        .map(|arg| arg.replace(ARTIFACTS_PLACEHOLDER, artifacts_folder))
+        .collect();
 
-    if fill_in_folder(&old.program) != new.program {
+    if old_program != new.program {
         Some("its command")
     } else if old_args != new.args {
         Some("its arguments")

@@ -50,7 +50,7 @@ pub(super) fn header_comments(file: &SourceFile) -> Vec<String> {
 }
 
 /// The keys at the top level of a file, each with its value and comments.
-pub(super) fn top_fields(file: &SourceFile, layout: Layout) -> Vec<Field<'_>> {
+pub(super) fn top_level_fields(file: &SourceFile, layout: Layout) -> Vec<Field<'_>> {
     map_fields(
         &file.text,
         &file.root,
@@ -60,7 +60,8 @@ pub(super) fn top_fields(file: &SourceFile, layout: Layout) -> Vec<Field<'_>> {
 }
 
 impl<'a> Field<'a> {
-    /// A field that is written from the tree alone.
+    /// A key with its value whose original lines in `source` are not used. It has no comments and an empty byte range, and
+    /// will be written from the parsed `entry`.
     fn without_lines(source: &'a str, entry: &'a MapEntry, layout: Layout) -> Self {
         Self {
             source,
@@ -94,7 +95,7 @@ impl<'a> Field<'a> {
     }
 
     /// The comment lines below its key.
-    pub(super) fn inner_comments(&self) -> Vec<String> {
+    pub(super) fn comments_below_key(&self) -> Vec<String> {
         comment_lines(self.text_from(self.range.start).lines().skip(1))
     }
 
@@ -119,30 +120,39 @@ impl<'a> Field<'a> {
         )
     }
 
-    /// The items of this field's value, each with its keys; none if the value is not a list.
-    ///
-    /// The items keep their lines and comments only if the layout is preserved and the list is written with dashes, not
-    /// in brackets.
-    pub(super) fn list(&self) -> List<'a> {
+    /// Splits the value of this YAML key into its items, if it is a list. Any other value gives an empty list.
+    pub(super) fn list_items(&self) -> List<'a> {
         let YamlValue::List(nodes) = &self.entry.node.value else {
             return List::default();
         };
-        let is_in_brackets = self.source[self.entry.node.position.start..].starts_with('[');
-        if self.layout == Layout::Preserved && !is_in_brackets {
-            return block_list(self.source, nodes, self.range.clone());
-        }
 
-        let mut list = List::default();
-        for node in nodes {
-            let fields = fields_without_lines(self.source, node, Layout::Rewritten);
-            list.items.push(Item {
-                node,
-                comments: Vec::new(),
-                fields,
-            });
+        if self.can_keep_lines_of_items() {
+            split_list_with_comments(self.source, nodes, self.range.clone())
+        } else {
+            list_without_lines(self.source, nodes)
         }
-        list
     }
+
+    /// Whether the items of this field's list can keep their original lines and comments. That needs a list with dashes: in
+    /// `[a, b]`, the items have no lines of their own.
+    fn can_keep_lines_of_items(&self) -> bool {
+        let value_text = &self.source[self.entry.node.position.start..];
+        self.layout == Layout::Preserved && !value_text.starts_with('[')
+    }
+}
+
+/// Makes a list from the parsed `nodes` of a YAML list, whose items are maps. The original lines and comments in `source` are not
+/// used; the items will be written from their parsed values.
+fn list_without_lines<'a>(source: &'a str, nodes: &'a [YamlNode]) -> List<'a> {
+    let mut list = List::default();
+    for node in nodes {
+        list.items.push(Item {
+            node,
+            comments: Vec::new(),
+            fields: fields_without_lines(source, node, Layout::Rewritten),
+        });
+    }
+    list
 }
 
 /// The keys of a map, each to be written from the parsed tree, without its original lines and comments.
@@ -153,36 +163,40 @@ fn fields_without_lines<'a>(source: &'a str, map: &'a YamlNode, layout: Layout) 
         .collect()
 }
 
-/// Cuts the text of a YAML map, which is the byte `range` of `source`, into one field for each key.
+/// Splits a YAML map, which is written in the byte `range` of the file's text `source`, into one field for each key.
 ///
-/// A field reaches from its key to the next one, except that the comment lines directly above a key belong to that key.
+/// The fields keep their original lines and comments, unless the `layout` says to rewrite the file, or the map is written in
+/// braces, where keys have no lines of their own.
 fn map_fields<'a>(
     source: &'a str,
     map: &'a YamlNode,
     range: Range<usize>,
     layout: Layout,
 ) -> Vec<Field<'a>> {
-    if layout == Layout::Rewritten || source[map.position.start..].starts_with('{') {
-        return fields_without_lines(source, map, layout);
+    let is_in_braces = source[map.position.start..].starts_with('{');
+    if layout == Layout::Rewritten || is_in_braces {
+        fields_without_lines(source, map, layout)
+    } else {
+        split_map_with_comments(source, map, range)
     }
+}
 
-    // Entries that an alias has copied into the map are written elsewhere, and have no text in the range.
-    let mut entries: Vec<&MapEntry> = map
-        .entries()
-        .iter()
-        .filter(|entry| entry.key_position.start < range.end)
-        .collect();
-    entries.sort_by_key(|entry| entry.key_position.start);
+/// Cuts the text of a YAML map, which is the byte `range` of `source`, into one field for each key.
+///
+/// A field reaches from its key to the next one, except that the comment lines directly above a key belong to that key.
+fn split_map_with_comments<'a>(
+    source: &'a str,
+    map: &'a YamlNode,
+    range: Range<usize>,
+) -> Vec<Field<'a>> {
+    let entries = entries_in_text_order(map, range.end);
 
     let mut fields = Vec::new();
     let mut comments_above_key = comments_above(source, range.start, first_byte(map));
     for (index, entry) in entries.iter().enumerate() {
         let start = entry.key_position.start;
         let (end, comments_above_next_key) = match entries.get(index + 1) {
-            Some(next) => {
-                let next_key_line = line_start(source, next.key_position.start).max(start);
-                split_trailing_comments(source, start..next_key_line, column(source, start))
-            }
+            Some(next) => find_field_end(source, start, next.key_position.start),
             None => (range.end, Vec::new()),
         };
 
@@ -192,57 +206,94 @@ fn map_fields<'a>(
             comments: comments_above_key,
             range: start..end,
             keeps_lines: true,
-            layout,
+            layout: Layout::Preserved,
         });
         comments_above_key = comments_above_next_key;
     }
     fields
 }
 
+/// The entries of a YAML map whose text ends at the byte offset `map_end`, in the order in which they are written. Entries whose
+/// keys stand after that are left out: an alias has copied them into the map from elsewhere.
+fn entries_in_text_order(map: &YamlNode, map_end: usize) -> Vec<&MapEntry> {
+    let mut entries: Vec<&MapEntry> = map
+        .entries()
+        .iter()
+        .filter(|entry| entry.key_position.start < map_end)
+        .collect();
+    entries.sort_by_key(|entry| entry.key_position.start);
+    entries
+}
+
+/// Given the byte offsets of two neighbouring keys, returns where the first one's value ends, and the comments above the second.
+fn find_field_end(source: &str, key: usize, next_key: usize) -> (usize, Vec<String>) {
+    let next_key_line = line_start(source, next_key).max(key);
+    split_trailing_comments(source, key..next_key_line, column(source, key))
+}
+
 /// Cuts the text of a YAML list with dashes, which is the byte `range` of `source`, into one item for each of its `nodes`.
 ///
 /// An item reaches from its dash to the next one, except that the comment lines directly above a dash belong to that item.
-fn block_list<'a>(source: &'a str, nodes: &'a [YamlNode], range: Range<usize>) -> List<'a> {
+fn split_list_with_comments<'a>(
+    source: &'a str,
+    nodes: &'a [YamlNode],
+    range: Range<usize>,
+) -> List<'a> {
     let mut items = Vec::new();
-    let mut pending_comments = match nodes.first() {
-        Some(first) => comments_above(source, range.start, first_byte(first)),
-        None => Vec::new(),
-    };
+    let mut comments_below_previous = Vec::new();
 
     for (index, node) in nodes.iter().enumerate() {
-        let dash_position = dash_before(source, node);
-        let start = first_byte(node);
-        let next_item_start = match nodes.get(index + 1) {
-            Some(next) => line_start(source, dash_before(source, next)),
-            None => range.end,
-        };
-        let (end, comments_below) = split_trailing_comments(
-            source,
-            start..next_item_start,
-            column(source, dash_position),
-        );
-
-        // Comments may also stand between the dash and the item's first key. For the first item, those on lines of
-        // their own were already collected before the loop, so only the dash's line is left.
-        let after_dash = source.get(dash_position + 1..start).unwrap_or_default();
-        if index == 0 {
-            pending_comments.extend(comment_lines(after_dash.lines().take(1)));
+        let comments = if index == 0 {
+            comments_of_first_item(source, node, range.start)
         } else {
-            pending_comments.extend(comment_lines(after_dash.lines()));
-        }
+            let comments_after_dash = comment_lines(text_after_dash(source, node).lines());
+            [comments_below_previous, comments_after_dash].concat()
+        };
 
+        let (end, comments_below) = find_item_end(source, node, nodes.get(index + 1), range.end);
+        let fields = map_fields(source, node, first_byte(node)..end, Layout::Preserved);
         items.push(Item {
             node,
-            comments: pending_comments,
-            fields: map_fields(source, node, start..end, Layout::Preserved),
+            comments,
+            fields,
         });
-        pending_comments = comments_below;
+        comments_below_previous = comments_below;
     }
 
     List {
         items,
-        trailing_comments: pending_comments,
+        trailing_comments: comments_below_previous,
     }
+}
+
+/// The comments of a list's first item: the comment lines from `list_start` to its first key, and a comment on the line of its dash.
+fn comments_of_first_item(source: &str, item: &YamlNode, list_start: usize) -> Vec<String> {
+    let mut comments = comments_above(source, list_start, first_byte(item));
+    let rest_of_dash_line = text_after_dash(source, item).lines().take(1);
+    comments.extend(comment_lines(rest_of_dash_line));
+    comments
+}
+
+/// The text between the dash of a list item and its first key, where comments may stand.
+fn text_after_dash<'a>(source: &'a str, item: &YamlNode) -> &'a str {
+    let after_dash = dash_before(source, item) + 1;
+    source.get(after_dash..first_byte(item)).unwrap_or_default()
+}
+
+/// Returns the byte offset in `source` at which an `item` of a YAML list ends, and the comment lines below it. Those reach to the
+/// dash of the `next_item`, or, below the last item, to `list_end`.
+fn find_item_end(
+    source: &str,
+    item: &YamlNode,
+    next_item: Option<&YamlNode>,
+    list_end: usize,
+) -> (usize, Vec<String>) {
+    let end_of_comments = match next_item {
+        Some(next) => line_start(source, dash_before(source, next)),
+        None => list_end,
+    };
+    let dash_column = column(source, dash_before(source, item));
+    split_trailing_comments(source, first_byte(item)..end_of_comments, dash_column)
 }
 
 /// The byte offset of the dash that begins a list item.

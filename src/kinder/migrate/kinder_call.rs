@@ -43,6 +43,10 @@ impl DroppedFlag {
     }
 }
 
+fn has_nonzero_digit(text: &str) -> bool {
+    text.contains(|c| matches!(c, '1'..='9'))
+}
+
 impl KinderCall {
     /// Splits the arguments of a command as kinder would: into flags with their values, positional arguments, and
     /// whatever follows `--`. `None` if the command is not kinder.
@@ -76,17 +80,18 @@ impl KinderCall {
         Some(call)
     }
 
-    /// Records a flag. Flags that do not change what happens to the cluster are dropped, so that they do not keep the
-    /// call from becoming one of joinder's steps. Some of those are remembered for a note to the user.
+    /// Records a flag of this command line of kinder, which is to be replaced by one of joinder's built-in steps.
+    ///
+    /// A flag in `self.flags` prevents that unless the step supports it. So flags that do not change what happens to the cluster are
+    /// left out; those in `self.dropped_flags` are mentioned in a note to the user.
     fn add_flag(&mut self, name: &str, value: String) {
-        let is_above_zero = value.contains(|digit| matches!(digit, '1'..='9'));
         match name {
             "loglevel" => {}
             "kubeadm-verbosity" => {
                 self.dropped_flags.insert(DroppedFlag::KubeadmVerbosity);
             }
-            // A step always waits. `--wait=0` therefore stays among the flags, and prevents the conversion.
-            "wait" if is_above_zero => {
+            // A step always waits, so it can stand in for `--wait=5m`, but not for `--wait=0s`.
+            "wait" if has_nonzero_digit(&value) => {
                 self.dropped_flags.insert(DroppedFlag::Wait);
             }
             _ => {

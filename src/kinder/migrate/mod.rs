@@ -14,4 +14,4 @@ mod steps;
 mod values;
 mod writer;
 
-pub use convert::{Migration, migrate_workflow};
+pub(crate) use convert::{Migration, migrate_workflow};

@@ -29,7 +29,7 @@ fn needs_no_quotes(text: &str) -> bool {
 }
 
 /// As [`quoted`], for a text between brackets or braces.
-pub(super) fn quoted_in_flow(text: &str) -> String {
+pub(super) fn quoted_in_brackets(text: &str) -> String {
     if needs_no_quotes(text) && text.contains([',', ':']) {
         format!("'{text}'")
     } else {
@@ -37,7 +37,8 @@ pub(super) fn quoted_in_flow(text: &str) -> String {
     }
 }
 
-/// As [`quoted`], but `3` stays a number.
+/// Writes a text as a YAML scalar. A short whole number such as `3` stays unquoted, so that it is read as a number. Anything
+/// else is quoted if necessary.
 pub(super) fn number_or_text(text: &str) -> String {
     const MAX_DIGITS: usize = 9;
 
@@ -51,8 +52,8 @@ pub(super) fn number_or_text(text: &str) -> String {
 }
 
 /// A list of texts on one line.
-pub(super) fn flow_list(items: &[String]) -> String {
-    let items: Vec<String> = items.iter().map(|item| quoted_in_flow(item)).collect();
+pub(super) fn bracketed_list(items: &[String]) -> String {
+    let items: Vec<String> = items.iter().map(|item| quoted_in_brackets(item)).collect();
     format!("[{}]", items.join(", "))
 }
 
@@ -88,6 +89,6 @@ mod tests {
             [number_or_text("3"), number_or_text("{{ .n }}")],
             ["3", "'{{ .n }}'"]
         );
-        assert_eq!(flow_list(&["a".into(), "b,c".into()]), "[a, 'b,c']");
+        assert_eq!(bracketed_list(&["a".into(), "b,c".into()]), "[a, 'b,c']");
     }
 }

@@ -24,8 +24,9 @@ pub(super) struct Command {
     pub(super) has_working_dir: bool,
 }
 
-/// Parses the `text` of a workflow, and the files that it imports. The workflow must have been planned before, which
-/// rules out a circle of imports.
+/// Parses the `text` of the workflow at `path`, and the files that it imports. Any problem in them is an error.
+///
+/// The caller must have checked that the files do not import each other in a circle, which planning the workflow does.
 pub(super) fn load_with_imports(path: &Path, text: String) -> Result<SourceFile, Problems> {
     let mut sources = Sources::default();
     let mut problems = Vec::new();
@@ -36,6 +37,7 @@ pub(super) fn load_with_imports(path: &Path, text: String) -> Result<SourceFile,
         Err(fatal_problem) => problems.push(fatal_problem),
     }
 
+    // The error includes the texts in `sources`, so that it can quote the lines of its problems.
     let has_skipped_checks = false;
     Err(Problems::new(sources, problems, has_skipped_checks))
 }

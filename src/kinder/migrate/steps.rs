@@ -7,21 +7,29 @@ use std::collections::BTreeSet;
 use thiserror::Error;
 
 use super::kinder_call::{DroppedFlag, KinderCall};
-use super::quote::{flow_list, number_or_text, quoted, quoted_in_flow};
+use super::quote::{bracketed_list, number_or_text, quoted, quoted_in_brackets};
 use super::source_file::Command;
 
-const CREATE: (&str, &str) = ("create", "cluster");
-const INIT: (&str, &str) = ("do", "kubeadm-init");
-const JOIN: (&str, &str) = ("do", "kubeadm-join");
-const RESET: (&str, &str) = ("do", "kubeadm-reset");
-const EXPORT: (&str, &str) = ("export", "logs");
-const DELETE: (&str, &str) = ("delete", "cluster");
+// Subcommands of kinder, by their first two words.
+const CREATE_CLUSTER: (&str, &str) = ("create", "cluster");
+const DO_KUBEADM_INIT: (&str, &str) = ("do", "kubeadm-init");
+const DO_KUBEADM_JOIN: (&str, &str) = ("do", "kubeadm-join");
+const DO_KUBEADM_RESET: (&str, &str) = ("do", "kubeadm-reset");
+const EXPORT_LOGS: (&str, &str) = ("export", "logs");
+const DELETE_CLUSTER: (&str, &str) = ("delete", "cluster");
+/// Actions of `kinder do` that change the cluster, and that are not converted to a step.
+const ACTIONS_WITHOUT_STEP: [&str; 4] = [
+    "kubeadm-upgrade",
+    "setup-external-ca",
+    "copy-certs",
+    "loadbalancer",
+];
 
 /// The steps of a workflow, as YAML.
 #[derive(Debug, Default)]
 pub(super) struct Steps {
     /// The lines below `cluster:`.
-    pub(super) cluster: Vec<String>,
+    pub(super) cluster_keys: Vec<String>,
     /// For each task its step, such as `init: {}`; `None` if it stays a command.
     tasks: Vec<Option<String>>,
     /// What the steps do in another way than the commands.
@@ -59,53 +67,63 @@ pub(super) enum Obstacle {
     Arguments(&'static str),
 }
 
-/// Converts the calls of kinder among the commands of all tasks into joinder's steps. Other commands stay as they are.
+/// Takes the commands of a workflow, one for each task, and converts those that call kinder into joinder's built-in steps. Other
+/// commands stay as they are.
 ///
-/// Steps only work on a cluster that steps have made. So if any call that changes the cluster cannot be converted, none
-/// is, and the error says why.
+/// Steps only work on a cluster that steps have made. So if a single call that changes the cluster cannot be converted, the whole
+/// conversion fails, and the error says why.
 pub(super) fn convert_commands(commands: &[Command]) -> Result<Steps, Obstacle> {
-    let call_of_each_task: Vec<Option<KinderCall>> =
-        commands.iter().map(KinderCall::parse).collect();
-    let kinder_calls: Vec<&KinderCall> = call_of_each_task.iter().flatten().collect();
+    let kinder_calls: Vec<KinderCall> = commands.iter().filter_map(KinderCall::parse).collect();
     let create = find_only_create(&kinder_calls)?;
 
     let mut step_of_each_task = Vec::new();
-    for call in &call_of_each_task {
-        let step = match call {
-            Some(call) => convert_call(call, create.cluster_name())?,
-            None => None,
-        };
-        step_of_each_task.push(step);
+    for command in commands {
+        step_of_each_task.push(convert_command(command, create.cluster_name())?);
     }
+    check_init_follows_create(&kinder_calls)?;
 
-    let init_position = find_position(&kinder_calls, INIT).ok_or(Obstacle::NoInit)?;
-    if let Some(create_position) = find_position(&kinder_calls, CREATE)
-        && init_position < create_position
-    {
-        return Err(Obstacle::InitBeforeCreate);
-    }
-
-    let mut cluster = cluster_keys(create);
-    if find_position(&kinder_calls, JOIN).is_some() {
+    let mut cluster_keys = cluster_keys(create);
+    let has_join = find_position(&kinder_calls, DO_KUBEADM_JOIN).is_some();
+    if has_join {
         // Nodes join with a token by default in kinder, but with a discovery file in joinder.
-        cluster.push("discovery: token".into());
+        cluster_keys.push("discovery: token".into());
     }
+
     Ok(Steps {
-        cluster,
+        cluster_keys,
         tasks: step_of_each_task,
         notes: describe_differences(&kinder_calls),
     })
 }
 
-fn find_position(calls: &[&KinderCall], subcommand: (&str, &str)) -> Option<usize> {
+/// The step that replaces a command on `cluster`, as a line of YAML; `None` if it stays a command.
+fn convert_command(command: &Command, cluster: &str) -> Result<Option<String>, Obstacle> {
+    match KinderCall::parse(command) {
+        Some(call) => convert_call(&call, cluster),
+        None => Ok(None),
+    }
+}
+
+/// Fails unless the calls include `kinder do kubeadm-init`, and that does not come before `kinder create cluster`.
+fn check_init_follows_create(calls: &[KinderCall]) -> Result<(), Obstacle> {
+    let init_position = find_position(calls, DO_KUBEADM_INIT).ok_or(Obstacle::NoInit)?;
+    match find_position(calls, CREATE_CLUSTER) {
+        Some(create_position) if init_position < create_position => Err(Obstacle::InitBeforeCreate),
+        _ => Ok(()),
+    }
+}
+
+fn find_position(calls: &[KinderCall], subcommand: (&str, &str)) -> Option<usize> {
     calls
         .iter()
         .position(|call| call.subcommand() == subcommand)
 }
 
 /// The call `kinder create cluster`, of which there must be exactly one.
-fn find_only_create<'a>(calls: &[&'a KinderCall]) -> Result<&'a KinderCall, Obstacle> {
-    let mut creates = calls.iter().filter(|call| call.subcommand() == CREATE);
+fn find_only_create(calls: &[KinderCall]) -> Result<&KinderCall, Obstacle> {
+    let mut creates = calls
+        .iter()
+        .filter(|call| call.subcommand() == CREATE_CLUSTER);
     let create = creates.next().ok_or(Obstacle::NoCluster)?;
     if creates.next().is_some() {
         Err(Obstacle::SeveralClusters)
@@ -133,12 +151,12 @@ fn cluster_keys(create: &KinderCall) -> Vec<String> {
 }
 
 /// Notes for the user on what joinder's steps do differently from these calls of kinder, which they replace.
-fn describe_differences(calls: &[&KinderCall]) -> Vec<String> {
+fn describe_differences(calls: &[KinderCall]) -> Vec<String> {
     let mut notes = Vec::new();
 
     let mut kubeadm_calls = calls
         .iter()
-        .filter(|call| matches!(call.subcommand(), INIT | JOIN));
+        .filter(|call| matches!(call.subcommand(), DO_KUBEADM_INIT | DO_KUBEADM_JOIN));
     if kubeadm_calls.any(|call| call.flag("copy-certs") != Some("auto")) {
         notes.push(
             "kubeadm uploads the certificates, as with --copy-certs=auto; kinder copied them"
@@ -152,23 +170,21 @@ fn describe_differences(calls: &[&KinderCall]) -> Vec<String> {
     notes
 }
 
-/// Translates a call of kinder into one of joinder's steps, as a line of YAML. `None` if the call does not change the
-/// cluster, and so can stay a command. It is an error if it changes the cluster in a way that no step does, or is not
-/// about `cluster`.
+/// Translates a command line of kinder, by its first two words, into one of joinder's built-in steps, as a line of YAML.
+/// `None` if the command does not change the cluster, and so can stay a command.
+///
+/// It is an error if the command changes the cluster in a way that no step does, or names another cluster than `cluster`.
 fn convert_call(call: &KinderCall, cluster: &str) -> Result<Option<String>, Obstacle> {
     let step = match call.subcommand() {
-        CREATE => "create: {}".to_owned(),
-        INIT => "init: {}".to_owned(),
-        JOIN => join_step(call)?,
-        RESET => reset_step(call)?,
+        CREATE_CLUSTER => "create: {}".to_owned(),
+        DO_KUBEADM_INIT => "init: {}".to_owned(),
+        DO_KUBEADM_JOIN => join_step(call)?,
+        DO_KUBEADM_RESET => reset_step(call)?,
         ("exec", _) => exec_step(call)?,
         ("cp", _) => copy_step(call)?,
-        EXPORT => export_step(call)?,
-        DELETE => "delete: {}".to_owned(),
-        (
-            "do",
-            action @ ("kubeadm-upgrade" | "setup-external-ca" | "copy-certs" | "loadbalancer"),
-        ) => {
+        EXPORT_LOGS => export_step(call)?,
+        DELETE_CLUSTER => "delete: {}".to_owned(),
+        ("do", action) if ACTIONS_WITHOUT_STEP.contains(&action) => {
             return Err(Obstacle::Action(action.to_owned()));
         }
         _ => return Ok(None),
@@ -181,15 +197,15 @@ fn convert_call(call: &KinderCall, cluster: &str) -> Result<Option<String>, Obst
 /// The flags, other than `--name`, that the call's step can express.
 fn supported_flags(call: &KinderCall) -> &'static [&'static str] {
     match call.subcommand() {
-        CREATE => &[
+        CREATE_CLUSTER => &[
             "image",
             "control-plane-nodes",
             "worker-nodes",
             "external-load-balancer",
         ],
-        INIT => &["copy-certs"],
-        JOIN => &["copy-certs", "only-node", "discovery-mode"],
-        RESET => &["only-node"],
+        DO_KUBEADM_INIT => &["copy-certs"],
+        DO_KUBEADM_JOIN => &["copy-certs", "only-node", "discovery-mode"],
+        DO_KUBEADM_RESET => &["only-node"],
         _ => &[],
     }
 }
@@ -246,11 +262,14 @@ fn exec_step(call: &KinderCall) -> Result<String, Obstacle> {
     let [_exec, node, command @ ..] = call.positionals.as_slice() else {
         return Err(Obstacle::Arguments("exec"));
     };
+    // The name of a container becomes joinder's short name, such as `cp2`. Anything else, such as kinder's `@all`, stays.
     let nodes = node_selector(node).unwrap_or_else(|| node.clone());
+    let argv = [command, &call.trailing_args].concat();
+
     Ok(format!(
         "exec: {{nodes: {}, command: {}}}",
-        quoted_in_flow(&nodes),
-        flow_list(&[command, &call.trailing_args].concat())
+        quoted_in_brackets(&nodes),
+        bracketed_list(&argv)
     ))
 }
 
@@ -262,8 +281,8 @@ fn copy_step(call: &KinderCall) -> Result<String, Obstacle> {
     };
     Ok(format!(
         "copy: {{from: {}, to: {}}}",
-        quoted_in_flow(from),
-        quoted_in_flow(to)
+        quoted_in_brackets(from),
+        quoted_in_brackets(to)
     ))
 }
 
@@ -273,7 +292,7 @@ fn export_step(call: &KinderCall) -> Result<String, Obstacle> {
     refuse_working_dir(call)?;
     Ok(match call.positionals.as_slice() {
         [_export, _logs, dir] if !is_artifacts_folder(dir) => {
-            format!("export: {{to: {}}}", quoted_in_flow(dir))
+            format!("export: {{to: {}}}", quoted_in_brackets(dir))
         }
         _ => "export: {}".to_owned(),
     })
@@ -405,7 +424,7 @@ mod tests {
                 "{flag}: {steps:?}"
             );
         }
-        assert_eq!(steps.cluster, ["name: kind", "discovery: token"]);
+        assert_eq!(steps.cluster_keys, ["name: kind", "discovery: token"]);
 
         let steps = convert_lines(&[
             "create cluster",
@@ -413,7 +432,7 @@ mod tests {
         ])
         .expect("all have steps");
         assert!(steps.notes.is_empty(), "{steps:?}");
-        assert_eq!(steps.cluster, ["name: kind"]);
+        assert_eq!(steps.cluster_keys, ["name: kind"]);
     }
 
     #[test]

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::comments::column;
 use super::fields::Field;
-use super::quote::{escape_templates, quoted, quoted_in_flow};
+use super::quote::{escape_templates, quoted, quoted_in_brackets};
 use crate::kinder::language::task_timeout;
 use crate::kinder::language::tree::scalar_text;
 use crate::workflow::DurationSpec;
@@ -25,38 +25,42 @@ pub(super) enum ValueKind {
     Version,
 }
 
-/// Writes a key and its value as YAML for version 2, under the name `key` and without indentation.
+/// Writes a key and its value from a kinder workflow as YAML for joinder's language, under the name `key` and without indentation.
+/// `kind` says how the value is used, which decides how it must be written.
 ///
-/// If possible, the field's original lines are kept, with their comments, and only what version 2 would read
-/// differently is replaced. Otherwise the field is written on one line from the parsed tree.
+/// If possible, the field's original lines are kept, with their comments. Otherwise it is written on one line from the parsed tree.
 pub(super) fn write_field(field: &Field<'_>, key: &str, kind: ValueKind) -> String {
-    let entry = field.entry;
+    let value = &field.entry.node;
     // Keeping the lines would lose the blank lines at the end of a block scalar.
     let ends_with_blank_line =
-        matches!(&entry.node.value, YamlValue::Scalar(scalar) if scalar.text.ends_with("\n\n"));
-    if !field.keeps_lines || ends_with_blank_line {
-        return format!(
-            "{}: {}\n",
-            quoted(key),
-            write_on_one_line(&entry.node, kind)
-        );
-    }
+        matches!(&value.value, YamlValue::Scalar(scalar) if scalar.text.ends_with("\n\n"));
 
+    if field.keeps_lines && !ends_with_blank_line {
+        edit_original_lines(field, key, kind)
+    } else {
+        format!("{}: {}\n", quoted(key), write_on_one_line(value, kind))
+    }
+}
+
+/// Returns the lines of a key and its value as they stand in a kinder workflow, without their indentation, and with two changes: the
+/// key is spelled as `key`, and whatever joinder's language would read differently in a value of this `kind` is replaced.
+fn edit_original_lines(field: &Field<'_>, key: &str, kind: ValueKind) -> String {
     let mut editor = Editor {
         source: field.source,
         kind,
         edits: Vec::new(),
     };
-    let key_range = entry.key_position.start..entry.key_position.end;
-    let written_key = field.source[key_range.clone()].trim_matches(['"', '\'']);
-    if written_key != key {
-        editor.replace(key_range, quoted(key));
-    }
-    editor.edit_value(&entry.node, entry.key_position.end);
 
-    let edited = editor.apply(field.range.clone());
+    let key_range = field.entry.key_position.start..field.entry.key_position.end;
+    let original_key = field.source[key_range.clone()].trim_matches(['"', '\'']);
+    if original_key != key {
+        editor.replace(key_range.clone(), quoted(key));
+    }
+    editor.edit_value(&field.entry.node, key_range.end);
+
+    let edited_lines = editor.apply(field.range.clone());
     let indentation = column(field.source, field.range.start);
-    dedent(&edited, indentation)
+    dedent(&edited_lines, indentation)
 }
 
 /// Collects changes to the text of a file.
@@ -69,6 +73,21 @@ struct Editor<'a> {
 struct Edit {
     range: Range<usize>,
     replacement: String,
+}
+
+/// How a scalar is written in a file.
+enum Notation {
+    /// `key: *name`
+    Alias,
+    /// `key:`
+    Omitted,
+    /// `key: yes`
+    UnquotedLine,
+    /// `key: !!str 1.30`, with the byte offset of the tag.
+    TaggedAsText {
+        tag_start: usize,
+    },
+    QuotedOrMultiline,
 }
 
 impl Editor<'_> {
@@ -90,46 +109,55 @@ impl Editor<'_> {
         }
     }
 
-    /// Records the edit, if any, that makes version 2 of the workflow language read a scalar as version 1 does.
-    /// `key_end` is the byte offset at which the scalar's key ends.
+    /// Records the edit, if any, that makes joinder's workflow language (YAML 1.2) read a scalar as kinder's (YAML 1.1) does. The edit
+    /// depends on how the scalar is written. `key_end` is the byte offset at which the scalar's key ends.
     fn edit_scalar(&mut self, node: &YamlNode, scalar: &YamlScalar, key_end: usize) {
         let start = node.position.start;
         let end = node.position.end;
-        let written = &self.source[start..end];
-        let is_alias = written.starts_with('*');
-        if is_alias {
-            return;
-        }
+        let converted = convert_scalar(node, scalar, self.kind);
+        let needs_conversion = !means_the_same(node, scalar, self.kind);
 
-        let replacement = convert_scalar(node, scalar, self.kind);
-        let changes_meaning = !means_the_same(node, scalar, self.kind);
-
-        // `key:` without a value: the value is inserted.
-        if is_omitted(scalar, written) {
-            let position = self.after_colon(key_end);
-            self.replace(position..position, format!(" {replacement}"));
-            return;
-        }
-
-        // An unquoted value on one line, such as `yes`, is replaced as a whole.
-        if scalar.style == ScalarStyle::Plain && written.trim_end() == scalar.text {
-            if changes_meaning {
-                self.replace(start..start + scalar.text.len(), replacement);
+        match self.notation_of(node, scalar) {
+            Notation::Alias => {}
+            Notation::Omitted => {
+                let position = self.after_colon(key_end);
+                self.replace(position..position, format!(" {converted}"));
             }
-            return;
+            Notation::UnquotedLine => {
+                if needs_conversion {
+                    self.replace(start..start + scalar.text.len(), converted);
+                }
+            }
+            // Quotes take the place of the tag `!!str`.
+            Notation::TaggedAsText { tag_start } => {
+                self.replace(tag_start..end, quoted(&scalar.text));
+            }
+            // Both languages read the same text here. It only needs an edit if they use that text differently.
+            Notation::QuotedOrMultiline => match self.kind {
+                ValueKind::Timeout if needs_conversion => self.replace(start..end, converted),
+                ValueKind::Literal => self.escape_template_braces(start, scalar),
+                _ => {}
+            },
         }
+    }
 
-        // `!!str 1.30`: quotes take the place of the tag.
-        if let Some(before_tag) = self.source[..start].trim_end().strip_suffix("!!str") {
-            self.replace(before_tag.len()..end, quoted(&scalar.text));
-            return;
-        }
+    /// Finds out from the file's text how a YAML scalar is written there.
+    fn notation_of(&self, node: &YamlNode, scalar: &YamlScalar) -> Notation {
+        let text_before = self.source[..node.position.start].trim_end();
+        let written = &self.source[node.position.start..node.position.end];
 
-        // The value is quoted or spans several lines, so both versions read the same text.
-        match self.kind {
-            ValueKind::Timeout if changes_meaning => self.replace(start..end, replacement),
-            ValueKind::Literal => self.escape_template_braces(start, scalar),
-            _ => {}
+        if written.starts_with('*') {
+            Notation::Alias
+        } else if is_omitted(scalar, written) {
+            Notation::Omitted
+        } else if scalar.style == ScalarStyle::Plain && written.trim_end() == scalar.text {
+            Notation::UnquotedLine
+        } else if let Some(before_tag) = text_before.strip_suffix("!!str") {
+            Notation::TaggedAsText {
+                tag_start: before_tag.len(),
+            }
+        } else {
+            Notation::QuotedOrMultiline
         }
     }
 
@@ -262,7 +290,7 @@ fn write_on_one_line(node: &YamlNode, kind: ValueKind) -> String {
 
 fn write_list_item(node: &YamlNode, kind: ValueKind) -> String {
     match &node.value {
-        YamlValue::Scalar(scalar) => quoted_in_flow(&scalar_text(scalar)),
+        YamlValue::Scalar(scalar) => quoted_in_brackets(&scalar_text(scalar)),
         YamlValue::List(_) | YamlValue::Map(_) => write_on_one_line(node, kind),
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::fields::{Field, Item, Layout, header_comments, top_fields};
+use super::fields::{Field, Item, Layout, header_comments, top_level_fields};
 use super::quote::{escape_templates, quoted};
 use super::source_file::{SourceFile, text_value};
 use super::steps::Steps;
@@ -12,8 +12,10 @@ use crate::kinder::language::tree::find_value;
 /// The default of version 1. That of version 2 is longer.
 const DEFAULT_TIMEOUT: &str = "timeout: 5m\n";
 
-/// Writes one of kinder's workflows, with everything that it imports, as a single file in version 2 of the workflow
-/// language. `steps` replace the commands that could be converted, and their notes become comments at the top.
+/// Writes one of kinder's workflows, with everything that it imports, as a single YAML file in joinder's language.
+///
+/// `steps` has the built-in steps that replace kinder's commands, the settings of their cluster, and notes, which become
+/// comments at the top. `layout` says whether the original lines and comments are kept.
 pub(super) fn write_workflow(file: &SourceFile, steps: &Steps, layout: Layout) -> String {
     let mut text = join_lines(header_comments(file));
     text += &join_lines(steps.notes.iter().map(|note| format!("# {note}.")));
@@ -22,9 +24,9 @@ pub(super) fn write_workflow(file: &SourceFile, steps: &Steps, layout: Layout) -
     for key in ["vars", "env"] {
         let mut defined_names = BTreeSet::new();
         let variables = write_variables(file, key, layout, &mut defined_names);
-        text += &section(key, &variables);
+        text += &write_section(key, &variables);
     }
-    text += &section("cluster", &join_lines(&steps.cluster));
+    text += &write_section("cluster", &join_lines(&steps.cluster_keys));
 
     let mut task_writer = TaskWriter {
         steps,
@@ -38,7 +40,7 @@ pub(super) fn write_workflow(file: &SourceFile, steps: &Steps, layout: Layout) -
 /// Writes the keys `version` and `summary` with their comments, in the order that they have in the file.
 fn write_version_and_summary(file: &SourceFile, layout: Layout) -> String {
     let mut text = String::new();
-    for field in top_fields(file, layout) {
+    for field in top_level_fields(file, layout) {
         let written = if field.has_key("version") {
             write_field(&field, "version", ValueKind::Version)
         } else if field.has_key("summary") {
@@ -52,8 +54,8 @@ fn write_version_and_summary(file: &SourceFile, layout: Layout) -> String {
     text
 }
 
-/// Writes the entries below `key`, which is `vars` or `env`: first those of the file, then those of its imports.
-/// `defined_names` collects the names that were written; a later entry with such a name is left out.
+/// Writes the variables that a workflow defines below `key`, which is `vars` or `env`: first its own, then those of the files that it
+/// imports. The first definition of a name wins; `defined_names` collects the names that were written so far.
 fn write_variables(
     file: &SourceFile,
     key: &str,
@@ -61,27 +63,35 @@ fn write_variables(
     defined_names: &mut BTreeSet<String>,
 ) -> String {
     let mut text = String::new();
-    for map in top_fields(file, layout)
-        .iter()
-        .filter(|field| field.has_key(key))
-    {
-        text += &join_lines(&map.comments);
-        text += &join_lines(map.comment_after_key());
-
-        for variable in map.fields() {
-            text += &join_lines(&variable.comments);
-            let is_new_name = defined_names.insert(variable.entry.key.clone());
-            if is_new_name {
-                text += &write_field(&variable, &variable.entry.key, ValueKind::Template);
-            }
+    for field in top_level_fields(file, layout) {
+        if field.has_key(key) {
+            text += &write_new_variables(&field, defined_names);
         }
     }
 
-    for import in file.imports.iter().flatten() {
-        let imported = write_variables(import, key, layout, defined_names);
-        if !imported.is_empty() {
-            text += &join_lines([format!("# of {}", import.name())]);
-            text += &imported;
+    let imported_files = file.imports.iter().flatten();
+    for imported_file in imported_files {
+        let imported_variables = write_variables(imported_file, key, layout, defined_names);
+        if !imported_variables.is_empty() {
+            text += &join_lines([format!("# of {}", imported_file.name())]);
+            text += &imported_variables;
+        }
+    }
+    text
+}
+
+/// Writes the entries of a workflow's YAML `map` of variables, and adds their names to `defined_names`. A variable whose name is
+/// there already is left out. All comments stay.
+fn write_new_variables(map: &Field<'_>, defined_names: &mut BTreeSet<String>) -> String {
+    let mut text = join_lines(&map.comments) + &join_lines(map.comment_after_key());
+
+    for variable in map.fields() {
+        text += &join_lines(&variable.comments);
+
+        let name = &variable.entry.key;
+        let is_new_name = defined_names.insert(name.clone());
+        if is_new_name {
+            text += &write_field(&variable, name, ValueKind::Template);
         }
     }
     text
@@ -114,7 +124,7 @@ impl TaskKey {
     /// Takes the place of a field, and keeps its comments.
     fn replacing(field: &Field<'_>, text: String) -> Self {
         Self {
-            comments: [field.comments.clone(), field.inner_comments()].concat(),
+            comments: [field.comments.clone(), field.comments_below_key()].concat(),
             text,
         }
     }
@@ -124,7 +134,7 @@ impl TaskWriter<'_> {
     /// Writes the tasks of a file as items of a YAML list, with their comments. A task that imports another file is
     /// replaced by the tasks of that file.
     fn write_tasks(&mut self, file: &SourceFile) -> String {
-        let Some(tasks_field) = top_fields(file, self.layout)
+        let Some(tasks_field) = top_level_fields(file, self.layout)
             .into_iter()
             .find(|field| field.has_key("tasks"))
         else {
@@ -133,7 +143,8 @@ impl TaskWriter<'_> {
         let mut text =
             join_lines(&tasks_field.comments) + &join_lines(tasks_field.comment_after_key());
 
-        let list = tasks_field.list();
+        // `file.imports` has an entry for each task: the file that it imports, if any.
+        let list = tasks_field.list_items();
         for (task, import) in list.items.iter().zip(&file.imports) {
             text += &join_lines(&task.comments);
             text += &match import {
@@ -144,14 +155,14 @@ impl TaskWriter<'_> {
         text + &join_lines(list.trailing_comments)
     }
 
-    /// Writes the tasks of the file that `task` imports. The importing task itself disappears, so its comments go above
-    /// them.
+    /// Writes the tasks of the `imported` file in the place of the `task` that imports it. Above them go all comments of that
+    /// task, a comment that names the file, and the comments from the top of the file.
     fn write_import(&mut self, task: &Item<'_>, imported: &SourceFile) -> String {
         let mut comments = Vec::new();
         for field in &task.fields {
             comments.extend(field.comments.clone());
             comments.extend(field.comment_after_value());
-            comments.extend(field.inner_comments());
+            comments.extend(field.comments_below_key());
         }
         comments.push(format!("# tasks of {}", imported.name()));
         comments.extend(header_comments(imported));
@@ -159,29 +170,28 @@ impl TaskWriter<'_> {
         join_lines(comments) + &self.write_tasks(imported)
     }
 
-    /// Writes the next task as an item of a YAML list, for version 2 of the workflow language.
+    /// Writes the next task of a kinder workflow as an item of a YAML list, in joinder's language.
     ///
-    /// Its command is replaced by one of joinder's steps if it was converted. The task gets a unique name, which version 2
-    /// requires, and an explicit timeout, because version 2 has a longer default.
+    /// Its command is replaced if `self.steps` has a built-in step for it. The task gets a unique name, which joinder requires, and an
+    /// explicit timeout, because joinder's default is longer than kinder's.
     fn write_task(&mut self, task: &Item<'_>) -> String {
         let step = self.steps.step_for_task(self.written_count);
         self.written_count += 1;
 
         let old_name = text_value(task.node, "name");
         let new_name = self.reserve_unique_name(&old_name);
-        let was_unnamed = old_name.is_empty();
 
         let mut keys = Vec::new();
-        if was_unnamed {
+        if old_name.is_empty() {
             keys.push(TaskKey::added(format!("name: {new_name}\n")));
         }
         for field in &task.fields {
-            let is_outdated_name = field.has_key("name") && new_name != old_name;
-            if !is_outdated_name {
-                keys.extend(convert_key(field, step));
-            } else if !was_unnamed {
-                keys.push(renamed_key(field, &new_name));
-            }
+            let converted_key = if field.has_key("name") {
+                convert_name_key(field, &old_name, &new_name)
+            } else {
+                convert_key(field, step)
+            };
+            keys.extend(converted_key);
         }
         if find_value(task.node, "timeout").is_none() {
             keys.push(TaskKey::added(DEFAULT_TIMEOUT.to_owned()));
@@ -210,35 +220,49 @@ impl TaskWriter<'_> {
     }
 }
 
-/// A task's key `name` with a new value, and with the comments of the old one.
-fn renamed_key(field: &Field<'_>, name: &str) -> TaskKey {
-    let comment = field
-        .comment_after_value()
-        .map(|comment| format!("   {comment}"))
-        .unwrap_or_default();
-    TaskKey {
+/// Writes `field`, the key `name` of a task, with `new_name` as its value and with its original comments. `None` if the `old_name` is
+/// empty, because such a task gets a new key instead.
+fn convert_name_key(field: &Field<'_>, old_name: &str, new_name: &str) -> Option<TaskKey> {
+    if old_name.is_empty() {
+        return None;
+    }
+    if new_name == old_name {
+        return translate_key(field);
+    }
+
+    let value = quoted(&escape_templates(new_name));
+    let text = match field.comment_after_value() {
+        Some(comment) => format!("name: {value}   {comment}\n"),
+        None => format!("name: {value}\n"),
+    };
+    Some(TaskKey {
         comments: field.comments.clone(),
-        text: format!("name: {}{comment}\n", quoted(&escape_templates(name))),
+        text,
+    })
+}
+
+/// Converts one key of a kinder task to joinder's language. `None` for a key that is dropped.
+///
+/// If the task's command is replaced by a built-in step, `step` is its line of YAML, such as `init: {}`. That takes the place of `cmd`;
+/// of `args` only the comments stay, and `dir` is dropped.
+fn convert_key(field: &Field<'_>, step: Option<&str>) -> Option<TaskKey> {
+    let Some(step) = step else {
+        return translate_key(field);
+    };
+
+    match field.entry.key.to_ascii_lowercase().as_str() {
+        "cmd" => Some(TaskKey::replacing(field, format!("{step}\n"))),
+        "args" => Some(TaskKey::replacing(field, String::new())),
+        "dir" => None,
+        _ => translate_key(field),
     }
 }
 
-/// Converts one key of a task to version 2 of the workflow language. `None` for a key that is dropped.
-///
-/// `step` is the line of YAML that replaces the task's command, if that was converted to one of joinder's steps. It
-/// takes the place of `cmd`; of `args` only the comments stay, and `dir` is dropped.
-fn convert_key(field: &Field<'_>, step: Option<&str>) -> Option<TaskKey> {
-    let old_key = field.entry.key.to_ascii_lowercase();
-
-    if let Some(step) = step {
-        match old_key.as_str() {
-            "cmd" => return Some(TaskKey::replacing(field, format!("{step}\n"))),
-            "args" => return Some(TaskKey::replacing(field, String::new())),
-            "dir" => return None,
-            _ => {}
-        }
-    }
-
-    let (new_key, kind) = match old_key.as_str() {
+/// Writes one key of a kinder task, with its value and comments, so that it means the same in joinder's language. kinder ignores the
+/// case of keys, whereas joinder needs their exact spelling. `None` for a key that joinder's tasks do not have.
+fn translate_key(field: &Field<'_>) -> Option<TaskKey> {
+    let (new_key, kind) = match field.entry.key.to_ascii_lowercase().as_str() {
+        // kinder expands Go templates in these two, and takes other texts literally.
         "cmd" => ("cmd", ValueKind::Template),
         "args" => ("args", ValueKind::Template),
         "dir" => ("dir", ValueKind::Literal),
@@ -255,8 +279,16 @@ fn convert_key(field: &Field<'_>, step: Option<&str>) -> Option<TaskKey> {
     })
 }
 
-/// Writes the keys of a task as one item of a YAML list. The first key that has a text gets the item's dash, and the
-/// comments up to there stand above the item. Everything after it is indented.
+/// Writes the keys of a task, each below its comments, as one item of a YAML list:
+///
+/// ```yaml
+/// # comment of the first key
+/// - first: 1
+///   # comment of the second key
+///   second: 2
+/// ```
+///
+/// A key with an empty text stands only for its comments, and so cannot get the dash.
 fn write_list_item(keys: &[TaskKey]) -> String {
     let mut item = String::new();
     let mut has_written_dash = false;
@@ -266,20 +298,24 @@ fn write_list_item(keys: &[TaskKey]) -> String {
         if has_written_dash {
             item += &indent(&comments);
             item += &indent(&key.text);
+        } else if key.text.is_empty() {
+            item += &comments;
         } else {
             item += &comments;
-            if !key.text.is_empty() {
-                // The dash replaces the first space of the indentation.
-                item += &indent(&key.text).replacen(' ', "-", 1);
-                has_written_dash = true;
-            }
+            item += &indent_with_dash(&key.text);
+            has_written_dash = true;
         }
     }
     item
 }
 
+/// Indents each line by two spaces, and puts the dash of a list item in the place of the very first space.
+fn indent_with_dash(text: &str) -> String {
+    indent(text).replacen(' ', "-", 1)
+}
+
 /// A key at the top of the file; nothing if its body is empty.
-fn section(key: &str, body: &str) -> String {
+fn write_section(key: &str, body: &str) -> String {
     if body.is_empty() {
         String::new()
     } else {
