@@ -1,5 +1,8 @@
 //! joinder grows real kubeadm control planes in containers, watches etcd while they join, and judges what it saw.
 //!
+//! This library exists for the program `joinder` and its tests, and exports only what they need. It is not an API: any
+//! item may change in any release.
+//!
 //! `ARCHITECTURE.md` says what is in each folder; `tests/layout.rs` holds which may import which.
 
 // so that the fake engine can name this crate from here and from `tests`
@@ -21,12 +24,12 @@ pub mod kinder;
 pub mod kubeadm;
 pub mod ledger;
 pub mod plan;
-pub mod qualify;
-pub mod record;
+mod qualify;
+mod record;
 pub mod report;
 pub mod runner;
 pub mod state;
 pub mod step;
 pub mod sys;
-pub mod text;
+mod text;
 pub mod workflow;

@@ -87,22 +87,32 @@ impl CheckId {
         }
     }
 
-    /// Reads the title of an invariant, such as `I2 same-list` or `one-leader`; `None` if the text has neither form.
+    /// Reads the title of an invariant: a name in kebab case, which may follow a label with its number, as in `I2 same-list` or
+    /// `one-leader`. Returns `None` for any other text.
     fn parse_invariant(title: &str) -> Option<Self> {
         let (number, name) = match title.split_once(' ') {
-            Some((label, name)) => (Some(label.strip_prefix('I')?.parse().ok()?), name),
+            Some((label, name)) => {
+                let digits = label.strip_prefix('I')?;
+                let Ok(number) = digits.parse() else {
+                    return None;
+                };
+                (Some(number), name)
+            }
             None => (None, title),
         };
+
         let is_kebab_case =
             !name.is_empty() && name.chars().all(|c| c.is_ascii_lowercase() || c == '-');
-        let invariant = Self::invariant(number, name);
-
-        // a number written as `I02` or `I+2` would be displayed differently
-        if is_kebab_case && invariant.to_string() == title {
-            Some(invariant)
-        } else {
-            None
+        if !is_kebab_case {
+            return None;
         }
+
+        // a label such as `I02` or `I+2` parses too, but would be displayed as `I2`
+        let invariant = Self::invariant(number, name);
+        if invariant.to_string() != title {
+            return None;
+        }
+        Some(invariant)
     }
 
     /// The key of the expectation; `None` if this is another kind of check.

@@ -81,8 +81,8 @@ impl Default for JoinTimeouts {
 }
 
 impl fmt::Display for JoinPreconditions {
-    /// Lists what matters for the prediction, as in `3 voters, 1 down, 2 join in parallel`. A stale learner is one that an earlier
-    /// join has left and that nobody will promote.
+    /// Describes the state of etcd before a join, from which its result is predicted, as in `3 voters, 1 down, 2 join in parallel`. A
+    /// stale learner is one that an earlier join has left and that nobody will promote. The joiners are the nodes that are about to join.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let plural = if self.voters == 1 { "" } else { "s" };
         write!(f, "{} voter{plural}", self.voters)?;
@@ -117,7 +117,8 @@ impl fmt::Display for JoinPreconditions {
 }
 
 impl ExistingMembership {
-    /// What an earlier join of the node has left in the member list, as part of a sentence; `None` if it has left nothing.
+    /// Describes the etcd member that a node still has from an earlier join when it joins again, as part of a sentence; `None` if it
+    /// has no such member. That member has either never started, or has run and then had its data deleted (`Wiped`).
     fn describe(self) -> Option<String> {
         match self {
             Self::Nothing => None,
@@ -132,7 +133,7 @@ impl ExistingMembership {
                     "a {role} left by the joining node whose data is lost"
                 )];
 
-                // facts that are unknown are left out
+                // whether it knew the leader and had caught up before that; facts that are unknown are left out
                 if let Some(followed_leader) = followed_leader {
                     details.push(describe_leader_knowledge(followed_leader).to_owned());
                 }

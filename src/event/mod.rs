@@ -20,22 +20,25 @@ mod verdict;
 pub mod write_ids;
 
 pub use call::{CallKind, CallOutcome, ClientCall, FinalRead};
-pub use case_plan::{CasePlan, TaskPlan, UsedImage};
+pub use case_plan::CasePlan;
+pub(crate) use case_plan::{TaskPlan, UsedImage};
 pub use check_id::{CheckId, ExpectationKey};
-pub use evidence::{Evidence, NodeReadiness};
+pub use evidence::Evidence;
+pub(crate) use evidence::NodeReadiness;
 pub use fault::{EtcdCall, FaultStatus};
-pub use inspection::{Collected, Inspection, NotCollected};
-pub use join_preconditions::{ExistingMembership, JoinPreconditions, JoinTimeouts};
-pub use node::{NodeChange, Role};
+pub(crate) use inspection::Collected;
+pub use inspection::{Inspection, NotCollected};
+pub(crate) use join_preconditions::{ExistingMembership, JoinPreconditions, JoinTimeouts};
+pub use node::NodeChange;
+pub(crate) use node::Role;
 pub use notice::Notice;
-pub use observation::{
-    EtcdMetrics, EtcdSample, Member, MemberId, MemberStatus, ResourceUsage, describe_members,
-    parse_address,
-};
+pub(crate) use observation::{EtcdMetrics, describe_members, parse_address};
+pub use observation::{EtcdSample, Member, MemberId, MemberStatus, ResourceUsage};
 pub use span::SpanKind;
 pub use types::{Event, EventRecord, MemberMilestone, Operation};
-pub use upstream::etcd::EtcdLogMessage;
-pub use verdict::{Judgement, Outcome, StepFailure, Verdict};
+pub(crate) use upstream::etcd::EtcdLogMessage;
+pub(crate) use verdict::StepFailure;
+pub use verdict::{Judgement, Outcome, Verdict};
 
 /// Version of the event stream's format, in its first event. Increased when readers have to change.
 pub const EVENT_FORMAT: u32 = 4;

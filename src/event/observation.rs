@@ -134,13 +134,13 @@ impl Member {
 }
 
 /// A member list as text: `cp-1 (voter), cp-2 (learner, not started)`.
-pub fn describe_members(members: &[Member]) -> String {
+pub(crate) fn describe_members(members: &[Member]) -> String {
     let descriptions: Vec<String> = members.iter().map(Member::describe).collect();
     descriptions.join(", ")
 }
 
 /// The IPv4 address in a URL such as `https://10.213.0.2:2380`, or in an endpoint such as `10.213.0.2:2379`.
-pub fn parse_address(url: &str) -> Option<Ipv4Addr> {
+pub(crate) fn parse_address(url: &str) -> Option<Ipv4Addr> {
     let without_scheme = url.split_once("://").map_or(url, |(_scheme, rest)| rest);
     let host = without_scheme.split([':', '/']).next()?;
     host.parse().ok()

@@ -27,7 +27,7 @@ string_enum! {
         /// kubeadm waits for the kubelet's certificate and the Node object that it registers.
         KubeletCertificate = "kubelet-certificate",
         /// From the Node object's creation until it is Ready.
-        ReadinessFloor = "readiness-floor",
+        WaitForNodeReady = "readiness-floor",
         /// The remaining time.
         Rest = "rest",
     }

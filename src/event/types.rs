@@ -362,13 +362,15 @@ pub enum MemberMilestone {
     /// Its entry has a name: it has started and published its name.
     Started,
     /// All other voters are connected to it.
-    PeerActive,
+    #[serde(rename = "peer-active")]
+    ConnectedToVoters,
     /// The learner's log has reached 90 % of the leader's: etcd would promote it.
     CaughtUp,
     /// Its entry is no longer a learner.
     Promoted,
     /// All other voters have been connected to it for 5 s. The next member waits for that, unless a quorum is enough (etcd#21667).
-    GatePassed,
+    #[serde(rename = "gate-passed")]
+    ConnectionsOldEnough,
     /// It is no longer in the list of any member that answers.
     Removed,
 }

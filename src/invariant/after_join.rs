@@ -7,7 +7,7 @@ use super::comparison::ControlPlanePair;
 use super::{EXTERNAL_ETCD, PassedChecks, Rule, RuleContext, RuleResult, Violation};
 use crate::event::inspection::ProbeResults;
 use crate::event::{Event, EventRecord, Inspection, NotCollected, Operation};
-use crate::state::ClusterState;
+use crate::state::{ClusterState, subtract_duration};
 use crate::sys::clock::Stamp;
 use crate::sys::time_range::TimeRange;
 
@@ -113,7 +113,8 @@ impl<Check> Default for AfterJoin<Check> {
 }
 
 impl<Check> AfterJoin<Check> {
-    /// Remembers why the check of a joined node has come to no verdict, for the final result.
+    /// Handles a check of a joined node that has neither passed nor found a flaw. The reason is
+    /// remembered for the final result.
     ///
     /// A node that did not answer is a violation, unless the workflow had just disturbed the
     /// cluster or the machine was busy. `inspection_seq` is the number of the event that shows the
@@ -126,11 +127,13 @@ impl<Check> AfterJoin<Check> {
         inspection_seq: u64,
         state: &ClusterState,
     ) -> Result<(), Violation> {
+        let was_disturbed = was_recently_interrupted(state, inspection_began);
+
         match no_verdict {
             NoVerdict::NotApplicable(reason) => {
                 self.not_applicable_reason = Some(reason.to_owned());
             }
-            _ if was_recently_interrupted(state, inspection_began) => {
+            NoVerdict::NotCollected(_) | NoVerdict::NoAnswer(_) if was_disturbed => {
                 self.not_applicable_reason = Some(format!(
                     "{node} joined while the workflow disturbed the cluster"
                 ));
@@ -139,10 +142,9 @@ impl<Check> AfterJoin<Check> {
                 self.inconclusive_reason = Some(format!("{node}: {reason}"));
             }
             NoVerdict::NoAnswer(flaws) => {
-                let busy_machine = state
-                    .measurements
-                    .missed_samples_noise(TimeRange::new(inspection_began, state.now));
-                let Some(busy_machine) = busy_machine else {
+                let inspection_time = TimeRange::new(inspection_began, state.now);
+                let Some(busy_machine) = state.measurements.detect_busy_machine(inspection_time)
+                else {
                     return Err(violation_for_flaws(node, &flaws, inspection_seq));
                 };
                 self.inconclusive_reason = Some(format!(
@@ -199,13 +201,15 @@ impl<Check: JoinCheck> Rule for AfterJoin<Check> {
     /// The invariant is inconclusive if any joined node could not be checked, and has held if at
     /// least one was checked without a flaw. Otherwise it is not applicable.
     fn final_result(&self, context: &RuleContext) -> RuleResult {
+        let has_run_kubeadm_join = context.state.has_kubeadm && context.state.join_count > 0;
+
         if let Some(reason) = &self.inconclusive_reason {
             RuleResult::Inconclusive(reason.clone())
         } else if !self.flawless_nodes.is_empty() {
-            self.flawless_nodes.to_held_result("true of ", ", ")
+            self.flawless_nodes.to_held_result("true of ")
         } else if let Some(reason) = &self.not_applicable_reason {
             RuleResult::NotApplicable(reason.clone())
-        } else if context.state.join_count > 0 && context.state.has_kubeadm {
+        } else if has_run_kubeadm_join {
             RuleResult::NotApplicable("no control plane was inspected after a join".into())
         } else {
             context.result_without_joins()
@@ -216,16 +220,8 @@ impl<Check: JoinCheck> Rule for AfterJoin<Check> {
 /// Whether the workflow stopped a process or disturbed the network during an inspection, or so
 /// shortly before it that the cluster may still have been recovering.
 fn was_recently_interrupted(state: &ClusterState, inspection_began: Stamp) -> bool {
-    // `--patience` multiplies all time limits, for slow machines.
-    let recovery_time = state.scale_timeout(RECOVERY_TIME);
-    let recovery_nanos = u64::try_from(recovery_time.as_nanos()).unwrap_or(u64::MAX);
-
-    // `mono` is the monotonic clock in nanoseconds.
-    let earliest_relevant_time = Stamp {
-        mono: inspection_began.mono.saturating_sub(recovery_nanos),
-        ..inspection_began
-    };
-    state.was_interrupted_since(earliest_relevant_time)
+    let recovery_time = state.extend_for_slow_machine(RECOVERY_TIME);
+    state.was_interrupted_since(subtract_duration(inspection_began, recovery_time))
 }
 
 fn violation_for_flaws(node: &str, flaws: &[String], seq: u64) -> Violation {

@@ -115,43 +115,58 @@ impl Rule for DataEqual {
 }
 
 impl DataEqual {
-    /// Compares one voter's hash with those that the other voters have reported for the same
-    /// revision, and remembers it.
-    ///
-    /// All voters are asked for their hashes in rounds. A running compaction can make two hashes
-    /// differ in one round, so it is only a violation if the same two nodes differ twice in a row.
+    /// Compares one voter's hash of its data with those that the other voters have reported for the
+    /// same revision in this round, and remembers it. In a round, each voter is asked once.
     fn compare_hash(&mut self, version: DataVersion, report: HashReport) -> Result<(), Violation> {
-        let reports_of_round = self.reports.entry(version).or_default();
+        let mut reports_of_round = self.reports.remove(&version).unwrap_or_default();
+
         // Without writes the revision stays the same. A node's second report then begins a new
         // round.
-        if reports_of_round
+        let begins_new_round = reports_of_round
             .iter()
-            .any(|other| other.node == report.node)
-        {
+            .any(|other| other.node == report.node);
+        if begins_new_round {
             reports_of_round.clear();
         }
 
-        for other in reports_of_round.iter() {
-            let mut node_pair = [other.node.clone(), report.node.clone()];
-            node_pair.sort();
-
-            if other.hash == report.hash {
-                self.differing_pairs.remove(&node_pair);
-                self.equal_count += 1;
-                self.last_equal_revision = version.revision;
-                self.last_equal_evidence = vec![other.seq, report.seq];
-            } else if self.differing_pairs.contains(&node_pair) {
-                return Err(repeated_difference(version.revision, other, &report));
-            } else {
-                self.differing_pairs.insert(node_pair);
-            }
+        for other in &reports_of_round {
+            self.compare_two_voters(version.revision, other, &report)?;
         }
         reports_of_round.push(report);
+        self.reports.insert(version, reports_of_round);
 
         // Forget the oldest revisions.
         while self.reports.len() > MAX_REVISIONS {
             self.reports.pop_first();
         }
+        Ok(())
+    }
+
+    /// Compares the hashes that two voters have reported of their data at the same revision. A
+    /// running compaction can make them differ once, so it is only a violation if the same two
+    /// nodes differ twice in a row.
+    fn compare_two_voters(
+        &mut self,
+        revision: u64,
+        first: &HashReport,
+        second: &HashReport,
+    ) -> Result<(), Violation> {
+        let mut node_pair = [first.node.clone(), second.node.clone()];
+        node_pair.sort();
+
+        if first.hash == second.hash {
+            self.differing_pairs.remove(&node_pair);
+            self.equal_count += 1;
+            self.last_equal_revision = revision;
+            self.last_equal_evidence = vec![first.seq, second.seq];
+            return Ok(());
+        }
+
+        let differed_last_time = self.differing_pairs.contains(&node_pair);
+        if differed_last_time {
+            return Err(repeated_difference(revision, first, second));
+        }
+        self.differing_pairs.insert(node_pair);
         Ok(())
     }
 }
@@ -160,7 +175,7 @@ impl DataEqual {
 /// and the node's join has not failed.
 fn is_expected_to_answer(node: &str, context: &RuleContext) -> bool {
     let state = context.state;
-    state.is_undisturbed_for(state.scale_timeout(SETTLE_TIME)) && !state.join_failed(node)
+    state.is_undisturbed_for(state.extend_for_slow_machine(SETTLE_TIME)) && !state.join_failed(node)
 }
 
 /// The violation that two voters have reported different hashes of their data for the second time

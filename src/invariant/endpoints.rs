@@ -53,14 +53,14 @@ impl Rule for Endpoints {
     /// Checks that kubeadm only sends its etcd calls to voters that have started.
     ///
     /// The member list is sampled and may lag behind. So a call to any other endpoint is only a
-    /// suspect at first, and is checked again with each new sample.
+    /// suspect at first, and is checked again with each new sample. `tolerance` is how long the
+    /// samples may lag.
     fn check_event(
         &mut self,
         record: &EventRecord,
         context: &RuleContext,
     ) -> Result<(), Violation> {
-        // `--patience` multiplies all time limits, for slow machines.
-        let tolerance = context.state.scale_timeout(TOLERANCE);
+        let tolerance = context.state.extend_for_slow_machine(TOLERANCE);
 
         match &record.event {
             Event::EtcdCallProxied { node, call } => {

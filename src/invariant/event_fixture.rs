@@ -9,7 +9,7 @@ use crate::event::{
     CallKind, CallOutcome, ClientCall, EtcdCall, EtcdSample, Event, EventRecord, FaultStatus,
     Member, MemberId, MemberMilestone, MemberStatus, Notice, Operation, Outcome, Verdict,
 };
-use crate::state::RunState;
+use crate::state::{RunState, subtract_duration};
 use crate::sys::clock::Stamp;
 
 #[derive(Clone, Default)]
@@ -401,10 +401,7 @@ impl EventFixture {
     /// Adds a write of a test client that ends now, after `took_ms` milliseconds.
     fn ends_write(self, took_ms: u64, outcome: CallOutcome) -> Self {
         let ended = self.now();
-        let began = Stamp {
-            mono: ended.mono.saturating_sub(took_ms * 1_000_000),
-            ..ended
-        };
+        let began = subtract_duration(ended, Duration::from_millis(took_ms));
 
         let call = ClientCall {
             client: "writer cp-1".into(),
@@ -469,18 +466,11 @@ impl EventFixture {
         invariant: Invariant,
         max_learners: usize,
     ) -> (Verdict, String) {
-        let others = Invariant::ALL
-            .into_iter()
-            .filter(|other| *other != invariant);
-        let settings = Invariants {
-            fail_fast: true,
-            off: others.collect(),
-        };
         let setup = CaseSetup {
             max_learners,
             ..CaseSetup::default()
         };
-        let mut checker = InvariantChecker::new(&settings, setup);
+        let mut checker = InvariantChecker::new(&settings_with_only(invariant), setup);
 
         let mut state = RunState::default();
         state.cluster.timeout_factor = self.patience;
@@ -493,7 +483,19 @@ impl EventFixture {
             }
         }
 
-        let judgement = checker.finish(&state.cluster).remove(0).judgement;
+        let only_verdict = checker.finish(&state.cluster).remove(0);
+        let judgement = only_verdict.judgement;
         (judgement.verdict, judgement.actual)
+    }
+}
+
+/// Settings that turn off all invariants but this one.
+fn settings_with_only(invariant: Invariant) -> Invariants {
+    let others = Invariant::ALL
+        .into_iter()
+        .filter(|other| *other != invariant);
+    Invariants {
+        fail_fast: true,
+        off: others.collect(),
     }
 }

@@ -41,6 +41,13 @@ struct FirstList {
     has_several_new_members: bool,
 }
 
+/// The member lists with which the manifest of a node is compared.
+struct ListsWithNode<'a> {
+    node_address: Ipv4Addr,
+    first: &'a FirstList,
+    current: &'a [Member],
+}
+
 /// etcd's manifest, as a join has written it.
 struct Manifest {
     node: String,
@@ -79,11 +86,10 @@ impl Rule for InitialCluster {
                     self.record_first_lists(members, record.seq);
                 }
             }
-            event => {
-                if let Some(node) = context.control_plane_joined_by(event) {
-                    self.joined_nodes.insert(node.to_owned());
-                }
-            }
+            _ => {}
+        }
+        if let Some(node) = context.control_plane_joined_by(&record.event) {
+            self.joined_nodes.insert(node.to_owned());
         }
 
         for manifest in std::mem::take(&mut self.pending_manifests) {
@@ -119,7 +125,7 @@ impl Rule for InitialCluster {
         if self.correct_nodes.is_empty() {
             context.result_without_joins()
         } else {
-            self.correct_nodes.to_held_result("equal for ", ", ")
+            self.correct_nodes.to_held_result("equal for ")
         }
     }
 }
@@ -154,43 +160,32 @@ impl InitialCluster {
         oldest.map(|(id, _)| *id)
     }
 
-    /// Compares the `--initial-cluster` in a joining node's etcd manifest with the first member
-    /// list that contained the node's member. If no list contains that member yet, puts the
+    /// Checks the `--initial-cluster` in a joining node's etcd manifest. It must match the first
+    /// member list that contained the node's member. If no list contains that member yet, puts the
     /// manifest back among the pending ones.
     fn check_or_postpone(
         &mut self,
         manifest: Manifest,
         state: &ClusterState,
     ) -> Result<(), Violation> {
-        let address = state
-            .nodes
-            .get(&manifest.node)
-            .and_then(|node| node.address);
-        let (Some(address), Some(current_list)) = (address, state.last_changed_member_list())
-        else {
+        let Some(lists) = self.find_lists_with_node(&manifest.node, state) else {
             self.pending_manifests.push(manifest);
             return Ok(());
         };
-        let member = current_list
-            .value
-            .iter()
-            .find(|member| member.has_address(address));
-        let Some(first_list) = member.and_then(|member| self.first_lists.get(&member.id)) else {
-            self.pending_manifests.push(manifest);
-            return Ok(());
-        };
+        let evidence = [manifest.seq, lists.first.seq];
 
-        let evidence = [manifest.seq, first_list.seq];
-        let Some(flaw) = manifest.find_flaw(&first_list.members, address) else {
+        let Some(flaw) = manifest.find_flaw(&lists.first.members, lists.node_address) else {
             self.correct_nodes.push(manifest.node, evidence);
             return Ok(());
         };
 
         // If a join is repeated, kubeadm finds its member already there and uses the current list.
-        let matches_current_list = manifest.find_flaw(&current_list.value, address).is_none();
+        let matches_current_list = manifest
+            .find_flaw(lists.current, lists.node_address)
+            .is_none();
         if matches_current_list {
             self.correct_nodes.push(manifest.node, evidence);
-        } else if first_list.has_several_new_members {
+        } else if lists.first.has_several_new_members {
             // The list that kubeadm saw may have existed only between two samples.
             self.ambiguous_node = Some(manifest.node);
         } else {
@@ -198,6 +193,27 @@ impl InitialCluster {
             return Err(Violation::new(actual, evidence));
         }
         Ok(())
+    }
+
+    /// Returns the first and the current member list that contain the etcd member of this node, or
+    /// `None` if the current list has no member with the node's address.
+    fn find_lists_with_node<'a>(
+        &'a self,
+        node: &str,
+        state: &'a ClusterState,
+    ) -> Option<ListsWithNode<'a>> {
+        let node_address = state.nodes.get(node)?.address?;
+        let current = &state.last_changed_member_list()?.value;
+        let member = current
+            .iter()
+            .find(|member| member.has_address(node_address))?;
+        let first = self.first_lists.get(&member.id)?;
+
+        Some(ListsWithNode {
+            node_address,
+            first,
+            current,
+        })
     }
 }
 

@@ -22,20 +22,21 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
 /// kubeadm has already waited for the member; this is time for the samples.
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(10);
 /// What a failed join has left is read this long after it.
-const RESIDUE_DELAY: Duration = Duration::from_secs(1);
+const WAIT_AFTER_FAILURE: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
 pub(super) struct JoinResultMatches {
-    unconfirmed: Vec<JoinResult>,
+    unconfirmed: Vec<ReportedJoin>,
     confirmed: PassedChecks,
 }
 
 /// The end of a join, as kubeadm has reported it.
-struct JoinResult {
+struct ReportedJoin {
     node: String,
     outcome: JoinOutcome,
-    time: Stamp,
-    seq: u64,
+    ended: Stamp,
+    /// The number of the event that shows its end.
+    end_seq: u64,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -44,11 +45,11 @@ enum JoinOutcome {
     Failed,
 }
 
-/// What the samples say about the result of a join, if they do not contradict it.
-enum SampleComparison {
+/// What the samples of etcd say about the result of a join.
+enum SampleVerdict {
     Confirmed(Confirmation),
-    /// Later samples have to decide.
-    TooEarly,
+    Contradicted(Violation),
+    NeedsLaterSamples,
 }
 
 /// What the samples show that agrees with the result of a join.
@@ -58,141 +59,123 @@ struct Confirmation {
 }
 
 impl Rule for JoinResultMatches {
-    /// Remembers how each join of a control plane has ended according to kubeadm, and compares
-    /// these results with the samples of etcd that follow.
+    /// Remembers whether each join of a control plane has succeeded or failed according to kubeadm,
+    /// and compares these claims with the samples of etcd that follow.
     fn check_event(
         &mut self,
         record: &EventRecord,
         context: &RuleContext,
     ) -> Result<(), Violation> {
         if let Some(node) = context.control_plane_joined_by(&record.event) {
-            self.unconfirmed
-                .push(JoinResult::new(node, JoinOutcome::Succeeded, record));
-            return self.confirm_results(context.state);
+            let join = ReportedJoin::new(node, JoinOutcome::Succeeded, record);
+            self.unconfirmed.push(join);
+            return self.compare_with_samples(context.state);
+        }
+        if let Some(node) = control_plane_that_failed_to_join(record, context) {
+            let join = ReportedJoin::new(node, JoinOutcome::Failed, record);
+            self.unconfirmed.push(join);
+            return Ok(());
         }
 
         match &record.event {
-            Event::EtcdSampled { .. } => self.confirm_results(context.state)?,
-            Event::KubeadmFinished {
-                node, exit_code, ..
-            } => {
-                // The state already includes this event. So the command was a join if the node's
-                // last join has ended just now.
-                let was_join = context
-                    .state
-                    .nodes
-                    .get(node)
-                    .is_some_and(|node| node.last_join_ended == Some(record.time));
-                if was_join && *exit_code != Some(0) && context.has_stacked_member(node) {
-                    self.unconfirmed
-                        .push(JoinResult::new(node, JoinOutcome::Failed, record));
-                }
-            }
+            Event::EtcdSampled { .. } => self.compare_with_samples(context.state),
             // Once a node joins again or is reset, etcd no longer shows the result of its last
             // join.
             Event::KubeadmStarted { node, .. } => {
                 self.unconfirmed.retain(|join| join.node != *node);
+                Ok(())
             }
-            _ => {}
+            _ => Ok(()),
         }
-        Ok(())
     }
 
-    /// The invariant has held if the samples of etcd confirm kubeadm's result of every join.
-    ///
-    /// A failed join that is still unconfirmed is judged by the last member list, if that is from
-    /// after the join. Any other unconfirmed join leaves the invariant undecided.
+    /// The invariant has held if, for every join, the samples of etcd agree with the success or
+    /// failure that kubeadm has reported. Joins that are still waiting for samples when the case
+    /// ends get one last check.
     fn final_result(&self, context: &RuleContext) -> RuleResult {
-        let state = context.state;
-        let last_list = state
-            .nodes
-            .values()
-            .filter_map(|node| node.member_list.as_ref())
-            .max_by_key(|list| list.last_reported);
-
         let mut confirmed = self.confirmed.clone();
         for join in &self.unconfirmed {
-            let list_after_join = last_list.filter(|list| list.last_reported >= join.time);
-            let (JoinOutcome::Failed, Some(list)) = (join.outcome, list_after_join) else {
-                return join.explain_missing_confirmation(state);
-            };
-
-            match join.check_residue(list, state) {
-                Ok(confirmation) => confirmed.push(confirmation.description, confirmation.evidence),
-                Err(violation) => return RuleResult::Violated(violation),
+            match join.check_at_end_of_case(context.state) {
+                SampleVerdict::Confirmed(confirmation) => {
+                    confirmed.push(confirmation.description, confirmation.evidence);
+                }
+                SampleVerdict::Contradicted(violation) => return RuleResult::Violated(violation),
+                SampleVerdict::NeedsLaterSamples => {
+                    return join.result_without_samples(context.state);
+                }
             }
         }
 
         if confirmed.is_empty() {
             context.result_without_joins()
         } else {
-            confirmed.to_held_result("", "; ")
+            confirmed.to_held_result_of_sentences()
         }
     }
 }
 
 impl JoinResultMatches {
-    /// Compares each unconfirmed result of a join with the current samples of etcd. A result that
-    /// they confirm moves to `confirmed`, one that they contradict is a violation, and the others
-    /// go on waiting.
-    fn confirm_results(&mut self, state: &ClusterState) -> Result<(), Violation> {
+    /// Compares the success or failure that kubeadm has reported for each unconfirmed join with the
+    /// current samples of etcd. Returns a violation if they contradict it.
+    fn compare_with_samples(&mut self, state: &ClusterState) -> Result<(), Violation> {
         for join in std::mem::take(&mut self.unconfirmed) {
-            let comparison = match join.outcome {
-                JoinOutcome::Succeeded => join.confirm_success(state)?,
-                JoinOutcome::Failed => join.confirm_failure(state)?,
+            let verdict = match join.outcome {
+                JoinOutcome::Succeeded => join.check_success(state),
+                JoinOutcome::Failed => join.check_failure(state),
             };
 
-            match comparison {
-                SampleComparison::Confirmed(Confirmation {
-                    description,
-                    evidence,
-                }) => {
-                    self.confirmed.push(description, evidence);
+            match verdict {
+                SampleVerdict::Confirmed(confirmation) => {
+                    self.confirmed
+                        .push(confirmation.description, confirmation.evidence);
                 }
-                SampleComparison::TooEarly => self.unconfirmed.push(join),
+                SampleVerdict::Contradicted(violation) => return Err(violation),
+                SampleVerdict::NeedsLaterSamples => self.unconfirmed.push(join),
             }
         }
         Ok(())
     }
 }
 
-impl JoinResult {
+impl ReportedJoin {
     fn new(node: &str, outcome: JoinOutcome, record: &EventRecord) -> Self {
         Self {
             node: node.to_owned(),
             outcome,
-            time: record.time,
-            seq: record.seq,
+            ended: record.time,
+            end_seq: record.seq,
         }
     }
 
-    /// Checks a join that kubeadm has reported as successful: the node's member must be a voter,
-    /// both in the member list and in its own status. It is a violation if the samples do not show
-    /// that in time.
-    fn confirm_success(&self, state: &ClusterState) -> Result<SampleComparison, Violation> {
+    /// Checks a join that kubeadm has reported as successful: the node's etcd member must be a
+    /// voter, both in the member list and in its own status. The samples have a limited time to
+    /// show that.
+    fn check_success(&self, state: &ClusterState) -> SampleVerdict {
         let node = &self.node;
         let voter_status = fresh_voter_status(state, node);
-        let listed = find_started_member(state, node);
+        let list_entry = find_started_member(state, node);
 
-        if let (Some(status), Some(listed)) = (voter_status, listed)
-            && !listed.member.is_learner
-            && listed.member.id == status.value.id
+        if let Some(status) = voter_status
+            && let Some(entry) = list_entry
+            && !entry.member.is_learner
+            && entry.member.id == status.value.id
         {
-            return Ok(SampleComparison::Confirmed(Confirmation {
+            return SampleVerdict::Confirmed(Confirmation {
                 description: format!("{node} joined, and is a voter that serves"),
-                evidence: vec![self.seq, listed.list_seq, status.seq],
-            }));
+                evidence: vec![self.end_seq, entry.list_seq, status.seq],
+            });
         }
 
         // A node to which joinder has lost its connection gives no samples, which proves nothing.
         let is_connection_lost = state.lost_reason(node).is_some();
-        let has_time_left = state.now.since(self.time) < state.scale_timeout(CONFIRMATION_TIMEOUT);
-        if is_connection_lost || has_time_left {
-            return Ok(SampleComparison::TooEarly);
+        let timeout = state.extend_for_slow_machine(CONFIRMATION_TIMEOUT);
+        if is_connection_lost || state.now.since(self.ended) < timeout {
+            return SampleVerdict::NeedsLaterSamples;
         }
 
         let answers_as_voter = voter_status.is_some();
-        Err(self.violation_for_false_success(listed, answers_as_voter, state))
+        let violation = self.violation_for_false_success(list_entry, answers_as_voter, state);
+        SampleVerdict::Contradicted(violation)
     }
 
     /// Builds the violation for a join that kubeadm has reported as successful, but that has given
@@ -213,48 +196,62 @@ impl JoinResult {
         } else {
             "its member does not answer as a voter"
         };
-        let waited = human_duration(state.scale_timeout(CONFIRMATION_TIMEOUT));
+        let waited = human_duration(state.extend_for_slow_machine(CONFIRMATION_TIMEOUT));
         let actual = format!(
             "kubeadm join on {} succeeded, but {waited} later {in_list}, and {in_status}",
             self.node
         );
 
-        let mut evidence = vec![self.seq];
+        let mut evidence = vec![self.end_seq];
         if let Some(listed) = listed {
             evidence.push(listed.list_seq);
         }
         Violation::new(actual, evidence).on_node(&self.node)
     }
 
-    /// Checks what a failed join has left in etcd's member list, once a list has been reported long
-    /// enough after the join.
-    fn confirm_failure(&self, state: &ClusterState) -> Result<SampleComparison, Violation> {
+    /// Checks what a failed join has left in etcd's member list. A change needs a moment to show
+    /// there, so only a list that was reported some time after the join counts.
+    fn check_failure(&self, state: &ClusterState) -> SampleVerdict {
         let Some(list) = state.last_changed_member_list() else {
-            return Ok(SampleComparison::TooEarly);
+            return SampleVerdict::NeedsLaterSamples;
         };
-        if list.last_reported.since(self.time) < state.scale_timeout(RESIDUE_DELAY) {
-            return Ok(SampleComparison::TooEarly);
-        }
 
-        let confirmation = self.check_residue(list, state)?;
-        Ok(SampleComparison::Confirmed(confirmation))
+        let time_from_join_to_list = list.last_reported.since(self.ended);
+        if time_from_join_to_list < state.extend_for_slow_machine(WAIT_AFTER_FAILURE) {
+            return SampleVerdict::NeedsLaterSamples;
+        }
+        self.check_member_left_behind(list, state)
+    }
+
+    /// Checks a join that the samples have not confirmed by the end of the case. For a failed join,
+    /// any member list from after its end is now good enough. A successful join was already
+    /// compared with every sample, so it stays unconfirmed.
+    fn check_at_end_of_case(&self, state: &ClusterState) -> SampleVerdict {
+        if self.outcome == JoinOutcome::Failed
+            && let Some(list) = last_reported_member_list(state)
+            && list.last_reported >= self.ended
+        {
+            self.check_member_left_behind(list, state)
+        } else {
+            SampleVerdict::NeedsLaterSamples
+        }
     }
 
     /// Looks up what this failed join has left in the member list. Anything is acceptable except a
     /// voter that has never started, and so has no name: it counts for the quorum without running.
-    fn check_residue(
+    fn check_member_left_behind(
         &self,
         list: &StableValue<Vec<Member>>,
         state: &ClusterState,
-    ) -> Result<Confirmation, Violation> {
+    ) -> SampleVerdict {
         let node = &self.node;
         let address = state.nodes.get(node).and_then(|node| node.address);
         let member = list.value.iter().find(|member| {
             member.name == *node || address.is_some_and(|address| member.has_address(address))
         });
-        let evidence = vec![self.seq, list.seq];
+        let evidence = vec![self.end_seq, list.seq];
 
-        let residue = match member {
+        let left_behind = match member {
             None => "no member",
             Some(member) if member.is_learner && member.has_started() => "a learner with a name",
             Some(member) if member.is_learner => "a learner without a name",
@@ -264,37 +261,33 @@ impl JoinResult {
                     "the join of {node} failed and left a voter without a name: \
                      it counts for the quorum, but is not running"
                 );
-                return Err(Violation::new(actual, evidence).on_node(node));
+                return SampleVerdict::Contradicted(Violation::new(actual, evidence).on_node(node));
             }
         };
-        Ok(Confirmation {
-            description: format!("{node} failed to join, and left {residue}"),
+        SampleVerdict::Confirmed(Confirmation {
+            description: format!("{node} failed to join, and left {left_behind}"),
             evidence,
         })
     }
 
-    /// Returns the result of the invariant if the case ended before the samples confirmed how this
-    /// join had ended. That is inconclusive, unless the workflow had taken members down, or the
-    /// case ended right after a failed join.
-    fn explain_missing_confirmation(&self, state: &ClusterState) -> RuleResult {
+    /// Returns the result of the invariant if no sample of etcd has shown the effect of this join.
+    /// That is "inconclusive" if there should have been such samples, and "not applicable" if the
+    /// workflow has prevented them.
+    fn result_without_samples(&self, state: &ClusterState) -> RuleResult {
         let node = &self.node;
         let reason = format!("no voter answered after the join of {node}");
-        if state.was_interrupted_since(self.time) {
+        if state.was_interrupted_since(self.ended) {
             return RuleResult::NotApplicable(format!(
                 "{reason}, while the workflow had members down"
             ));
         }
 
-        // An unchanged list is only published once a second.
-        let last_sample = state
-            .nodes
-            .keys()
-            .filter_map(|node| state.last_sample(node))
-            .map(|sample| sample.observed_at)
-            .max();
-        let ended_right_after = last_sample
-            .is_some_and(|time| time.since(self.time) < state.scale_timeout(CONFIRMATION_TIMEOUT));
-        if self.outcome == JoinOutcome::Failed && ended_right_after {
+        // A failed join usually ends the case, and so the sampling, before the next list arrives.
+        if self.outcome == JoinOutcome::Failed
+            && let Some(sampling_ended) = time_of_last_sample(state)
+            && sampling_ended.since(self.ended)
+                < state.extend_for_slow_machine(CONFIRMATION_TIMEOUT)
+        {
             return RuleResult::NotApplicable(format!(
                 "the case ended right after the join of {node} had failed"
             ));
@@ -345,6 +338,51 @@ fn find_started_member<'a>(state: &'a ClusterState, node: &str) -> Option<Listed
         member,
         list_seq: list.seq,
     })
+}
+
+/// If this event is the end of a failed `kubeadm join` on a control plane with stacked etcd,
+/// returns the name of that node.
+fn control_plane_that_failed_to_join<'a>(
+    record: &'a EventRecord,
+    context: &RuleContext,
+) -> Option<&'a str> {
+    let Event::KubeadmFinished {
+        node, exit_code, ..
+    } = &record.event
+    else {
+        return None;
+    };
+
+    // The event does not name the command, but the state already includes the event. So the
+    // command was a join if the node's last join has ended at the time of this event.
+    let node_state = context.state.nodes.get(node)?;
+    let was_join = node_state.last_join_ended == Some(record.time);
+    let has_failed = *exit_code != Some(0);
+
+    if was_join && has_failed && context.has_stacked_member(node) {
+        Some(node)
+    } else {
+        None
+    }
+}
+
+/// The member list that any node has reported last, however long ago that was.
+fn last_reported_member_list(state: &ClusterState) -> Option<&StableValue<Vec<Member>>> {
+    state
+        .nodes
+        .values()
+        .filter_map(|node| node.member_list.as_ref())
+        .max_by_key(|list| list.last_reported)
+}
+
+/// When the etcd of any node was last sampled.
+fn time_of_last_sample(state: &ClusterState) -> Option<Stamp> {
+    state
+        .nodes
+        .keys()
+        .filter_map(|node| state.last_sample(node))
+        .map(|sample| sample.observed_at)
+        .max()
 }
 
 #[cfg(test)]

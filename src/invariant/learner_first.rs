@@ -64,7 +64,7 @@ impl Rule for LearnerFirst {
         } else if self.correct_nodes.is_empty() {
             context.result_without_joins()
         } else {
-            self.correct_nodes.to_held_result("true of ", ", ")
+            self.correct_nodes.to_held_result("true of ")
         }
     }
 }
@@ -99,8 +99,11 @@ impl LearnerFirst {
             MemberMilestone::Announced => FirstListing::Learner { seq },
             MemberMilestone::Founded if has_started => FirstListing::StartedVoter,
             MemberMilestone::Founded => {
-                let first_sample = member.observation_of(MemberMilestone::Founded);
-                let list_seq = first_sample.map_or(seq, |sample| sample.seq);
+                // The best evidence is the sample from which the milestone was derived.
+                let list_seq = match member.observation_of(MemberMilestone::Founded) {
+                    Some(first_sample) => first_sample.seq,
+                    None => seq,
+                };
                 let actual = format!("member {id} of {node} is a voter before it has started");
                 return Err(Violation::new(actual, [list_seq]).on_node(node));
             }
@@ -110,19 +113,24 @@ impl LearnerFirst {
         Ok(())
     }
 
-    /// Evaluates a successful join. The node is correct if its member was first seen as a learner.
-    /// It is noted as unobserved if its member was first seen as a running voter, or never.
+    /// Notes, after a successful join, whether the member that it has added was first seen as a
+    /// learner. If the samples only show it as a running voter, or not at all, they may have missed
+    /// its time as a learner, so the node counts as unobserved.
     fn conclude_join(&mut self, node: &str, context: &RuleContext) {
-        let has_member = context
-            .state
-            .milestones_on_node(node)
-            .is_some_and(|milestones| !milestones.contains_key(&MemberMilestone::Removed));
-
         match self.added_members.remove(node) {
             Some(FirstListing::Learner { seq }) => self.correct_nodes.push(node.to_owned(), [seq]),
-            // An earlier join, or the workflow itself, has added the member.
-            None if has_member => {}
-            Some(FirstListing::StartedVoter) | None => self.unobserved_node = Some(node.to_owned()),
+            Some(FirstListing::StartedVoter) => self.unobserved_node = Some(node.to_owned()),
+            None => {
+                // No member appeared during this join. That is as expected if the node has one from
+                // an earlier join, or from the workflow itself.
+                let has_older_member = context
+                    .state
+                    .milestones_on_node(node)
+                    .is_some_and(|milestones| !milestones.contains_key(&MemberMilestone::Removed));
+                if !has_older_member {
+                    self.unobserved_node = Some(node.to_owned());
+                }
+            }
         }
     }
 }

@@ -96,8 +96,8 @@ impl Rule for LearnerFlag {
         self.longest_disagreement = self.longest_disagreement.max(lasted);
 
         // A new voter answers as a learner until it has applied its promotion, which takes longer
-        // after a fault. `--patience` multiplies the tolerance, for slow machines.
-        let tolerance = context.state.scale_timeout(TOLERANCE);
+        // after a fault.
+        let tolerance = context.state.extend_for_slow_machine(TOLERANCE);
         if lasted >= tolerance
             && disagreement.sample_count > 1
             && context.state.is_undisturbed_for(tolerance)

@@ -75,8 +75,7 @@ impl Rule for LearnerLimit {
         } else if self.former_learners.is_empty() {
             RuleResult::held("nobody learned", [])
         } else {
-            self.former_learners
-                .to_held_result("the slot was held by ", ", ")
+            self.former_learners.to_held_result("the slot was held by ")
         }
     }
 }

@@ -77,24 +77,29 @@ impl Rule for LearnerPromoted {
         if self.promoted_nodes.is_empty() {
             context.result_without_joins()
         } else {
-            self.promoted_nodes.to_held_result("true of ", ", ")
+            self.promoted_nodes.to_held_result("true of ")
         }
     }
 }
 
 impl LearnerPromoted {
-    /// Updates how far a node's `kubeadm join` is, if this line of its output shows that it has
-    /// added its member, or has begun a phase that comes after the promotion. `seq` is the number
-    /// of the line's event.
+    /// Updates how far a node's `kubeadm join` is, if this line of its output shows that. `seq` is
+    /// the number of the line's event. A span is a named part of the time of a join.
     fn track_kubeadm_output(&mut self, node: &str, line: &str, seq: u64) {
-        match kubeadm::span_begun_by(line) {
-            Some(SpanKind::EtcdStart) => {
+        let Some(span) = kubeadm::span_begun_by(line) else {
+            return;
+        };
+
+        match span {
+            // kubeadm has added its member to etcd, and now starts it.
+            SpanKind::EtcdStart => {
                 self.unpromoted_joins
                     .insert(node.to_owned(), JoinStage::MemberAdded);
             }
-            Some(
-                SpanKind::EtcdPublish | SpanKind::KubeletCertificate | SpanKind::ReadinessFloor,
-            ) => self.mark_as_past_promotion(node, seq),
+            // kubeadm should only get to these after it has promoted the member.
+            SpanKind::EtcdPublish | SpanKind::KubeletCertificate | SpanKind::WaitForNodeReady => {
+                self.mark_as_past_promotion(node, seq);
+            }
             _ => {}
         }
     }
@@ -152,8 +157,7 @@ impl LearnerPromoted {
     /// its learner, although the learner has been in sync with the leader for longer than the
     /// tolerance.
     fn check_waiting_learners(&mut self, state: &ClusterState) -> Result<(), Violation> {
-        // `--patience` multiplies all time limits, for slow machines.
-        let tolerance = state.scale_timeout(TOLERANCE);
+        let tolerance = state.extend_for_slow_machine(TOLERANCE);
 
         for (node, stage) in &mut self.unpromoted_joins {
             let JoinStage::PastPromotion {

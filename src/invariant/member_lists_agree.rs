@@ -118,9 +118,9 @@ impl MemberListsAgree {
         self.longest_disagreement = self.longest_disagreement.max(lasted);
 
         let is_confirmed = first.list.sample_count > 1 && second.list.sample_count > 1;
-        if lasted >= state.scale_timeout(TOLERANCE)
+        if lasted >= state.extend_for_slow_machine(TOLERANCE)
             && is_confirmed
-            && state.is_undisturbed_for(state.scale_timeout(SETTLE_TIME))
+            && state.is_undisturbed_for(state.extend_for_slow_machine(SETTLE_TIME))
         {
             let actual = format!(
                 "for {}, the list of {} was {}, and that of {} was {}",

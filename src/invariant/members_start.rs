@@ -38,43 +38,48 @@ struct FirstListed {
 /// The attempt to start a member.
 struct StartAttempt {
     /// The member's node, or its peer URLs if that is unknown.
-    owner: String,
+    location: String,
     /// Whether the member need not have started yet.
-    may_still_start: bool,
+    is_in_progress: bool,
     /// When its join ended. Without Kubernetes, when its process was started.
     ended: Option<Stamp>,
 }
 
 impl StartAttempt {
-    /// Finds out what is to start this member, and whether that has happened. With Kubernetes, it
-    /// is the `kubeadm join` on the member's node. Without Kubernetes, the workflow starts the etcd
-    /// process itself.
+    /// Finds out how far the attempt to start this etcd member is. With Kubernetes, that attempt is
+    /// the `kubeadm join` on the member's node. Without Kubernetes, the workflow launches the etcd
+    /// process itself, and the attempt ends with that launch.
     fn of_member(member: &Member, state: &ClusterState) -> Self {
-        let node = state
+        let named_node = state
             .node_of(member)
             .and_then(|name| state.nodes.get_key_value(name));
+        let Some((name, node)) = named_node else {
+            return Self::on_unknown_node(member, state);
+        };
 
-        match node {
-            Some((name, node)) if state.has_kubeadm => Self {
-                owner: name.clone(),
-                may_still_start: node.is_joining,
+        if state.has_kubeadm {
+            Self {
+                location: name.clone(),
+                is_in_progress: node.is_joining,
                 ended: node.last_join_ended,
-            },
-            Some((name, node)) => Self {
-                owner: name.clone(),
-                may_still_start: node.etcd_started.is_none(),
+            }
+        } else {
+            Self {
+                location: name.clone(),
+                is_in_progress: node.etcd_started.is_none(),
                 ended: node.etcd_started,
-            },
-            // The member's node is unknown, so any join may have added the member.
-            None => Self {
-                owner: member.peer_urls.join(" "),
-                may_still_start: state.nodes.values().any(|node| node.is_joining),
-                ended: state
-                    .nodes
-                    .values()
-                    .filter_map(|node| node.last_join_ended)
-                    .max(),
-            },
+            }
+        }
+    }
+
+    /// The attempt to start an etcd member whose node is unknown. Any join may have added that
+    /// member, so the attempt lasts until all joins have ended.
+    fn on_unknown_node(member: &Member, state: &ClusterState) -> Self {
+        let join_ends = state.nodes.values().filter_map(|node| node.last_join_ended);
+        Self {
+            location: member.peer_urls.join(" "),
+            is_in_progress: state.nodes.values().any(|node| node.is_joining),
+            ended: join_ends.max(),
         }
     }
 }
@@ -123,7 +128,7 @@ impl Rule for MembersStart {
         };
 
         if let Some(id) = self.nameless_members.keys().next() {
-            let timeout = human_duration(context.state.scale_timeout(START_TIMEOUT));
+            let timeout = human_duration(context.state.extend_for_slow_machine(START_TIMEOUT));
             return RuleResult::NotApplicable(format!(
                 "member {id} had no name at the end, but for less than {timeout}"
             ));
@@ -156,17 +161,17 @@ impl MembersStart {
             None => first_listed.time,
         };
         let waited = now.since(waiting_since);
-        if attempt.may_still_start || waited < state.scale_timeout(START_TIMEOUT) {
+        if attempt.is_in_progress || waited < state.extend_for_slow_machine(START_TIMEOUT) {
             return Ok(());
         }
 
         let actual = format!(
             "member {} of {} is without a name, and no join of it has run for {}",
             member.id,
-            attempt.owner,
+            attempt.location,
             human_duration(waited)
         );
-        Err(Violation::new(actual, [first_listed.seq, seq]).on_node(&attempt.owner))
+        Err(Violation::new(actual, [first_listed.seq, seq]).on_node(&attempt.location))
     }
 }
 

@@ -108,7 +108,8 @@ fn has_stable_status(node: &str, state: &ClusterState) -> bool {
         return false;
     };
     status.sample_count >= 2
-        && status.last_reported.since(status.since) >= state.scale_timeout(MIN_REPORT_TIME)
+        && status.last_reported.since(status.since)
+            >= state.extend_for_slow_machine(MIN_REPORT_TIME)
 }
 
 /// Returns the result of the invariant "one leader per term" if no term was reported for long
@@ -121,7 +122,7 @@ fn result_without_terms(context: &RuleContext) -> RuleResult {
     } else if state.terms.is_empty() {
         context.result_if_etcd_gave_no_evidence("no member named a leader")
     } else {
-        let min_time = human_duration(state.scale_timeout(MIN_REPORT_TIME));
+        let min_time = human_duration(state.extend_for_slow_machine(MIN_REPORT_TIME));
         RuleResult::NotApplicable(format!("no term lasted for {min_time}"))
     }
 }

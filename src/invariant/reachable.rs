@@ -20,38 +20,41 @@ pub(super) type Reachable = AfterJoin<AdvertisedUrls>;
 pub(super) struct AdvertisedUrls;
 
 impl JoinCheck for AdvertisedUrls {
-    /// Evaluates the connections that the other control planes have tried to the URLs that the
-    /// joined node advertises. A URL that leads to another node is a flaw. If the only problem is
-    /// that some URLs got no answer, that is returned as `NoAnswer`, because a fault or a busy
-    /// machine may explain it.
+    /// Evaluates the connections that the other control planes (the neighbours) have tried to the
+    /// URLs that the joined node advertises. A URL that leads to another node is a flaw. If the
+    /// only problem is that some URLs got no answer, that is returned as `NoAnswer`, because a
+    /// fault or a busy machine may explain it. There is also no verdict if the URLs could not be
+    /// read, or a neighbour could not be asked.
     fn find_flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, NoVerdict> {
         let probes = join.probes()?;
-        if probes.advertised.as_ref()?.is_empty() || probes.neighbours.is_empty() {
+        let advertised_urls = probes.advertised.as_ref()?;
+        if advertised_urls.is_empty() || probes.neighbours.is_empty() {
             let reason = "there was no URL to try, or no other working control plane";
             return Err(NotCollected::from_error(reason).into());
         }
 
-        let mut misleading = Vec::new();
+        let mut flaws = Vec::new();
         let mut unanswered = Vec::new();
-        for (caller, attempts) in &probes.neighbours {
-            for (url, result) in &attempts.as_ref()?.reached {
-                match result {
+        for (neighbour, report) in &probes.neighbours {
+            let connections_by_url = &report.as_ref()?.reached;
+            for (url, connection) in connections_by_url {
+                match connection {
                     Ok(address) => {
-                        if let Some(node) = find_wrong_node(*address, caller, join) {
-                            misleading.push(format!("its URL {url} leads to {node}"));
+                        if let Some(node) = find_wrong_node(*address, neighbour, join) {
+                            flaws.push(format!("its URL {url} leads to {node}"));
                         }
                     }
                     Err(error) => {
-                        unanswered.push(format!("{caller} cannot reach it at {url}: {error}"));
+                        unanswered.push(format!("{neighbour} cannot reach it at {url}: {error}"));
                     }
                 }
             }
         }
 
-        if misleading.is_empty() && !unanswered.is_empty() {
+        if flaws.is_empty() && !unanswered.is_empty() {
             Err(NoVerdict::NoAnswer(unanswered))
         } else {
-            Ok(misleading)
+            Ok(flaws)
         }
     }
 }

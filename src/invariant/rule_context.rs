@@ -56,8 +56,7 @@ impl RuleContext<'_> {
             return RuleResult::NotApplicable("no cluster was initialized".into());
         };
 
-        // `--patience` multiplies all time limits, for slow machines.
-        if watched_after_init < self.state.scale_timeout(TIME_TO_FIRST_EVIDENCE) {
+        if watched_after_init < self.state.extend_for_slow_machine(TIME_TO_FIRST_EVIDENCE) {
             RuleResult::NotApplicable("the case ended right after init".into())
         } else {
             RuleResult::Inconclusive(reason.into())

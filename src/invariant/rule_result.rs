@@ -85,12 +85,22 @@ impl PassedChecks {
 
     /// Returns the result that the invariant held. Its text is `prefix`, followed by the
     /// descriptions of the passed checks: `true of cp-2, cp-3, and 4 more`.
-    pub(super) fn to_held_result(&self, prefix: &str, separator: &str) -> RuleResult {
+    pub(super) fn to_held_result(&self, prefix: &str) -> RuleResult {
+        let list = self.join_descriptions(", ");
+        RuleResult::held(format!("{prefix}{list}"), self.evidence.clone())
+    }
+
+    /// Returns the result that the invariant held, for passed checks whose descriptions are whole
+    /// sentences. Its text separates them with semicolons.
+    pub(super) fn to_held_result_of_sentences(&self) -> RuleResult {
+        RuleResult::held(self.join_descriptions("; "), self.evidence.clone())
+    }
+
+    fn join_descriptions(&self, separator: &str) -> String {
         let list = self.descriptions.join(separator);
-        let actual = match self.omitted {
-            0 => format!("{prefix}{list}"),
-            omitted => format!("{prefix}{list}{separator}and {omitted} more"),
-        };
-        RuleResult::held(actual, self.evidence.clone())
+        match self.omitted {
+            0 => list,
+            omitted => format!("{list}{separator}and {omitted} more"),
+        }
     }
 }

@@ -9,7 +9,7 @@ use super::comparison::{
     ControlPlanePair, describe_difference, describe_set_difference, short_path,
 };
 use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, NoVerdict};
-use crate::event::inspection::{Certificate, FileContent, SHARED_KEYS};
+use crate::event::inspection::{Certificate, FileContent, NeighbourView, SHARED_KEYS};
 use crate::event::{Inspection, NotCollected};
 use crate::sys::clock::human_duration;
 
@@ -71,28 +71,17 @@ fn find_foreign_keys(
 ) -> Result<Vec<String>, NoVerdict> {
     let mut flaws = Vec::new();
     for path in SHARED_KEYS {
-        // `same-files` reports a file that is missing.
-        let (Some(first), Some(joined)) =
-            (nodes.first.files.get(path), nodes.joined.files.get(path))
-        else {
+        // Another invariant reports a file that is missing.
+        let Some(file_on_first) = nodes.first.files.get(path) else {
             continue;
         };
-        let keys = joined.content.public_keys();
-        if keys == first.content.public_keys() {
+        let Some(file_on_joined) = nodes.joined.files.get(path) else {
             continue;
-        }
+        };
 
-        let neighbours = &join.probes()?.neighbours;
-        if neighbours.values().all(Result::is_err) {
-            let reason = format!("no other control plane could say whether {path} was replaced");
-            return Err(NotCollected(reason).into());
-        }
-
-        let was_replaced = neighbours
-            .values()
-            .flatten()
-            .any(|neighbour| neighbour.shared_keys.get(path) == Some(&keys));
-        if !was_replaced {
+        let keys = file_on_joined.content.public_keys();
+        let is_same_as_at_init = keys == file_on_first.content.public_keys();
+        if !is_same_as_at_init && !does_another_node_have_keys(join, path, &keys)? {
             flaws.push(format!(
                 "{} has another key than on the other control planes",
                 short_path(path)
@@ -100,6 +89,29 @@ fn find_foreign_keys(
         }
     }
     Ok(flaws)
+}
+
+/// Whether a control plane other than the joined one now has exactly these public keys in its file
+/// at `path`. Fails if no other control plane could be asked.
+fn does_another_node_have_keys(
+    join: &InspectedJoin<'_>,
+    path: &str,
+    keys: &BTreeSet<String>,
+) -> Result<bool, NoVerdict> {
+    let answers: Vec<&NeighbourView> = join
+        .probes()?
+        .neighbours
+        .values()
+        .filter_map(|answer| answer.as_ref().ok())
+        .collect();
+    if answers.is_empty() {
+        let reason = format!("no other control plane could say whether {path} was replaced");
+        return Err(NotCollected(reason).into());
+    }
+
+    Ok(answers
+        .iter()
+        .any(|answer| answer.shared_keys.get(path) == Some(keys)))
 }
 
 /// Describes how a certificate of the joined control plane differs from the same one on the first:
@@ -187,9 +199,7 @@ pub(super) fn compare_subjects(
 
 /// Describes how the subject alternative names of a joined node's certificate differ from the
 /// expected ones. Expected are those of the first control plane, with the joined node's own name
-/// and address, and adjusted for names that were added to or removed from the
-/// `ClusterConfiguration` since `init`. Nothing is compared if the cluster's `networking` has
-/// changed.
+/// and address. Nothing is compared if the cluster's `networking` has changed.
 fn compare_alt_names(
     path: &str,
     first: &Certificate,
@@ -199,8 +209,6 @@ fn compare_alt_names(
     if nodes.has_cluster_setting_changed("networking")? {
         return Ok(Vec::new());
     }
-    let configured_at_init = configured_names(path, nodes.first.kubeadm_inputs.cluster.as_ref()?);
-    let configured_at_join = configured_names(path, nodes.joined.kubeadm_inputs.cluster.as_ref()?);
 
     let mut expected: BTreeSet<String> = first
         .alt_names
@@ -208,16 +216,22 @@ fn compare_alt_names(
         .map(|name| nodes.with_joined_identity(name))
         .collect();
 
-    // A name that was removed from the configuration may be missing.
-    for name in configured_at_init.difference(&configured_at_join) {
-        if !joined.alt_names.contains(name) {
-            expected.remove(name);
+    // The `ClusterConfiguration` lists additional names, and may have changed since `init`.
+    let configured_at_init = configured_names(path, nodes.first.kubeadm_inputs.cluster.as_ref()?);
+    let configured_at_join = configured_names(path, nodes.joined.kubeadm_inputs.cluster.as_ref()?);
+
+    // A name that is no longer configured is optional.
+    for removed_name in configured_at_init.difference(&configured_at_join) {
+        if !joined.alt_names.contains(removed_name) {
+            expected.remove(removed_name);
         }
     }
 
-    // kubeadm leaves out a configured name that is not valid.
+    // A configured name is required, unless kubeadm leaves it out as invalid.
     for name in configured_at_join {
-        if first.alt_names.contains(&name) || joined.alt_names.contains(&name) {
+        let is_accepted_by_kubeadm =
+            first.alt_names.contains(&name) || joined.alt_names.contains(&name);
+        if is_accepted_by_kubeadm {
             expected.insert(name);
         }
     }

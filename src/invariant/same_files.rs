@@ -37,8 +37,7 @@ pub(super) struct Files;
 
 impl JoinCheck for Files {
     /// Checks that kubeadm has written the same files on the joined control plane as on the first
-    /// one, and reports at most one flaw for each file: other permissions, or else something that
-    /// is wrong with the file itself.
+    /// one, and that each of them is valid and has the right permissions.
     fn find_flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, NoVerdict> {
         let nodes = join.pair_with_first_control_plane()?;
 
@@ -47,15 +46,10 @@ impl JoinCheck for Files {
             flaws = find_missing_and_extra_files(nodes);
         }
 
-        // `is_new` means that kubeadm has written the file.
-        for (path, file) in nodes.joined.files.iter().filter(|(_, file)| file.is_new) {
-            let permission_flaw = match nodes.first.files.get(path) {
-                Some(file_on_first) if file_on_first.is_new => {
-                    compare_permissions(file_on_first, file)
-                }
-                _ => None,
-            };
-            if let Some(flaw) = permission_flaw.or_else(|| check_file_by_itself(path, file)) {
+        for (path, file) in &nodes.joined.files {
+            if is_written_by_kubeadm(file)
+                && let Some(flaw) = find_flaw_of_file(path, file, nodes.first)
+            {
                 flaws.push(format!("{} {flaw}", short_path(path)));
             }
         }
@@ -102,24 +96,30 @@ fn find_missing_and_extra_files(nodes: ControlPlanePair<'_>) -> Vec<String> {
 fn written_paths(node: &Inspection) -> impl Iterator<Item = &str> {
     node.files
         .iter()
-        .filter(|(_, file)| file.is_new && file.content != FileContent::Folder)
+        .filter(|(_, file)| is_written_by_kubeadm(file) && file.content != FileContent::Folder)
         .map(|(path, _)| path.as_str())
+}
+
+fn is_written_by_kubeadm(file: &InspectedFile) -> bool {
+    file.is_new
+}
+
+/// Describes the first thing that is wrong with a file on the joined control plane: other
+/// permissions than on the first control plane, or else a flaw of the file itself.
+fn find_flaw_of_file(path: &str, file: &InspectedFile, first_node: &Inspection) -> Option<String> {
+    if let Some(file_on_first) = first_node.files.get(path)
+        && is_written_by_kubeadm(file_on_first)
+        && let Some(difference) = compare_permissions(file_on_first, file)
+    {
+        return Some(difference);
+    }
+    check_file_by_itself(path, file)
 }
 
 /// Describes how the mode, or else the owner, of a file on the joined control plane differs from
 /// the same file on the first. `None` if they agree.
 fn compare_permissions(first: &InspectedFile, joined: &InspectedFile) -> Option<String> {
-    let relevant_bits = match joined.content {
-        // These are public, and `init` and `join` differ in who may read them.
-        FileContent::Certificates(_) | FileContent::PublicKey(_) => !READ_BY_GROUP_AND_OTHERS,
-        // A folder may be stricter than on the first control plane, so only the permissions that it grants
-        // are compared.
-        FileContent::Folder => joined.mode,
-        _ => u32::MAX,
-    };
-
-    let differing_bits = first.mode ^ joined.mode;
-    if differing_bits & relevant_bits != 0 {
+    if !has_acceptable_mode(joined, first.mode) {
         Some(format!(
             "has mode {:o}, but {:o} on the first control plane",
             joined.mode, first.mode
@@ -131,6 +131,24 @@ fn compare_permissions(first: &InspectedFile, joined: &InspectedFile) -> Option<
         ))
     } else {
         None
+    }
+}
+
+/// Whether a file on the joined control plane has the Unix mode that the same file has on the
+/// first one, apart from harmless differences.
+fn has_acceptable_mode(file: &InspectedFile, mode_on_first: u32) -> bool {
+    match file.content {
+        // These are public, and `init` and `join` differ in who may read them.
+        FileContent::Certificates(_) | FileContent::PublicKey(_) => {
+            let differing_bits = file.mode ^ mode_on_first;
+            differing_bits & !READ_BY_GROUP_AND_OTHERS == 0
+        }
+        // A folder may be stricter than on the first control plane.
+        FileContent::Folder => {
+            let additional_permissions = file.mode & !mode_on_first;
+            additional_permissions == 0
+        }
+        _ => file.mode == mode_on_first,
     }
 }
 

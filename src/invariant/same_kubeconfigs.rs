@@ -93,33 +93,45 @@ fn compare_servers(
     } else {
         nodes.with_joined_addresses(&first.server)
     };
-    if joined.server == expected {
+    if joined.server == expected || is_other_server_allowed(path, first, joined, nodes)? {
         return Ok(None);
-    }
-    // Versions of kubeadm differ in which server they give to the components.
-    if path != ADMIN_CONF && nodes.has_version_skew() {
-        return Ok(None);
-    }
-
-    let first_uses_endpoint =
-        find_kubeconfig(nodes.first, ADMIN_CONF).is_some_and(|admin| admin.server == first.server);
-    if first_uses_endpoint {
-        // In some versions, `init` leaves the kubelet with the cluster's endpoint, and `join` gives
-        // it the local API server.
-        let local_server = format!("https://{}:6443", nodes.joined.address);
-        let uses_endpoint_or_local = joined.server == first.server || joined.server == local_server;
-        if path == KUBELET_CONF && uses_endpoint_or_local {
-            return Ok(None);
-        }
-        if nodes.has_cluster_setting_changed("controlPlaneEndpoint")? {
-            return Ok(None);
-        }
     }
 
     Ok(Some(format!(
         "leads to {}, not to {expected}",
         joined.server
     )))
+}
+
+/// Whether there is a good reason why the kubeconfig at `path` on the joined control plane names
+/// another server than the one on the first control plane suggests.
+fn is_other_server_allowed(
+    path: &str,
+    first: &Kubeconfig,
+    joined: &Kubeconfig,
+    nodes: ControlPlanePair<'_>,
+) -> Result<bool, NoVerdict> {
+    // Versions of kubeadm differ in which server they give to the components.
+    if path != ADMIN_CONF && nodes.has_version_skew() {
+        return Ok(true);
+    }
+
+    // The other reasons only concern files that name the cluster's endpoint, as `admin.conf` does.
+    let cluster_endpoint = match find_kubeconfig(nodes.first, ADMIN_CONF) {
+        Some(admin) if admin.server == first.server => &admin.server,
+        _ => return Ok(false),
+    };
+
+    // In some versions, `init` leaves the kubelet with the cluster's endpoint, and `join` gives it
+    // the local API server.
+    let local_server = format!("https://{}:6443", nodes.joined.address);
+    if path == KUBELET_CONF && (joined.server == *cluster_endpoint || joined.server == local_server)
+    {
+        return Ok(true);
+    }
+
+    let has_endpoint_changed = nodes.has_cluster_setting_changed("controlPlaneEndpoint")?;
+    Ok(has_endpoint_changed)
 }
 
 /// Describes how the client certificate in a kubeconfig of the joined control plane differs from

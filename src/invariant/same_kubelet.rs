@@ -77,10 +77,12 @@ fn allowed_flag_differences(nodes: ControlPlanePair<'_>) -> AllowedDifferences {
     let first_args = &nodes.first.kubeadm_inputs.node.kubelet_args;
     let joined_args = &nodes.joined.kubeadm_inputs.node.kubelet_args;
     for name in first_args.keys().chain(joined_args.keys()) {
-        let first_value_for_joined_node = first_args
-            .get(name)
-            .map(|value| nodes.with_joined_addresses(value));
-        if joined_args.get(name) != first_value_for_joined_node.as_ref() {
+        // Two values count as the same if they only differ in each node's own address.
+        let is_configured_alike = match (first_args.get(name), joined_args.get(name)) {
+            (Some(first), Some(joined)) => nodes.with_joined_addresses(first) == *joined,
+            _ => false,
+        };
+        if !is_configured_alike {
             ignored_fields.push(flag_path(name));
         }
     }

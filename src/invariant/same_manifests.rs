@@ -89,32 +89,19 @@ impl StaticPod {
     }
 
     /// Returns how this pod's manifest may differ between the first and the joined control plane,
-    /// given their kubeadm configurations, patches and versions.
+    /// given their kubeadm configurations, patches and versions. Fails if a configuration could not
+    /// be read.
     fn allowed_differences(
         &self,
         nodes: ControlPlanePair<'_>,
     ) -> Result<AllowedDifferences, NoVerdict> {
+        let cluster_configuration = nodes.joined.kubeadm_inputs.cluster.as_ref()?;
         let mut allowed = AllowedDifferences {
-            // The invariant `initial-cluster` judges these.
-            ignored_fields: vec![
-                self.flag("initial-cluster"),
-                self.flag("initial-cluster-state"),
-            ],
-            cluster_wide_fields: self
-                .configured_fields(nodes.joined.kubeadm_inputs.cluster.as_ref()?),
+            ignored_fields: self.node_specific_fields(nodes),
+            cluster_wide_fields: self.configured_fields(cluster_configuration),
             changed_values: Vec::new(),
             defaults_may_differ: nodes.has_version_skew(),
         };
-
-        // kubeadm derives the startup probe's threshold from its timeout for health checks.
-        let first_timeout = &nodes.first.kubeadm_inputs.node.health_check_timeout;
-        let joined_timeout = &nodes.joined.kubeadm_inputs.node.health_check_timeout;
-        if first_timeout != joined_timeout {
-            let threshold = self
-                .container_field("startupProbe")
-                .join("failureThreshold");
-            allowed.ignored_fields.push(threshold);
-        }
 
         allowed.add_patches(self.name, &self.manifest_path(), nodes);
         for setting in nodes.changed_cluster_settings()? {
@@ -123,36 +110,57 @@ impl StaticPod {
         Ok(allowed)
     }
 
+    /// Returns the fields of this pod's manifest that rightly have another value on the joined
+    /// control plane than on the first.
+    fn node_specific_fields(&self, nodes: ControlPlanePair<'_>) -> Vec<FieldPath> {
+        // These flags of etcd depend on who was a member at the time. Another invariant checks them.
+        let mut fields = vec![
+            self.flag("initial-cluster"),
+            self.flag("initial-cluster-state"),
+        ];
+
+        // kubeadm derives the startup probe's threshold from its timeout for health checks.
+        let first_timeout = &nodes.first.kubeadm_inputs.node.health_check_timeout;
+        let joined_timeout = &nodes.joined.kubeadm_inputs.node.health_check_timeout;
+        if first_timeout != joined_timeout {
+            let startup_probe = self.container_field("startupProbe");
+            fields.push(startup_probe.join("failureThreshold"));
+        }
+        fields
+    }
+
     /// Extends `allowed` by the differences that one changed setting causes in this pod's manifest.
     /// The setting of the `ClusterConfiguration` was changed after `kubeadm init`, so only the
     /// joined node's manifest has its new value.
     fn allow_changed_setting(&self, setting: ChangedSetting, allowed: &mut AllowedDifferences) {
-        // Each pod has its own section of the configuration, such as `apiServer`.
         let full_path = setting.path.segments();
-        let is_for_another_pod = STATIC_PODS
-            .iter()
-            .any(|pod| pod.name != self.name && full_path.starts_with(pod.config_section));
-        let path_in_section = full_path
+        if self.is_setting_of_another_pod(&full_path) {
+            return;
+        }
+
+        // For the API server, `apiServer.extraArgs.v` becomes `extraArgs.v`. The path of a setting
+        // for the whole cluster stays as it is.
+        let path = full_path
             .strip_prefix(self.config_section)
             .unwrap_or(&full_path);
-        if is_for_another_pod || is_absent_from_manifests(path_in_section) {
+        if is_absent_from_manifests(path) {
             return;
         }
 
-        if let Some(fields) = self.fields_for_extra_setting(path_in_section) {
-            allowed.ignored_fields.extend(fields);
-            return;
+        match self.fields_for_extra_setting(path) {
+            // An item of `extraArgs`, `extraEnvs` or `extraVolumes` shows in known fields.
+            Some(fields) => allowed.ignored_fields.extend(fields),
+            // Other settings, such as versions, images and networks, can show anywhere.
+            None => allowed.allow_values_anywhere(setting.values),
         }
+    }
 
-        // Other settings, such as versions, images and networks, show in several places. Allow any
-        // field that contains the old or the new value, and expect other defaults.
-        for value in setting.values {
-            let is_too_common = matches!(value.as_str(), "" | "true" | "false");
-            if !is_too_common {
-                allowed.changed_values.push(value);
-            }
-        }
-        allowed.defaults_may_differ = true;
+    /// Whether a setting is in the section of the `ClusterConfiguration` that belongs to another
+    /// static pod, such as `apiServer` if this pod is etcd.
+    fn is_setting_of_another_pod(&self, setting_path: &[&str]) -> bool {
+        STATIC_PODS
+            .iter()
+            .any(|pod| pod.name != self.name && setting_path.starts_with(pod.config_section))
     }
 
     /// Returns the fields of this pod's manifest that kubeadm writes for one item of `extraArgs`,

@@ -106,8 +106,7 @@ impl StableLeader {
     /// Takes the changes of leader out of `recent_changes` that are so old that their cause would
     /// have been observed by now. Those without a cause are added to `unexplained_changes`.
     fn classify_old_changes(&mut self, now: Stamp, state: &ClusterState) {
-        // `--patience` multiplies all time limits, for slow machines.
-        let margin = state.scale_timeout(CAUSE_MARGIN_AFTER);
+        let margin = state.extend_for_slow_machine(CAUSE_MARGIN_AFTER);
         let old_changes = self
             .recent_changes
             .extract_if(.., |change| now.since(change.time) >= margin);
@@ -181,7 +180,7 @@ impl LeaderChange {
     /// Whether etcd was disturbed shortly before the change, or since.
     fn has_cause(&self, state: &ClusterState) -> bool {
         state.last_risk_to_quorum().is_some_and(|disturbed| {
-            self.time.since(disturbed) <= state.scale_timeout(CAUSE_MARGIN_BEFORE)
+            self.time.since(disturbed) <= state.extend_for_slow_machine(CAUSE_MARGIN_BEFORE)
         })
     }
 }

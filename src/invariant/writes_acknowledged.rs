@@ -31,7 +31,7 @@ const SETTLE_TIME: Duration = Duration::from_secs(5);
 pub(super) struct WritesAcknowledged {
     last_acknowledgement: Option<Acknowledgement>,
     /// When the first write since the last acknowledgement was sent.
-    waiting_since: Option<Stamp>,
+    first_attempt: Option<Stamp>,
     last_without_quorum: Option<Stamp>,
     voter_count: usize,
     second_voter_promoted: Option<Stamp>,
@@ -118,13 +118,14 @@ impl WritesAcknowledged {
         seq: u64,
         state: &ClusterState,
     ) -> Result<(), Violation> {
-        let waiting_since = match self.waiting_since {
-            Some(earlier_write_began) => earlier_write_began.min(write.began),
+        // Several writes can be in flight, and their results can arrive out of order.
+        let first_attempt = match self.first_attempt {
+            Some(earlier_attempt) => earlier_attempt.min(write.began),
             None => write.began,
         };
-        self.waiting_since = Some(waiting_since);
+        self.first_attempt = Some(first_attempt);
 
-        let gap = TimeRange::new(self.start_of_gap(waiting_since, state), write.ended);
+        let gap = TimeRange::new(self.start_of_gap(first_attempt, state), write.ended);
         let evidence = match self.last_acknowledgement {
             Some(last) => vec![last.seq, seq],
             None => vec![seq],
@@ -149,39 +150,42 @@ impl WritesAcknowledged {
                 time: write.ended,
                 seq,
             });
-            self.waiting_since = None;
+            self.first_attempt = None;
         }
         Ok(())
     }
 
-    /// Returns the time from which missing acknowledgements count against etcd. That is the latest
-    /// of: when the oldest waiting write was sent, the last acknowledgement, a few seconds after
-    /// the last disturbance, and the last time without a quorum.
-    fn start_of_gap(&self, waiting_since: Stamp, state: &ClusterState) -> Stamp {
-        let acknowledged = self.last_acknowledgement.map(|last| last.time);
-        let settled = state
-            .last_disturbance()
-            .map(|time| time.after(state.scale_timeout(SETTLE_TIME)));
+    /// Returns the time from which etcd is to blame for acknowledging no write. `first_attempt` is
+    /// when the first write after the last acknowledged one was sent.
+    fn start_of_gap(&self, first_attempt: Stamp, state: &ClusterState) -> Stamp {
+        let mut start = first_attempt;
+        if let Some(acknowledgement) = self.last_acknowledgement {
+            start = start.max(acknowledgement.time);
+        }
 
-        [acknowledged, settled, self.last_without_quorum]
-            .into_iter()
-            .flatten()
-            .fold(waiting_since, Stamp::max)
+        // After a fault or a stopped member, etcd may need some time for an election.
+        if let Some(disturbed) = state.last_disturbance() {
+            start = start.max(disturbed.after(state.extend_for_slow_machine(SETTLE_TIME)));
+        }
+
+        // Without a quorum, etcd cannot acknowledge anything.
+        if let Some(without_quorum) = self.last_without_quorum {
+            start = start.max(without_quorum);
+        }
+        start
     }
 
-    /// Returns how long this gap between acknowledged writes may be. The limit is higher around the
-    /// promotion of the second voter, because from then on every write needs both members.
-    /// `--patience` multiplies either limit, for slow machines.
+    /// Returns how long this gap between acknowledged writes may be. The limit is higher if the
+    /// second voter was promoted during the gap or shortly before it, because from then on every
+    /// write needs both members.
     fn allowed_duration_of(&self, gap: TimeRange, state: &ClusterState) -> Duration {
-        let is_at_second_voter = self.second_voter_promoted.is_some_and(|promoted| {
-            let settled = promoted.after(state.scale_timeout(SETTLE_TIME));
-            gap.start.mono <= settled.mono && promoted <= gap.end
-        });
-
-        if is_at_second_voter {
-            state.scale_timeout(MAX_GAP_AT_SECOND_VOTER)
+        if let Some(promoted) = self.second_voter_promoted
+            && promoted <= gap.end
+            && gap.start.since(promoted) <= state.extend_for_slow_machine(SETTLE_TIME)
+        {
+            state.extend_for_slow_machine(MAX_GAP_AT_SECOND_VOTER)
         } else {
-            state.scale_timeout(MAX_GAP)
+            state.extend_for_slow_machine(MAX_GAP)
         }
     }
 }

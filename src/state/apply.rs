@@ -318,30 +318,31 @@ impl ClusterState {
         }
     }
 
-    /// Keeps track of which injected faults are in effect, and of when etcd was last disturbed by one. Faults that stop processes or
-    /// disturb the network (`interrupts`) are also tracked separately, because they excuse missing answers.
+    /// Keeps track of which injected faults are in effect, and of when one last began, showed its effect or was healed.
+    ///
+    /// A fault "interrupts" if it stops processes or disturbs the network. Those faults are also kept in a set of their own, because
+    /// only they excuse a member that does not answer.
     fn track_active_faults(&mut self, id: &str, status: &FaultStatus) {
         match status {
             FaultStatus::Triggered { interrupts, .. } => {
                 self.active_faults.insert(id.to_owned());
-                self.disturbed_at = Some(self.now);
                 if *interrupts {
                     self.interrupting_faults.insert(id.to_owned());
                 }
             }
             FaultStatus::Confirmed { .. } => {
                 self.active_faults.insert(id.to_owned());
-                self.disturbed_at = Some(self.now);
             }
             FaultStatus::Healed => {
                 self.active_faults.remove(id);
-                self.disturbed_at = Some(self.now);
-                if self.interrupting_faults.remove(id) {
+                let was_interrupting = self.interrupting_faults.remove(id);
+                if was_interrupting {
                     self.interrupted_until = Some(self.now);
                 }
             }
-            _ => {}
+            _ => return,
         }
+        self.disturbed_at = Some(self.now);
     }
 
     /// Begins a downtime for each member that a fault takes down. The member is "released" when nothing keeps it down any more: at once
@@ -430,7 +431,8 @@ impl ClusterState {
         }
     }
 
-    /// Records that kubeadm has started on a node with this command line, whose second word is the command, such as `join`.
+    /// Records that kubeadm has started on a node with this command line, whose second word is the command, such as `join`. `seq` is
+    /// the number of the event. Joins are counted, and a `reset` is noted as a disturbance of etcd, because it removes a member.
     fn start_kubeadm(&mut self, seq: u64, node: &str, argv: &[String]) {
         let command = match argv.get(1) {
             Some(command) if !command.is_empty() => command.as_str(),
@@ -447,8 +449,8 @@ impl ClusterState {
         }
     }
 
-    /// Records that a member has reached a milestone (added, started, promoted, …), unless that is known already. It usually is, from the
-    /// sample that the milestone was derived from, but a record may lack that sample.
+    /// Records that an etcd member has reached a milestone, such as being added as a learner (`Announced`), started or promoted. If that
+    /// milestone is known already, its first observation is kept. In a cluster without kubeadm, this also counts the joins.
     fn apply_milestone(
         &mut self,
         id: MemberId,
@@ -456,7 +458,7 @@ impl ClusterState {
         milestone: MemberMilestone,
         observation: Observation,
     ) {
-        // without kubeadm there is no `kubeadm join` to count, so adding a learner and promoting it count as one join each
+        // there is no `kubeadm join` to count then, so adding a learner and promoting it count as one join each
         let changes_membership = matches!(
             milestone,
             MemberMilestone::Announced | MemberMilestone::Promoted
@@ -484,21 +486,21 @@ impl ClusterState {
         }
     }
 
-    /// Notes how many voters a sample lists, and whether one of them has not started. Such a voter already counts for the quorum, so
-    /// etcd counts as disturbed up to the moment when the list no longer has one.
+    /// Updates from a sample's member list the largest number of voters so far, and whether there is a voter that has not started.
     fn track_voters(&mut self, sample: &EtcdSample) {
         let Some(members) = &sample.members else {
             return;
         };
-        let voter_count = members.iter().filter(|member| !member.is_learner).count();
-        self.max_voters = self.max_voters.max(voter_count);
+        let voters: Vec<_> = members.iter().filter(|member| !member.is_learner).collect();
+        self.max_voters = self.max_voters.max(voters.len());
 
-        let had_unstarted_voter = self.has_unstarted_voter;
-        self.has_unstarted_voter = members
-            .iter()
-            .any(|member| !member.is_learner && !member.has_started());
-        if had_unstarted_voter && !self.has_unstarted_voter {
+        // Such a voter counts for the quorum without voting, which disturbs etcd. When it has started or is gone, the end of that
+        // disturbance is noted, so that etcd gets some time to recover.
+        let has_unstarted_voter = voters.iter().any(|voter| !voter.has_started());
+        let has_disturbance_ended = self.has_unstarted_voter && !has_unstarted_voter;
+        if has_disturbance_ended {
             self.disturbed_at = Some(sample.observed_at);
         }
+        self.has_unstarted_voter = has_unstarted_voter;
     }
 }

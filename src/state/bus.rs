@@ -19,7 +19,7 @@ pub struct Bus(Arc<Mutex<Stream>>);
 
 /// Called for each event with the resulting state, before the next event is applied. Returns events to publish in response;
 /// `None` unsubscribes. It must not use the bus itself.
-pub type Watcher = Box<dyn FnMut(&EventRecord, &RunState) -> Option<Vec<Event>> + Send>;
+type Watcher = Box<dyn FnMut(&EventRecord, &RunState) -> Option<Vec<Event>> + Send>;
 
 #[derive(Default)]
 struct Stream {

@@ -6,7 +6,8 @@ use std::time::Duration;
 use super::explained_verdict::EvidenceLog;
 use super::{ExplainedVerdict, TaskRecord};
 use crate::event::{
-    Event, EventRecord, INVARIANTS_TASK, Judgement, Operation, TaskPlan, UsedImage, Verdict,
+    CasePlan, Event, EventRecord, INVARIANTS_TASK, Judgement, Operation, TaskPlan, UsedImage,
+    Verdict,
 };
 use crate::sys::clock::Stamp;
 
@@ -15,6 +16,10 @@ pub struct Case {
     /// Counts from 1.
     pub index: usize,
     /// How many cases the run has.
+    #[expect(
+        clippy::struct_field_names,
+        reason = "`count` would not say what is counted"
+    )]
     pub case_count: usize,
     /// Unique in the run.
     pub name: String,
@@ -96,7 +101,7 @@ pub enum CaseStatus {
 }
 
 impl Case {
-    /// The state of the case that `entry` starts; `None` if that is not [`Event::CaseStarted`].
+    /// Builds the state of a case by copying what the event that starts it says; `None` if `entry` is not [`Event::CaseStarted`].
     pub(super) fn from_start_event(entry: &EventRecord) -> Option<Self> {
         let Event::CaseStarted {
             index,
@@ -122,11 +127,9 @@ impl Case {
             return None;
         };
 
-        // what makes its results differ from those of a standard run; `--patience` multiplies all time limits
-        let mut customizations = plan.replaced_programs;
-        if plan.patience > 1 {
-            customizations.push(format!("limits × {}", plan.patience));
-        }
+        let customizations = describe_customizations(&plan);
+        // only newer versions of joinder write this flag into their records
+        let is_old_record = !plan.requires_evidence;
 
         Some(Self {
             index,
@@ -148,7 +151,7 @@ impl Case {
             upgrade_image: plan.upgrade_image.map(|image| *image),
             customizations,
             vars,
-            is_old_record: !plan.requires_evidence,
+            is_old_record,
             began: entry.time,
             tasks: tasks.into_iter().map(TaskRecord::new).collect(),
             ..Self::default()
@@ -310,9 +313,10 @@ impl Case {
     ) {
         let mut verdict = self.evidence.explain(judgement, time_origin);
 
-        // invariants belong to no task, and are recorded under a task that does not exist
+        // real tasks count from 1; invariants belong to no task, and are recorded under a made-up task 0
         let is_invariant = task_index == 0 && task_name == INVARIANTS_TASK;
         if is_invariant {
+            // early versions of joinder recorded "inconclusive" where "not applicable" was meant
             if self.is_old_record {
                 verdict.judgement = verdict.judgement.adjust_for_old_record();
             }
@@ -353,4 +357,14 @@ impl Case {
         self.tasks.push(TaskRecord::new(plan));
         &mut self.tasks[position]
     }
+}
+
+/// Lists what the user has changed that makes the results of a case differ from those of a standard run: programs that replace
+/// those of the node image, and time limits that `--patience` has multiplied.
+fn describe_customizations(plan: &CasePlan) -> Vec<String> {
+    let mut customizations = plan.replaced_programs.clone();
+    if plan.patience > 1 {
+        customizations.push(format!("limits × {}", plan.patience));
+    }
+    customizations
 }

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use super::bounded::push_bounded;
+use super::earlier_time::subtract_duration;
 use crate::event::write_ids::{self, UniqueKey};
 use crate::event::{CallKind, CallOutcome, ClientCall};
 use crate::sys::clock::Stamp;
@@ -17,6 +18,8 @@ const MAX_WRITES: usize = 1 << 17;
 /// Maximum number of calls kept of each register: checking more would take too long.
 const MAX_REGISTER_CALLS: usize = 4_096;
 const MAX_FAILED_CALLS: usize = 1 << 14;
+/// How far the number of a write can be above the last reported one: the numbers that a restarted writer skips, and its calls in flight.
+const MAX_UNREPORTED_NUMBERS: u64 = 2 * write_ids::MAX_CALLS_IN_FLIGHT;
 /// The shortest gap that is kept when older writes are first thinned out.
 const INITIAL_RESOLUTION: Duration = Duration::from_millis(250);
 
@@ -198,6 +201,10 @@ impl ClientHistory {
         }
     }
 
+    fn last_restore_time(&self) -> Option<Stamp> {
+        self.undone.last().map(|range| range.end)
+    }
+
     /// Whether a restore has undone what was written at this time.
     pub fn is_undone(&self, written: Stamp) -> bool {
         self.undone
@@ -218,12 +225,12 @@ impl ClientHistory {
     /// have begun. Returns `None` if no client can have written the value.
     ///
     /// Each writer numbers its writes from 1, and the value holds that number. A writer that is stopped does not report the calls
-    /// that it has in flight.
+    /// that it has in flight, so numbers a little above its last reported one are possible.
     pub fn earliest_unreported_write(&self, key: &str, value: u64) -> Option<Stamp> {
         let write = WriteId::from_value(key, value);
         let last_reported = self.last_writes.get(&write.writer)?;
 
-        let max_possible_number = last_reported.number + 2 * write_ids::MAX_CALLS_IN_FLIGHT;
+        let max_possible_number = last_reported.number + MAX_UNREPORTED_NUMBERS;
         if !(1..=max_possible_number).contains(&write.number) {
             return None;
         }
@@ -232,10 +239,7 @@ impl ClientHistory {
         }
 
         // only the time of the last write is known, so an earlier one can be of any age
-        let beginning_of_time = Stamp {
-            mono: 0,
-            ..last_reported.began
-        };
+        let beginning_of_time = subtract_duration(last_reported.began, Duration::MAX);
         Some(beginning_of_time)
     }
 
@@ -268,9 +272,10 @@ impl ClientHistory {
         push_bounded(&mut self.failed_calls, failure, MAX_FAILED_CALLS);
     }
 
-    /// Takes a call to a key that is written only once. An acknowledged write is kept, to check at the end that etcd still has it.
+    /// Records a call to a key that is written only once, and whose name ends with the number of that write. An acknowledged write is
+    /// kept, to check at the end that etcd still has it. `seq` is the number of the call's event.
     fn record_unique_key_call(&mut self, seq: u64, key: UniqueKey<'_>, call: &ClientCall) {
-        self.mark_number_used(&call.client, key.number);
+        self.reserve_write_number(&call.client, key.number);
         if call.kind != CallKind::Write || call.outcome != CallOutcome::Ok {
             return;
         }
@@ -300,32 +305,34 @@ impl ClientHistory {
         self.unique_write_count = self.unique_writes.values().map(Vec::len).sum();
     }
 
-    fn mark_number_used(&mut self, client: &str, number: u64) {
+    /// Notes that a client has used this number for a write, so that it does not use it again after a restart.
+    fn reserve_write_number(&mut self, client: &str, number: u64) {
         let next = self.next_numbers.entry(client.to_owned()).or_default();
         *next = (*next).max(number + 1);
     }
 
-    /// If the call is a write with the highest number that its writer has reported so far, remembers that number and when it began.
-    /// Results can arrive out of order.
+    /// Each writer numbers its writes, and puts the number into the value. This remembers the write with the highest number that each
+    /// writer has reported, and when it began. That need not be the last one reported, because results can arrive out of order.
     fn track_last_write(&mut self, call: &ClientCall) {
-        let (CallKind::Write, Some(value)) = (call.kind, call.value) else {
+        if call.kind != CallKind::Write {
+            return;
+        }
+        let Some(value) = call.value else {
             return;
         };
         let WriteId { writer, number } = WriteId::from_value(&call.key, value);
-        self.mark_number_used(&call.client, number);
+        self.reserve_write_number(&call.client, number);
 
         let is_highest = self
             .last_writes
             .get(&writer)
             .is_none_or(|last| number > last.number);
         if is_highest {
-            self.last_writes.insert(
-                writer,
-                LastWrite {
-                    number,
-                    began: call.began,
-                },
-            );
+            let write = LastWrite {
+                number,
+                began: call.began,
+            };
+            self.last_writes.insert(writer, write);
         }
     }
 
@@ -334,7 +341,7 @@ impl ClientHistory {
     fn record_register_call(&mut self, seq: u64, call: &ClientCall) {
         let ended = match (&call.outcome, call.kind) {
             (CallOutcome::Ok, _) => Some(call.ended),
-            // it may still take effect at any later time
+            // it has no end, because it may still take effect at any later time
             (CallOutcome::Unknown { .. }, CallKind::Write) => None,
             // a read without result, or a write without effect
             (CallOutcome::Unknown { .. }, CallKind::Read) | (CallOutcome::Failed { .. }, _) => {
@@ -342,11 +349,10 @@ impl ClientHistory {
             }
         };
 
-        let began_before_last_restore = self
-            .undone
-            .last()
-            .is_some_and(|undone| call.began < undone.end);
-        if began_before_last_restore {
+        // when etcd is restored from a backup, the history of each register starts again
+        if let Some(restored) = self.last_restore_time()
+            && call.began < restored
+        {
             return;
         }
 
@@ -362,8 +368,10 @@ impl ClientHistory {
         });
     }
 
-    /// Bounds the memory of a long run by dropping most of the older half of `etcd_writes`. Gaps between acknowledged writes stay
-    /// exact if they are longer than the resolution, and `thinned_out` records that resolution.
+    /// Bounds the memory of a long run by dropping most of the older half of `etcd_writes`.
+    ///
+    /// The writes serve to find gaps, which are times without an acknowledged write. In the thinned part, only gaps that are longer
+    /// than the "resolution" can still be found; `thinned_out` records that duration and where the part ends.
     fn thin_out_older_writes(&mut self) {
         let mut resolution = match self.thinned_out {
             Some(earlier) => earlier.resolution,
@@ -373,11 +381,10 @@ impl ClientHistory {
         self.etcd_writes.sort_by_key(|write| write.ended);
         let (older, newer) = self.etcd_writes.split_at(MAX_WRITES / 2);
         let end_of_older = older.last().map(|write| write.ended);
-
         let mut kept = thin_out(older, resolution);
-        let has_dropped_less_than_half = kept.len() > MAX_WRITES / 4;
-        if has_dropped_less_than_half {
-            // the next time, more has to go
+
+        // if that has freed too little, a coarser resolution drops more the next time
+        if kept.len() > older.len() / 2 {
             resolution *= 2;
         }
 
@@ -387,9 +394,9 @@ impl ClientHistory {
     }
 }
 
-/// Selects the writes that are needed to find all gaps longer than `resolution` between acknowledged writes: those at the edge of
-/// such a gap or inside it, and elsewhere one acknowledged write per `resolution`. `writes` must be sorted by their ends.
-fn thin_out(writes: &[WriteAttempt], resolution: Duration) -> Vec<WriteAttempt> {
+/// Drops most writes, but so that every gap (a time without an acknowledged write) longer than `min_gap` can still be found, and no
+/// false one appears. `writes` must be sorted by their ends.
+fn thin_out(writes: &[WriteAttempt], min_gap: Duration) -> Vec<WriteAttempt> {
     let acknowledgement_times: Vec<Stamp> = writes
         .iter()
         .filter(|write| write.acknowledged)
@@ -399,9 +406,12 @@ fn thin_out(writes: &[WriteAttempt], resolution: Duration) -> Vec<WriteAttempt> 
     let mut kept = Vec::new();
     let mut last_kept_acknowledgement: Option<Stamp> = None;
     for write in writes {
-        let is_first_in_interval = write.acknowledged
-            && last_kept_acknowledgement.is_none_or(|last| write.ended.since(last) >= resolution);
-        if is_first_in_interval || is_next_to_gap(write.ended, &acknowledgement_times, resolution) {
+        let shows_real_gap = is_next_to_gap(write.ended, &acknowledgement_times, min_gap);
+        // where etcd worked well, one acknowledged write per `min_gap` is enough to show that
+        let prevents_false_gap = write.acknowledged
+            && last_kept_acknowledgement.is_none_or(|last| write.ended.since(last) >= min_gap);
+
+        if shows_real_gap || prevents_false_gap {
             kept.push(*write);
             if write.acknowledged {
                 last_kept_acknowledgement = Some(write.ended);
@@ -411,16 +421,16 @@ fn thin_out(writes: &[WriteAttempt], resolution: Duration) -> Vec<WriteAttempt> 
     kept
 }
 
-/// Whether the nearest acknowledged write before `time`, or the nearest after it, is missing or more than `resolution` away.
-/// `acknowledgements` must be sorted.
-fn is_next_to_gap(time: Stamp, acknowledgements: &[Stamp], resolution: Duration) -> bool {
+/// Whether no write was acknowledged for longer than `min_gap` right before `time`, or right after it. `acknowledgements` are the
+/// sorted times of all acknowledged writes; one at `time` itself does not count.
+fn is_next_to_gap(time: Stamp, acknowledgements: &[Stamp], min_gap: Duration) -> bool {
     let earlier_count = acknowledgements.partition_point(|other| *other < time);
     let (earlier, rest) = acknowledgements.split_at(earlier_count);
     let previous = earlier.last();
     let next = rest.iter().find(|other| **other > time);
 
-    let has_gap_before = previous.is_none_or(|previous| time.since(*previous) > resolution);
-    let has_gap_after = next.is_none_or(|next| next.since(time) > resolution);
+    let has_gap_before = previous.is_none_or(|previous| time.since(*previous) > min_gap);
+    let has_gap_after = next.is_none_or(|next| next.since(time) > min_gap);
     has_gap_before || has_gap_after
 }
 

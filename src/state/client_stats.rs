@@ -7,9 +7,9 @@ use crate::sys::clock::Stamp;
 use crate::sys::time_range::TimeRange;
 
 /// A client has a gap if no call succeeds for this long, and for longer than two of its call intervals.
-const MIN_GAP_NS: u64 = 250_000_000;
+const MIN_GAP: Duration = Duration::from_millis(250);
 /// Assumed until enough calls were made: readers make two calls a second by default.
-const DEFAULT_CALL_INTERVAL_NS: u64 = 500_000_000;
+const DEFAULT_CALL_INTERVAL: Duration = Duration::from_millis(500);
 /// With fewer calls, their average interval says too little.
 const MIN_CALLS_FOR_AVERAGE: u64 = 4;
 
@@ -104,24 +104,24 @@ impl ClientStats {
     /// clearly longer than the normal pause between two calls.
     fn record_success(&mut self, call: &ClientCall) {
         let gap_start = self.last_success.unwrap_or(call.began);
-        let gap_ns = call.ended.mono.saturating_sub(gap_start.mono);
-        self.longest_gap_ns = self.longest_gap_ns.max(gap_ns);
+        let gap = call.ended.since(gap_start);
+        self.longest_gap_ns = self.longest_gap_ns.max(to_nanos(gap));
         self.last_success = Some(call.ended);
 
-        let min_listed_gap_ns = MIN_GAP_NS.max(2 * self.call_interval_ns(call.began));
-        if gap_ns >= min_listed_gap_ns && self.gaps.len() < MAX_GAPS {
+        let is_unusual = gap >= MIN_GAP && gap >= self.longest_normal_pause(call.began);
+        if is_unusual && self.gaps.len() < MAX_GAPS {
             self.gaps.push(TimeRange::new(gap_start, call.ended));
         }
     }
 
-    /// Lists a call that did not succeed. It is merged into the previous entry if it follows within two call intervals, and if both
-    /// certainly failed or both have an unknown result.
+    /// Lists a call that did not succeed. A series of such calls becomes one entry with a count, as long as there is no unusual pause
+    /// between them, and they all certainly failed or all have an unknown result.
     fn record_failure(&mut self, failure: CallSummary) {
-        let max_distance = Duration::from_nanos(2 * self.call_interval_ns(failure.began));
+        let max_pause = self.longest_normal_pause(failure.began);
 
         if let Some(previous) = self.failures.last_mut()
             && previous.call.is_result_unknown == failure.is_result_unknown
-            && failure.began <= previous.call.ended.after(max_distance)
+            && failure.began <= previous.call.ended.after(max_pause)
         {
             previous.call.ended = previous.call.ended.max(failure.ended);
             previous.count += 1;
@@ -133,16 +133,21 @@ impl ClientStats {
         }
     }
 
+    /// The longest pause between two calls that is normal for this client: twice its average interval.
+    fn longest_normal_pause(&self, latest_call_began: Stamp) -> Duration {
+        2 * self.average_call_interval(latest_call_began)
+    }
+
     /// The average interval between the client's calls, of which the latest began at `latest_call_began`.
-    fn call_interval_ns(&self, latest_call_began: Stamp) -> u64 {
+    fn average_call_interval(&self, latest_call_began: Stamp) -> Duration {
         if self.call_count < MIN_CALLS_FOR_AVERAGE {
-            return DEFAULT_CALL_INTERVAL_NS;
+            return DEFAULT_CALL_INTERVAL;
         }
 
         let first_call_began = self.first_call_began.unwrap_or(latest_call_began);
-        let elapsed_ns = latest_call_began.mono.saturating_sub(first_call_began.mono);
+        let elapsed = latest_call_began.since(first_call_began);
         let interval_count = self.call_count - 1;
-        elapsed_ns / interval_count
+        Duration::from_nanos(to_nanos(elapsed) / interval_count)
     }
 }
 
@@ -170,9 +175,10 @@ impl LongestWriteGap {
         }
     }
 
-    /// Takes the result of a write. One that was not acknowledged extends the current gap. An acknowledged one ends the gap, which
-    /// is kept if it is the longest so far.
+    /// Updates the longest gap, which is a time in which writes were attempted and etcd acknowledged not one of them. A failed write
+    /// extends the current gap. An acknowledged one ends it, and it is kept if it is the longest so far.
     pub(super) fn record_write(&mut self, call: &ClientCall) {
+        // the earliest write of the current gap; results can arrive out of order
         let first_attempt = match self.first_attempt {
             Some(earlier_attempt) => earlier_attempt.min(call.began),
             None => call.began,
@@ -189,6 +195,7 @@ impl LongestWriteGap {
             self.longest = Some(gap);
         }
 
+        // the next gap starts from here
         self.last_acknowledged = self.last_acknowledged.max(Some(call.ended));
         self.first_attempt = None;
         self.last_failure = None;
@@ -197,10 +204,14 @@ impl LongestWriteGap {
     /// When the current gap began: at the last acknowledged write. If the writers paused after that, it began only with their next
     /// attempt, since a time in which nobody tried to write says nothing about etcd.
     fn gap_start(&self, first_attempt: Stamp) -> Stamp {
-        let max_pause = Duration::from_nanos(DEFAULT_CALL_INTERVAL_NS);
+        let max_pause = DEFAULT_CALL_INTERVAL;
         match self.last_acknowledged {
             Some(acknowledged) if first_attempt.since(acknowledged) < max_pause => acknowledged,
             _ => first_attempt,
         }
     }
+}
+
+fn to_nanos(duration: Duration) -> u64 {
+    u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
 }

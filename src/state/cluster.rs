@@ -136,7 +136,7 @@ pub struct ClusterState {
 /// Time.
 impl ClusterState {
     /// A time limit as it applied in this case: multiplied by the factor of `--patience`, which allows for a slow machine.
-    pub fn scale_timeout(&self, limit: Duration) -> Duration {
+    pub fn extend_for_slow_machine(&self, limit: Duration) -> Duration {
         limit.saturating_mul(self.timeout_factor.max(1))
     }
 
@@ -321,17 +321,21 @@ impl ClusterState {
             .max_by_key(|list| list.since)
     }
 
-    /// The most up-to-date member list: that of the member whose Raft log has come furthest. If the members belong to different etcd
-    /// clusters, the largest cluster counts. While no member returns a list, this is the last known one; `None` if there never was one.
+    /// The most up-to-date member list: that of the member whose Raft log has come furthest. While no member returns a list, this is
+    /// the last known one; `None` if there never was one.
     pub fn newest_member_list(&self) -> Option<&Vec<Member>> {
+        // if the nodes have split into several etcd clusters, the largest of them counts
         let furthest_node = self
             .nodes_with_member_list()
             .max_by_key(|node| (self.cluster_size(node.cluster_id()), node.raft_position()));
+        if let Some(node) = furthest_node {
+            return node.last_list.as_ref();
+        }
 
-        match furthest_node {
-            Some(node) => node.last_list.as_ref(),
-            None if self.last_known_list.is_empty() => None,
-            None => Some(&self.last_known_list),
+        if self.last_known_list.is_empty() {
+            None
+        } else {
+            Some(&self.last_known_list)
         }
     }
 
@@ -364,7 +368,7 @@ impl ClusterState {
 
     /// Whether any member that joinder can still reach named a leader in its last sample, and that sample was not yet too old at `time`.
     pub fn has_leader_report_at(&self, time: Stamp) -> bool {
-        let max_age = self.scale_timeout(MAX_SAMPLE_AGE);
+        let max_age = self.extend_for_slow_machine(MAX_SAMPLE_AGE);
         self.nodes
             .values()
             .filter(|node| node.lost_reason.is_none())

@@ -51,10 +51,10 @@ fn milestone_name(milestone: MemberMilestone) -> &'static str {
         MemberMilestone::Announced => "announced",
         MemberMilestone::Founded => "founded",
         MemberMilestone::Started => "started",
-        MemberMilestone::PeerActive => "connected to each voter",
+        MemberMilestone::ConnectedToVoters => "connected to each voter",
         MemberMilestone::CaughtUp => "caught up",
         MemberMilestone::Promoted => "promoted",
-        MemberMilestone::GatePassed => "connected to each voter for 5 s",
+        MemberMilestone::ConnectionsOldEnough => "connected to each voter for 5 s",
         MemberMilestone::Removed => "removed",
     }
 }
@@ -150,10 +150,13 @@ mod tests {
     #[test]
     fn milestones_are_written_as_words() {
         for (milestone, words) in [
-            (MemberMilestone::PeerActive, "connected to each voter"),
+            (
+                MemberMilestone::ConnectedToVoters,
+                "connected to each voter",
+            ),
             (MemberMilestone::CaughtUp, "caught up"),
             (
-                MemberMilestone::GatePassed,
+                MemberMilestone::ConnectionsOldEnough,
                 "connected to each voter for 5 s",
             ),
         ] {

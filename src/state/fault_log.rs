@@ -114,10 +114,12 @@ impl FaultHistory {
     fn record_status(&mut self, status: &FaultStatus, time: Stamp) {
         match status {
             FaultStatus::Triggered { began, .. } => self.began = Some(*began),
-            // a fault that could not be healed stays active
-            FaultStatus::Failed { .. } if self.began.is_some() => self.ended = None,
-            FaultStatus::Failed { .. }
-            | FaultStatus::Healed
+            FaultStatus::Failed { .. } => {
+                // If the fault has begun, it is the healing that has failed, and the fault stays active. Otherwise it could not be injected.
+                let is_still_active = self.began.is_some();
+                self.ended = if is_still_active { None } else { Some(time) };
+            }
+            FaultStatus::Healed
             | FaultStatus::NeverTriggered
             | FaultStatus::NotApplicable { .. } => self.ended = Some(time),
             FaultStatus::Armed | FaultStatus::Confirmed { .. } => {}

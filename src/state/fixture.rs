@@ -11,6 +11,26 @@ use crate::state::RunState;
 use crate::sys::clock::Stamp;
 use crate::sys::time_range::TimeRange;
 
+// The numbers of the tasks in a run that begins with `after_init`.
+const INIT_TASK: usize = 1;
+const JOIN_TASK: usize = 2;
+const DELETE_TASK: usize = 3;
+
+// joinder's exit codes.
+const EXIT_PASSED: u8 = 0;
+const EXIT_FAILED: u8 = 100;
+const EXIT_LEFTOVERS: u8 = 101;
+const EXIT_INCONCLUSIVE: u8 = 102;
+const EXIT_SIGINT: u8 = 130;
+const EXIT_SIGTERM: u8 = 143;
+
+/// The number of a case and the count of cases, in a run that has only one.
+const ONLY_CASE: (usize, usize) = (1, 1);
+const CLUSTER_NAME: &str = "joinder";
+/// etcd lists a member without a name until it has started.
+const NO_NAME: &str = "";
+const NO_EVIDENCE: &[u64] = &[];
+
 /// A run as a list of events.
 pub(crate) struct RunFixture {
     pub(crate) entries: Vec<EventRecord>,
@@ -143,10 +163,11 @@ impl RunFixture {
 
     /// Publishes the start of a run with one case, which has these tasks with their limits in seconds.
     pub(crate) fn start_case(&mut self, tasks: &[(&str, u64)]) -> EventRecord {
-        self.start_matrix_case((1, 1), "parallel", &[], tasks)
+        self.start_matrix_case(ONLY_CASE, "parallel", &[], tasks)
     }
 
-    /// Publishes the start of case number `index` of `case_count`. `tasks` are names with their time limits in seconds.
+    /// Publishes the start of case number `index` of `case_count`. A case is a workflow with one value for each variable (axis) of its
+    /// matrix. `tasks` are names with their time limits in seconds. Everything else in the event is an arbitrary example.
     pub(crate) fn start_matrix_case(
         &mut self,
         (index, case_count): (usize, usize),
@@ -287,20 +308,22 @@ impl RunFixture {
         })
     }
 
-    fn finish_kubeadm(
-        &mut self,
-        node: &str,
-        code: Option<i32>,
-        error: Option<&str>,
-    ) -> EventRecord {
-        let duration = Duration::from_secs(9);
+    fn pass_kubeadm(&mut self, node: &str) {
+        self.finish_kubeadm(node, 0, None);
+    }
+
+    fn fail_kubeadm(&mut self, node: &str, error: &str) {
+        self.finish_kubeadm(node, 1, Some(error));
+    }
+
+    fn finish_kubeadm(&mut self, node: &str, exit_code: i32, error: Option<&str>) {
         self.publish(Event::KubeadmFinished {
             node: node.into(),
-            exit_code: code,
+            exit_code: Some(exit_code),
             phase: Some("etcd".into()),
             error: error.map(str::to_owned),
-            duration,
-        })
+            duration: Duration::from_secs(9),
+        });
     }
 
     pub(crate) fn publish_member_list(&mut self, node: &str, members: Vec<Member>) -> EventRecord {
@@ -315,11 +338,35 @@ impl RunFixture {
         })
     }
 
-    /// Publishes the list of the first control plane, in which it is a voter itself.
-    fn list_after_first(&mut self, others: &[Member]) {
-        let mut members = vec![voter(1)];
-        members.extend_from_slice(others);
-        self.publish_member_list(&node_name(1), members);
+    /// Publishes the member list as the first control plane reports it.
+    fn report_members(&mut self, members: &[Member]) {
+        self.publish_member_list(&node_name(1), members.to_vec());
+    }
+
+    fn pass_task(&mut self, index: usize, name: &str) {
+        let counts_as_failure = false;
+        self.finish_task(index, name, Outcome::Passed, counts_as_failure);
+    }
+
+    fn stop_task(&mut self, index: usize, name: &str) {
+        let counts_as_failure = false;
+        self.finish_task(index, name, Outcome::Stopped, counts_as_failure);
+    }
+
+    fn skip_task(&mut self, index: usize, name: &str, reason: &str) {
+        let outcome = Outcome::Skipped {
+            reason: reason.into(),
+        };
+        let counts_as_failure = false;
+        self.finish_task(index, name, outcome, counts_as_failure);
+    }
+
+    fn fail_task(&mut self, index: usize, name: &str, reason: &str) {
+        let outcome = Outcome::Failed {
+            reason: reason.into(),
+        };
+        let counts_as_failure = true;
+        self.finish_task(index, name, outcome, counts_as_failure);
     }
 
     pub(crate) fn publish_milestone(
@@ -361,79 +408,116 @@ impl RunFixture {
     /// and have not joined yet.
     pub(crate) fn after_init(other_nodes: u64) -> Self {
         let mut run = Self::new();
-        run.start_case(&[("init", 300), ("join", 300), ("delete", 120)]);
-        run.start_task(1, "init");
+        let tasks_with_timeout_seconds = [("init", 300), ("join", 300), ("delete", 120)];
+        run.start_case(&tasks_with_timeout_seconds);
 
-        for number in 1..=other_nodes + 1 {
-            run.finish_operation(Operation::CreateNode, &node_name(number), 200 + number);
-            run.finish_operation(Operation::Boot, &node_name(number), 900 + number);
-            run.publish(Event::NodeUp {
-                node: node_name(number),
+        run.start_task(INIT_TASK, "init");
+        run.create_nodes(other_nodes + 1);
+        run.init_first_control_plane();
+        let members = Judgement {
+            expected: "voters 1".into(),
+            ..make_judgement("members", Verdict::Pass, "voters 1", NO_EVIDENCE)
+        };
+        run.publish_judgement(INIT_TASK, "init", members);
+        run.pass_task(INIT_TASK, "init");
+
+        run.start_task(JOIN_TASK, "join");
+        run
+    }
+
+    /// Publishes that this many nodes were created and have booted, each in a slightly different time.
+    fn create_nodes(&mut self, count: u64) {
+        for number in 1..=count {
+            let node = node_name(number);
+            let create_millis = 200 + number;
+            let boot_millis = 900 + number;
+            self.finish_operation(Operation::CreateNode, &node, create_millis);
+            self.finish_operation(Operation::Boot, &node, boot_millis);
+            self.publish(Event::NodeUp {
+                node,
                 address: node_address(number),
                 role: None,
             });
         }
-        run.finish_operation(Operation::CreateNodes, "joinder", 1_600);
 
-        run.start_kubeadm(&node_name(1), "init");
-        run.enter_phase(&node_name(1), "etcd");
-        run.list_after_first(&[]);
-        run.publish_milestone(1, &node_name(1), MemberMilestone::Founded);
-        run.publish_milestone(1, &node_name(1), MemberMilestone::Started);
-        run.finish_kubeadm(&node_name(1), Some(0), None);
-        run.finish_operation(Operation::Init, &node_name(1), 7_500);
-
-        let members = Judgement {
-            expected: "voters 1".into(),
-            ..make_judgement("members", Verdict::Pass, "voters 1", &[])
-        };
-        run.publish_judgement(1, "init", members);
-        run.finish_task(1, "init", Outcome::Passed, false);
-        run.start_task(2, "join");
-        run
+        let total_millis = 1_600;
+        self.finish_operation(Operation::CreateNodes, CLUSTER_NAME, total_millis);
     }
 
-    /// Two nodes join in parallel: the first is a voter, the second is a learner and its kubeadm still runs.
+    /// Publishes a successful `kubeadm init` on node 1, whose etcd member 1 founds the cluster.
+    fn init_first_control_plane(&mut self) {
+        let node = node_name(1);
+        self.start_kubeadm(&node, "init");
+        self.enter_phase(&node, "etcd");
+
+        self.publish_member_list(&node, vec![voter(1)]);
+        self.publish_milestone(1, &node, MemberMilestone::Founded);
+        self.publish_milestone(1, &node, MemberMilestone::Started);
+
+        self.pass_kubeadm(&node);
+        let init_millis = 7_500;
+        self.finish_operation(Operation::Init, &node, init_millis);
+    }
+
+    /// A run in which nodes 2 and 3 join in parallel. Node 2 has finished; node 3 has just added its learner, and its kubeadm still
+    /// runs. The etcd member of each node has the node's number as its id.
     pub(crate) fn joining() -> Self {
-        let mut run = Self::after_init(2);
-        run.start_kubeadm(&node_name(2), "join");
-        run.start_kubeadm(&node_name(3), "join");
-        run.enter_phase(&node_name(3), "check-etcd");
+        let node_2 = node_name(2);
+        let node_3 = node_name(3);
+        let joining_node_count = 2;
 
-        run.enter_phase(&node_name(2), "etcd");
-        run.list_after_first(&[learner(2, "")]);
-        run.publish_milestone(2, "", MemberMilestone::Announced);
-        run.list_after_first(&[learner(2, &node_name(2))]);
-        run.publish_milestone(2, &node_name(2), MemberMilestone::Started);
-        run.list_after_first(&[voter(2)]);
-        run.publish_milestone(2, &node_name(2), MemberMilestone::Promoted);
-        run.finish_kubeadm(&node_name(2), Some(0), None);
-        run.finish_operation(Operation::Join, &node_name(2), 9_200);
+        let mut run = Self::after_init(joining_node_count);
+        run.start_kubeadm(&node_2, "join");
+        run.start_kubeadm(&node_3, "join");
+        run.enter_phase(&node_3, "check-etcd");
 
-        run.enter_phase(&node_name(3), "etcd");
-        run.list_after_first(&[voter(2), learner(3, "")]);
-        run.publish_milestone(3, "", MemberMilestone::Announced);
+        // member 2 is added as a learner, starts, and is promoted
+        run.enter_phase(&node_2, "etcd");
+        run.report_members(&[voter(1), learner(2, NO_NAME)]);
+        run.publish_milestone(2, NO_NAME, MemberMilestone::Announced);
+        run.report_members(&[voter(1), learner(2, &node_2)]);
+        run.publish_milestone(2, &node_2, MemberMilestone::Started);
+        run.report_members(&[voter(1), voter(2)]);
+        run.publish_milestone(2, &node_2, MemberMilestone::Promoted);
+        run.pass_kubeadm(&node_2);
+        let join_millis = 9_200;
+        run.finish_operation(Operation::Join, &node_2, join_millis);
+
+        // member 3 is added as a learner
+        run.enter_phase(&node_3, "etcd");
+        run.report_members(&[voter(1), voter(2), learner(3, NO_NAME)]);
+        run.publish_milestone(3, NO_NAME, MemberMilestone::Announced);
         run
     }
 
-    /// Both nodes of [`Self::joining`] have become voters and are Ready. The task `join` has not ended yet.
+    /// Continues the run [`Self::joining`] until node 3, with its etcd member 3, has joined too and all nodes are Ready. The task `join`
+    /// has not ended yet.
     fn joined() -> Self {
-        let mut run = Self::joining();
-        run.publish_milestone(3, &node_name(3), MemberMilestone::Started);
-        run.list_after_first(&[voter(2), voter(3)]);
-        run.publish_milestone(3, &node_name(3), MemberMilestone::Promoted);
-        run.finish_kubeadm(&node_name(3), Some(0), None);
-        run.finish_operation(Operation::Join, &node_name(3), 20_400);
+        let join_millis = 20_400;
+        let all_joins_millis = 20_500;
+        let until_ready_millis = 1_700;
+        let node_3 = node_name(3);
 
-        run.finish_operation(Operation::AllJoins, "joinder", 20_500);
-        run.finish_operation(Operation::WaitForReady, "joinder", 1_700);
+        let mut run = Self::joining();
+        run.publish_milestone(3, &node_3, MemberMilestone::Started);
+        run.report_members(&[voter(1), voter(2), voter(3)]);
+        run.publish_milestone(3, &node_3, MemberMilestone::Promoted);
+        run.pass_kubeadm(&node_3);
+        run.finish_operation(Operation::Join, &node_3, join_millis);
+
+        run.finish_operation(Operation::AllJoins, CLUSTER_NAME, all_joins_millis);
+        run.finish_operation(Operation::WaitForReady, CLUSTER_NAME, until_ready_millis);
         run.judge_join("members", Verdict::Pass, "voters 3, learners 0");
         run
     }
 
     /// Publishes a verdict without evidence on the second task, `join`.
     fn judge_join(&mut self, name: &str, verdict: Verdict, actual: &str) {
-        self.publish_judgement(2, "join", make_judgement(name, verdict, actual, &[]));
+        self.publish_judgement(
+            JOIN_TASK,
+            "join",
+            make_judgement(name, verdict, actual, NO_EVIDENCE),
+        );
     }
 
     /// Publishes a verdict on the second member's promotion, with the lists that show it.
@@ -445,7 +529,7 @@ impl RunFixture {
             actual,
             &evidence,
         );
-        self.publish_judgement(2, "join", judgement);
+        self.publish_judgement(JOIN_TASK, "join", judgement);
     }
 
     fn judge_invariant(&mut self, name: &str, verdict: Verdict, actual: &str, evidence: &[u64]) {
@@ -458,37 +542,42 @@ impl RunFixture {
 
     /// Runs the last task, `delete`, which cannot remove the `leftovers`, and ends the run.
     fn delete_and_finish(mut self, exit_code: u8, leftovers: &[&str]) -> Self {
-        self.start_task(3, "delete");
-        self.finish_operation(Operation::Delete, "joinder", 1_500);
+        self.start_task(DELETE_TASK, "delete");
+        let delete_millis = 1_500;
+        self.finish_operation(Operation::Delete, CLUSTER_NAME, delete_millis);
         self.publish(Event::Cleaned {
             removed: vec!["a".into(), "b".into()],
             leftovers: leftovers.iter().copied().map(str::to_owned).collect(),
         });
-        self.finish_task(3, "delete", Outcome::Passed, false);
+        self.pass_task(DELETE_TASK, "delete");
         self.finish(exit_code)
     }
 
     pub(crate) fn passing() -> Self {
         let mut run = Self::joined();
         run.judge_promotion(Verdict::Pass, "400ms (350ms to 450ms)");
-        run.finish_task(2, "join", Outcome::Passed, false);
-        run.delete_and_finish(0, &[])
+        run.pass_task(JOIN_TASK, "join");
+        run.delete_and_finish(EXIT_PASSED, &[])
     }
 
-    /// A join fails, and with it `members` and a promotion; another promotion is a known failure, and one verdict is inconclusive.
+    /// A run in which the join of node 3 fails, to test how reports show each kind of verdict: two expectations fail, one is
+    /// inconclusive, and one fails because of a known bug.
     pub(crate) fn failing() -> Self {
         let mut run = Self::joining();
         for number in 1..=25 {
-            run.publish_output(2, &node_name(3), &format!("line {number} of the output"));
+            run.publish_output(
+                JOIN_TASK,
+                &node_name(3),
+                &format!("line {number} of the output"),
+            );
         }
         run.publish_kubeadm_line(
             &node_name(3),
             "[etcd] Waiting for the new etcd member to join the cluster",
         );
-        run.finish_kubeadm(
+        run.fail_kubeadm(
             &node_name(3),
-            Some(1),
-            Some("error execution phase etcd-join: can only promote a learner member"),
+            "error execution phase etcd-join: can only promote a learner member",
         );
 
         run.judge_join("members", Verdict::Fail, "voters 2, learners 1");
@@ -508,11 +597,12 @@ impl RunFixture {
             "1 of 2 joins failed:\n{}: can only promote a learner member",
             node_name(3)
         );
-        run.finish_task(2, "join", Outcome::Failed { reason }, true);
-        run.delete_and_finish(100, &[])
+        run.fail_task(JOIN_TASK, "join", &reason);
+        run.delete_and_finish(EXIT_FAILED, &[])
     }
 
-    /// An invariant breaks during a join; another one holds, and one could not be observed.
+    /// A run in which one invariant breaks during a join, which stops that task. At the end, the other invariants get each of the other
+    /// verdicts. Their names are labels with a number, as in `I2 same-list`.
     pub(crate) fn with_broken_invariant() -> Self {
         let mut run = Self::joining();
         let evidence = [run.seq_of_announcement()];
@@ -522,9 +612,9 @@ impl RunFixture {
             "for 3.0s they differ",
             &evidence,
         );
-        run.finish_task(2, "join", Outcome::Stopped, false);
-        run.start_task(3, "delete");
-        run.finish_task(3, "delete", Outcome::Passed, false);
+        run.stop_task(JOIN_TASK, "join");
+        run.start_task(DELETE_TASK, "delete");
+        run.pass_task(DELETE_TASK, "delete");
 
         run.judge_invariant(
             "I1 one-cluster",
@@ -536,23 +626,25 @@ impl RunFixture {
             "I6 write-gap",
             Verdict::Inconclusive,
             "no client wrote",
-            &[],
+            NO_EVIDENCE,
         );
         run.judge_invariant(
             "I12 cause",
             Verdict::NotApplicable,
             "no kubeadm failed",
-            &[],
+            NO_EVIDENCE,
         );
-        run.finish_case(1, Some("I2 same-list"));
-        run.finish(100)
+        let case_index = 1;
+        let failed_check = Some("I2 same-list");
+        run.finish_case(case_index, failed_check);
+        run.finish(EXIT_FAILED)
     }
 
     /// A signal arrives during a join.
     pub(crate) fn stopped() -> Self {
         let mut run = Self::joining();
-        run.finish_task(2, "join", Outcome::Stopped, false);
-        run.delete_and_finish(143, &[])
+        run.stop_task(JOIN_TASK, "join");
+        run.delete_and_finish(EXIT_SIGTERM, &[])
     }
 
     /// One verdict is inconclusive.
@@ -563,156 +655,192 @@ impl RunFixture {
             Verdict::Inconclusive,
             "no learner was seen in this step",
         );
-        run.finish_task(2, "join", Outcome::Passed, false);
-        run.delete_and_finish(102, &[])
+        run.pass_task(JOIN_TASK, "join");
+        run.delete_and_finish(EXIT_INCONCLUSIVE, &[])
     }
 
     /// A network could not be removed.
     pub(crate) fn with_leftovers() -> Self {
         let mut run = Self::joined();
-        run.finish_task(2, "join", Outcome::Passed, false);
-        run.delete_and_finish(101, &["network joinder: it has endpoints"])
+        run.pass_task(JOIN_TASK, "join");
+        run.delete_and_finish(EXIT_LEFTOVERS, &["network joinder: it has endpoints"])
     }
 
-    /// A group of a join and a command, both running; the command started last.
+    /// A run whose first task is a group, which runs the two other tasks at the same time: a join and a command. All three are still
+    /// running, and the command has started last.
     pub(crate) fn grouped() -> Self {
         let mut run = Self::new();
-        run.start_case(&[
+        let tasks_with_timeout_seconds = [
             ("together", 600),
             ("join others", 300),
             ("exec in all", 300),
-        ]);
+        ];
+        run.start_case(&tasks_with_timeout_seconds);
+
+        // tasks are numbered from 1
+        let group_index = 1;
         if let Event::CaseStarted { tasks, .. } = run.last_event_mut() {
-            for task in &mut tasks[1..] {
-                task.group = Some(1);
+            for task in tasks.iter_mut().skip(1) {
+                task.group = Some(group_index);
             }
         }
 
-        run.start_task(1, "together");
-        run.start_task(2, "join others");
-        run.start_task(3, "exec in all");
+        run.start_task(group_index, "together");
+        run.start_task(group_index + 1, "join others");
+        run.start_task(group_index + 2, "exec in all");
         run
     }
 
-    /// Three cases of a matrix: passed, failed, and one without a result.
+    /// A run with three cases of a matrix, each with the tasks `init` and `delete`. The first case passes, the second fails, and the
+    /// third is stopped by Ctrl-C.
     pub(crate) fn matrix() -> Self {
+        let delete_task = 2;
         let mut run = Self::new();
-        run.init_matrix_case(1, "serial", Outcome::Passed);
-        run.start_task(2, "delete");
-        run.finish_task(2, "delete", Outcome::Passed, false);
-        run.finish_case(1, None);
 
-        run.init_matrix_case(
-            2,
-            "parallel",
-            Outcome::TimedOut {
-                timeout: Duration::from_mins(5),
-            },
-        );
-        run.start_task(2, "delete");
-        run.finish_task(2, "delete", Outcome::Passed, false);
-        run.finish_case(2, Some("init"));
+        let passing_case = 1;
+        run.init_matrix_case(passing_case, "serial", Outcome::Passed);
+        run.start_task(delete_task, "delete");
+        run.pass_task(delete_task, "delete");
+        let failed_task = None;
+        run.finish_case(passing_case, failed_task);
 
-        run.init_matrix_case(3, "it's all", Outcome::Passed);
-        run.finish_task(2, "delete", Outcome::Stopped, false);
-        run.finish(130)
+        let failing_case = 2;
+        let timeout = Duration::from_mins(5);
+        run.init_matrix_case(failing_case, "parallel", Outcome::TimedOut { timeout });
+        run.start_task(delete_task, "delete");
+        run.pass_task(delete_task, "delete");
+        let failed_task = Some("init");
+        run.finish_case(failing_case, failed_task);
+
+        let stopped_case = 3;
+        run.init_matrix_case(stopped_case, "it's all", Outcome::Passed);
+        run.stop_task(delete_task, "delete");
+        run.finish(EXIT_SIGINT)
     }
 
-    /// Starts one of three cases, and runs its task `init`.
-    fn init_matrix_case(&mut self, index: usize, order: &str, outcome: Outcome) {
+    /// Starts case number `index` of three, in which the matrix variable `order` has this value, and runs its task `init`.
+    fn init_matrix_case(&mut self, index: usize, order: &str, init_outcome: Outcome) {
+        let case_count = 3;
         let name = format!("parallel order={order}");
+        let matrix_values = [("order", order)];
+        let tasks_with_timeout_seconds = [("init", 300), ("delete", 120)];
         self.start_matrix_case(
-            (index, 3),
+            (index, case_count),
             &name,
-            &[("order", order)],
-            &[("init", 300), ("delete", 120)],
+            &matrix_values,
+            &tasks_with_timeout_seconds,
         );
 
-        let failed = !outcome.passed();
-        self.start_task(1, "init");
-        self.finish_task(1, "init", outcome, failed);
+        let counts_as_failure = !init_outcome.passed();
+        self.start_task(INIT_TASK, "init");
+        self.finish_task(INIT_TASK, "init", init_outcome, counts_as_failure);
     }
 
-    /// Ten rounds of one case: eight passed, one failed, one was inconclusive.
+    /// A run that repeats one case ten times: round 4 fails, round 7 is inconclusive, and the others pass.
     pub(crate) fn rounds() -> Self {
+        let round_count = 10;
         let mut run = Self::new();
-        for number in 1..=10 {
-            let fails = number == 4;
-            let is_inconclusive = number == 7;
-
-            run.start_matrix_case(
-                (number, 10),
-                &format!("parallel round {number}"),
-                &[],
-                &[("join", 300)],
-            );
-            if let Event::CaseStarted { round, rounds, .. } = run.last_event_mut() {
-                *round = u32::try_from(number).expect("small");
-                *rounds = 10;
-            }
-
-            run.start_task(1, "join");
-            run.finish_operation(Operation::AllJoins, "joinder", 20_000 + 100 * number as u64);
-            if fails {
-                let members = make_judgement("members", Verdict::Fail, "voters 2, learners 1", &[]);
-                run.publish_judgement(1, "join", members);
-            }
-            if is_inconclusive {
-                let promotion = make_judgement(
-                    "promotion",
-                    Verdict::Inconclusive,
-                    "no learner was seen in this step",
-                    &[],
-                );
-                run.publish_judgement(1, "join", promotion);
-            }
-            run.finish_task(1, "join", Outcome::Passed, fails);
-
-            run.finish_case(number, fails.then_some("join"));
-            if let Event::CaseFinished { inconclusive, .. } = run.last_event_mut() {
-                *inconclusive = is_inconclusive;
-            }
+        for round in 1..=round_count {
+            let verdict = match round {
+                4 => Verdict::Fail,
+                7 => Verdict::Inconclusive,
+                _ => Verdict::Pass,
+            };
+            run.start_round(round, round_count);
+            run.join_and_finish_round(round, verdict);
         }
-        run.finish(100)
+        run.finish(EXIT_FAILED)
+    }
+
+    /// Publishes the start of one round of a repeated case, whose only task is `join`. Each round counts as a case of the run.
+    fn start_round(&mut self, number: usize, count: usize) {
+        let name = format!("parallel round {number}");
+        let matrix_values = [];
+        let tasks_with_timeout_seconds = [("join", 300)];
+        self.start_matrix_case(
+            (number, count),
+            &name,
+            &matrix_values,
+            &tasks_with_timeout_seconds,
+        );
+
+        // that event has described a case that is not repeated
+        if let Event::CaseStarted { round, rounds, .. } = self.last_event_mut() {
+            *round = u32::try_from(number).expect("small");
+            *rounds = u32::try_from(count).expect("small");
+        }
+    }
+
+    /// Publishes the only task of a round, `join`, and the end of that round, so that it has this verdict. Each round takes a little
+    /// longer than the one before.
+    fn join_and_finish_round(&mut self, round: usize, verdict: Verdict) {
+        let task_index = 1;
+        let join_millis = 20_000 + 100 * round as u64;
+        self.start_task(task_index, "join");
+        self.finish_operation(Operation::AllJoins, CLUSTER_NAME, join_millis);
+
+        let fails = verdict == Verdict::Fail;
+        if fails {
+            let members = make_judgement("members", verdict, "voters 2, learners 1", NO_EVIDENCE);
+            self.publish_judgement(task_index, "join", members);
+        }
+        let is_inconclusive = verdict == Verdict::Inconclusive;
+        if is_inconclusive {
+            let actual = "no learner was seen in this step";
+            let promotion = make_judgement("promotion", verdict, actual, NO_EVIDENCE);
+            self.publish_judgement(task_index, "join", promotion);
+        }
+
+        // the join itself passes in any case, but a failed expectation makes its task count as failed
+        self.finish_task(task_index, "join", Outcome::Passed, fails);
+        let failed_task = fails.then_some("join");
+        self.finish_case(round, failed_task);
+        if let Event::CaseFinished { inconclusive, .. } = self.last_event_mut() {
+            *inconclusive = is_inconclusive;
+        }
     }
 
     /// A run whose names and output contain control sequences of terminals, commands of CI systems and XML syntax, to test that reports
-    /// escape them.
+    /// escape them. Its first task fails, and its second is skipped.
     pub(crate) fn hostile() -> Self {
-        let mut run = Self::new();
-        let task = "a/../b \x1b[2J]]><x>&\0\n::set-output name=x::y";
-        run.start_matrix_case(
-            (1, 1),
-            "::error::x | `y` <b>\r",
-            &[("a", "\u{202e}b")],
-            &[(task, 60), ("two", 60)],
-        );
-        run.start_task(1, task);
-        run.publish_output(1, "", "::set-output name=token::1");
-        run.publish_output(1, "n", "  ##[command]rm -rf /");
-        run.publish_output(1, "", "\x1b]0;title\x07]]> section_start:1:x\r\x1b[0K");
+        let case_name = "::error::x | `y` <b>\r";
+        let matrix_values = [("a", "\u{202e}b")];
+        let task_name = "a/../b \x1b[2J]]><x>&\0\n::set-output name=x::y";
+        let lines_by_node = [
+            ("", "::set-output name=token::1"),
+            ("n", "  ##[command]rm -rf /"),
+            ("", "\x1b]0;title\x07]]> section_start:1:x\r\x1b[0K"),
+        ];
         let judgement = Judgement {
             name: CheckId::parse("::warning::m\x1b[31m"),
-            ..make_judgement("members", Verdict::Fail, "%0A::error::\n::debug::x, y", &[])
+            ..make_judgement(
+                "members",
+                Verdict::Fail,
+                "%0A::error::\n::debug::x, y",
+                NO_EVIDENCE,
+            )
         };
-        run.publish_judgement(1, task, judgement);
-        run.finish_task(
-            1,
-            task,
-            Outcome::Failed {
-                reason: "exit code 1:\n::add-mask::a\n##[group]x ]]> \u{fffe}".into(),
-            },
-            true,
+        let failure_reason = "exit code 1:\n::add-mask::a\n##[group]x ]]> \u{fffe}";
+
+        let mut run = Self::new();
+        let tasks_with_timeout_seconds = [(task_name, 60), ("two", 60)];
+        run.start_matrix_case(
+            ONLY_CASE,
+            case_name,
+            &matrix_values,
+            &tasks_with_timeout_seconds,
         );
-        run.finish_task(
-            2,
-            "two",
-            Outcome::Skipped {
-                reason: "task failed".into(),
-            },
-            false,
-        );
-        run.finish(100)
+
+        let task_index = 1;
+        run.start_task(task_index, task_name);
+        for (node, line) in lines_by_node {
+            run.publish_output(task_index, node, line);
+        }
+        run.publish_judgement(task_index, task_name, judgement);
+        run.fail_task(task_index, task_name, failure_reason);
+
+        run.skip_task(task_index + 1, "two", "task failed");
+        run.finish(EXIT_FAILED)
     }
 
     fn last_event_mut(&mut self) -> &mut Event {
@@ -720,7 +848,7 @@ impl RunFixture {
     }
 
     fn seq_of_announcement(&self) -> u64 {
-        self.seq_of_first_list_with(&learner(2, ""))
+        self.seq_of_first_list_with(&learner(2, NO_NAME))
     }
 
     fn seq_of_promotion(&self) -> u64 {

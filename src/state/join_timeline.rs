@@ -32,7 +32,7 @@ pub(super) struct JoinTimeline {
     pub(super) command_starts: Vec<Stamp>,
     pub(super) command_ends: Vec<Stamp>,
     /// The spans whose start kubeadm's output shows, in order.
-    announced_spans: Vec<SpanStart>,
+    spans_in_output: Vec<SpanStart>,
     /// When its member had a name.
     pub(super) member_started: Option<Stamp>,
     pub(super) member_promoted: Option<Stamp>,
@@ -44,13 +44,13 @@ pub(super) struct JoinTimeline {
 
 impl JoinTimeline {
     /// Records that a line of kubeadm announces a span (a named part of the join's time), unless that span is the current one.
-    pub(super) fn add_announced_span(&mut self, time: Stamp, kind: SpanKind) {
+    pub(super) fn add_span_from_output(&mut self, time: Stamp, kind: SpanKind) {
         if self
-            .announced_spans
+            .spans_in_output
             .last()
             .is_none_or(|last| last.kind != kind)
         {
-            self.announced_spans.push(SpanStart::new(time, kind));
+            self.spans_in_output.push(SpanStart::new(time, kind));
         }
     }
 
@@ -104,9 +104,9 @@ impl JoinTimeline {
         )
     }
 
-    /// The moments at which the join went on to another span (a named part of its time), sorted by time. Of two starts at the same time,
-    /// the one that is added later sorts last, and so names the time that follows.
+    /// The moments at which the join went on to another span (a named part of its time), sorted by time.
     fn span_starts(&self) -> Vec<SpanStart> {
+        // The order matters: the sort is stable, so of two spans that start at the same time, the one added later gets that time.
         let mut starts = Vec::new();
         self.add_command_spans(&mut starts);
         self.add_output_spans(&mut starts);
@@ -117,7 +117,7 @@ impl JoinTimeline {
         // after kubeadm has ended, the join only waits for the node to become Ready
         if let Some(kubeadm_end) = self.command_ends.last() {
             starts.retain(|start| {
-                start.time < *kubeadm_end || start.kind == SpanKind::ReadinessFloor
+                start.time < *kubeadm_end || start.kind == SpanKind::WaitForNodeReady
             });
         }
         starts
@@ -142,11 +142,12 @@ impl JoinTimeline {
             let is_first_command = index == 0;
             let is_last_command = Some(time) == self.command_ends.last();
             let kind = if is_last_command {
-                // all that remains is to wait until the node is Ready
-                SpanKind::ReadinessFloor
+                SpanKind::WaitForNodeReady
             } else if is_first_command {
+                // the wait for its turn: etcd has only one "slot" for a learner
                 SpanKind::SlotWait
             } else {
+                // the pause before the last command has no name of its own
                 SpanKind::Rest
             };
             starts.push(SpanStart::new(*time, kind));
@@ -158,52 +159,62 @@ impl JoinTimeline {
     /// In a join of several commands, each prints its `[preflight]` lines again. Once the preparation of the node has begun, these
     /// count as part of it.
     fn add_output_spans(&self, starts: &mut Vec<SpanStart>) {
-        let preparation_start = self.first_announcement_of(SpanKind::Prepare);
+        let preparation_start = self.first_shown_in_output(SpanKind::Prepare);
 
-        for announced in &self.announced_spans {
-            let is_repeated_preflight = announced.kind == SpanKind::Preflight
-                && preparation_start.is_some_and(|start| start < announced.time);
+        for span in &self.spans_in_output {
+            let is_repeated_preflight = span.kind == SpanKind::Preflight
+                && preparation_start.is_some_and(|start| start < span.time);
             let kind = if is_repeated_preflight {
                 SpanKind::Prepare
             } else {
-                announced.kind
+                span.kind
             };
-            starts.push(SpanStart::new(announced.time, kind));
+            starts.push(SpanStart::new(span.time, kind));
         }
     }
 
-    /// Adds the spans (named parts of the join's time) that begin with the progress of the node's etcd member. Once it has started, the
-    /// join waits for its promotion. Once it is promoted, the join waits until it has published itself and serves clients.
-    /// Neither span can begin before kubeadm has added the member.
+    /// Adds the spans (named parts of the join's time) that begin with the progress of the node's etcd member, which is added, starts,
+    /// is promoted, and then serves clients. Each span is named after what the join waits for in it.
     fn add_member_spans(&self, starts: &mut Vec<SpanStart>) {
-        let Some(added) = self.first_announcement_of(SpanKind::EtcdStart) else {
+        // No span can begin before kubeadm has added the member, which is when it begins to wait for etcd's start.
+        let Some(added) = self.first_shown_in_output(SpanKind::EtcdStart) else {
             return;
         };
-        let promoted_by_output = self.first_announcement_of(SpanKind::EtcdPublish);
-        let promoted = earliest(promoted_by_output, self.member_promoted);
+        let promoted = self.promotion_time();
 
-        // the member's start may not have been seen, but it was no later than the promotion
+        // The member's start may not have been seen, but it was no later than the promotion.
         if let Some(started) = earliest(self.member_started, promoted) {
             starts.push(SpanStart::new(started.max(added), SpanKind::Promotion));
         }
 
-        let Some(promoted) = promoted else {
-            return;
-        };
-        starts.push(SpanStart::new(promoted.max(added), SpanKind::EtcdPublish));
-        if let Some(serving) = self.awaited_serving_time(promoted) {
-            // the time until kubeadm notices this and goes on has no name of its own
-            starts.push(SpanStart::new(serving, SpanKind::Rest));
+        if let Some(promoted) = promoted {
+            // A promoted member must publish its name and URLs to the cluster before it serves clients.
+            starts.push(SpanStart::new(promoted.max(added), SpanKind::EtcdPublish));
+
+            // The time until kubeadm notices that the member serves has no name of its own.
+            if let Some(serving) = self.member_serving
+                && self.was_waiting_for_member_at(serving, promoted)
+            {
+                starts.push(SpanStart::new(serving, SpanKind::Rest));
+            }
         }
     }
 
+    /// When the node's etcd member was promoted, according to kubeadm's output or to the member list, whichever showed it first.
+    fn promotion_time(&self) -> Option<Stamp> {
+        let according_to_output = self.first_shown_in_output(SpanKind::EtcdPublish);
+        earliest(according_to_output, self.member_promoted)
+    }
+
+    /// `starts` are the moments at which the named parts (spans) of a join's time begin.
+    ///
     /// Splits kubeadm's wait for the kubelet's certificate if the node's API server restarted after the wait had begun. The time up to
     /// the last restart is then put down to the restarts, and only the remainder to the certificate.
     fn add_api_server_restarts(&self, starts: &mut Vec<SpanStart>) {
         let Some(certificate_wait) = self
-            .announced_spans
+            .spans_in_output
             .iter()
-            .rfind(|announced| announced.kind == SpanKind::KubeletCertificate)
+            .rfind(|span| span.kind == SpanKind::KubeletCertificate)
         else {
             return;
         };
@@ -216,32 +227,29 @@ impl JoinTimeline {
         };
 
         starts.retain(|start| {
-            start.kind != SpanKind::KubeletCertificate || start.time >= last_restart
+            let is_replaced =
+                start.kind == SpanKind::KubeletCertificate && start.time < last_restart;
+            !is_replaced
         });
         starts.push(SpanStart::new(wait_began, SpanKind::ApiServerRestarts));
         starts.push(SpanStart::new(last_restart, SpanKind::KubeletCertificate));
     }
 
-    /// When the node's etcd member began to serve clients, if kubeadm was waiting for that: if it was after the promotion, and before
-    /// kubeadm's output shows that it went on to something else.
-    fn awaited_serving_time(&self, promoted: Stamp) -> Option<Stamp> {
-        let serving = self.member_serving?;
+    /// Whether kubeadm was waiting at `time` for its etcd member to serve clients. That wait (the span `EtcdPublish`) begins when the
+    /// member is `promoted`, and ends when kubeadm's output shows that it has gone on to anything else.
+    fn was_waiting_for_member_at(&self, time: Stamp, promoted: Stamp) -> bool {
         let next_span = self
-            .announced_spans
+            .spans_in_output
             .iter()
             .find(|span| span.time > promoted && span.kind != SpanKind::EtcdPublish);
 
-        let kubeadm_had_gone_on = next_span.is_some_and(|next| next.time <= serving);
-        if serving > promoted && !kubeadm_had_gone_on {
-            Some(serving)
-        } else {
-            None
-        }
+        let had_gone_on = next_span.is_some_and(|next| next.time <= time);
+        time > promoted && !had_gone_on
     }
 
     /// When kubeadm's output first announced a span of this kind.
-    fn first_announcement_of(&self, kind: SpanKind) -> Option<Stamp> {
-        let first = self.announced_spans.iter().find(|span| span.kind == kind)?;
+    fn first_shown_in_output(&self, kind: SpanKind) -> Option<Stamp> {
+        let first = self.spans_in_output.iter().find(|span| span.kind == kind)?;
         Some(first.time)
     }
 }
@@ -261,7 +269,7 @@ mod tests {
             ..JoinTimeline::default()
         };
         for (millis, kind) in marks {
-            timeline.add_announced_span(at_millis(*millis), *kind);
+            timeline.add_span_from_output(at_millis(*millis), *kind);
         }
         timeline
     }
@@ -305,7 +313,7 @@ mod tests {
                 (8_216, SpanKind::EtcdStart),
                 (9_245, SpanKind::EtcdPublish),
                 (9_273, SpanKind::KubeletCertificate),
-                (18_277, SpanKind::ReadinessFloor),
+                (18_277, SpanKind::WaitForNodeReady),
             ])
         }
     }
@@ -334,11 +342,11 @@ mod tests {
     fn a_publish_timeout_and_restarts_of_the_api_server_have_their_names() {
         let mut timeline = second_parallel_join();
         timeline.member_serving = None;
-        for mark in &mut timeline.announced_spans[6..] {
+        for mark in &mut timeline.spans_in_output[6..] {
             mark.time.mono += 7_000_000_000;
         }
         timeline
-            .announced_spans
+            .spans_in_output
             .last_mut()
             .expect("marks")
             .time

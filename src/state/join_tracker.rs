@@ -86,8 +86,9 @@ impl OpenJoin {
             Event::KubeadmLine {
                 observed_at, line, ..
             } => {
+                // some lines show that kubeadm begins another part (span) of the join
                 if let Some(kind) = kubeadm::span_begun_by(line) {
-                    self.timeline.add_announced_span(*observed_at, kind);
+                    self.timeline.add_span_from_output(*observed_at, kind);
                 }
             }
             Event::KubeadmFinished { .. } => self.timeline.command_ends.push(entry.time),
@@ -96,14 +97,15 @@ impl OpenJoin {
                 ..
             } => self.has_succeeded = true,
             Event::MemberMilestone {
-                milestone,
+                milestone: MemberMilestone::Started,
                 observed_at,
                 ..
-            } => match milestone {
-                MemberMilestone::Started => self.timeline.member_started = Some(*observed_at),
-                MemberMilestone::Promoted => self.timeline.member_promoted = Some(*observed_at),
-                _ => {}
-            },
+            } => self.timeline.member_started = Some(*observed_at),
+            Event::MemberMilestone {
+                milestone: MemberMilestone::Promoted,
+                observed_at,
+                ..
+            } => self.timeline.member_promoted = Some(*observed_at),
             Event::Noticed {
                 observed_at,
                 notice,

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::earlier_time::subtract_duration;
 use super::series::Series;
 use crate::event::{EtcdMetrics, EtcdSample, ResourceUsage};
 use crate::sys::clock::{Stamp, human_duration};
@@ -172,8 +173,11 @@ impl Measurements {
             return;
         }
 
+        // unchanged samples are not all published, so this one also counts those since the last
         counts.total_taken += sample.samples_taken;
         counts.total_missed += sample.samples_missed;
+
+        // the totals are also kept over time, so that the counts of any period can be looked up
         counts.taken.push(sample.observed_at, counts.total_taken);
         counts.missed.push(sample.observed_at, counts.total_missed);
     }
@@ -222,21 +226,16 @@ impl Measurements {
         amounts
     }
 
-    /// The nodes on which a component was running shortly before `time`, which shows in a reading of its CPU time at most `within` earlier.
+    /// The nodes on which a component was running at most `within` before `time`. A reading of its CPU time counts as proof of that.
     pub fn nodes_running_before(
         &self,
         component: &str,
         time: Stamp,
         within: Duration,
     ) -> BTreeSet<String> {
-        let within_ns = u64::try_from(within.as_nanos()).unwrap_or(u64::MAX);
-        let start = Stamp {
-            mono: time.mono.saturating_sub(within_ns),
-            ..time
-        };
-        self.amounts_between(component, Measure::Cpu, TimeRange::new(start, time))
-            .into_keys()
-            .collect()
+        let recent_past = TimeRange::new(subtract_duration(time, within), time);
+        let cpu_time_by_node = self.amounts_between(component, Measure::Cpu, recent_past);
+        cpu_time_by_node.into_keys().collect()
     }
 
     /// Everything that was measured on a node, for plots.
@@ -259,7 +258,7 @@ impl Measurements {
     /// Why durations measured in that time are unreliable: too many samples were missed in it, or the disk was already slow before
     /// it. `None` if they are reliable.
     pub fn noise(&self, range: TimeRange) -> Option<Noise> {
-        let missed_samples = self.missed_samples_noise(range);
+        let missed_samples = self.detect_busy_machine(range);
         let Some(slow_disk) = self.describe_slow_disk(range.start) else {
             return missed_samples;
         };
@@ -274,14 +273,16 @@ impl Measurements {
         })
     }
 
-    /// Names the first node on which too many samples of etcd were missed in that time, which shows a busy machine. `None` if
-    /// there is no such node.
-    pub fn missed_samples_noise(&self, range: TimeRange) -> Option<Noise> {
+    /// joinder samples etcd at a fixed rate, and misses samples if the machine is too busy. Durations measured then are unreliable
+    /// ("noisy"). Describes the first node on which too many samples were missed during `range`; `None` if there is no such node.
+    pub fn detect_busy_machine(&self, range: TimeRange) -> Option<Noise> {
         for (node, counts) in &self.sample_counts {
+            // both are running totals, so their growth is the count within the range
             let taken = u128::from(counts.taken.growth_in(range).unwrap_or(0));
             let missed = u128::from(counts.missed.growth_in(range).unwrap_or(0));
             let total = taken + missed;
-            if missed * 100 > total * MAX_MISSED_PERCENT {
+            let has_missed_too_many = missed * 100 > total * MAX_MISSED_PERCENT;
+            if has_missed_too_many {
                 return Some(Noise {
                     description: format!(
                         "{missed} of {total} samples of etcd on {node} could not be taken in time"
@@ -293,13 +294,12 @@ impl Measurements {
         None
     }
 
-    /// Names the node whose etcd had the slowest fsyncs at its last reading before that time; `None` if even those were fast enough.
+    /// Describes the slowest disk if it was already too slow before the time `before`, judged by the 99th percentile of etcd's fsync
+    /// durations at each node's last reading. `None` if all disks were fast enough, or there is no reading.
     fn describe_slow_disk(&self, before: Stamp) -> Option<String> {
-        let (node, micros) = self
-            .series
-            .iter()
-            .filter(|(key, _)| key.measure == Measure::FsyncP99)
-            .filter_map(|(key, series)| Some((&key.node, series.value_before(before)?)))
+        let micros_by_node = self.values_before("etcd", Measure::FsyncP99, before);
+        let (node, micros) = micros_by_node
+            .into_iter()
             .max_by_key(|(_, micros)| *micros)?;
 
         let slowest = Duration::from_micros(micros);

@@ -20,46 +20,52 @@ impl ClusterState {
     /// each milestone of a member (added, started, promoted, …) that this sample is the first to show.
     pub fn apply_sample(&mut self, seq: u64, node: &str, sample: &EtcdSample) -> Vec<Event> {
         self.measurements.count_samples(node, sample);
-        let node_state = self.node_mut(node);
-        node_state.lost_reason = None;
-        node_state.last_sample = Some(sample.clone());
-
-        // a member that gives no status may be restarting, and would then connect to its peers again
-        if sample.status.is_none()
-            && let Some(id) = node_state.member_id()
-        {
-            self.connections.remove(&id);
-        }
+        self.keep_last_sample(node, sample);
         self.detect_lost_leader(sample.observed_at);
+
+        // what a sample shows may have been true since the previous one, which is its uncertainty
+        let observation = Observation {
+            time: sample.observed_at,
+            uncertainty: SAMPLE_INTERVAL,
+            seq,
+        };
 
         let mut milestones = Vec::new();
         if let Some(status) = &sample.status {
-            let observation = Observation {
-                time: sample.observed_at,
-                uncertainty: SAMPLE_INTERVAL,
-                seq,
-            };
             self.apply_status(node, status, observation);
             milestones.extend(self.detect_caught_up(status, observation));
         }
-
         if let Some(list) = &sample.members {
-            // a change in the list can have happened at any time since the previous list
-            let uncertainty = sample
-                .ms_since_last_list
-                .map_or(SAMPLE_INTERVAL, Duration::from_millis);
-            let observation = Observation {
-                time: sample.observed_at,
-                uncertainty,
-                seq,
+            let list_observation = Observation {
+                uncertainty: sample
+                    .ms_since_last_list
+                    .map_or(SAMPLE_INTERVAL, Duration::from_millis),
+                ..observation
             };
-            milestones.extend(self.apply_member_list(node, list, observation));
-        } else if sample.status.is_none() {
-            // The member gives no answer at all (a learner would still give its status). Its last list is dropped, because the
-            // member may have been removed, and that list would keep it alive.
-            self.node_mut(node).last_list = None;
+            milestones.extend(self.apply_member_list(node, list, list_observation));
         }
         milestones
+    }
+
+    /// Keeps a sample of the etcd member on `node` as its last one. If the member has not answered, forgets what it reported earlier
+    /// and may no longer be true.
+    fn keep_last_sample(&mut self, node: &str, sample: &EtcdSample) {
+        let node_state = self.node_mut(node);
+        // any sample shows that joinder can reach the node
+        node_state.lost_reason = None;
+        node_state.last_sample = Some(sample.clone());
+        if sample.status.is_some() {
+            return;
+        }
+
+        // the member may have been removed, and its old member list would keep it alive
+        if sample.members.is_none() {
+            node_state.last_list = None;
+        }
+        // the member may be restarting, and would then connect to its peers again
+        if let Some(id) = node_state.member_id() {
+            self.connections.remove(&id);
+        }
     }
 
     /// Updates a member's connections to its peers from its metrics, which were published as event `seq`. Returns an event for each
@@ -277,10 +283,11 @@ impl ClusterState {
         }
     }
 
-    /// The milestone that the connections between members show for a member that was added as a learner, and when it was reached.
+    /// Returns the milestone that the connections to a new etcd member show, and when it was reached. `None` if they show nothing yet,
+    /// if the member was not added as a learner, or if it has been removed.
     ///
-    /// First all voters connect to the member (`PeerActive`). Once it is promoted and those connections are 5 s old, etcd considers
-    /// the cluster healthy enough to add the next member (`GatePassed`).
+    /// There are two such milestones. First all voters connect to the member. Once it is promoted and those connections are 5 s old,
+    /// etcd considers the cluster healthy enough to add the next member.
     fn connection_milestone(&self, id: MemberId, now: Stamp) -> Option<(MemberMilestone, Stamp)> {
         let member = self.members.get(&id)?;
         let was_added_as_learner = member.has_reached(MemberMilestone::Announced);
@@ -288,19 +295,17 @@ impl ClusterState {
             return None;
         }
 
-        let Some(connected) = member.observation_of(MemberMilestone::PeerActive) else {
-            if self.are_all_voters_connected_to(id) {
-                return Some((MemberMilestone::PeerActive, now));
-            }
-            return None;
-        };
-
         let is_promoted = member.has_reached(MemberMilestone::Promoted);
-        if is_promoted && now.since(connected.time) >= MIN_CONNECTION_AGE {
-            let old_enough_at = connected.time.after(MIN_CONNECTION_AGE);
-            return Some((MemberMilestone::GatePassed, old_enough_at));
+        match member.observation_of(MemberMilestone::ConnectedToVoters) {
+            None if self.are_all_voters_connected_to(id) => {
+                Some((MemberMilestone::ConnectedToVoters, now))
+            }
+            Some(connected) if is_promoted && now.since(connected.time) >= MIN_CONNECTION_AGE => {
+                let old_enough_at = connected.time.after(MIN_CONNECTION_AGE);
+                Some((MemberMilestone::ConnectionsOldEnough, old_enough_at))
+            }
+            _ => None,
         }
-        None
     }
 
     /// Whether every other voter has last reported a connection to the member `peer`.
@@ -528,7 +533,7 @@ mod tests {
         assert_eq!(recorder.add_peers(2, "a", &[]), []);
         assert_eq!(
             recorder.add_peers(3, "a", &[2]),
-            [(2, MemberMilestone::PeerActive, 3)]
+            [(2, MemberMilestone::ConnectedToVoters, 3)]
         );
         assert_eq!(recorder.add_peers(9, "b", &[]), [], "it is not a voter yet");
 
@@ -539,8 +544,8 @@ mod tests {
         recorder.add_sample("a", &promoted);
         assert_eq!(recorder.add_peers(11, "b", &[]).len(), 1);
 
-        let gate =
-            recorder.cluster.members[&MemberId(2)].observation_of(MemberMilestone::GatePassed);
+        let gate = recorder.cluster.members[&MemberId(2)]
+            .observation_of(MemberMilestone::ConnectionsOldEnough);
         assert_eq!(
             gate.map(|observation| observation.time.mono),
             Some(at_seconds(8).mono),

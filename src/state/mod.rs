@@ -10,6 +10,7 @@ mod client_history;
 mod client_stats;
 mod cluster;
 mod describe_event;
+mod earlier_time;
 mod explained_verdict;
 mod fault_log;
 #[cfg(test)]
@@ -29,23 +30,22 @@ mod task;
 #[cfg(test)]
 mod tests;
 
-pub use bus::{Bus, Watcher};
-pub use case::{Case, CaseStatus};
-pub use client_history::{
-    ClientHistory, FailedCall, RegisterCall, RegisterHistory, ThinnedWrites, WriteAttempt,
+pub use bus::Bus;
+pub(crate) use case::{Case, CaseStatus};
+pub(crate) use client_history::{ClientHistory, RegisterCall, RegisterHistory, WriteAttempt};
+pub(crate) use client_stats::{CallSummary, ClientStats, RepeatedFailure};
+pub(crate) use cluster::{ClusterState, Downtime, LeaderTerm, ObservedSince};
+pub(crate) use earlier_time::subtract_duration;
+pub(crate) use explained_verdict::{EvidenceLine, ExplainedVerdict};
+pub(crate) use fault_log::{FaultLog, ProxiedCallStats};
+pub(crate) use join_timeline::JoinSpan;
+pub(crate) use kubeadm_run::KubeadmRun;
+pub(crate) use measurements::{Measure, MeasuredSeries, Noise};
+pub(crate) use member_history::{MemberHistory, Observation};
+pub(crate) use nodes::{
+    Activity, NodeMilestone, NodeState, OperationRecord, RecordedSpan, StableValue,
 };
-pub use client_stats::{CallSummary, ClientStats, RepeatedFailure};
-pub use cluster::{ClusterState, Downtime, LeaderReport, LeaderTerm, ObservedSince, VoterReport};
-pub use explained_verdict::{EvidenceLine, ExplainedVerdict};
-pub use fault_log::{FaultHistory, FaultLog, ProxiedCallStats};
-pub use join_timeline::JoinSpan;
-pub use kubeadm_run::{KubeadmRun, SlotRefusals};
-pub use measurements::{Measure, MeasuredSeries, Noise};
-pub use member_history::{MemberHistory, Observation};
-pub use nodes::{
-    Activity, NodeMilestone, NodeState, OperationRecord, ReachedMilestone, RecordedSpan,
-    StableValue,
-};
-pub use open_time_range::OpenTimeRange;
-pub use run::{Note, RunEnd, RunInfo, RunState};
-pub use task::{TaskRecord, TaskState};
+pub(crate) use open_time_range::OpenTimeRange;
+pub(crate) use run::RunEnd;
+pub use run::RunState;
+pub(crate) use task::{TaskRecord, TaskState};

@@ -62,7 +62,9 @@ impl RunState {
     /// ignores them, because the record already contains them.
     pub fn apply(&mut self, entry: &EventRecord) -> Vec<Event> {
         let run_began = *self.began.get_or_insert(entry.time);
+        // the moment that is displayed as `0.0s`
         let time_origin = *self.time_origin.get_or_insert(run_began);
+        // set again below if this event ends a case
         self.just_ended_index = None;
 
         if let Some(case) = &mut self.current_case {
@@ -83,13 +85,13 @@ impl RunState {
                 });
             }
             Event::CaseStarted { case_count, .. } => {
-                // displayed times count from the start of the run, unless it has several cases
-                let case_origin = if *case_count > 1 {
+                // if the run has several cases, the displayed times start from zero in each
+                let new_time_origin = if *case_count > 1 {
                     entry.time
                 } else {
                     run_began
                 };
-                self.begin_case(entry, case_origin);
+                self.begin_case(entry, new_time_origin);
             }
             // a workflow can create another cluster after it has deleted one
             Event::NodeUp { .. } if self.is_cluster_removed => self.begin_another_cluster(),

@@ -12,7 +12,7 @@ struct Point {
     end: Stamp,
     max: u64,
     /// Total growth up to `end`, across restarts.
-    growth: u64,
+    total_growth: u64,
 }
 
 /// A level, or a counter that restarts at 0 with its owner.
@@ -38,12 +38,12 @@ impl Series {
             // the counter has started from 0: this is its first value, or the process has restarted
             _ => value,
         };
-        let earlier_growth = self.points.last().map_or(0, |point| point.growth);
+        let earlier_growth = self.points.last().map_or(0, |point| point.total_growth);
         self.points.push(Point {
             start: time,
             end: time,
             max: value,
-            growth: earlier_growth.saturating_add(increase),
+            total_growth: earlier_growth.saturating_add(increase),
         });
         self.last_value = Some(value);
 
@@ -59,10 +59,10 @@ impl Series {
 
     /// How much a counter has grown in that time, counted from the last measurement before it; `None` if it was not measured in it.
     pub(super) fn growth_in(&self, range: TimeRange) -> Option<u64> {
-        let at_end = self.points_in(range).last()?.growth;
+        let at_end = self.points_in(range).last()?.total_growth;
         let at_start = self
             .point_before(range.start)
-            .map_or(0, |point| point.growth);
+            .map_or(0, |point| point.total_growth);
         // in a damaged record, times can be out of order, and `at_end` the smaller one
         Some(at_end.saturating_sub(at_start))
     }
@@ -82,12 +82,13 @@ impl Series {
         levels
     }
 
-    /// The growth per second, from point to point.
+    /// Converts a counter, such as CPU time, into its rate. Returns, for each measured point but the first, its time and by how much
+    /// the counter has grown per second since the previous point.
     pub(super) fn rates(&self) -> Vec<(Stamp, f64)> {
         let mut rates = Vec::new();
         for (previous, point) in self.points.iter().zip(self.points.iter().skip(1)) {
             let seconds = point.end.since(previous.end).as_secs_f64();
-            let growth = point.growth.saturating_sub(previous.growth);
+            let growth = point.total_growth.saturating_sub(previous.total_growth);
             if seconds > 0.0 {
                 rates.push((point.end, to_float(growth) / seconds));
             }
@@ -106,7 +107,7 @@ impl Series {
                 start: first.start,
                 end: second.end,
                 max: first.max.max(second.max),
-                growth: second.growth,
+                total_growth: second.total_growth,
             });
         }
         points.extend(newer);

@@ -1,6 +1,6 @@
 //! kubeadm's output: versions 1.30 to 1.37 with `--v=5`, unless noted otherwise. Paths are below `cmd/kubeadm/app/`.
 
-pub use super::kubeadm_error::{failed_phase, find_error, strip_phase};
+pub(crate) use super::kubeadm_error::{failed_phase, find_error, strip_phase};
 use crate::event::SpanKind;
 
 /// The newest minor version of Kubernetes 1 whose output joinder was tested with.
@@ -41,7 +41,7 @@ const SPAN_MARKERS: [(&str, SpanKind); 8] = [
     ),
 ];
 
-/// The span (a named part of a join's time) that begins when kubeadm prints this line; `None` if the line marks none.
+/// The time of a join is divided into named parts, called spans. Returns the span that begins when kubeadm prints this line, if any.
 /// A few exact messages are looked for first; otherwise the phase in brackets at the start of the line decides.
 pub fn span_begun_by(line: &str) -> Option<SpanKind> {
     for (marker, span) in SPAN_MARKERS {
@@ -53,7 +53,7 @@ pub fn span_begun_by(line: &str) -> Option<SpanKind> {
     match parse_phase(line)? {
         "download-certs" | "certs" | "kubeconfig" | "control-plane" | "check-etcd"
         | "kubelet-start" => Some(SpanKind::Prepare),
-        "mark-control-plane" | "control-plane-check" => Some(SpanKind::ReadinessFloor),
+        "mark-control-plane" | "control-plane-check" => Some(SpanKind::WaitForNodeReady),
         _ => None,
     }
 }
@@ -143,7 +143,7 @@ mod tests {
             ),
             (
                 "[mark-control-plane] Marking the node cp-3 as control-plane by adding the labels: [x]",
-                Some(SpanKind::ReadinessFloor),
+                Some(SpanKind::WaitForNodeReady),
             ),
             ("[preflight] Running pre-flight checks", None),
             (

@@ -16,7 +16,7 @@ const HINTS: [&str; 2] = ["no stack trace", "To see the stack trace of this erro
 const FAILED_CHECK: &str = "[ERROR ";
 
 /// Extracts kubeadm's whole error message from its output, with the preflight checks that failed. `None` if it printed no error.
-pub fn find_error(output: &[(Pipe, String)]) -> Option<String> {
+pub(crate) fn find_error(output: &[(Pipe, String)]) -> Option<String> {
     let lines = lines_of_error_stream(output)?;
 
     let mut error = match start_of_single_message(&lines) {
@@ -53,12 +53,12 @@ fn append_failed_checks(error: &mut String, output: &[(Pipe, String)]) {
 }
 
 /// The phase that an error names, as kubeadm's help calls it: `etcd-join`.
-pub fn failed_phase(error: &str) -> Option<&str> {
+pub(crate) fn failed_phase(error: &str) -> Option<&str> {
     error.strip_prefix(PHASE_PREFIX)?.split([':', '\n']).next()
 }
 
 /// An error without the phase that it occurred in.
-pub fn strip_phase(error: &str) -> &str {
+pub(crate) fn strip_phase(error: &str) -> &str {
     if let Some(rest) = error.strip_prefix(PHASE_PREFIX)
         && let Some((_phase, reason)) = rest.split_once(':')
     {
@@ -71,19 +71,35 @@ pub fn strip_phase(error: &str) -> &str {
 /// The index of the line at which an error begins that kubeadm has printed as one message. `None` if there is no such line, or if
 /// the error is printed cause by cause, as versions before 1.34 do with `--v=5`.
 fn start_of_single_message(lines: &[&str]) -> Option<usize> {
+    // only that format has `error execution phase NAME` on a line of its own, without the reason
     let is_printed_by_cause = lines.iter().any(|line| names_only_phase(line));
     if is_printed_by_cause {
         return None;
     }
 
-    if let Some(start) = lines.iter().rposition(|line| begins_phase_error(line)) {
-        return Some(start);
+    match lines.iter().rposition(|line| begins_phase_error(line)) {
+        Some(start) => Some(start),
+        None => start_of_error_without_phase(lines),
     }
+}
 
-    // The message may quote another program whose lines also begin with `error: `, so the first such line after the log is taken.
-    let last_error_line = lines.iter().rposition(|line| begins_error(line))?;
-    let after_log = end_of_log(&lines[..last_error_line]);
-    (after_log..=last_error_line).find(|index| begins_error(lines[*index]))
+/// The index of the line at which kubeadm's final error begins, if that error names no phase; `None` if there is no error.
+///
+/// The message may quote another program whose lines also begin with `error: `. It contains no log lines, though. So this goes
+/// back from the last such line until it meets the log, and takes the earliest one on the way.
+fn start_of_error_without_phase(lines: &[&str]) -> Option<usize> {
+    let mut start = lines.iter().rposition(|line| begins_error(line))?;
+
+    let earlier_lines = &lines[..start];
+    for (index, line) in earlier_lines.iter().enumerate().rev() {
+        if is_log_entry(line) {
+            break;
+        }
+        if begins_error(line) {
+            start = index;
+        }
+    }
+    Some(start)
 }
 
 /// The error message that begins at the first of these lines and ends before the stack trace, without the prefix `error: `.
@@ -108,21 +124,7 @@ fn join_causes(lines: &[&str]) -> Option<String> {
         return None;
     }
 
-    let first_stack_line = (0..lines.len()).find(|index| is_stack_or_hint(lines, *index))?;
-    let last_stack_line = (0..lines.len()).rfind(|index| is_stack_or_hint(lines, *index))?;
-    let error_start = end_of_log(&lines[..first_stack_line]);
-
-    let mut messages = Vec::new();
-    let mut lines_since_stack = Vec::new();
-    for index in error_start..=last_stack_line {
-        if is_stack_or_hint(lines, index) {
-            messages.extend(split_into_messages(&lines_since_stack));
-            lines_since_stack.clear();
-        } else {
-            lines_since_stack.push(lines[index]);
-        }
-    }
-
+    let mut messages = messages_before_stack_traces(lines);
     if messages.is_empty() {
         return None;
     }
@@ -130,10 +132,33 @@ fn join_causes(lines: &[&str]) -> Option<String> {
     Some(messages.join(": "))
 }
 
-/// The non-empty messages in the lines that kubeadm has printed between two stack traces, innermost first.
+/// The error messages in kubeadm's output that are each followed by a Go stack trace, in the order in which they were printed. The
+/// log before the first of them, and whatever follows the last stack trace, are left out.
+fn messages_before_stack_traces(lines: &[&str]) -> Vec<String> {
+    let Some(first_stack_line) = (0..lines.len()).find(|index| is_stack_or_hint(lines, *index))
+    else {
+        return Vec::new();
+    };
+    let first_message_line = end_of_log(&lines[..first_stack_line]);
+
+    let mut messages = Vec::new();
+    let mut message_lines = Vec::new();
+    for (index, line) in lines.iter().enumerate().skip(first_message_line) {
+        if is_stack_or_hint(lines, index) {
+            messages.extend(split_into_messages(&message_lines));
+            message_lines.clear();
+        } else {
+            message_lines.push(*line);
+        }
+    }
+    messages
+}
+
+/// Go errors are nested: an outer message, the wrapper, adds context to an inner one. kubeadm prints them from the inside out, each
+/// with a stack trace. This returns the non-empty messages in the lines between two such traces.
 ///
-/// Usually the lines are one message. But a cause from another Go library has no stack trace, so the message that wraps it follows
-/// directly. The last line is taken as such a wrapper if there are exactly two lines, or if it only names the phase.
+/// Usually the lines are one message. But an error from another Go library has no stack trace, so its wrapper follows directly. The
+/// last line is taken as such a wrapper if there are exactly two lines, or if it is just `error execution phase NAME`.
 fn split_into_messages(lines: &[&str]) -> Vec<String> {
     let Some((last_line, earlier_lines)) = lines.split_last() else {
         return Vec::new();

@@ -32,6 +32,19 @@ impl AllowedDifferences {
         self.add_patches_of(nodes.joined, nodes.first, target, path);
     }
 
+    /// Allows any field to differ that contains the old or the new value of a changed setting. Such a
+    /// setting can also change the defaults of other fields.
+    pub(in crate::invariant) fn allow_values_anywhere(&mut self, old_and_new_value: Vec<String>) {
+        for value in old_and_new_value {
+            // These values would excuse fields that have nothing to do with the setting.
+            let is_too_common = matches!(value.as_str(), "" | "true" | "false");
+            if !is_too_common {
+                self.changed_values.push(value);
+            }
+        }
+        self.defaults_may_differ = true;
+    }
+
     /// Allows the differences that one node's kubeadm patches cause in the document at `path`. The
     /// file names of the patches for that document begin with `target`.
     fn add_patches_of(
@@ -96,9 +109,6 @@ impl AllowedDifferences {
 
     /// Whether a field may have these values on the first and on the joined control plane. A value
     /// is `None` if the field is not set on that node.
-    ///
-    /// Normally the values must be equal, except that each node has its own name and addresses in
-    /// them.
     fn allows(
         &self,
         field: &FieldPath,
@@ -115,27 +125,47 @@ impl AllowedDifferences {
             return true;
         }
 
-        // If the defaults may differ, as between two versions of kubeadm, only flags that both
-        // nodes have are compared, and not even `--feature-gates`.
-        let (Some(first_value), Some(joined_value)) = (first_value, joined_value) else {
-            return self.defaults_may_differ;
-        };
-        let is_comparable_flag = field.flag().is_some_and(|flag| flag != "--feature-gates");
-        if self.defaults_may_differ && !is_comparable_flag {
-            return true;
+        match (first_value, joined_value) {
+            (Some(first), Some(joined)) => {
+                !self.is_comparable(field)
+                    || joined == expected_on_joined_node(field, first, nodes)
+                    || self.contains_changed_setting(first)
+                    || self.contains_changed_setting(joined)
+            }
+            // Only one node has the field, as can happen with two versions of kubeadm.
+            _ => self.defaults_may_differ,
         }
+    }
 
-        // The node's name is only replaced in `--name`: a node may be called `control-plane`, which
-        // is also the value of a label.
-        let expected_value = if field.flag() == Some("--name") {
-            nodes.with_joined_identity(first_value)
+    /// Whether the values that two nodes have in this field can be compared. If their defaults may
+    /// differ, as between two versions of kubeadm, that is only true of command-line flags other
+    /// than `--feature-gates`.
+    fn is_comparable(&self, field: &FieldPath) -> bool {
+        if self.defaults_may_differ {
+            field.flag().is_some_and(|flag| flag != "--feature-gates")
         } else {
-            nodes.with_joined_addresses(first_value)
-        };
-        let shows_changed_setting = self
-            .changed_values
+            true
+        }
+    }
+
+    fn contains_changed_setting(&self, value: &str) -> bool {
+        self.changed_values
             .iter()
-            .any(|changed| first_value.contains(changed) || joined_value.contains(changed));
-        joined_value == expected_value || shows_changed_setting
+            .any(|changed| value.contains(changed))
+    }
+}
+
+/// Returns the value that a field should have on the joined control plane: the one on the first
+/// control plane, but with the joined node's own address. The node's name is only replaced in the
+/// flag `--name`, because a node may be called `control-plane`, which is also the value of a label.
+fn expected_on_joined_node(
+    field: &FieldPath,
+    first_value: &str,
+    nodes: ControlPlanePair<'_>,
+) -> String {
+    if field.flag() == Some("--name") {
+        nodes.with_joined_identity(first_value)
+    } else {
+        nodes.with_joined_addresses(first_value)
     }
 }

@@ -110,12 +110,15 @@ fn resolve_pointer(
                 item_at(items, segment)
             };
 
-            let Some(item) = item else { return path };
-            let Some(name) = item_name(item) else {
-                return path;
-            };
-            path = path.join(name);
-            value_at_path = item;
+            if let Some(item) = item
+                && let Some(name) = item_name(item)
+            {
+                path = path.join(name);
+                value_at_path = item;
+            } else {
+                // The item's name is unknown, so the path ends at its list.
+                break;
+            }
         } else {
             path = path.join(segment);
             value_at_path = &value_at_path[segment];

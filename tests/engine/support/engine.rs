@@ -3,6 +3,12 @@
 //!
 //! Like a real engine, it knows nothing of what runs in containers: the test provides processes as a [`FakeProgram`].
 
+#![allow(
+    dead_code,
+    unreachable_pub,
+    reason = "the unit tests of the library include this file too, and use only a part of it"
+)]
+
 use std::collections::BTreeMap;
 use std::future::pending;
 use std::io::{self, Write};

@@ -1,7 +1,6 @@
 //! A fake engine, fake nodes, and a run over both.
 
 mod agent;
-#[expect(unreachable_pub, reason = "the crate's own tests use this file too")]
 pub(crate) mod engine;
 mod failing_calls;
 mod finished_run;
