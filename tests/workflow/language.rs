@@ -265,7 +265,7 @@ fn sample_workflows() -> Vec<String> {
     texts
 }
 
-/// At a random place, either inserts a piece of syntax or cuts off the rest.
+/// At a random place, either inserts a piece of syntax or deletes one character.
 fn mangle(text: &mut String, random: &mut fastrand::Rng) {
     let mut offset = random.usize(0..=text.len());
     while !text.is_char_boundary(offset) {
@@ -275,8 +275,8 @@ fn mangle(text: &mut String, random: &mut fastrand::Rng) {
     if random.u8(0..3) == 0 {
         let piece = SYNTAX_PIECES[random.usize(0..SYNTAX_PIECES.len())];
         text.insert_str(offset, piece);
-    } else {
-        text.truncate(offset);
+    } else if offset < text.len() {
+        text.remove(offset);
     }
 }
 
