@@ -20,7 +20,7 @@ const AGENT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A control plane on which kubeadm has just succeeded.
 #[derive(Clone, Copy)]
-pub struct NewControlPlane<'a> {
+pub(crate) struct NewControlPlane<'a> {
     pub cluster: &'a Cluster,
     pub node: &'a Node,
     /// What kubeadm has done: `init` or `join`.
@@ -32,33 +32,32 @@ pub struct NewControlPlane<'a> {
 }
 
 impl NewControlPlane<'_> {
-    /// Collects facts about the node for the invariants, and publishes them, or the reason why they could not be collected. Publishes
-    /// nothing if `stop` fires first.
-    pub async fn inspect(&self, events: &Bus, stop: &Stop) {
+    /// Inspects what `kubeadm init` or `kubeadm join` has just set up on this control plane: its configuration, files and API objects.
+    /// Publishes these facts, or the reason why they could not be collected, as an event that later checks judge.
+    ///
+    /// Publishes nothing if the user interrupts the run first.
+    pub(crate) async fn inspect(&self, events: &Bus, stop: &Stop) {
         let began = Stamp::now();
         let inspection = tokio::select! {
             () = stop.soft.cancelled() => return,
             inspection = self.collect(events) => inspection,
         };
+
+        let init_or_join = self.operation;
         events.publish(Event::Inspected {
             node: self.node.name.clone(),
-            after: self.operation,
+            after: init_or_join,
             began,
             inspection,
         });
     }
 
-    /// Lets the node's agent collect facts about the node. After a join, the other control planes also try to connect to it.
+    /// Asks joinder's agent in the node what kubeadm has set up there.
+    ///
+    /// After a join, the agent also makes "probes": it tries whether these things work. The other control planes then add theirs, by
+    /// connecting to the URLs that the node advertises.
     async fn collect(&self, events: &Bus) -> Collected<Box<Inspection>> {
-        // The agent retries requests that get no answer. That is useless during a fault, which may last until the step ends.
-        let is_fault_active =
-            events.read_state(|state| state.cluster.was_interrupted_since(Stamp::now()));
-        let retry_for = if is_fault_active {
-            Duration::ZERO
-        } else {
-            RETRY_TIME
-        };
-
+        let retry_for = choose_retry_time(events);
         let etcd_access = if self.has_member {
             Some(self.node.etcd_access())
         } else {
@@ -73,6 +72,7 @@ impl NewControlPlane<'_> {
             probes: self.operation == Operation::Join,
             retry_for,
         };
+
         let reply = call_agent(self.node, Call::Inspect { options }).await?;
         let CallResult::Inspected { mut inspection } = reply else {
             return Err(unexpected_reply(self.node));
@@ -123,6 +123,18 @@ impl NewControlPlane<'_> {
             }
         }
         neighbours
+    }
+}
+
+/// For how long an agent is to retry requests that get no answer. That is useless while the workflow keeps something broken on purpose,
+/// which may last until its step ends.
+fn choose_retry_time(events: &Bus) -> Duration {
+    let is_fault_active =
+        events.read_state(|state| state.cluster.was_interrupted_since(Stamp::now()));
+    if is_fault_active {
+        Duration::ZERO
+    } else {
+        RETRY_TIME
     }
 }
 

@@ -1,6 +1,5 @@
 //! Creates a cluster. [`create`] lists the actions in their order.
 
-use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 use super::create_error::CreateError;
@@ -11,7 +10,7 @@ use super::name_clash::check_names_are_free;
 use super::node::{self, Node, NodeError, path};
 use super::pod_subnet::PodRanges;
 use super::provision::{Provisioner, join_nodes};
-use super::running::{Cluster, Secrets, etcd_tag};
+use super::running::{ApiEndpoint, Cluster, Secrets, etcd_tag};
 use super::topology::Topology;
 use super::{etcd_only, network, skew};
 use crate::agent::pki::{Authority, PkiError};
@@ -24,17 +23,18 @@ use crate::sys::clock::Stamp;
 ///
 /// # Errors
 /// The first error, after all other work has ended, so that nothing is created after the return.
-pub async fn create(options: &CreateOptions<'_>) -> Result<Cluster, CreateError> {
+pub(crate) async fn create(options: &CreateOptions<'_>) -> Result<Cluster, CreateError> {
     let topology = options.topology;
     let began = Stamp::now();
 
     check_names_are_free(topology, options.engine.as_ref()).await?;
-    check_linking(options).await?;
+    check_agent_can_run(options).await?;
 
     let secrets = Secrets::random().map_err(CreateError::Random)?;
     let subnet = create_network(options).await?;
     let etcd_authority = create_etcd_authority(topology)?;
-    let pod_ranges = topology.pod_ranges(Some(subnet), &PodRanges::new())?;
+    let no_existing_ranges = PodRanges::new();
+    let pod_ranges = topology.pod_ranges(Some(subnet), &no_existing_ranges)?;
 
     let provisioner =
         Provisioner::new(options, subnet, &pod_ranges).with_etcd_authority(etcd_authority);
@@ -44,29 +44,46 @@ pub async fn create(options: &CreateOptions<'_>) -> Result<Cluster, CreateError>
         .events
         .publish_operation(Operation::CreateNodes, &topology.name, began);
 
-    Ok(Cluster {
+    Ok(assemble_cluster(
+        options, containers, kubernetes, secrets, pod_ranges,
+    ))
+}
+
+/// Builds the description of a cluster of this `kubernetes` version whose containers have just been created.
+fn assemble_cluster(
+    options: &CreateOptions<'_>,
+    containers: Containers,
+    kubernetes: String,
+    secrets: Secrets,
+    pod_ranges: PodRanges,
+) -> Cluster {
+    let topology = options.topology;
+    Cluster {
         name: topology.name.clone(),
         nodes: containers.nodes,
         endpoint: format!("{}:{}", containers.endpoint.address, path::API_PORT),
         host_port: containers.endpoint.host_port,
         kubernetes,
+        // the nodes whose kubeadm has another version than the cluster
         skew: skew::versions_by_node(&topology.nodes),
         etcd_tag: options.images.etcd.as_deref().map(etcd_tag),
         kubeadm_settings: topology.kubeadm_settings.clone(),
         secrets,
-        etcd_starts: Arc::default(),
-        absent: Vec::new(),
         pod_ranges,
         load_balancer: containers.load_balancer,
         external_etcd: containers.external_etcd_url,
-    })
+        // no etcd has been started yet, and all containers run
+        etcd_starts: Arc::default(),
+        absent: Vec::new(),
+    }
 }
 
-/// Checks that this program can run as the agent in the node image, and aborts the whole command if it cannot.
+/// Checks that this program can start in the node image, where a copy of it runs as each node's agent.
 ///
 /// Only a dynamically linked program can fail in this way, so nothing is tried for a static one, or if the user gives another program.
-async fn check_linking(options: &CreateOptions<'_>) -> Result<(), NodeError> {
-    if node::IS_STATIC || options.overrides.joinder.is_some() {
+async fn check_agent_can_run(options: &CreateOptions<'_>) -> Result<(), NodeError> {
+    let is_agent_replaced = options.overrides.joinder.is_some();
+    if node::IS_STATIC || is_agent_replaced {
         return Ok(());
     }
 
@@ -78,6 +95,8 @@ async fn check_linking(options: &CreateOptions<'_>) -> Result<(), NodeError> {
         &options.stop.soft,
     )
     .await;
+
+    // any further cluster would fail in the same way, so the whole command is aborted
     if let Err(NodeError::Linking(error)) = &result {
         options.stop.abort.request(error);
     }
@@ -113,12 +132,6 @@ struct Containers {
     load_balancer: Option<Arc<LoadBalancer>>,
     external_etcd_url: Option<String>,
     endpoint: ApiEndpoint,
-}
-
-/// Where clients reach an API server: at the load balancer, or else at the first node.
-struct ApiEndpoint {
-    address: Ipv4Addr,
-    host_port: u16,
 }
 
 /// Creates the nodes and, if the topology has them, the load balancer and the external etcd, all in parallel.

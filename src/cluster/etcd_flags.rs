@@ -14,24 +14,31 @@ const MAX_LEARNERS_FLAGS: [&str; 2] = ["max-learners", "experimental-max-learner
 const RAFT_TIMING_DEFAULTS: [(&str, u32); 2] =
     [("heartbeat-interval", 100), ("election-timeout", 1000)];
 
-/// The flags for etcd that the workflow gives.
+/// The flags for etcd's members: those under `etcd.args` in the user's description of the cluster.
 ///
-/// On a slow machine (`timeout_factor` above 1), etcd's heartbeat interval and election timeout are multiplied too, so that late
-/// heartbeats cause no elections. A value in the workflow takes precedence.
+/// On a slow machine (`timeout_factor` above 1), flags are added that multiply etcd's default heartbeat interval and election timeout, so
+/// that late heartbeats cause no elections. The user's own values for these take precedence.
 pub(super) fn from_spec(spec: &ClusterSpec, timeout_factor: u32) -> Vec<Flag> {
-    let mut flags = Vec::new();
-    for (name, value) in &spec.etcd.args.0 {
-        // users often copy flags with their dashes
-        flags.push((name.trim_start_matches('-').to_owned(), value.0.clone()));
+    let mut flags = user_flags(spec);
+    if timeout_factor <= 1 {
+        return flags;
     }
 
-    if timeout_factor > 1 {
-        for (name, default_ms) in RAFT_TIMING_DEFAULTS {
-            let is_given = flags.iter().any(|(given_name, _)| given_name == name);
-            if !is_given {
-                flags.push((name.to_owned(), (default_ms * timeout_factor).to_string()));
-            }
+    for (name, default_ms) in RAFT_TIMING_DEFAULTS {
+        let is_given = flags.iter().any(|(given_name, _)| given_name == name);
+        if !is_given {
+            let longer_ms = default_ms * timeout_factor;
+            flags.push((name.to_owned(), longer_ms.to_string()));
         }
+    }
+    flags
+}
+
+/// The flags under `etcd.args`, without the dashes that users often copy with their names.
+fn user_flags(spec: &ClusterSpec) -> Vec<Flag> {
+    let mut flags = Vec::new();
+    for (name, value) in &spec.etcd.args.0 {
+        flags.push((name.trim_start_matches('-').to_owned(), value.0.clone()));
     }
     flags
 }

@@ -13,6 +13,10 @@ use crate::agent::pki::{Authority, CertificateSpec, KeyUsage, PkiError};
 /// As long as the CA's own certificate, less a margin for clocks that differ.
 const CERTIFICATE_VALIDITY: Duration = Duration::from_hours(24 * 364);
 
+/// What the names of etcd's TLS flags begin with, for connections from clients and for those between members.
+const CLIENT_FLAG_PREFIX: &str = "";
+const PEER_FLAG_PREFIX: &str = "peer-";
+
 /// Makes a CA for the members and clients of one cluster.
 pub(super) fn create_authority(cluster_name: &str) -> Result<Authority, PkiError> {
     Authority::generate(&format!("joinder {cluster_name}"))
@@ -46,7 +50,7 @@ pub(super) fn issue_certificates(
 }
 
 /// The peer URL of the member on the node with this address.
-pub fn peer_url(address: Ipv4Addr) -> String {
+pub(crate) fn peer_url(address: Ipv4Addr) -> String {
     format!("https://{address}:{}", path::ETCD_PEER_PORT)
 }
 
@@ -55,6 +59,7 @@ impl EtcdOnlyOptions {
     pub fn command_line(&self, name: &str, address: Ipv4Addr, start: &EtcdStart) -> Vec<String> {
         let client_url = format!("https://{address}:{}", path::ETCD_CLIENT_PORT);
         let peer_url = peer_url(address);
+        // a founder is one of the members that the cluster begins with
         let cluster_state = if start.is_founder { "new" } else { "existing" };
 
         // each time that the node becomes a member it gets a new data folder, so that old data cannot interfere
@@ -80,8 +85,8 @@ impl EtcdOnlyOptions {
             format!("--initial-cluster={}", start.initial_cluster.join(",")),
             format!("--initial-cluster-state={cluster_state}"),
         ];
-        argv.extend(tls_flags(""));
-        argv.extend(tls_flags("peer-"));
+        argv.extend(tls_flags(CLIENT_FLAG_PREFIX));
+        argv.extend(tls_flags(PEER_FLAG_PREFIX));
 
         // the workflow's flags come last, because etcd uses the last value of a repeated flag
         for (flag, value) in &self.args {

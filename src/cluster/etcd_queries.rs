@@ -32,7 +32,10 @@ pub enum EtcdQueryError {
 }
 
 /// Asks the node's etcd member for the member list. The read is linearizable, so only a member that has a quorum answers.
-pub async fn member_list(node: &Node, limit: Duration) -> Result<Vec<Member>, EtcdQueryError> {
+pub(crate) async fn member_list(
+    node: &Node,
+    limit: Duration,
+) -> Result<Vec<Member>, EtcdQueryError> {
     let call = Call::Members {
         etcd: node.etcd_access(),
     };
@@ -49,7 +52,7 @@ pub async fn member_list(node: &Node, limit: Duration) -> Result<Vec<Member>, Et
 /// Asks the node's etcd member for its current status.
 ///
 /// The agent has no call for a single status, so this starts its periodic sampling and takes the first sample.
-pub async fn member_status(node: &Node) -> Result<MemberStatus, EtcdQueryError> {
+pub(crate) async fn member_status(node: &Node) -> Result<MemberStatus, EtcdQueryError> {
     let mut replies = node.agent().call(Call::SampleEtcd {
         etcd: node.etcd_access(),
         interval: SAMPLE_INTERVAL,

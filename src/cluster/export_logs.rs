@@ -83,9 +83,13 @@ impl Cluster {
             .nodes
             .iter()
             .map(|node| export_node(node, dir.join(&node.name), &redactor));
+        let failures_by_node = join_all(exports).await;
 
-        let mut failures = join_all(exports).await.concat();
-        failures.extend(self.absent.iter().map(ToString::to_string));
+        let mut failures = failures_by_node.concat();
+        for stopped_node in &self.absent {
+            // its text says that the node does not run
+            failures.push(stopped_node.to_string());
+        }
         failures
     }
 }

@@ -70,6 +70,17 @@ struct SavedNode {
 }
 
 impl SavedNode {
+    /// Describes a node whose archive does not exist yet. Its size is set once it is written.
+    fn without_archive(node: &Node, is_ready: bool) -> Self {
+        Self {
+            name: node.name.clone(),
+            role: node.role,
+            index: node.index,
+            ready: is_ready,
+            bytes: 0,
+        }
+    }
+
     /// Whether the cluster's subnet has an address for the node's index.
     fn has_valid_index(&self) -> bool {
         (1..=Topology::max_index()).contains(&self.index)
@@ -193,24 +204,20 @@ impl SavedCluster {
 
         let mut nodes = Vec::new();
         for node in &cluster.nodes {
-            nodes.push(SavedNode {
-                name: node.name.clone(),
-                role: node.role,
-                index: node.index,
-                ready: readiness.ready.contains(&node.name),
-                // set by `write`, once the node's archive exists
-                bytes: 0,
-            });
+            let is_ready = readiness.ready.contains(&node.name);
+            nodes.push(SavedNode::without_archive(node, is_ready));
         }
+        let saved_at = read_node_time(cluster).await?;
+        let network_address = cluster.subnet().address(0);
 
         Ok(Self {
             format: FORMAT_VERSION,
             name: cluster.name.clone(),
             kubernetes: cluster.kubernetes.clone(),
-            time: read_node_time(cluster).await?,
+            time: saved_at,
             image: local_images::image_reference(&image).to_owned(),
             image_id: image.id,
-            network: cluster.subnet().address(0),
+            network: network_address,
             load_balancer: cluster.load_balancer.is_some(),
             nodes,
         })
@@ -395,8 +402,10 @@ async fn find_image(engine: &dyn ContainerEngine, inspected: Container) -> Resul
     Ok(engine.inspect_image(&container.image).await?)
 }
 
-/// Installs a script in each node that packs the node's files during its next boot, restarts the nodes, and checks that each has an
-/// archive. All nodes are stopped before any is started, so that the data of the etcd members is from the same moment.
+/// Lets each node pack its own files into an archive inside the node.
+///
+/// That must happen while nothing else runs there. So a script is installed that the node runs early in its next boot, and the nodes are
+/// restarted.
 async fn pack_node_files(cluster: &Cluster, stop: &Stop) -> Result<()> {
     let script_path = format!("{}/pack", path::SAVE_DIR);
     let script = include_bytes!("../../images/node/pack");
@@ -405,19 +414,26 @@ async fn pack_node_files(cluster: &Cluster, stop: &Stop) -> Result<()> {
     })
     .await?;
 
-    // The cluster must not be left stopped: the nodes are started even after an error, and only a second Ctrl-C (`stop.hard`) interrupts.
-    let stop_result =
-        on_each_node(cluster, async |node| node.kill_container(&stop.hard).await).await;
-    let start_result =
-        on_each_node(cluster, async |node| node.start_container(&stop.hard).await).await;
-    stop_result?;
-    start_result?;
+    restart_all_nodes(cluster, stop).await?;
 
     on_each_node(cluster, async |node| {
         node.run_script(CHECK_PACKED_SCRIPT, &[path::SAVE_DIR], COMMAND_TIMEOUT)
             .await
     })
     .await
+}
+
+/// Kills all nodes, and only then starts them again, so that the data of all etcd members is from the same moment.
+///
+/// The cluster must not be left stopped: the nodes are started even after an error, and only a second Ctrl-C (`stop.hard`) interrupts.
+async fn restart_all_nodes(cluster: &Cluster, stop: &Stop) -> Result<()> {
+    let kill_result =
+        on_each_node(cluster, async |node| node.kill_container(&stop.hard).await).await;
+    let start_result =
+        on_each_node(cluster, async |node| node.start_container(&stop.hard).await).await;
+
+    kill_result?;
+    start_result
 }
 
 async fn remove_packed_files(cluster: &Cluster) -> Result<()> {

@@ -55,7 +55,7 @@ pub async fn collect_garbage(
     object_labels.extend(networks.iter().map(|network| &network.labels));
 
     let mut report = GarbageReport::default();
-    for (run, labels) in group_by_run(object_labels) {
+    for (run, labels) in find_distinct_runs(object_labels) {
         match owner_liveness(labels, &containers) {
             Some(Liveness::Ended) => {
                 let removal =
@@ -91,8 +91,11 @@ impl OwnedRun<'_> {
     }
 }
 
-/// Finds the distinct runs that these objects belong to, each with the labels of one of its objects.
-fn group_by_run(object_labels: Vec<&Labels>) -> BTreeMap<OwnedRun<'_>, &Labels> {
+/// Finds the runs of joinder that have created the containers, volumes and networks with these labels. A run is identified by two labels:
+/// its id, and the process that owns it.
+///
+/// Each run comes with all labels of one of its objects, any of which can tell whether that process is still alive.
+fn find_distinct_runs(object_labels: Vec<&Labels>) -> BTreeMap<OwnedRun<'_>, &Labels> {
     let mut runs = BTreeMap::new();
     for labels in object_labels {
         if let Some(id) = labels.get(label::RUN)

@@ -29,7 +29,7 @@ impl HostPort {
     ///
     /// # Errors
     /// `error` itself if it has another cause, or if too many ports were tried.
-    pub(super) async fn replace_if_taken(
+    pub(super) async fn prepare_retry_or_fail(
         &mut self,
         error: CreateError,
         container: &str,

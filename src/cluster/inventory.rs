@@ -9,7 +9,7 @@ use thiserror::Error;
 
 use super::load_balancer::LoadBalancer;
 use super::node::{Node, NodeError, NodeIdentity, Role, path};
-use super::running::{AbsentNode, Cluster, NodesByState, Secrets, etcd_tag};
+use super::running::{AbsentNode, ApiEndpoint, Cluster, NodesByState, Secrets, etcd_tag};
 use super::topology::KubeadmSettings;
 use crate::engine::label::{self, Labels};
 use crate::engine::{Container, ContainerEngine, EngineError};
@@ -68,6 +68,20 @@ impl ExistingCluster {
             .map(|node| format!("{} {}", node.name, node.state))
             .collect();
         states.join(", ")
+    }
+
+    /// Finds the address at which clients reach an API server, and the port on the host that leads there. That port is 0 if the container
+    /// does not publish one.
+    async fn find_api_endpoint(
+        &self,
+        first_node: &Node,
+        engine: &dyn ContainerEngine,
+    ) -> Result<ApiEndpoint, EngineError> {
+        let container = self.find_endpoint_container(first_node, engine).await?;
+        Ok(ApiEndpoint {
+            address: container.address.unwrap_or(first_node.address),
+            host_port: container.ports.get(&path::API_PORT).copied().unwrap_or(0),
+        })
     }
 
     /// Inspects the container through which clients reach an API server: the load balancer if it has an address, or else the first node.
@@ -143,7 +157,7 @@ fn describe_existing(clusters: &[String]) -> String {
 }
 
 /// Finds all clusters by the labels of their containers. They are sorted by name, and their nodes by index.
-pub async fn list_clusters(
+pub(crate) async fn list_clusters(
     engine: &dyn ContainerEngine,
 ) -> Result<Vec<ExistingCluster>, EngineError> {
     let cluster_filter = [label::CLUSTER.to_owned()];
@@ -199,8 +213,9 @@ pub async fn attach(
     let existing = find_cluster(engine.as_ref(), name).await?;
 
     let NodesByState { running, absent } = attach_nodes(engine, &existing.nodes, limit).await?;
+    // workers are sorted last
     let first_node = match running.first() {
-        Some(node) if node.role.has_member() => node,
+        Some(node) if node.role != Role::Worker => node,
         _ => {
             return Err(InventoryError::Down {
                 name: name.to_owned(),
@@ -210,16 +225,9 @@ pub async fn attach(
     };
 
     let endpoint = existing
-        .find_endpoint_container(first_node, engine.as_ref())
+        .find_api_endpoint(first_node, engine.as_ref())
         .await?;
-    let endpoint_address = endpoint.address.unwrap_or(first_node.address);
-    let kubernetes = match first_node.role {
-        Role::Etcd => String::new(),
-        Role::ControlPlane | Role::Worker => first_node
-            .read_kubernetes_version()
-            .await
-            .unwrap_or_default(),
-    };
+    let kubernetes = read_kubernetes_version_or_empty(first_node).await;
     let etcd_tag = existing.find_etcd_tag(engine.as_ref()).await?;
     let external_etcd = existing.find_external_etcd_url(engine.as_ref()).await?;
     let load_balancer = existing
@@ -229,20 +237,28 @@ pub async fn attach(
     Ok(Cluster {
         name: existing.name,
         nodes: running,
-        endpoint: format!("{endpoint_address}:{}", path::API_PORT),
-        host_port: endpoint.ports.get(&path::API_PORT).copied().unwrap_or(0),
-        kubernetes,
-        skew: BTreeMap::new(),
-        etcd_tag,
-        kubeadm_settings: KubeadmSettings::default(),
-        // secrets are not stored anywhere: a later join makes new ones with kubeadm
-        secrets: Secrets::default(),
-        etcd_starts: Arc::default(),
         absent,
-        pod_ranges: BTreeMap::new(),
+        endpoint: format!("{}:{}", endpoint.address, path::API_PORT),
+        host_port: endpoint.host_port,
+        kubernetes,
+        etcd_tag,
         load_balancer,
         external_etcd,
+        // Only the process that created the cluster knew the rest. A later join makes new secrets with kubeadm.
+        secrets: Secrets::default(),
+        skew: BTreeMap::new(),
+        kubeadm_settings: KubeadmSettings::default(),
+        etcd_starts: Arc::default(),
+        pod_ranges: BTreeMap::new(),
     })
+}
+
+/// The Kubernetes version of the node's image. It is empty if it cannot be read, or if the node runs etcd without Kubernetes.
+async fn read_kubernetes_version_or_empty(node: &Node) -> String {
+    if node.role == Role::Etcd {
+        return String::new();
+    }
+    node.read_kubernetes_version().await.unwrap_or_default()
 }
 
 /// Connects to the agent in each of these node containers. A container that does not run, or has no address, is listed as absent.

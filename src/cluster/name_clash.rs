@@ -11,7 +11,7 @@ use crate::sys::owner::Liveness;
 ///
 /// The engine cannot be relied on for this: Docker before 25 would create a second network of the same name, and then refuse to use
 /// either.
-pub async fn check_names_are_free(
+pub(crate) async fn check_names_are_free(
     topology: &Topology,
     engine: &dyn ContainerEngine,
 ) -> Result<(), CreateError> {

@@ -11,7 +11,7 @@ use crate::engine::{ContainerEngine, EngineError, EngineErrorKind, Network, Netw
 
 /// Subnets are taken from this range. It does not overlap with the engine's own pools (172.17–31, 192.168), Kubernetes' services
 /// (10.96/12) and joinder's pods (10.244/16).
-pub const NETWORK_RANGE: &str = "10.213.0.0/16";
+pub(crate) const NETWORK_RANGE: &str = "10.213.0.0/16";
 
 /// Setting this bit makes a subnet's number at least 16.
 const AVOID_LOWEST_SUBNETS: u8 = 0x10;
@@ -22,7 +22,7 @@ fn nth_subnet(number: u8) -> Subnet {
 }
 
 /// Counts the /24 subnets of [`NETWORK_RANGE`] that none of these networks overlaps.
-pub fn count_free_subnets(networks: &[Network]) -> usize {
+pub(crate) fn count_free_subnets(networks: &[Network]) -> usize {
     (0..=u8::MAX)
         .map(nth_subnet)
         .filter(|subnet| is_free(*subnet, networks))
@@ -44,7 +44,7 @@ pub(super) fn overlaps(network: &Network, subnet: Subnet) -> bool {
 }
 
 /// The addresses of a CIDR block such as `10.213.0.0/16`, as numbers; `None` if the text is not an IPv4 block.
-pub fn parse_address_range(cidr: &str) -> Option<RangeInclusive<u32>> {
+pub(crate) fn parse_address_range(cidr: &str) -> Option<RangeInclusive<u32>> {
     let (address, prefix_len) = cidr.trim().split_once('/')?;
     let address: Ipv4Addr = address.parse().ok()?;
     let prefix_len: u32 = prefix_len.parse().ok()?;

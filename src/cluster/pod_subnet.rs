@@ -21,7 +21,7 @@ const UNROUTABLE: [Ipv4Net; 4] = [
 ];
 
 /// The range of each node's pods, by the node's index.
-pub type PodRanges = BTreeMap<u8, Ipv4Net>;
+pub(crate) type PodRanges = BTreeMap<u8, Ipv4Net>;
 
 /// The settings of kubeadm's `ClusterConfiguration` that decide the pods' addresses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -137,16 +137,13 @@ impl PodSubnet {
                 continue;
             }
 
-            let (before, from_preferred) =
-                all_ranges.split_at(usize::from(index) % all_ranges.len());
-            let free_range = from_preferred
-                .iter()
-                .chain(before)
-                .find(|range| self.is_free(**range, node_network, &assigned));
-            match free_range {
-                Some(range) => assigned.insert(index, *range),
-                None => return Err(self.overlap_error(node_network)),
+            let mut candidates = wrapping_around_from(&all_ranges, usize::from(index));
+            let Some(range) =
+                candidates.find(|range| self.is_free(*range, node_network, &assigned))
+            else {
+                return Err(self.overlap_error(node_network));
             };
+            assigned.insert(index, range);
         }
         Ok(assigned)
     }
@@ -159,7 +156,8 @@ impl PodSubnet {
         }
     }
 
-    /// Checks that the pod subnet can be routed, and that kubeadm and the pods can work with the size of a node's range.
+    /// Checks that the pod subnet can be routed, and that it can be divided into ranges with the prefix length `node_prefix`, one for the
+    /// pods of each node.
     fn validate(&self) -> Result<(), PodSubnetError> {
         for reserved in UNROUTABLE {
             if overlaps(reserved, self.pods) {
@@ -169,10 +167,15 @@ impl PodSubnet {
                 });
             }
         }
+
+        // a longer prefix leaves no address for a pod
         if !(1..=MAX_NODE_PREFIX).contains(&self.node_prefix) {
             return Err(PodSubnetError::BadNodePrefix(self.node_prefix.to_string()));
         }
-        if self.node_prefix > self.pods.prefix_len() + MAX_PREFIX_DIFFERENCE {
+
+        // kubeadm refuses a subnet that would be divided into too many ranges
+        let longest_accepted_prefix = self.pods.prefix_len() + MAX_PREFIX_DIFFERENCE;
+        if self.node_prefix > longest_accepted_prefix {
             return Err(PodSubnetError::TooLarge(*self));
         }
         Ok(())
@@ -184,19 +187,32 @@ impl PodSubnet {
             && !assigned.values().any(|used| *used == range)
     }
 
-    /// The error for when all remaining ranges overlap with other addresses. It blames the network of the node containers if only that
-    /// overlaps with the pod subnet, and otherwise the Services.
-    fn overlap_error(&self, network: Option<Subnet>) -> PodSubnetError {
-        let (purpose, other) = match overlapping_network(network, self.pods) {
-            Some(nodes) if !overlaps(self.services, self.pods) => ("the nodes' network", nodes),
-            _ => ("serviceSubnet", self.services),
-        };
+    /// The error for when no range of the pod subnet is left for a node, because the remaining ones overlap with other addresses.
+    ///
+    /// It blames the network of the node containers if only that overlaps with the pod subnet, and otherwise the subnet of the Services.
+    fn overlap_error(&self, node_network: Option<Subnet>) -> PodSubnetError {
+        if let Some(node_addresses) = overlapping_network(node_network, self.pods)
+            && !overlaps(self.services, self.pods)
+        {
+            return PodSubnetError::Overlap {
+                pods: self.pods,
+                purpose: "the nodes' network",
+                other: node_addresses,
+            };
+        }
+
         PodSubnetError::Overlap {
             pods: self.pods,
-            purpose,
-            other,
+            purpose: "serviceSubnet",
+            other: self.services,
         }
     }
+}
+
+/// Each of the ranges once, beginning with the one at position `start` and wrapping around at the end of the list, which must not be empty.
+fn wrapping_around_from(ranges: &[Ipv4Net], start: usize) -> impl Iterator<Item = Ipv4Net> {
+    let (before_start, from_start) = ranges.split_at(start % ranges.len());
+    from_start.iter().chain(before_start).copied()
 }
 
 /// Returns the /24 of the node containers if it is known and overlaps with this range.

@@ -3,6 +3,7 @@
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
+use tempfile::TempDir;
 use tokio::task::JoinSet;
 
 use super::create_error::CreateError;
@@ -26,7 +27,7 @@ use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
 
 /// The last byte of the address that the engine gives to a network's gateway.
-const GATEWAY_HOST: u8 = 1;
+const GATEWAY_LAST_BYTE: u8 = 1;
 
 pub(super) struct StartedNode {
     pub(super) node: Arc<Node>,
@@ -117,10 +118,13 @@ impl<'a> Provisioner<'a> {
         })
     }
 
-    /// Decides the address, the container and the files of one node. With a CA for etcd, the files include the node's certificates.
+    /// Works out all that is needed to create one node of the topology: its address, the network of its pods, its container, and its files.
+    ///
+    /// Only a cluster of etcd without Kubernetes has an `etcd_authority`. No kubeadm makes certificates there, so they are issued here.
     fn plan_node(&self, node: &PlannedNode) -> Result<NodePlan, CreateError> {
         let address = node.address(self.subnet);
-        let files = match &self.etcd_authority {
+        let pods = pod_network(node.index, &self.node_addresses(), self.pod_ranges);
+        let certificate_files = match &self.etcd_authority {
             Some(authority) => etcd_only::issue_certificates(authority, &node.name, address)?,
             None => Vec::new(),
         };
@@ -130,14 +134,15 @@ impl<'a> Provisioner<'a> {
             role: node.role,
             index: node.index,
             address,
-            gateway: self.subnet.address(GATEWAY_HOST),
-            pods: pod_network(node.index, &self.node_addresses(), self.pod_ranges),
+            gateway: self.subnet.address(GATEWAY_LAST_BYTE),
+            pods,
             container: self.node_container(node),
             overrides: self.options.overrides.clone(),
-            files,
+            files: certificate_files,
         })
     }
 
+    /// The address that each node of the topology has in the cluster's subnet, whether it exists yet or not.
     fn node_addresses(&self) -> Vec<NodeAddress> {
         let nodes = &self.options.topology.nodes;
         nodes
@@ -241,31 +246,33 @@ impl<'a> Provisioner<'a> {
         let address = Topology::load_balancer_address(self.subnet);
         let mut host_port = HostPort::new(preferred_port);
 
-        loop {
-            let spec = ContainerSpec {
-                name: name.clone(),
-                image: options.images.node.clone(),
-                labels: self.container_labels(LOAD_BALANCER_ROLE),
-                network: Some(self.network_attachment(address)),
-                ports: [(path::API_PORT, host_port.number)].into(),
-                ..ContainerSpec::default()
+        let load_balancer = loop {
+            let spec = self.load_balancer_container(address, host_port.number);
+            let error = match LoadBalancer::create(spec, options.overrides, options.engine).await {
+                Ok(load_balancer) => break load_balancer,
+                Err(error) => error,
             };
+            host_port
+                .prepare_retry_or_fail(error.into(), &name, options.engine.as_ref())
+                .await?;
+        };
 
-            match LoadBalancer::create(spec, options.overrides, options.engine).await {
-                Ok(load_balancer) => {
-                    return Ok(Some(StartedLoadBalancer {
-                        load_balancer: Arc::new(load_balancer),
-                        address,
-                        host_port: host_port.number,
-                    }));
-                }
-                // any other error than a taken port ends the loop
-                Err(error) => {
-                    host_port
-                        .replace_if_taken(error.into(), &name, options.engine.as_ref())
-                        .await?;
-                }
-            }
+        Ok(Some(StartedLoadBalancer {
+            load_balancer: Arc::new(load_balancer),
+            address,
+            host_port: host_port.number,
+        }))
+    }
+
+    /// Describes the load balancer's container, which uses the node image. Its port for the API servers is published as `host_port`.
+    fn load_balancer_container(&self, address: Ipv4Addr, host_port: u16) -> ContainerSpec {
+        ContainerSpec {
+            name: self.options.topology.load_balancer_name(),
+            image: self.options.images.node.clone(),
+            labels: self.container_labels(LOAD_BALANCER_ROLE),
+            network: Some(self.network_attachment(address)),
+            ports: [(path::API_PORT, host_port)].into(),
+            ..ContainerSpec::default()
         }
     }
 }
@@ -293,22 +300,15 @@ struct NodeJob {
 impl NodeJob {
     /// Creates and starts the node's container, waits until it has booted, and publishes how long both took.
     async fn run(mut self) -> Result<StartedNode, CreateError> {
-        let began = Stamp::now();
-        // A node of another version gets kubeadm and the kubelet from that version's image. They are in this temporary folder, which
-        // must exist until they are copied into the container.
-        let _programs_dir = match &self.skewed_image {
-            Some(image) => Some(
-                image
-                    .add_programs(&mut self.plan, &self.cluster_labels, self.engine.as_ref())
-                    .await?,
-            ),
-            None => None,
-        };
+        let creation_began = Stamp::now();
+        // this temporary folder must exist until its programs are copied into the container
+        let _programs_dir = self.add_programs_of_other_version().await?;
         self.start_container().await?;
 
+        // the creation ends where the boot begins
         let boot_began = Stamp::now();
         self.events
-            .publish_operation(Operation::CreateNode, &self.plan.name, began);
+            .publish_operation(Operation::CreateNode, &self.plan.name, creation_began);
         let node = self.boot().await?;
         self.events
             .publish_operation(Operation::Boot, &self.plan.name, boot_began);
@@ -324,14 +324,29 @@ impl NodeJob {
         })
     }
 
+    /// If the node is to have another Kubernetes version than the cluster, adds kubeadm and the kubelet from that version's image to its
+    /// plan, and returns the temporary folder that holds them.
+    async fn add_programs_of_other_version(&mut self) -> Result<Option<TempDir>, CreateError> {
+        let Some(image) = &self.skewed_image else {
+            return Ok(None);
+        };
+
+        let programs_dir = image
+            .add_programs(&mut self.plan, &self.cluster_labels, self.engine.as_ref())
+            .await?;
+        Ok(Some(programs_dir))
+    }
+
     /// Creates and starts the container. If another program has taken its port on the host in the meantime, other ports are tried; any
     /// other error is returned.
     async fn start_container(&mut self) -> Result<(), CreateError> {
         loop {
+            // a node without Kubernetes has no API server whose port could be published
             if self.plan.role != Role::Etcd {
                 self.plan.container.ports = [(path::API_PORT, self.host_port.number)].into();
             }
-            // A stop is only checked between calls: the engine would finish a dropped call, and create the container after all.
+
+            // Ctrl-C is only checked between attempts: the engine would finish an abandoned call, and create the container after all.
             if self.stop.soft.is_cancelled() {
                 return Err(CreateError::Stopped);
             }
@@ -340,7 +355,7 @@ impl NodeJob {
                 return Ok(());
             };
             self.host_port
-                .replace_if_taken(error.into(), &self.plan.name, self.engine.as_ref())
+                .prepare_retry_or_fail(error.into(), &self.plan.name, self.engine.as_ref())
                 .await?;
         }
     }

@@ -26,7 +26,7 @@ const FINAL_LIST_TIMEOUT: Duration = Duration::from_secs(2);
 const NODE_REMOVAL_ATTEMPTS: u32 = 3;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct RemovalReport {
+pub(crate) struct RemovalReport {
     /// What was removed, by kind and name.
     pub removed: Vec<String>,
     /// What could not be removed, with the reason.
@@ -39,7 +39,7 @@ type Leftovers = BTreeMap<String, String>;
 /// Removes all containers, volumes and networks that have all of these labels, and then the kubeconfig files that their labels name.
 ///
 /// It retries until nothing is left or `limit` has passed. When `hard_stop` fires, it stops removing and only lists what is left.
-pub async fn remove_by_labels(
+pub(crate) async fn remove_by_labels(
     engine: &dyn ContainerEngine,
     labels: &[String],
     limit: Duration,
@@ -74,7 +74,10 @@ pub async fn remove_by_labels(
 ///
 /// # Errors
 /// The error of the last attempt.
-pub async fn remove_node(engine: &dyn ContainerEngine, name: &str) -> Result<(), EngineError> {
+pub(crate) async fn remove_node(
+    engine: &dyn ContainerEngine,
+    name: &str,
+) -> Result<(), EngineError> {
     for _ in 1..NODE_REMOVAL_ATTEMPTS {
         if let Ok(container) = engine.inspect_container(name).await {
             unfreeze(Path::new(CGROUP_ROOT), &container.id);
@@ -109,37 +112,40 @@ enum CallError {
 }
 
 impl Removal<'_> {
-    /// Removes the objects in rounds, until the engine has listed nothing for a while, `limit` has passed, or `hard_stop` fires. Returns
-    /// what is left.
+    /// Removes the matching containers, volumes and networks in rounds, until they are all gone, `limit` has passed, or `hard_stop` fires.
+    /// Returns what is left.
     ///
-    /// One empty round is not enough, because a creation that was in progress may still add an object.
+    /// They only count as gone once the engine has listed nothing for a while, because a creation that was in progress may still add one.
     async fn remove_until_gone(
         &mut self,
         limit: Duration,
         hard_stop: &CancellationToken,
     ) -> Leftovers {
         let deadline = Instant::now() + extend_by_patience(limit);
-        let mut empty_since: Option<Instant> = None;
+        let mut nothing_listed_since: Option<Instant> = None;
 
         loop {
             let Some(outcomes) = self.run_round_unless_stopped(hard_stop).await else {
                 return self.list_leftovers().await;
             };
-
+            // there is one outcome for each object that the round has tried to remove
+            let was_nothing_listed = outcomes.is_empty();
             let now = Instant::now();
-            if !outcomes.is_empty() {
-                empty_since = None;
-            } else if empty_since.is_none() {
-                empty_since = Some(now);
-            }
             let leftovers = self.record_outcomes(outcomes);
 
-            let settle_time = self.settle_time();
-            let is_all_gone = empty_since.is_some_and(|since| now - since >= settle_time);
-            if is_all_gone || now >= deadline {
+            if was_nothing_listed {
+                let since = *nothing_listed_since.get_or_insert(now);
+                if now - since >= self.required_time_without_objects() {
+                    return leftovers;
+                }
+            } else {
+                nothing_listed_since = None;
+            }
+            if now >= deadline {
                 return leftovers;
             }
 
+            // a stop ends the pause, and the next round notices it
             tokio::select! {
                 () = hard_stop.cancelled() => {}
                 () = sleep(ROUND_INTERVAL) => {}
@@ -147,7 +153,8 @@ impl Removal<'_> {
         }
     }
 
-    /// Returns `None` if `hard_stop` fires before the round has ended.
+    /// Tries once to remove each matching container, volume and network, and returns the outcome for each. Returns `None` if `hard_stop`
+    /// (the user's second Ctrl-C) fires before that has ended.
     async fn run_round_unless_stopped(
         &mut self,
         hard_stop: &CancellationToken,
@@ -161,7 +168,7 @@ impl Removal<'_> {
 
     /// For how long the engine must list nothing before the removal is complete. That is longer while it has not answered a request to
     /// create something, which may still succeed.
-    fn settle_time(&self) -> Duration {
+    fn required_time_without_objects(&self) -> Duration {
         if self.engine.has_unanswered_creations() {
             OPEN_CALLS_SETTLE_TIME
         } else {
@@ -270,20 +277,23 @@ impl Removal<'_> {
         leftovers
     }
 
-    /// Lists the objects that still exist after the removal was stopped. If the engine does not list them in time, the result is a single
-    /// entry that stands for all of them.
+    /// Lists the objects that still exist after the removal was stopped, each with that as its reason. If the engine does not list them in
+    /// time, the result is a single entry that stands for all of them.
     async fn list_leftovers(&self) -> Leftovers {
-        let reason = match timeout(FINAL_LIST_TIMEOUT, self.list_objects()).await {
-            Ok(Ok(objects)) => {
-                return objects
-                    .into_iter()
-                    .map(|object| (object, "removal was stopped".to_owned()))
-                    .collect();
-            }
-            Ok(Err(error)) => format!("removal was stopped, and {error}"),
-            Err(_) => "removal was stopped, and the engine does not list the objects".to_owned(),
-        };
+        match timeout(FINAL_LIST_TIMEOUT, self.list_objects()).await {
+            Ok(Ok(objects)) => objects
+                .into_iter()
+                .map(|object| (object, "removal was stopped".to_owned()))
+                .collect(),
+            Ok(Err(error)) => self.all_objects_left(format!("removal was stopped, and {error}")),
+            Err(_timed_out) => self.all_objects_left(
+                "removal was stopped, and the engine does not list the objects".to_owned(),
+            ),
+        }
+    }
 
+    /// A single entry that stands for all matching objects, for when their names are not known.
+    fn all_objects_left(&self, reason: String) -> Leftovers {
         let subject = format!("all objects with the label {}", self.labels.join(" "));
         Leftovers::from([(subject, reason)])
     }

@@ -66,18 +66,30 @@ impl Cluster {
             version: None,
         };
         let subnet = self.subnet();
+        let no_existing_ranges = PodRanges::new();
         let pod_ranges =
-            PodSubnet::default().assign(&[planned.index], Some(subnet), &PodRanges::new())?;
+            PodSubnet::default().assign(&[planned.index], Some(subnet), &no_existing_ranges)?;
 
         let provisioner =
             Provisioner::new(options, subnet, &pod_ranges).with_role_label(role_label);
-        let StartedNode { node, host_port } = provisioner
-            .create_node(&planned, free_port().await?)
-            .await?;
+        let host_port = free_port().await?;
+        let started = provisioner.create_node(&planned, host_port).await?;
+
+        Self::with_single_node(started, pod_ranges, options).await
+    }
+
+    /// Builds the description of a new cluster whose only container is this control plane, after which it is named. It has new secrets and
+    /// default settings.
+    async fn with_single_node(
+        started: StartedNode,
+        pod_ranges: PodRanges,
+        options: &CreateOptions<'_>,
+    ) -> Result<Self, CreateError> {
+        let StartedNode { node, host_port } = started;
         let kubernetes = node.read_kubernetes_version().await?;
 
         Ok(Self {
-            name: planned.name,
+            name: node.name.clone(),
             endpoint: format!("{}:{}", node.address, path::API_PORT),
             host_port,
             kubernetes,
@@ -103,8 +115,10 @@ impl Cluster {
         cluster
     }
 
-    /// A copy of the cluster that records an upgrade to these versions. Nodes that are not in `upgraded_nodes` keep their version of
-    /// kubeadm, so they are recorded as skewed if it differs from the new one.
+    /// A copy of the cluster's description that records an upgrade to these versions.
+    ///
+    /// Nodes that are not in `upgraded_nodes` keep their version of kubeadm. They are listed in `skew`, which has the version of each node
+    /// that differs from the cluster's.
     #[must_use]
     pub fn after_upgrade(
         &self,

@@ -1,6 +1,7 @@
 //! A running cluster.
 
 use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
 use std::sync::{Arc, Mutex};
 use std::{fmt, io};
 
@@ -38,6 +39,13 @@ pub struct Cluster {
     pub(super) load_balancer: Option<Arc<LoadBalancer>>,
     /// URL of an external etcd.
     pub external_etcd: Option<String>,
+}
+
+/// Where clients reach an API server: at the load balancer, or else at the first node.
+pub(super) struct ApiEndpoint {
+    pub(super) address: Ipv4Addr,
+    /// The port on the host's 127.0.0.1 that leads there.
+    pub(super) host_port: u16,
 }
 
 /// A cluster's secrets; each cluster gets new ones.

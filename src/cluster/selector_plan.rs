@@ -94,8 +94,24 @@ pub(crate) enum EmptySelection {
     Never,
 }
 
-/// Evaluates a workflow's selector before the run, and reports each of its terms that selects no node. Nothing is reported if the step
-/// has `allowEmpty: true`.
+impl EmptySelection {
+    fn is_allowed(self) -> bool {
+        self == Self::AllowedIf(true)
+    }
+
+    /// The end of a help text; empty for a step without `allowEmpty`.
+    fn how_to_allow(self) -> &'static str {
+        match self {
+            Self::AllowedIf(_) => "; set `allowEmpty: true` if selecting no node is fine",
+            Self::Never => "",
+        }
+    }
+}
+
+/// Evaluates a selector such as `[cp2, workers]` against the planned cluster, before the run, and returns what it selects.
+///
+/// Each of its terms that selects no node is reported in `findings` as a mistake at `path` in the workflow file, unless the step has
+/// `allowEmpty: true`.
 pub(crate) fn check_selector(
     selector: &Selector,
     topology: &Topology,
@@ -104,11 +120,9 @@ pub(crate) fn check_selector(
     findings: &mut Findings<'_>,
 ) -> PlannedSelection {
     let selection = topology.select(selector);
-    let allow_empty_hint = match empty_selection {
-        EmptySelection::AllowedIf(true) => return selection,
-        EmptySelection::AllowedIf(false) => "; set `allowEmpty: true` if selecting no node is fine",
-        EmptySelection::Never => "",
-    };
+    if empty_selection.is_allowed() {
+        return selection;
+    }
 
     let Selector(terms) = selector;
     if terms.is_empty() {
@@ -118,8 +132,9 @@ pub(crate) fn check_selector(
         let only_this_term = Selector(vec![term.clone()]);
         if topology.select(&only_this_term).is_certainly_empty() {
             let help = format!(
-                "the cluster has {} at this point{allow_empty_hint}",
-                topology.describe_nodes()
+                "the cluster has {} at this point{}",
+                topology.describe_nodes(),
+                empty_selection.how_to_allow()
             );
             findings.report_with_help(path, format!("`{term}` selects no node"), help);
         }

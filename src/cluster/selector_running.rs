@@ -61,7 +61,7 @@ struct NodeStatus {
 ///
 /// # Errors
 /// If it selects no node and `allow_empty` is false, or if etcd has to be asked and has no leader.
-pub async fn select_nodes(
+pub(crate) async fn select_nodes(
     cluster: &Cluster,
     selector: &Selector,
     allow_empty: bool,
@@ -96,7 +96,7 @@ pub async fn select_nodes(
 ///
 /// # Errors
 /// If it selects no node or several, or if etcd has to be asked and has no leader.
-pub async fn select_one_node(
+pub(crate) async fn select_one_node(
     cluster: &Cluster,
     selector: &Selector,
 ) -> Result<Arc<Node>, SelectError> {

@@ -41,7 +41,12 @@ pub(super) fn match_term(term: &SelectorTerm, name: &str, role: Role, is_first: 
 
 /// Whether one term of a selector selects the node of this name and role; `None` for a term such as `leader`, which only the running
 /// etcd members can decide. `is_first` says whether that is the node on which the cluster begins.
-pub fn term_selects(term: &SelectorTerm, name: &str, role: Role, is_first: bool) -> Option<bool> {
+pub(crate) fn term_selects(
+    term: &SelectorTerm,
+    name: &str,
+    role: Role,
+    is_first: bool,
+) -> Option<bool> {
     match match_term(term, name, role, is_first) {
         TermMatch::Selected => Some(true),
         TermMatch::NotSelected => Some(false),

@@ -8,7 +8,10 @@ use tempfile::TempDir;
 
 use super::cluster_images::ClusterImages;
 use super::create_error::CreateError;
-use super::node::{NodeError, NodeFile, NodePlan, copy_from_container, path};
+use super::node::{
+    HELPER_CONTAINER_ROLE, NAME_SUFFIX_LENGTH, NodeError, NodeFile, NodePlan, copy_from_container,
+    path,
+};
 use super::topology::PlannedNode;
 use crate::engine::label::{self, Labels};
 use crate::engine::{ContainerEngine, ContainerSpec};
@@ -36,8 +39,10 @@ impl SkewedImage {
         Some(Self { name, version })
     }
 
-    /// Copies kubeadm and the kubelet out of this image into a temporary folder, and changes a node's plan so that they replace those of
-    /// the cluster's image. The caller must keep the returned folder until the node is created.
+    /// Makes a node run the kubeadm and the kubelet of this image, whose Kubernetes version differs from the cluster's ("version skew").
+    ///
+    /// Both programs are copied into a temporary folder, and the node's plan is changed so that they replace those of the cluster's image.
+    /// The caller must keep the returned folder until the node is created.
     pub(super) async fn add_programs(
         &self,
         plan: &mut NodePlan,
@@ -48,17 +53,16 @@ impl SkewedImage {
         self.extract_programs(dir.path(), labels, engine).await?;
 
         // programs that the user has given take precedence
-        plan.overrides
-            .kubeadm
-            .get_or_insert_with(|| dir.path().join("kubeadm"));
-        plan.overrides
-            .kubelet
-            .get_or_insert_with(|| dir.path().join("kubelet"));
-        plan.files.push(NodeFile::new(
-            path::VERSION_FILE,
-            0o644,
-            format!("{}\n", self.version),
-        ));
+        if plan.overrides.kubeadm.is_none() {
+            plan.overrides.kubeadm = Some(dir.path().join("kubeadm"));
+        }
+        if plan.overrides.kubelet.is_none() {
+            plan.overrides.kubelet = Some(dir.path().join("kubelet"));
+        }
+
+        let version_line = format!("{}\n", self.version);
+        let version_file = NodeFile::new(path::VERSION_FILE, 0o644, version_line);
+        plan.files.push(version_file);
         Ok(dir)
     }
 
@@ -69,12 +73,12 @@ impl SkewedImage {
         labels: &Labels,
         engine: &dyn ContainerEngine,
     ) -> Result<(), CreateError> {
-        let suffix = random::word(8).map_err(CreateError::Random)?;
+        let suffix = random::word(NAME_SUFFIX_LENGTH).map_err(CreateError::Random)?;
         // with the cluster's labels, the container is removed with the cluster if its removal below fails
         let container = ContainerSpec {
             name: format!("joinder-programs-{suffix}"),
             image: self.name.clone(),
-            labels: label::with_role(labels.clone(), "programs"),
+            labels: label::with_role(labels.clone(), HELPER_CONTAINER_ROLE),
             ..ContainerSpec::default()
         };
 
@@ -85,6 +89,7 @@ impl SkewedImage {
     }
 }
 
+/// Copies kubeadm and the kubelet from a container to `dir` on this machine.
 async fn copy_programs(
     engine: &dyn ContainerEngine,
     container: &str,

@@ -14,7 +14,7 @@ use crate::engine::api::Subnet;
 use crate::sys::wait::patience_factor;
 use crate::workflow::{ClusterSpec, Discovery, NodeVersion, Selector};
 
-pub const DEFAULT_CLUSTER_NAME: &str = "joinder";
+pub(crate) const DEFAULT_CLUSTER_NAME: &str = "joinder";
 /// `sysconf(HOST_NAME_MAX)` is 64, a DNS label 63.
 const MAX_HOST_NAME_LENGTH: usize = 63;
 
@@ -197,17 +197,21 @@ impl PlannedNode {
         Ok(())
     }
 
-    /// Whether any term of the selector selects this node.
+    /// Whether any term of a selector such as `[cp2, workers]` selects this node. `is_first` says whether this is the node on which the
+    /// cluster begins, which some terms ask for.
     ///
     /// # Errors
-    /// For a term such as `leader`: versions are assigned before etcd runs.
+    /// For a term such as `leader`: this is used to give nodes their versions, and etcd does not run yet then.
     fn is_selected_by(
         &self,
         selector: &Selector,
         is_first: bool,
     ) -> Result<bool, NodeVersionProblem> {
+        let Selector(terms) = selector;
+
+        // all terms are looked at, also after a match, because a later one may be an error
         let mut is_selected = false;
-        for term in &selector.0 {
+        for term in terms {
             match match_term(term, &self.name, self.role, is_first) {
                 TermMatch::Selected => is_selected = true,
                 TermMatch::NotSelected => {}
@@ -240,14 +244,15 @@ impl Topology {
         let name = name_override
             .or(spec.name.as_deref())
             .unwrap_or(DEFAULT_CLUSTER_NAME);
+        // `Some` for a cluster of etcd without Kubernetes
         let etcd_only = EtcdOnlyOptions::from_spec(spec);
         let counts = NodeCounts::from_spec(spec);
         let mut nodes = counts.plan_nodes(name);
 
-        let mut problems = Vec::new();
-        problems.extend(counts.check_minimum(etcd_only.as_ref()).err());
-        problems.extend(counts.check_maximum(etcd_only.is_some()).err());
-        problems.extend(check_name(name).err());
+        let mut problems = counts.find_problems(etcd_only.as_ref());
+        if let Err(problem) = check_name(name) {
+            problems.push(problem);
+        }
 
         let mut subnet = None;
         if let Some(text) = &spec.subnet {
@@ -257,12 +262,15 @@ impl Topology {
             }
         }
 
+        // `versions` gives some nodes another version of Kubernetes than the cluster's
         for (index, entry) in spec.versions.iter().enumerate() {
             if let Err(problem) = set_node_versions(&mut nodes, entry) {
                 problems.push(TopologyProblem::NodeVersion { index, problem });
             }
         }
-        problems.extend(check_name_length(name, &nodes).err());
+        if let Err(problem) = check_name_length(name, &nodes) {
+            problems.push(problem);
+        }
 
         if !problems.is_empty() {
             return Err(problems.into_iter().map(TopologyError::from).collect());
@@ -296,11 +304,10 @@ impl Topology {
             control_planes,
             workers,
             etcd_nodes: 0,
+            is_etcd_only: false,
         };
-        // only clusters with Kubernetes are resized
-        let etcd_only: Option<&EtcdOnlyOptions> = None;
-        counts.check_minimum(etcd_only)?;
-        counts.check_maximum(etcd_only.is_some())?;
+        counts.check_has_control_plane()?;
+        counts.check_maximum()?;
 
         let mut nodes = self.lowest_numbered(Role::ControlPlane, control_planes);
         nodes.extend(self.lowest_numbered(Role::Worker, workers));
@@ -339,8 +346,8 @@ impl Topology {
 
     /// Plans the nodes that must be added to `kept_nodes` to reach `counts`.
     ///
-    /// Each new node gets a number, which ends its name and follows the highest one of its role, and an index, which is unique in the
-    /// cluster and decides its address.
+    /// A new node gets the next number within its role, which ends its name, as in `joinder-worker-3`. It also gets a free index, which is
+    /// unique in the whole cluster and decides its address.
     fn plan_missing_nodes(
         &self,
         kept_nodes: &[PlannedNode],
@@ -350,15 +357,18 @@ impl Topology {
 
         let mut new_nodes = Vec::new();
         for (role, wanted_count) in counts.by_role() {
-            let used_numbers: Vec<u8> = kept_nodes
+            let kept_numbers: Vec<u8> = kept_nodes
                 .iter()
                 .filter(|node| node.role == role)
                 .map(PlannedNode::number)
                 .collect();
-            let missing_count = usize::from(wanted_count) - used_numbers.len();
+            let missing_count = usize::from(wanted_count) - kept_numbers.len();
 
-            let mut number = used_numbers.into_iter().max().unwrap_or(0);
-            for index in free_indexes.by_ref().take(missing_count) {
+            let mut number = kept_numbers.into_iter().max().unwrap_or(0);
+            for _ in 0..missing_count {
+                let Some(index) = free_indexes.next() else {
+                    return new_nodes;
+                };
                 number += 1;
                 new_nodes.push(PlannedNode::new(&self.name, role, number, index));
             }
@@ -442,6 +452,8 @@ struct NodeCounts {
     control_planes: u8,
     workers: u8,
     etcd_nodes: u8,
+    /// Whether they are for a cluster of etcd without Kubernetes.
+    is_etcd_only: bool,
 }
 
 impl NodeCounts {
@@ -452,11 +464,13 @@ impl NodeCounts {
                 control_planes: 0,
                 workers: spec.workers,
                 etcd_nodes: spec.etcd.nodes.unwrap_or(members),
+                is_etcd_only: true,
             },
             None => Self {
                 control_planes: spec.control_planes.unwrap_or(1),
                 workers: spec.workers,
                 etcd_nodes: 0,
+                is_etcd_only: false,
             },
         }
     }
@@ -486,36 +500,47 @@ impl NodeCounts {
         nodes
     }
 
-    /// Checks that there are enough nodes: a control plane, or in a cluster of etcd without Kubernetes a node for each initial member.
-    fn check_minimum(self, etcd_only: Option<&EtcdOnlyOptions>) -> Result<(), TopologyProblem> {
-        let Some(etcd) = etcd_only else {
-            if self.control_planes == 0 {
-                return Err(TopologyProblem::NoControlPlane);
-            }
-            return Ok(());
+    /// All that is wrong with these numbers of nodes. `etcd_only` is given for a cluster of etcd without Kubernetes.
+    fn find_problems(self, etcd_only: Option<&EtcdOnlyOptions>) -> Vec<TopologyProblem> {
+        let minimum_result = match etcd_only {
+            Some(etcd) => self.check_has_nodes_for_members(etcd.members),
+            None => self.check_has_control_plane(),
         };
 
-        if etcd.members == 0 {
+        let results = [minimum_result, self.check_maximum()];
+        results.into_iter().filter_map(Result::err).collect()
+    }
+
+    fn check_has_control_plane(self) -> Result<(), TopologyProblem> {
+        if self.control_planes == 0 {
+            return Err(TopologyProblem::NoControlPlane);
+        }
+        Ok(())
+    }
+
+    /// Checks that a cluster of etcd without Kubernetes begins with at least one member, and has a node for each of them.
+    fn check_has_nodes_for_members(self, members: u8) -> Result<(), TopologyProblem> {
+        if members == 0 {
             return Err(TopologyProblem::NoMember);
         }
-        if self.etcd_nodes < etcd.members {
+        if self.etcd_nodes < members {
             return Err(TopologyProblem::TooFewEtcdNodes {
-                members: etcd.members,
+                members,
                 nodes: self.etcd_nodes,
             });
         }
         Ok(())
     }
 
-    /// Checks that all nodes fit into the cluster's subnet. `is_etcd_only` decides which key of the workflow the error points to.
-    fn check_maximum(self, is_etcd_only: bool) -> Result<(), TopologyProblem> {
+    /// Checks that all nodes fit into the cluster's subnet.
+    fn check_maximum(self) -> Result<(), TopologyProblem> {
         let count =
             u16::from(self.control_planes) + u16::from(self.workers) + u16::from(self.etcd_nodes);
         if count > Topology::MAX_NODES {
             return Err(TopologyProblem::TooManyNodes {
                 count,
                 max: Topology::MAX_NODES,
-                is_etcd_only,
+                is_etcd_only: self.is_etcd_only,
             });
         }
         Ok(())
@@ -567,7 +592,9 @@ fn collect_warnings(control_planes: u8) -> Vec<String> {
     // two are not warned about: that is the smallest cluster in which a control plane joins
     if control_planes > 2 && control_planes.is_multiple_of(2) {
         let one_fewer = control_planes - 1;
-        let tolerated_losses = one_fewer / 2;
+        // more than half of the voters must remain
+        let quorum = control_planes / 2 + 1;
+        let tolerated_losses = control_planes - quorum;
         warnings.push(format!(
             "{control_planes} control planes: etcd tolerates the loss of {tolerated_losses} voters, the same as with {one_fewer}; an odd number is better"
         ));

@@ -70,6 +70,15 @@ enum ConnectError {
     Failed(#[from] InventoryError),
 }
 
+impl ConnectError {
+    fn into_clock_mismatch(self) -> Option<ClockMismatch> {
+        match self {
+            Self::Failed(InventoryError::Node(NodeError::Clock(mismatch))) => Some(mismatch),
+            _ => None,
+        }
+    }
+}
+
 impl ClusterTracker {
     /// Starts without nodes.
     pub fn new(engine: Arc<dyn ContainerEngine>) -> Self {
@@ -125,33 +134,39 @@ impl ClusterTracker {
         removed
     }
 
-    /// Waits until one of the background attempts to connect has ended, and records its result. Returns the node if it is connected for
-    /// the first time, and `None` after a reconnection or a failure.
+    /// Waits until one of the background attempts to connect to a node has ended, and records its result. Returns the node if it is
+    /// connected for the first time, and otherwise `None`.
     ///
     /// Never returns while no attempt is running, so that it can be a branch of `select!`.
     pub async fn finish_next_attempt(&mut self) -> Option<Arc<Node>> {
-        let Some(Ok(attempt)) = self.attempts.join_next().await else {
-            return std::future::pending().await;
-        };
+        match self.attempts.join_next().await {
+            Some(Ok(attempt)) => self.record_attempt(attempt),
+            _ => std::future::pending().await,
+        }
+    }
 
-        // the node may have been removed during the attempt
+    /// Records how an attempt to connect to a node has ended. Returns the node if it is connected for the first time, and `None` after a
+    /// reconnection or a failure, or if the node was removed during the attempt.
+    fn record_attempt(&mut self, attempt: FinishedAttempt) -> Option<Arc<Node>> {
         let tracked = self.nodes.get_mut(&attempt.node_name)?;
         tracked.is_connecting = false;
-        tracked.connect_error = match &attempt.result {
-            Ok(_) => None,
-            Err(error) => Some(error.to_string()),
-        };
+        tracked.connect_error = None;
 
         match attempt.result {
             Ok(Connection::First(node)) => {
-                tracked.node = Some(Arc::new(node));
-                tracked.node.clone()
+                let node = Arc::new(node);
+                tracked.node = Some(node.clone());
+                Some(node)
             }
-            Err(ConnectError::Failed(InventoryError::Node(NodeError::Clock(mismatch)))) => {
-                self.clock_mismatch = Some(mismatch);
+            Ok(Connection::Renewed) => None,
+            Err(error) => {
+                tracked.connect_error = Some(error.to_string());
+                // if the node's clock differs from the host's, no later attempt can succeed, so the caller must learn of it
+                if let Some(mismatch) = error.into_clock_mismatch() {
+                    self.clock_mismatch = Some(mismatch);
+                }
                 None
             }
-            Ok(Connection::Renewed) | Err(_) => None,
         }
     }
 

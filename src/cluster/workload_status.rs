@@ -163,12 +163,18 @@ struct KubeletUptime {
 impl KubeletUptime {
     /// Asks systemd in the node when it started the kubelet. Returns `None` if that fails.
     async fn read(node: &Node) -> Option<Self> {
-        let output = node
+        match node
             .run_script(KUBELET_UPTIME_SCRIPT, &[], QUERY_TIMEOUT)
             .await
-            .ok()?;
-        let (started_at, now) = output.trim().split_once(' ')?;
+        {
+            Ok(output) => Self::parse(&output),
+            Err(_) => None,
+        }
+    }
 
+    /// Parses the line `STARTED_AT NOW`, both in seconds since 1970. Returns `None` for any other text.
+    fn parse(line: &str) -> Option<Self> {
+        let (started_at, now) = line.trim().split_once(' ')?;
         Some(Self {
             started_at: started_at.parse().ok()?,
             now: now.parse().ok()?,
@@ -194,17 +200,17 @@ fn has_tag(image: &str, version: &str) -> bool {
 #[derive(Debug, Error)]
 pub enum PodNotReady {
     #[error("its pod is not Ready")]
-    NoReadyCondition,
+    ReadyConditionNotTrue,
     #[error(
         "its pod was Ready before the kubelet restarted, and the new kubelet has not confirmed it yet"
     )]
     Unconfirmed,
 }
 
-/// Checks that a pod is Ready, and that this status is not left over from before the kubelet's restart. If the kubelet's uptime is not
-/// known, the status is trusted.
+/// Checks that a pod is Ready, and that this status is not left over from before a restart of the kubelet, which needs some time to probe
+/// its pods again. If it is not known when the kubelet started, or when the pod became Ready, the status is trusted.
 fn check_pod_ready(pod: &Value, kubelet: Option<KubeletUptime>) -> Result<(), PodNotReady> {
-    let condition = find_ready_condition(pod).ok_or(PodNotReady::NoReadyCondition)?;
+    let condition = find_true_ready_condition(pod).ok_or(PodNotReady::ReadyConditionNotTrue)?;
     let ready_since = condition["lastTransitionTime"]
         .as_str()
         .and_then(|time| time.parse().ok());
@@ -218,7 +224,7 @@ fn check_pod_ready(pod: &Value, kubelet: Option<KubeletUptime>) -> Result<(), Po
     Ok(())
 }
 
-fn find_ready_condition(pod: &Value) -> Option<&Value> {
+fn find_true_ready_condition(pod: &Value) -> Option<&Value> {
     let conditions = pod["status"]["conditions"].as_array()?;
     conditions
         .iter()

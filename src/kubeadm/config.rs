@@ -44,7 +44,7 @@ pub enum ConfigError {
 
 /// Settings that all nodes of a cluster share.
 #[derive(Clone, Debug)]
-pub struct ClusterSettings {
+pub(crate) struct ClusterSettings {
     /// `v1.36.3`.
     pub kubernetes: String,
     /// Tag of etcd's image, `3.6.16-0`; default: kubeadm's own.
@@ -70,11 +70,11 @@ impl ClusterSettings {
     }
 }
 
-/// The documents for `kubeadm init` on a node.
+/// The YAML of all documents that `kubeadm init` reads on the node with this name and address, with the user's patches applied.
 ///
 /// # Errors
-/// A timeout that this kubeadm does not know.
-pub fn init_documents(
+/// If the workflow sets a timeout, and this version of kubeadm has no `timeouts`.
+pub(crate) fn init_documents(
     cluster_settings: &ClusterSettings,
     rules: &VersionRules,
     node: &str,
@@ -194,7 +194,7 @@ fn kube_proxy_configuration() -> Value {
 ///
 /// # Errors
 /// If the workflow sets a timeout, and this version of kubeadm has no `timeouts`.
-pub fn join_document(
+pub(crate) fn join_document(
     cluster_settings: &ClusterSettings,
     rules: &VersionRules,
     node: &str,
@@ -225,7 +225,7 @@ pub fn join_document(
 ///
 /// # Errors
 /// If the workflow sets a timeout, and this version of kubeadm has no `timeouts`.
-pub fn upgrade_document(
+pub(crate) fn upgrade_document(
     cluster_settings: &ClusterSettings,
     rules: &VersionRules,
     version: &str,
@@ -271,8 +271,9 @@ fn set_patches_dir(document: &mut Value, cluster_settings: &ClusterSettings) {
     }
 }
 
-/// Writes `timeouts` into one of kubeadm's documents: those that the workflow sets, and on a slow machine also all others, starting from
-/// kubeadm's defaults. Each is multiplied by the factor for slow machines.
+/// Writes `timeouts` into one of kubeadm's documents. Normally these are only the ones that the user's workflow sets.
+///
+/// On a slow machine (`--patience`), all timeouts are multiplied by a factor, so kubeadm's defaults are written for the others too.
 ///
 /// # Errors
 /// If the workflow sets a timeout, and this version of kubeadm has no `timeouts`.
@@ -281,16 +282,16 @@ fn set_timeouts(
     cluster_settings: &ClusterSettings,
     rules: &VersionRules,
 ) -> Result<(), VersionError> {
-    for timeout in list_timeouts(&cluster_settings.from_workflow) {
-        let duration = match timeout.from_workflow {
-            Some(duration) => {
-                rules.check_has_timeouts()?;
-                duration
-            }
-            None if cluster_settings.is_slow_machine() && rules.has_timeouts() => timeout.default,
-            None => continue,
-        };
+    let writes_defaults = cluster_settings.is_slow_machine() && rules.has_timeouts();
 
+    for timeout in list_timeouts(&cluster_settings.from_workflow) {
+        if timeout.from_workflow.is_some() {
+            rules.check_has_timeouts()?;
+        } else if !writes_defaults {
+            continue;
+        }
+
+        let duration = timeout.from_workflow.unwrap_or(timeout.default);
         let millis = (duration * cluster_settings.timeout_factor).as_millis();
         document["timeouts"][timeout.key] = json!(format!("{millis}ms"));
     }
@@ -304,36 +305,40 @@ struct KubeadmTimeout {
     from_workflow: Option<Duration>,
 }
 
-/// All of kubeadm's timeouts, with kubeadm's defaults. A workflow can only set the first three.
+impl KubeadmTimeout {
+    /// A timeout that a workflow cannot set.
+    fn with_default(key: &'static str, default: Duration) -> Self {
+        Self {
+            key,
+            default,
+            from_workflow: None,
+        }
+    }
+}
+
+/// All entries of `timeouts` in kubeadm's configuration, each with kubeadm's default. The user's workflow can only set the first three.
 fn list_timeouts(workflow: &KubeadmSettings) -> [KubeadmTimeout; 7] {
     let defaults = JoinTimeouts::default();
-    let configurable = |key, default, from_workflow| KubeadmTimeout {
-        key,
-        default,
-        from_workflow,
-    };
-    let fixed = |key, default| KubeadmTimeout {
-        key,
-        default,
-        from_workflow: None,
-    };
-
     [
-        configurable(
-            "etcdAPICall",
-            defaults.etcd_api_call,
-            workflow.etcd_api_call,
-        ),
-        configurable(
-            "tlsBootstrap",
-            defaults.tls_bootstrap,
-            workflow.tls_bootstrap,
-        ),
-        configurable("discovery", defaults.discovery, workflow.discovery),
-        fixed("kubernetesAPICall", Duration::from_mins(1)),
-        fixed("kubeletHealthCheck", Duration::from_mins(4)),
-        fixed("controlPlaneComponentHealthCheck", Duration::from_mins(4)),
-        fixed("upgradeManifests", Duration::from_mins(5)),
+        KubeadmTimeout {
+            key: "etcdAPICall",
+            default: defaults.etcd_api_call,
+            from_workflow: workflow.etcd_api_call,
+        },
+        KubeadmTimeout {
+            key: "tlsBootstrap",
+            default: defaults.tls_bootstrap,
+            from_workflow: workflow.tls_bootstrap,
+        },
+        KubeadmTimeout {
+            key: "discovery",
+            default: defaults.discovery,
+            from_workflow: workflow.discovery,
+        },
+        KubeadmTimeout::with_default("kubernetesAPICall", Duration::from_mins(1)),
+        KubeadmTimeout::with_default("kubeletHealthCheck", Duration::from_mins(4)),
+        KubeadmTimeout::with_default("controlPlaneComponentHealthCheck", Duration::from_mins(4)),
+        KubeadmTimeout::with_default("upgradeManifests", Duration::from_mins(5)),
     ]
 }
 

@@ -1,7 +1,7 @@
 //! How a joining node finds the cluster: the `discovery` of kubeadm's document, and its files.
 
 use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
+use base64::engine::general_purpose::STANDARD as BASE64;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::{self, PemObject};
 use serde_json::{Value, json};
@@ -17,7 +17,7 @@ const FILE_MODE: u32 = 0o600;
 
 /// Discovery settings, the same for all joins of a cluster.
 #[derive(Clone, Debug)]
-pub struct Discovery {
+pub(crate) struct Discovery {
     /// `discovery` in `JoinConfiguration`.
     pub document: Value,
     /// Files to write into the joining node.
@@ -26,7 +26,7 @@ pub struct Discovery {
 
 /// What discovery needs to know of the cluster.
 #[derive(Clone, Copy, Debug)]
-pub struct DiscoveryInput<'a> {
+pub(crate) struct DiscoveryInput<'a> {
     /// `IP:PORT`.
     pub endpoint: &'a str,
     /// The bootstrap token.
@@ -63,7 +63,10 @@ impl DiscoveryMode {
 
 impl Discovery {
     /// Builds the `discovery` of kubeadm's `JoinConfiguration` for this mode, and the files that it refers to.
-    pub fn new(mode: DiscoveryMode, input: &DiscoveryInput<'_>) -> Result<Self, DiscoveryError> {
+    pub(crate) fn new(
+        mode: DiscoveryMode,
+        input: &DiscoveryInput<'_>,
+    ) -> Result<Self, DiscoveryError> {
         match mode {
             DiscoveryMode::Token => Self::by_token(input),
             DiscoveryMode::File => Ok(Self::by_file_without_credentials(input)),
@@ -112,20 +115,22 @@ impl Discovery {
         Ok(Self::by_file(input, Some(&user)))
     }
 
-    /// Discovery by a kubeconfig that refers to the administrator's certificate and key in two separate files.
+    /// kubeadm's discovery by a kubeconfig that does not embed the administrator's certificate and key, but refers to two files. These are
+    /// written into the joining node too.
     fn by_file_with_external_certificates(
         input: &DiscoveryInput<'_>,
     ) -> Result<Self, DiscoveryError> {
-        let Credentials { cert, key } = Credentials::from_kubeconfig(input.admin_kubeconfig)?;
+        let embedded = Credentials::from_kubeconfig(input.admin_kubeconfig)?;
         let cert_path = path::DISCOVERY_CLIENT_CERT;
         let key_path = path::DISCOVERY_CLIENT_KEY;
-        let user = format!("    client-certificate: {cert_path}\n    client-key: {key_path}\n");
+        let cert_file = NodeFile::new(cert_path, FILE_MODE, BASE64.decode(embedded.cert)?);
+        let key_file = NodeFile::new(key_path, FILE_MODE, BASE64.decode(embedded.key)?);
 
-        let mut discovery = Self::by_file(input, Some(&user));
-        discovery.files.extend([
-            NodeFile::new(cert_path, FILE_MODE, STANDARD.decode(cert)?),
-            NodeFile::new(key_path, FILE_MODE, STANDARD.decode(key)?),
-        ]);
+        // indented for their place below `user:` in the kubeconfig
+        let user_lines =
+            format!("    client-certificate: {cert_path}\n    client-key: {key_path}\n");
+        let mut discovery = Self::by_file(input, Some(&user_lines));
+        discovery.files.extend([cert_file, key_file]);
         Ok(discovery)
     }
 
@@ -155,16 +160,39 @@ fn ca_hash(pem: &[u8]) -> Result<String, DiscoveryError> {
 /// Writes a kubeconfig with the cluster's CA and endpoint. `user` holds the indented YAML lines of a user's credentials; without it, the
 /// kubeconfig has neither a user nor a context.
 fn render_kubeconfig(input: &DiscoveryInput<'_>, user: Option<&str>) -> String {
-    let ca = STANDARD.encode(input.ca);
+    let ca = BASE64.encode(input.ca);
     let endpoint = input.endpoint;
-    let cluster = format!("certificate-authority-data: {ca}\n    server: https://{endpoint}");
 
     match user {
         None => format!(
-            "apiVersion: v1\nkind: Config\nclusters:\n- name: \"\"\n  cluster:\n    {cluster}\n"
+            r#"apiVersion: v1
+kind: Config
+clusters:
+- name: ""
+  cluster:
+    certificate-authority-data: {ca}
+    server: https://{endpoint}
+"#
         ),
+        // the name `x` only links the cluster, the context and the user
         Some(user) => format!(
-            "apiVersion: v1\nkind: Config\nclusters:\n- name: x\n  cluster:\n    {cluster}\ncontexts:\n- name: x\n  context:\n    cluster: x\n    user: x\ncurrent-context: x\nusers:\n- name: x\n  user:\n{user}"
+            "apiVersion: v1
+kind: Config
+clusters:
+- name: x
+  cluster:
+    certificate-authority-data: {ca}
+    server: https://{endpoint}
+contexts:
+- name: x
+  context:
+    cluster: x
+    user: x
+current-context: x
+users:
+- name: x
+  user:
+{user}"
         ),
     }
 }

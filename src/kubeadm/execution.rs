@@ -43,7 +43,7 @@ pub enum KubeadmError {
 }
 
 /// Runs kubeadm commands, and reports what they do.
-pub struct Kubeadm {
+pub(crate) struct Kubeadm {
     /// Receives lines and phases.
     pub events: Bus,
     /// Removes secrets from each line.
@@ -59,7 +59,7 @@ impl Kubeadm {
     ///
     /// # Errors
     /// [`KubeadmError`]; [`KubeadmError::Failed`] has kubeadm's own error.
-    pub async fn run_with_config(
+    pub(crate) async fn run_with_config(
         &self,
         node: &Node,
         command: &str,
@@ -77,7 +77,7 @@ impl Kubeadm {
     ///
     /// # Errors
     /// As [`Kubeadm::run_with_config`]. It is no error if the member could not be removed: kubeadm only warns then.
-    pub async fn reset(&self, node: &Node) -> Result<(), KubeadmError> {
+    pub(crate) async fn reset(&self, node: &Node) -> Result<(), KubeadmError> {
         self.run_without_config(
             node,
             "reset",
@@ -90,7 +90,7 @@ impl Kubeadm {
     ///
     /// # Errors
     /// [`KubeadmError::Failed`] has kubeadm's own error message, and the phase in which it failed.
-    pub async fn run_without_config(
+    pub(crate) async fn run_without_config(
         &self,
         node: &Node,
         command: &str,
@@ -106,35 +106,30 @@ impl Kubeadm {
         let mut transcript = Transcript::default();
         let exit_result = self.follow_process(node, argv, &mut transcript).await;
 
-        // the end is published even if the connection to the node was lost, and the exit is not known
+        // the end is published even if the connection to the node was lost, so that the exit is not known
         let known_exit = exit_result.as_ref().ok().copied();
-        let error_message = transcript.find_error(known_exit);
-        let phase = transcript.final_phase(error_message.as_deref());
+        self.publish_end(node, known_exit, &transcript, began);
+
+        check_exit(exit_result?, &transcript, command, node)
+    }
+
+    /// Publishes that kubeadm has ended, with the phase and the error message that its output shows. `exit` is `None` if the connection to
+    /// the node was lost.
+    fn publish_end(
+        &self,
+        node: &Node,
+        exit: Option<Exit>,
+        transcript: &Transcript,
+        began: Instant,
+    ) {
+        let error = transcript.find_error(exit);
         self.events.publish(Event::KubeadmFinished {
             node: node.name.clone(),
-            exit_code: known_exit.and_then(Exit::code),
-            phase: phase.clone(),
-            error: error_message.clone(),
+            exit_code: exit.and_then(Exit::code),
+            phase: transcript.final_phase(error.as_deref()),
+            error,
             duration: began.elapsed(),
         });
-
-        let fallback_message = match exit_result? {
-            Exit::Code(0) => return Ok(()),
-            Exit::Stopped => {
-                return Err(KubeadmError::Stopped {
-                    command: command.to_owned(),
-                    node: node.name.clone(),
-                });
-            }
-            Exit::Code(code) => format!("exit code {code}, last line: {}", transcript.last_line()),
-            Exit::Killed => KILLED_MESSAGE.to_owned(),
-        };
-        Err(KubeadmError::Failed {
-            command: command.to_owned(),
-            node: node.name.clone(),
-            phase,
-            error: error_message.unwrap_or(fallback_message),
-        })
     }
 
     fn command_line(&self, command: &str, args: &[&str]) -> Vec<String> {
@@ -147,7 +142,10 @@ impl Kubeadm {
         argv.into_iter().map(str::to_owned).collect()
     }
 
-    /// Starts kubeadm in the node and waits for its end. Each line is published and added to `transcript`, with its secrets removed.
+    /// Starts kubeadm in the node and waits for its end. Each line is published and added to `transcript`, with the cluster's secrets
+    /// removed. A long line arrives in several pieces; `continues` says that another one follows.
+    ///
+    /// The first Ctrl-C ends the process, and the second one gives up waiting for that. Both return [`Exit::Stopped`].
     async fn follow_process(
         &self,
         node: &Node,
@@ -155,18 +153,18 @@ impl Kubeadm {
         transcript: &mut Transcript,
     ) -> Result<Exit, NodeError> {
         let mut process = node.agent().run(argv);
-        let mut redactor = self.redactor.lines_to_judge();
+        let mut line_redactor = self.redactor.lines_to_judge();
 
-        while let Some(output) = process.next_or_stop(&self.stop).await {
-            match output? {
+        while let Some(event) = process.next_or_stop(&self.stop).await {
+            match event? {
                 ProcessEvent::Line {
                     pipe,
                     time,
                     text: raw_text,
                     continues,
                 } => {
-                    let redacted_text = redactor.apply_to_piece(&raw_text, continues);
-                    // phases are read from the raw text, because `[redacted]` would look like one
+                    let redacted_text = line_redactor.apply_to_piece(&raw_text, continues);
+                    // phases such as `[certs]` are read from the raw text, because `[redacted]` would look like one
                     self.publish_new_phase(node, &raw_text, time, transcript);
                     self.events.publish(Event::KubeadmLine {
                         node: node.name.clone(),
@@ -175,11 +173,13 @@ impl Kubeadm {
                     });
                     transcript.append(pipe, redacted_text, continues);
                 }
-                ProcessEvent::Exited { .. } if process.is_stopped() => break,
-                ProcessEvent::Exited {
-                    code: Some(code), ..
-                } => return Ok(Exit::Code(code)),
-                ProcessEvent::Exited { code: None, .. } => return Ok(Exit::Killed),
+                ProcessEvent::Exited { code, .. } => {
+                    return Ok(match code {
+                        _ if process.is_stopped() => Exit::Stopped,
+                        Some(code) => Exit::Code(code),
+                        None => Exit::Killed,
+                    });
+                }
             }
         }
         Ok(Exit::Stopped)
@@ -201,6 +201,36 @@ impl Kubeadm {
             phase: phase.to_owned(),
         });
     }
+}
+
+/// Checks that a kubeadm command has exited with code 0.
+///
+/// # Errors
+/// [`KubeadmError::Stopped`] if joinder has ended it. Otherwise [`KubeadmError::Failed`], with the error message in kubeadm's output or, if
+/// that has no such message, with how the process ended.
+fn check_exit(
+    exit: Exit,
+    transcript: &Transcript,
+    command: &str,
+    node: &Node,
+) -> Result<(), KubeadmError> {
+    let command = command.to_owned();
+    let node = node.name.clone();
+
+    let how_it_ended = match exit {
+        Exit::Code(0) => return Ok(()),
+        Exit::Stopped => return Err(KubeadmError::Stopped { command, node }),
+        Exit::Code(code) => format!("exit code {code}, last line: {}", transcript.last_line()),
+        Exit::Killed => KILLED_MESSAGE.to_owned(),
+    };
+
+    let error_message = transcript.find_error(Some(exit));
+    Err(KubeadmError::Failed {
+        command,
+        node,
+        phase: transcript.final_phase(error_message.as_deref()),
+        error: error_message.unwrap_or(how_it_ended),
+    })
 }
 
 /// How kubeadm's process has ended.
@@ -232,37 +262,35 @@ struct Transcript {
 }
 
 impl Transcript {
-    /// Adds a piece of kubeadm's output; only the last lines are kept.
+    /// Adds a piece of kubeadm's standard output or standard error (`pipe`); only the last lines are kept.
     ///
     /// A long line arrives in several pieces, and `continues` says that more of it will follow on the same pipe. Such pieces are joined
     /// until the line has [`MAX_LINE_BYTES`].
     fn append(&mut self, pipe: Pipe, piece: String, continues: bool) {
-        let is_rest_of_line = self.unfinished_pipes.contains(&pipe);
+        match self.unfinished_line_mut(pipe) {
+            Some(line) if line.len() < MAX_LINE_BYTES => line.push_str(&piece),
+            _ => self.recent_lines.push((pipe, piece)),
+        }
+        if self.recent_lines.len() > MAX_RECENT_LINES {
+            self.recent_lines.remove(0);
+        }
+
+        // remember whether the next piece on this pipe belongs to the same line
         self.unfinished_pipes.retain(|other| *other != pipe);
         if continues {
             self.unfinished_pipes.push(pipe);
         }
-
-        if is_rest_of_line
-            && let Some(line) = self.last_line_of_mut(pipe)
-            && line.len() < MAX_LINE_BYTES
-        {
-            line.push_str(&piece);
-        } else {
-            self.recent_lines.push((pipe, piece));
-        }
-
-        if self.recent_lines.len() > MAX_RECENT_LINES {
-            self.recent_lines.remove(0);
-        }
     }
 
-    fn last_line_of_mut(&mut self, pipe: Pipe) -> Option<&mut String> {
-        let (_, line) = self
-            .recent_lines
+    /// The last line on this pipe, if its next piece continues it.
+    fn unfinished_line_mut(&mut self, pipe: Pipe) -> Option<&mut String> {
+        if !self.unfinished_pipes.contains(&pipe) {
+            return None;
+        }
+        self.recent_lines
             .iter_mut()
-            .rfind(|(line_pipe, _)| *line_pipe == pipe)?;
-        Some(line)
+            .rfind(|(line_pipe, _)| *line_pipe == pipe)
+            .map(|(_, line)| line)
     }
 
     /// kubeadm's error message in its last lines or, if it was killed without one, a message that says so. Returns `None` if it succeeded

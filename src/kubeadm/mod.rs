@@ -1,14 +1,13 @@
 //! Running kubeadm on a node: its configuration by version, its phases, and how joins will end.
 
-pub mod config;
-pub mod discovery;
+pub(crate) mod config;
+pub(crate) mod discovery;
 mod execution;
 pub mod overrides;
-pub mod phases;
+pub(crate) mod phases;
 mod pod_settings;
 pub mod predict;
-pub mod probe;
-pub mod version_rules;
+pub(crate) mod probe;
+pub(crate) mod version_rules;
 
-pub use execution::{Kubeadm, KubeadmError};
-pub use pod_settings::PodSettings;
+pub(crate) use execution::{Kubeadm, KubeadmError};

@@ -1,6 +1,6 @@
 //! What the user's `ClusterConfiguration` says about the addresses of pods.
 
-use ipnet::{IpNet, Ipv4Net};
+use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 
 use super::overrides::{ALLOCATE_NODE_CIDRS, CLUSTER_CONFIGURATION, KubeadmOverrides, flag_value};
 use crate::cluster::{PodSubnet, PodSubnetError};
@@ -12,6 +12,29 @@ pub struct PodSettings {
     pub subnet: PodSubnet,
     /// Settings that joinder does not follow.
     pub warnings: Vec<String>,
+}
+
+/// At most one subnet of each IP family.
+#[derive(Default)]
+struct DualStackSubnets {
+    ipv4: Option<Ipv4Net>,
+    ipv6: Option<Ipv6Net>,
+}
+
+impl DualStackSubnets {
+    /// Parses a list such as `10.244.0.0/16,fd00::/56`. Returns `None` if an entry is not a subnet, or is the second one of its IP family,
+    /// which kubeadm refuses.
+    fn parse(list: &str) -> Option<Self> {
+        let mut subnets = Self::default();
+        for entry in list.split(',') {
+            match entry.trim().parse() {
+                Ok(IpNet::V4(subnet)) if subnets.ipv4.is_none() => subnets.ipv4 = Some(subnet),
+                Ok(IpNet::V6(subnet)) if subnets.ipv6.is_none() => subnets.ipv6 = Some(subnet),
+                _ => return None,
+            }
+        }
+        Some(subnets)
+    }
 }
 
 impl KubeadmOverrides {
@@ -43,8 +66,8 @@ impl KubeadmOverrides {
         Ok(PodSettings { subnet, warnings })
     }
 
-    /// Reads `networking.KEY` from the user's patches; `None` if it is not set. The value may list a subnet of each IP family. The IPv4 one
-    /// is returned, and an IPv6 one adds a warning.
+    /// Reads the IPv4 subnet in `networking.KEY` of the user's patches of `ClusterConfiguration`; `None` if that is not set. The value may
+    /// also list an IPv6 subnet, which adds a warning.
     ///
     /// # Errors
     /// If the value is not a list of subnets, has two of one IP family, or has no IPv4 subnet.
@@ -57,36 +80,22 @@ impl KubeadmOverrides {
             Some(value) if *value != "" => value,
             _ => return Ok(None),
         };
+        let given = value.to_string();
 
-        let mut ipv4 = None;
-        let mut ipv6 = None;
-        for text in value.as_str().unwrap_or_default().split(',') {
-            match text.trim().parse() {
-                Ok(IpNet::V4(subnet)) if ipv4.is_none() => ipv4 = Some(subnet),
-                Ok(IpNet::V6(subnet)) if ipv6.is_none() => ipv6 = Some(subnet),
-                // No subnet, or a second one of the same family, which kubeadm refuses.
-                _ => {
-                    return Err(PodSubnetError::NotASubnet {
-                        key,
-                        given: value.to_string(),
-                    });
-                }
-            }
-        }
-
-        if let Some(subnet) = ipv6 {
+        let Some(subnets) = value.as_str().and_then(DualStackSubnets::parse) else {
+            return Err(PodSubnetError::NotASubnet { key, given });
+        };
+        if let Some(ipv6) = subnets.ipv6 {
             warnings.push(format!(
-                "networking.{key}: {subnet} is not routed: joinder's nodes have only IPv4"
+                "networking.{key}: {ipv6} is not routed: joinder's nodes have only IPv4"
             ));
         }
-        match ipv4 {
-            // `trunc` clears the host bits, as in 172.29.3.0/20
-            Some(subnet) => Ok(Some(subnet.trunc())),
-            None => Err(PodSubnetError::NoIpv4 {
-                key,
-                given: value.to_string(),
-            }),
-        }
+        let Some(ipv4) = subnets.ipv4 else {
+            return Err(PodSubnetError::NoIpv4 { key, given });
+        };
+
+        // `trunc` clears the host bits: 172.29.3.0/20 becomes 172.29.0.0/20
+        Ok(Some(ipv4.trunc()))
     }
 
     /// The prefix length of each node's pod range, from the controller manager's flags in the user's patches; `None` if they do not set it.

@@ -35,7 +35,11 @@ done 2>/dev/null
 echo "version $(kubeadm version -o short)""#;
 
 /// May the next control plane join now? `absent`: control planes whose containers do not run.
-pub async fn advise_now(nodes: &[Arc<Node>], absent: &[AbsentNode], observer: &Observer) -> Advice {
+pub(crate) async fn advise_now(
+    nodes: &[Arc<Node>],
+    absent: &[AbsentNode],
+    observer: &Observer,
+) -> Advice {
     let situation = probe_cluster(nodes, absent, observer).await;
     advise(&situation)
 }
@@ -45,7 +49,7 @@ pub async fn advise_now(nodes: &[Arc<Node>], absent: &[AbsentNode], observer: &O
 ///
 /// # Errors
 /// If something about the cluster is not known, or no rule of kubeadm or etcd covers its state.
-pub async fn predict_now(
+pub(crate) async fn predict_now(
     nodes: &[Arc<Node>],
     absent: &[AbsentNode],
     observer: &Observer,
@@ -59,12 +63,15 @@ pub async fn predict_now(
     situation.predict(joining, in_parallel, timeouts)
 }
 
-/// Waits until the observer has a new sample of each node's etcd member, because earlier samples lack what was changed just now. It gives
-/// up after [`MAX_SAMPLE_AGE`]; a node without a new sample then counts as one that could not be asked.
+/// Waits until the observer, which polls the etcd members in the background, has a new sample of each node's member. Earlier samples
+/// lack what was changed just now.
+///
+/// It gives up after [`MAX_SAMPLE_AGE`]; a node without a new sample then counts as one that could not be asked.
 async fn wait_for_fresh_samples(nodes: &[Arc<Node>], observer: &Observer) {
     let began = Stamp::now();
     let wait_options = WaitOptions::without_stop(MAX_SAMPLE_AGE, POLL_INTERVAL);
 
+    // repeats the first closure until the second one accepts its result
     sample_until(
         &wait_options,
         async || observer.read_state(|state| are_samples_newer(state, nodes, began)),
@@ -133,8 +140,8 @@ async fn read_member_list(nodes: &[&Node]) -> Result<Vec<Member>, NoMemberList> 
     Err(NoMemberList::NoAnswer(errors))
 }
 
-/// Combines the answers of the control planes with the samples in `state`. If no linearizable member list could be read, the newest list
-/// in the samples takes its place.
+/// Combines all that is known about the cluster before a join: what the running control planes have just answered, which ones do not
+/// run, and the samples of etcd's members in `state`.
 fn build_situation(
     state: &ClusterState,
     queried_nodes: &[QueriedNode<'_>],
@@ -142,21 +149,27 @@ fn build_situation(
     member_list: Result<Vec<Member>, NoMemberList>,
 ) -> Situation {
     let now = Stamp::now();
-    let members = match &member_list {
-        Ok(members) => members.clone(),
+
+    // if no linearizable member list could be read, the newest list in the samples takes its place
+    let member_list_error = member_list.as_ref().err().map(ToString::to_string);
+    let members = match member_list {
+        Ok(members) => members,
         Err(_) => state.newest_member_list().cloned().unwrap_or_default(),
     };
 
-    let mut nodes: Vec<ControlPlaneProbe> = queried_nodes
-        .iter()
-        .map(|node| node.to_probe(state, now))
-        .collect();
-    nodes.extend(absent_nodes.iter().map(absent_node_probe));
+    let mut nodes = Vec::new();
+    for node in queried_nodes {
+        nodes.push(node.to_probe(state, now));
+    }
+    for node in absent_nodes {
+        nodes.push(absent_node_probe(node));
+    }
 
+    let kubeadm_version = joining_kubeadm_version(queried_nodes, &members);
     Situation {
-        kubeadm: joining_kubeadm_version(queried_nodes, &members).unwrap_or_default(),
+        kubeadm: kubeadm_version.unwrap_or_default(),
         members,
-        member_list_error: member_list.err().map(|error| error.to_string()),
+        member_list_error,
         nodes,
         now,
     }
@@ -220,26 +233,36 @@ impl<'a> QueriedNode<'a> {
         Self { node, facts }
     }
 
-    /// Combines what the node has answered with the latest samples of its etcd member in `state`.
+    /// Collects what is known about this control plane: the facts that it has just reported, and what the samples in `state` show of its
+    /// etcd member.
     fn to_probe(&self, state: &ClusterState, now: Stamp) -> ControlPlaneProbe {
         let name = &self.node.name;
         let sample = state.last_sample(name);
-        let status = sample.and_then(|sample| sample.status.as_ref());
-        let metrics = state.nodes.get(name).and_then(|node| node.metrics.as_ref());
+        let agent_error = state.lost_reason(name);
+
+        // the connections to its peers are kept by member id, which is only known if the member has answered
+        let connections = match sample.and_then(|sample| sample.status.as_ref()) {
+            Some(status) => state.connections_of(status.id).cloned(),
+            None => None,
+        };
 
         ControlPlaneProbe {
             name: name.clone(),
             address: Some(self.node.address),
-            reply: member_reply(sample, state.lost_reason(name), now),
+            reply: member_reply(sample, agent_error, now),
             max_learners: self.facts.max_learners.clone(),
             kubeadm_runs: self.facts.kubeadm_runs,
             last_status: state.last_status(name).cloned(),
-            connections: status
-                .and_then(|status| state.connections_of(status.id))
-                .cloned(),
-            lacks_peer_metric: metrics.is_some_and(|(_, metrics)| metrics.lacks_active_peers),
+            connections,
+            lacks_peer_metric: lacks_peer_metric(state, name),
         }
     }
+}
+
+/// Whether the metrics of the node's etcd were read, and lack the one that shows to which peers it is connected.
+fn lacks_peer_metric(state: &ClusterState, node: &str) -> bool {
+    let last_reading = state.nodes.get(node).and_then(|node| node.metrics.as_ref());
+    last_reading.is_some_and(|(_time, metrics)| metrics.lacks_active_peers)
 }
 
 /// The output of [`NODE_FACTS_SCRIPT`].
@@ -286,19 +309,21 @@ fn parse_max_learners(etcd_argv: &[&str]) -> Result<usize, UnknownLearnerLimit> 
     }
 }
 
-/// The value in `--NAME=VALUE` or `--NAME VALUE`.
+/// Finds the value of the first `--NAME=VALUE` or `--NAME VALUE` in a command line. As in Go, a single dash works too.
 fn find_flag_value<'a>(argv: &[&'a str], name: &str) -> Option<&'a str> {
-    argv.iter().enumerate().find_map(|(index, arg)| {
-        let after_name = arg
-            .strip_prefix('-')?
-            .trim_start_matches('-')
-            .strip_prefix(name)?;
-        if after_name.is_empty() {
-            argv.get(index + 1).copied()
-        } else {
-            after_name.strip_prefix('=')
+    for (index, arg) in argv.iter().enumerate() {
+        if !arg.starts_with('-') {
+            continue;
         }
-    })
+
+        let flag = arg.trim_start_matches('-');
+        match flag.split_once('=') {
+            Some((flag_name, value)) if flag_name == name => return Some(value),
+            None if flag == name => return argv.get(index + 1).copied(),
+            _ => {}
+        }
+    }
+    None
 }
 
 /// What a node's etcd member currently answers, according to its last sample.

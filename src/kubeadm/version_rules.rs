@@ -175,7 +175,7 @@ pub struct UnsupportedKeyAlgorithm(String);
 ///
 /// # Errors
 /// For ML-DSA, which kubeadm has since 1.38 (kubernetes/kubernetes#142037).
-pub fn check_key_algorithm(algorithm: &str) -> Result<(), UnsupportedKeyAlgorithm> {
+pub(crate) fn check_key_algorithm(algorithm: &str) -> Result<(), UnsupportedKeyAlgorithm> {
     if algorithm.starts_with("ML-DSA") {
         return Err(UnsupportedKeyAlgorithm(algorithm.to_owned()));
     }
@@ -204,10 +204,10 @@ impl HealthCheck {
 /// The phases of `kubeadm join` on a control plane that its first of three runs in stages skips: etcd's phase, and all after it. The kubelet
 /// waits for its certificate after etcd's phase (`cmd/kubeadm/app/cmd/join.go`): by default since 1.33 (feature gate
 /// `ControlPlaneKubeletLocalMode`), always since 1.36.
-pub const SKIPPED_BEFORE_ETCD: &str =
+pub(crate) const SKIPPED_BEFORE_ETCD: &str =
     "etcd-join,kubelet-wait-bootstrap,control-plane-join,wait-control-plane";
 /// What the third run skips: etcd's phase, and all before it.
-pub const SKIPPED_AFTER_ETCD: &str =
+pub(crate) const SKIPPED_AFTER_ETCD: &str =
     "preflight,control-plane-prepare,check-etcd,kubelet-start,etcd-join";
 
 #[cfg(test)]

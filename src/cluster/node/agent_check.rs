@@ -14,13 +14,19 @@ use crate::engine::{ContainerEngine, ContainerSpec};
 use crate::sys::random;
 use crate::sys::wait::{Attempt, WaitOptions, wait};
 
+/// The role label of a temporary container, which keeps it from counting as a node.
+pub(in crate::cluster) const HELPER_CONTAINER_ROLE: &str = "programs";
+/// How many random characters end the name of a temporary container.
+pub(in crate::cluster) const NAME_SUFFIX_LENGTH: usize = 8;
+
 const EXIT_TIMEOUT: Duration = Duration::from_mins(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Checks that the program that nodes get as their agent can start in `image`, by letting it print its version in a temporary container.
+/// Checks that joinder's own program, which runs in each node as its agent, can start in `image`. It is copied into a temporary container,
+/// and asked for its version.
 ///
 /// # Errors
-/// [`NodeError::Linking`] if it cannot start there.
+/// [`NodeError::Linking`] if it cannot start there, because it is linked dynamically to libraries that the image lacks.
 pub async fn check_agent_starts(
     engine: &dyn ContainerEngine,
     image: &str,
@@ -28,14 +34,14 @@ pub async fn check_agent_starts(
     labels: Labels,
     stop: &CancellationToken,
 ) -> Result<()> {
-    let suffix = random::word(8)
+    let suffix = random::word(NAME_SUFFIX_LENGTH)
         .map_err(|source| NodeError::host_file(Path::new("/dev/urandom"), source))?;
     let spec = ContainerSpec {
         name: format!("joinder-linking-{suffix}"),
         image: image.to_owned(),
         entrypoint: vec![agent::PROGRAM_PATH.into()],
         cmd: vec!["--version".into()],
-        labels: label::with_role(labels, "programs"),
+        labels: label::with_role(labels, HELPER_CONTAINER_ROLE),
         ..ContainerSpec::default()
     };
 
@@ -53,7 +59,8 @@ async fn run_agent(
     overrides: &FileOverrides,
     stop: &CancellationToken,
 ) -> Result<()> {
-    let archive = archive_with_agent(overrides, &[])
+    let no_other_files = [];
+    let archive = archive_with_agent(overrides, &no_other_files)
         .map_err(|source| NodeError::files(&spec.name, source))?;
     engine.upload_archive(&spec.name, archive).await?;
     engine.start_container(&spec.name).await?;
@@ -71,7 +78,8 @@ async fn run_agent(
         return Ok(());
     }
 
-    let last_line = engine.container_logs(&spec.name, 1).await?;
+    let line_count = 1;
+    let last_line = engine.container_logs(&spec.name, line_count).await?;
     Err(LinkingError::from_output(&spec.image, &last_line).into())
 }
 

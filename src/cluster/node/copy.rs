@@ -141,7 +141,7 @@ async fn pack_for_staging(source: HostSource, staging_dir: String) -> io::Result
 ///
 /// # Errors
 /// [`NodeError::HostFile`] if it cannot be read, [`NodeError::MissingFolder`] if the target folder does not exist.
-pub async fn copy_into_container(
+pub(crate) async fn copy_into_container(
     engine: &dyn ContainerEngine,
     container: &str,
     from: &Path,
@@ -186,9 +186,10 @@ async fn find_container_target(
         });
     }
 
+    // `to` is no existing folder. It cannot become the copy's name either if it is `/`, or if it ends with a slash and the copy is a file.
     let is_root = target_path.is_empty();
-    let is_file_into_folder = to.ends_with('/') && !source.real_path.is_dir();
-    if is_root || is_file_into_folder {
+    let is_file_named_like_folder = to.ends_with('/') && !source.real_path.is_dir();
+    if is_root || is_file_named_like_folder {
         return Err(missing_folder_error(container, &target_path));
     }
 
@@ -257,7 +258,7 @@ impl Write for StopAtFirstBytes {
 ///
 /// # Errors
 /// [`NodeError::Engine`] if it does not exist, [`NodeError::HostFile`] if it cannot be written.
-pub async fn copy_from_container(
+pub(crate) async fn copy_from_container(
     engine: &dyn ContainerEngine,
     container: &str,
     from: &str,
@@ -266,8 +267,10 @@ pub async fn copy_from_container(
     download(engine, container, from, from, to).await
 }
 
-/// Downloads `readable_path` from a container and unpacks it at `to`. `from` is the path that the user asked for, which gives the copy
-/// its name; the two differ if that was a link or had to be staged. Returns the entries that were skipped, each with the reason.
+/// Downloads `readable_path` from a container and unpacks it at `to`. Returns the entries that were skipped, each with the reason.
+///
+/// `from` is the path that the user asked for, and only gives the copy its name. `readable_path` differs from it if that was a link, or
+/// had to be copied to a folder that the engine can read.
 async fn download(
     engine: &dyn ContainerEngine,
     container: &str,
@@ -275,18 +278,19 @@ async fn download(
     from: &str,
     to: &Path,
 ) -> Result<Vec<String>> {
-    let host_error = |error| NodeError::host_file(to, error);
-    let target = prepare_host_target(from, to).map_err(host_error)?;
+    let target = prepare_host_target(from, to).map_err(|error| NodeError::host_file(to, error))?;
 
-    let mut tar = tempfile::tempfile().map_err(host_error)?;
+    let mut tar_file = tempfile::tempfile().map_err(|error| NodeError::host_file(to, error))?;
     engine
-        .download_archive(container, readable_path, &mut tar)
+        .download_archive(container, readable_path, &mut tar_file)
         .await?;
-    tar.rewind().map_err(host_error)?;
 
-    run_blocking(move || unpack(tar, &target))
-        .await
-        .map_err(host_error)
+    run_blocking(move || {
+        tar_file.rewind()?;
+        unpack(tar_file, &target)
+    })
+    .await
+    .map_err(|error| NodeError::host_file(to, error))
 }
 
 /// Decides the path that a copy of the container's `from` gets on this machine: inside `to` if that is a folder, otherwise `to` itself,

@@ -169,15 +169,17 @@ struct PendingFolder {
 }
 
 impl Unpacker<'_> {
-    /// Writes one entry of the archive below the root, or records why it is skipped. Symbolic links and the modes of folders are only
-    /// noted here, and applied by [`Self::finish`].
+    /// Writes one entry of an untrusted archive below the target folder, or records why it is skipped. Nothing is written through a
+    /// symbolic link, which could lead anywhere.
+    ///
+    /// Symbolic links and the modes of folders are only noted here, and applied by [`Self::finish`].
     fn unpack_entry(&mut self, mut entry: tar::Entry<'_, impl Read>) -> io::Result<()> {
         let name = entry.path()?.into_owned();
         let Some(relative_path) = strip_top_folder(&name) else {
             self.skip(&name, "its name leads out of the folder");
             return Ok(());
         };
-        if self.is_below_link(&relative_path) {
+        if self.has_symlink_as_ancestor(&relative_path) {
             self.skip(&name, THROUGH_LINK);
             return Ok(());
         }
@@ -187,7 +189,9 @@ impl Unpacker<'_> {
         let mode = entry.header().mode()? & 0o777;
 
         match entry.header().entry_type() {
-            EntryType::Directory if self.is_link(&relative_path) => self.skip(&name, THROUGH_LINK),
+            EntryType::Directory if self.is_symlink(&relative_path) => {
+                self.skip(&name, THROUGH_LINK);
+            }
             EntryType::Directory => {
                 fs::create_dir_all(&path)?;
                 self.folders.push(PendingFolder { path, mode });
@@ -195,16 +199,10 @@ impl Unpacker<'_> {
             EntryType::Regular | EntryType::Continuous | EntryType::GNUSparse => {
                 write_file(&path, mode, &mut entry)?;
             }
-            EntryType::Symlink => match entry.link_name()? {
-                Some(target) if link_stays_inside(&relative_path, &target) => {
-                    self.symlinks.push(PendingSymlink {
-                        name,
-                        relative_path,
-                        target: target.into_owned(),
-                    });
-                }
-                _ => self.skip(&name, "a link that may lead out of the folder"),
-            },
+            EntryType::Symlink => {
+                let target = entry.link_name()?;
+                self.note_symlink(name, relative_path, target.as_deref());
+            }
             // a hard link becomes a copy of the file that was unpacked earlier
             EntryType::Link => {
                 let target = entry.link_name()?;
@@ -218,6 +216,21 @@ impl Unpacker<'_> {
         Ok(())
     }
 
+    /// Notes a symbolic link of the archive, to be created at `relative_path` after all files. It is skipped unless its `target` is
+    /// certain to be inside the unpacked folder.
+    fn note_symlink(&mut self, name: PathBuf, relative_path: PathBuf, target: Option<&Path>) {
+        match target {
+            Some(target) if link_stays_inside(&relative_path, target) => {
+                self.symlinks.push(PendingSymlink {
+                    name,
+                    relative_path,
+                    target: target.to_owned(),
+                });
+            }
+            _ => self.skip(&name, "a link that may lead out of the folder"),
+        }
+    }
+
     fn host_path(&self, relative: &Path) -> PathBuf {
         // joining an empty path would add a slash
         if relative.as_os_str().is_empty() {
@@ -228,27 +241,31 @@ impl Unpacker<'_> {
     }
 
     /// Whether there is a symbolic link at this path below the root. The root itself does not count: the user has chosen it.
-    fn is_link(&self, relative: &Path) -> bool {
+    fn is_symlink(&self, relative: &Path) -> bool {
         let is_root = relative.as_os_str().is_empty();
         !is_root && self.root.join(relative).is_symlink()
     }
 
     /// Whether one of the folders between the root and this path is a symbolic link.
-    fn is_below_link(&self, relative: &Path) -> bool {
+    fn has_symlink_as_ancestor(&self, relative: &Path) -> bool {
         let mut folders = relative.ancestors().skip(1);
-        folders.any(|folder| self.is_link(folder))
+        folders.any(|folder| self.is_symlink(folder))
     }
 
-    /// The regular file that an earlier entry of this name has become.
+    /// The path on this machine to which the archive's entry of this name was unpacked.
+    ///
+    /// Returns `None` if no regular file is there, or if the name could lead out of the target folder, by `..` or by a symbolic link.
     fn find_unpacked_file(&self, name: &Path) -> Option<PathBuf> {
         let relative_path = strip_top_folder(name)?;
-        if self.is_below_link(&relative_path) {
+        if self.has_symlink_as_ancestor(&relative_path) {
             return None;
         }
 
         let path = self.root.join(relative_path);
-        let metadata = path.symlink_metadata().ok()?;
-        if metadata.is_file() { Some(path) } else { None }
+        match path.symlink_metadata() {
+            Ok(metadata) if metadata.is_file() => Some(path),
+            _ => None,
+        }
     }
 
     fn skip(&mut self, name: &Path, reason: &str) {
@@ -260,7 +277,7 @@ impl Unpacker<'_> {
     fn finish(mut self) -> io::Result<Vec<String>> {
         for link in std::mem::take(&mut self.symlinks) {
             // checked again, because this loop may have created a link above this one
-            if self.is_below_link(&link.relative_path) {
+            if self.has_symlink_as_ancestor(&link.relative_path) {
                 self.skip(&link.name, THROUGH_LINK);
                 continue;
             }
@@ -317,18 +334,17 @@ fn strip_top_folder(name: &Path) -> Option<PathBuf> {
 
 /// Whether a symbolic link in the unpacked folder points to something in that folder, judging by the paths alone. `link` is relative to
 /// the folder, and `target` to the link's parent.
-///
-/// `..` is only accepted at the beginning of `target`. A name before it could be another link, and then `..` leads to the parent of that
-/// link's target.
 fn link_stays_inside(link: &Path, target: &Path) -> bool {
     // a link in place of the folder itself can only point to something else
     let Some(parent) = link.parent() else {
         return false;
     };
 
+    // each `..` goes up one level, and the link is only this many levels deep in the folder
     let mut allowed_steps_up = parent.components().count();
     for component in target.components() {
         match component {
+            // This name could be another link, and a `..` after it would lead to the parent of that link's target.
             Component::Normal(_) => allowed_steps_up = 0,
             Component::CurDir => {}
             Component::ParentDir if allowed_steps_up > 0 => allowed_steps_up -= 1,

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use futures_util::{StreamExt, stream};
+use futures_util::stream::{self, BoxStream, StreamExt};
 use tokio::io::{AsyncBufReadExt, BufReader, DuplexStream, Lines, duplex};
 
 use super::path::KUBEADM_CONFIG;
@@ -24,13 +24,13 @@ use crate::sys::{lock, shell};
 type Result<T> = std::result::Result<T, EngineError>;
 
 /// Receives what would be done.
-pub type DryRunSink = Arc<dyn Fn(&str) + Send + Sync>;
+pub(crate) type DryRunSink = Arc<dyn Fn(&str) + Send + Sync>;
 
 /// Between host and agent.
 const PIPE_BUFFER_SIZE: usize = 64 * 1024;
 
 /// Wraps an engine, which is only read.
-pub struct DryRunEngine {
+pub(crate) struct DryRunEngine {
     real: Arc<dyn ContainerEngine>,
     report: DryRunSink,
     /// The archives in which files were written. Each has one file.
@@ -44,7 +44,7 @@ struct FileLocation {
 }
 
 impl DryRunEngine {
-    pub fn new(real: Arc<dyn ContainerEngine>, report: DryRunSink) -> Self {
+    pub(crate) fn new(real: Arc<dyn ContainerEngine>, report: DryRunSink) -> Self {
         Self {
             real,
             report,
@@ -52,9 +52,10 @@ impl DryRunEngine {
         }
     }
 
-    /// Reports each file in an archive that would be written to a container, and remembers the archive under that file's path, so that a
-    /// later download of the file gets it back. Such archives have only one file.
-    fn record_files(&self, container: &str, archive: Tar) -> io::Result<()> {
+    /// Pretends to upload an archive to a container: tells the user which file would be written, and keeps the archive in memory.
+    ///
+    /// The archives of a dry run have only one file. So a later download of that file can be answered with the whole archive.
+    fn pretend_upload(&self, container: &str, archive: Tar) -> io::Result<()> {
         let archive_bytes = archive.into_bytes()?;
         for entry in tar::Archive::new(&archive_bytes[..]).entries()? {
             let mut entry = entry?;
@@ -65,10 +66,8 @@ impl DryRunEngine {
             let path = format!("/{}", entry.path()?.display());
             let mut contents = Vec::new();
             entry.read_to_end(&mut contents)?;
-            (self.report)(&format!(
-                "{container}: write {path}{}",
-                describe_contents(&path, &contents)
-            ));
+            let details = describe_contents(&path, &contents);
+            (self.report)(&format!("{container}: write {path}{details}"));
 
             let location = FileLocation {
                 container: container.to_owned(),
@@ -88,6 +87,18 @@ struct DryRunAgent {
 }
 
 impl DryRunAgent {
+    /// Turns the agent into the stream of its standard output: one reply for each request, until the host closes the connection.
+    fn into_output(self) -> BoxStream<'static, Result<OutputChunk>> {
+        let chunks = stream::unfold(self, async |mut agent| {
+            let chunk = OutputChunk {
+                pipe: Pipe::Out,
+                bytes: agent.next_reply().await?,
+            };
+            Some((Ok(chunk), agent))
+        });
+        chunks.boxed()
+    }
+
     /// Reads the next request and returns a made-up reply. A command is reported instead of run. Returns `None` once the host has closed
     /// the connection.
     async fn next_reply(&mut self) -> Option<Bytes> {
@@ -174,7 +185,7 @@ impl ContainerEngine for DryRunEngine {
     }
 
     async fn upload_archive(&self, name: &str, tar: Tar) -> Result<()> {
-        self.record_files(name, tar)
+        self.pretend_upload(name, tar)
             .map_err(|error| dry_run_error(error.to_string()))
     }
 
@@ -199,27 +210,20 @@ impl ContainerEngine for DryRunEngine {
         }
     }
 
-    /// Only agents are started with `exec`. Instead of a real one, this connects a made-up agent that reports commands and runs nothing.
+    /// joinder only uses `exec` to start its agent in a node. A dry run starts nothing, and connects the caller to a stand-in in this
+    /// process, which reports commands instead of running them.
     async fn exec(&self, name: &str, _: &[String]) -> Result<Exec> {
-        let (input, requests) = duplex(PIPE_BUFFER_SIZE);
+        let (request_writer, request_reader) = duplex(PIPE_BUFFER_SIZE);
         let agent = DryRunAgent {
             container: name.to_owned(),
-            requests: BufReader::new(requests).lines(),
+            requests: BufReader::new(request_reader).lines(),
             report: self.report.clone(),
         };
 
-        let output = stream::unfold(agent, async |mut agent| {
-            let reply = agent.next_reply().await?;
-            let chunk = OutputChunk {
-                pipe: Pipe::Out,
-                bytes: reply,
-            };
-            Some((Ok(chunk), agent))
-        });
         Ok(Exec {
             id: name.to_owned(),
-            input: Box::pin(input),
-            output: output.boxed(),
+            input: Box::pin(request_writer),
+            output: agent.into_output(),
         })
     }
 

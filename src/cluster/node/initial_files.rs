@@ -36,7 +36,7 @@ pub struct FileOverrides {
 }
 
 /// The file of the node with this index, in the folder of a saved cluster.
-pub fn saved_file(dir: &Path, index: u8) -> PathBuf {
+pub(crate) fn saved_file(dir: &Path, index: u8) -> PathBuf {
     dir.join(format!("node-{index}.tar"))
 }
 
@@ -58,8 +58,8 @@ impl NodeFile {
     }
 }
 
-/// Builds the archive that is unpacked in a control plane or worker before it starts: the agent, boot scripts, the pods' network,
-/// replaced programs, `extra_files`, and in a fork the saved files of the node with this index.
+/// Builds the archive that is unpacked in a control plane or worker before it starts: joinder's agent, `extra_files`, boot scripts, the
+/// pods' network, and the programs that replace those of the image.
 pub(super) fn kubernetes_node_archive(
     index: u8,
     gateway: Ipv4Addr,
@@ -80,9 +80,12 @@ pub(super) fn kubernetes_node_archive(
     replace_program(&mut archive, overrides.kubelet.as_deref(), path::KUBELET)?;
     replace_program(&mut archive, overrides.etcd.as_deref(), path::ETCD_OVERRIDE)?;
 
+    // In a fork, which is a cluster that starts from a saved one, each node gets the files of the saved node with the same index.
     if let Some(dir) = &overrides.saved_cluster {
         archive.add_local_file(path::FORK_ARCHIVE, 0o600, &saved_file(dir, index))?;
     }
+
+    // kubeadm applies these to its static pods
     for PatchFile { name, contents } in slow_machine_patches() {
         archive.add_file(&format!("{}/{name}", path::PATCHES_DIR), 0o644, &contents)?;
     }
@@ -97,7 +100,7 @@ pub(super) fn etcd_node_archive(overrides: &FileOverrides, files: &[NodeFile]) -
 }
 
 /// The archive for a container that runs only joinder.
-pub fn archive_with_agent(overrides: &FileOverrides, files: &[NodeFile]) -> io::Result<Tar> {
+pub(crate) fn archive_with_agent(overrides: &FileOverrides, files: &[NodeFile]) -> io::Result<Tar> {
     base_archive(overrides, files)?.finish()
 }
 
@@ -142,9 +145,9 @@ pub struct PatchFile {
     pub contents: Vec<u8>,
 }
 
-/// Patches that let kubeadm's static pods fail more liveness probes, by the factor that `--patience` gives for a slow machine. There the
-/// kubelet would otherwise restart pods that only answer late. Without `--patience` the list is empty.
-pub fn slow_machine_patches() -> Vec<PatchFile> {
+/// Patches for kubeadm's static pods on a slow machine, where the kubelet would restart pods that only answer late. They multiply the number
+/// of liveness probes that may fail by the factor of `--patience`. Without that flag the list is empty.
+pub(crate) fn slow_machine_patches() -> Vec<PatchFile> {
     let factor = patience_factor();
     if factor == 1 {
         return Vec::new();
@@ -155,10 +158,14 @@ pub fn slow_machine_patches() -> Vec<PatchFile> {
     for pod in STATIC_PODS {
         let patch = json!({"spec": {"containers": [{"name": pod, "livenessProbe": probe}]}});
         patches.push(PatchFile {
-            // kubeadm's `TARGET[SUFFIX]+TYPE.json`; the suffix keeps the name apart from those of the user's patches
-            name: format!("{pod}0+strategic.json"),
+            name: strategic_patch_file_name(pod),
             contents: patch.to_string().into_bytes(),
         });
     }
     patches
+}
+
+/// kubeadm expects names of the form `TARGET[SUFFIX]+TYPE.json`. The suffix `0` keeps this one apart from those of the user's patches.
+fn strategic_patch_file_name(pod: &str) -> String {
+    format!("{pod}0+strategic.json")
 }

@@ -3,16 +3,13 @@
 use thiserror::Error;
 
 /// `cargo install --git` ignores `.cargo/config.toml`, and so does any build with `RUSTFLAGS`.
-pub const IS_STATIC: bool = cfg!(target_feature = "crt-static");
+pub(crate) const IS_STATIC: bool = cfg!(target_feature = "crt-static");
 
 /// Replaces a dynamically linked program.
-pub const STATIC_INSTALL_COMMAND: &str = concat!(
+pub(crate) const STATIC_INSTALL_COMMAND: &str = concat!(
     "RUSTFLAGS=-Ctarget-feature=+crt-static cargo install --locked --force --target host-tuple --git ",
     env!("CARGO_PKG_REPOSITORY")
 );
-
-/// What the engine reports if a program's loader is missing.
-const NO_LOADER: &str = "no such file or directory";
 
 /// joinder cannot run in an image.
 #[derive(Clone, Debug, Error)]
@@ -25,22 +22,20 @@ pub struct LinkingError {
     reason: String,
 }
 
+/// Whether this error of a program's start means that glibc's dynamic loader is missing. "No such file or directory" does, unless it is the
+/// loader itself that says so about a shared library.
+fn shows_missing_loader(error: &str) -> bool {
+    error.to_lowercase().contains("no such file or directory")
+        && !error.contains("shared libraries")
+}
+
 impl LinkingError {
-    /// Explains why joinder did not start in an image, from the container's output.
-    ///
-    /// "No such file or directory" means that glibc's dynamic loader is missing, unless it is the loader itself that says so about a shared
-    /// library.
+    /// Explains why joinder's dynamically linked program did not start in an image, from the first line of the container's output.
     pub(super) fn from_output(image: &str, output: &str) -> Self {
-        let first_line = output
-            .lines()
-            .next()
-            .unwrap_or("it has failed without a message");
-        let is_loader_missing = first_line.to_lowercase().contains(NO_LOADER)
-            && !first_line.contains("shared libraries");
-        let reason = if is_loader_missing {
-            "the image has no glibc"
-        } else {
-            first_line
+        let reason = match output.lines().next() {
+            Some(line) if shows_missing_loader(line) => "the image has no glibc",
+            Some(line) => line,
+            None => "it has failed without a message",
         };
 
         Self {

@@ -11,7 +11,7 @@ mod file_access;
 mod initial_files;
 mod linking;
 mod node_error;
-pub mod path;
+pub(crate) mod path;
 mod permissions;
 mod pod_network;
 mod pod_network_access;
@@ -19,17 +19,17 @@ mod run_command;
 mod stop_start;
 
 pub use agent_check::check_agent_starts;
-pub use boot::NodePlan;
-pub use clock_check::ClockMismatch;
-pub use connection::{ContainerProblem, Node, NodeIdentity};
-pub use copy::{copy_from_container, copy_into_container};
-pub use dry_run::{DryRunEngine, DryRunSink};
-pub use initial_files::{
-    FileOverrides, NodeFile, PatchFile, archive_with_agent, saved_file, slow_machine_patches,
-};
-pub use linking::{IS_STATIC, LinkingError, STATIC_INSTALL_COMMAND};
+pub(super) use agent_check::{HELPER_CONTAINER_ROLE, NAME_SUFFIX_LENGTH};
+pub(crate) use boot::NodePlan;
+pub(crate) use clock_check::ClockMismatch;
+pub(crate) use connection::{ContainerProblem, Node, NodeIdentity};
+pub(crate) use copy::{copy_from_container, copy_into_container};
+pub(crate) use dry_run::DryRunEngine;
+pub use initial_files::{FileOverrides, PatchFile};
+pub(crate) use initial_files::{NodeFile, archive_with_agent, saved_file, slow_machine_patches};
+pub(crate) use linking::{IS_STATIC, STATIC_INSTALL_COMMAND};
 pub use node_error::NodeError;
-pub use permissions::CAPABILITIES;
-pub use pod_network::{PodNetwork, PodRoute};
+pub(crate) use permissions::CAPABILITIES;
+pub(crate) use pod_network::{PodNetwork, PodRoute};
 
-pub use crate::event::Role;
+pub(crate) use crate::event::Role;

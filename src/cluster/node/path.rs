@@ -3,96 +3,96 @@
 // kinder's paths
 
 /// kubeadm's configuration, written just before use.
-pub const KUBEADM_CONFIG: &str = "/kind/kubeadm.conf";
+pub(crate) const KUBEADM_CONFIG: &str = "/kind/kubeadm.conf";
 /// For discovery by file.
-pub const DISCOVERY_KUBECONFIG: &str = "/kinder/discovery.conf";
+pub(crate) const DISCOVERY_KUBECONFIG: &str = "/kinder/discovery.conf";
 /// The client's certificate and key, if they are not in that kubeconfig.
-pub const DISCOVERY_CLIENT_CERT: &str = "/kinder/discovery-client-cert.pem";
-pub const DISCOVERY_CLIENT_KEY: &str = "/kinder/discovery-client-key.pem";
+pub(crate) const DISCOVERY_CLIENT_CERT: &str = "/kinder/discovery-client-cert.pem";
+pub(crate) const DISCOVERY_CLIENT_KEY: &str = "/kinder/discovery-client-key.pem";
 /// Patches for kubeadm.
-pub const PATCHES_DIR: &str = "/kinder/patches";
+pub(crate) const PATCHES_DIR: &str = "/kinder/patches";
 /// Has one folder for each version, and the file `version`.
-pub const UPGRADE_DIR: &str = "/kinder/upgrade";
+pub(crate) const UPGRADE_DIR: &str = "/kinder/upgrade";
 /// The Kubernetes version of the image, one line.
-pub const VERSION_FILE: &str = "/kind/version";
+pub(crate) const VERSION_FILE: &str = "/kind/version";
 
 // joinder's paths
 
 /// The first process of a node.
-pub const START_SCRIPT: &str = "/kind/start";
+pub(crate) const START_SCRIPT: &str = "/kind/start";
 /// Runs in a new node once containerd answers.
-pub const PREPARE_SCRIPT: &str = "/kind/prepare";
+pub(crate) const PREPARE_SCRIPT: &str = "/kind/prepare";
 /// Sets the routes to the other nodes' pods, at each boot.
-pub const NETWORK_SCRIPT: &str = "/kind/network.sh";
+pub(crate) const NETWORK_SCRIPT: &str = "/kind/network.sh";
 /// The range of the node's pods, one line.
-pub const POD_RANGE: &str = "/kind/pod-range";
+pub(crate) const POD_RANGE: &str = "/kind/pod-range";
 /// Writes that range into the Node object, at each start of the kubelet.
-pub const SET_POD_CIDR_SCRIPT: &str = "/kind/set-pod-cidr";
-pub const POD_RESOLV_CONF: &str = "/kind/resolv.conf";
-pub const CNI_CONFIG: &str = "/etc/cni/net.d/10-pods.conflist";
+pub(crate) const SET_POD_CIDR_SCRIPT: &str = "/kind/set-pod-cidr";
+pub(crate) const POD_RESOLV_CONF: &str = "/kind/resolv.conf";
+pub(crate) const CNI_CONFIG: &str = "/etc/cni/net.d/10-pods.conflist";
 /// Where a node packs its files for `joinder save`.
-pub const SAVE_DIR: &str = "/kind/save";
+pub(crate) const SAVE_DIR: &str = "/kind/save";
 /// The files of a saved node, which a fork unpacks when it starts.
-pub const FORK_ARCHIVE: &str = "/kind/fork.tar";
+pub(crate) const FORK_ARCHIVE: &str = "/kind/fork.tar";
 /// Where a custom etcd waits to be imported into the image store.
-pub const ETCD_OVERRIDE: &str = "/kind/override/etcd";
+pub(crate) const ETCD_OVERRIDE: &str = "/kind/override/etcd";
 /// Where files are staged on their way in or out; the engine's archives include this folder.
-pub const STAGING_DIR: &str = "/kind/copy";
+pub(crate) const STAGING_DIR: &str = "/kind/copy";
 
 // Kubernetes' and containerd's paths
 
-pub const KUBEADM: &str = "/usr/bin/kubeadm";
-pub const KUBELET: &str = "/usr/bin/kubelet";
+pub(crate) const KUBEADM: &str = "/usr/bin/kubeadm";
+pub(crate) const KUBELET: &str = "/usr/bin/kubelet";
 /// The administrator's kubeconfig.
-pub const ADMIN_CONF: &str = "/etc/kubernetes/admin.conf";
-pub const API_SERVER_MANIFEST: &str = "/etc/kubernetes/manifests/kube-apiserver.yaml";
-pub const PKI_DIR: &str = "/etc/kubernetes/pki";
-pub const CLUSTER_CA: &str = "/etc/kubernetes/pki/ca.crt";
-pub const ETCD_CA: &str = "/etc/kubernetes/pki/etcd/ca.crt";
+pub(crate) const ADMIN_CONF: &str = "/etc/kubernetes/admin.conf";
+pub(crate) const API_SERVER_MANIFEST: &str = "/etc/kubernetes/manifests/kube-apiserver.yaml";
+pub(crate) const PKI_DIR: &str = "/etc/kubernetes/pki";
+pub(crate) const CLUSTER_CA: &str = "/etc/kubernetes/pki/ca.crt";
+pub(crate) const ETCD_CA: &str = "/etc/kubernetes/pki/etcd/ca.crt";
 /// Only control planes have it.
-pub const ETCD_CA_KEY: &str = "/etc/kubernetes/pki/etcd/ca.key";
-pub const ETCD_HEALTHCHECK_CLIENT: TlsFiles = TlsFiles {
+pub(crate) const ETCD_CA_KEY: &str = "/etc/kubernetes/pki/etcd/ca.key";
+pub(crate) const ETCD_HEALTHCHECK_CLIENT: TlsFiles = TlsFiles {
     ca: ETCD_CA,
     cert: "/etc/kubernetes/pki/etcd/healthcheck-client.crt",
     key: "/etc/kubernetes/pki/etcd/healthcheck-client.key",
 };
-pub const CONTAINERD_SOCKET: &str = "/run/containerd/containerd.sock";
+pub(crate) const CONTAINERD_SOCKET: &str = "/run/containerd/containerd.sock";
 /// The same, in the kubelet's format.
-pub const CRI_ENDPOINT: &str = "unix:///run/containerd/containerd.sock";
+pub(crate) const CRI_ENDPOINT: &str = "unix:///run/containerd/containerd.sock";
 
 // Ports and addresses
 
-pub const API_PORT: u16 = 6443;
-pub const ETCD_CLIENT_PORT: u16 = 2379;
-pub const ETCD_PEER_PORT: u16 = 2380;
+pub(crate) const API_PORT: u16 = 6443;
+pub(crate) const ETCD_CLIENT_PORT: u16 = 2379;
+pub(crate) const ETCD_PEER_PORT: u16 = 2380;
 /// Where the node's etcd member serves clients, including kubeadm.
-pub const ETCD_ADDRESS: &str = "127.0.0.1:2379";
+pub(crate) const ETCD_ADDRESS: &str = "127.0.0.1:2379";
 /// Where etcd serves its metrics, also while it serves no clients.
-pub const ETCD_METRICS_ADDRESS: &str = "127.0.0.1:2381";
+pub(crate) const ETCD_METRICS_ADDRESS: &str = "127.0.0.1:2381";
 
 // Paths on nodes with etcd alone
 
 const ETCD_ONLY_CA: &str = "/etc/etcd/pki/ca.crt";
-pub const ETCD_ONLY_CLIENT: TlsFiles = TlsFiles {
+pub(crate) const ETCD_ONLY_CLIENT: TlsFiles = TlsFiles {
     ca: ETCD_ONLY_CA,
     cert: "/etc/etcd/pki/client.crt",
     key: "/etc/etcd/pki/client.key",
 };
 /// The member uses them with clients and with peers.
-pub const ETCD_ONLY_SERVER: TlsFiles = TlsFiles {
+pub(crate) const ETCD_ONLY_SERVER: TlsFiles = TlsFiles {
     ca: ETCD_ONLY_CA,
     cert: "/etc/etcd/pki/server.crt",
     key: "/etc/etcd/pki/server.key",
 };
-pub const ETCD_PROGRAM: &str = "/usr/local/bin/etcd";
+pub(crate) const ETCD_PROGRAM: &str = "/usr/local/bin/etcd";
 /// Has one data folder for each time that the node was made a member.
-pub const ETCD_DATA: &str = "/var/lib/etcd";
-pub const ETCD_LOG_DIR: &str = "/var/log/etcd";
-pub const ETCD_LOG: &str = "/var/log/etcd/etcd.log";
+pub(crate) const ETCD_DATA: &str = "/var/lib/etcd";
+pub(crate) const ETCD_LOG_DIR: &str = "/var/log/etcd";
+pub(crate) const ETCD_LOG: &str = "/var/log/etcd/etcd.log";
 
 /// The files of one side of a TLS connection.
 #[derive(Clone, Copy, Debug)]
-pub struct TlsFiles {
+pub(crate) struct TlsFiles {
     pub ca: &'static str,
     pub cert: &'static str,
     pub key: &'static str,

@@ -6,7 +6,7 @@ use crate::engine::ContainerSpec;
 use crate::engine::api::EngineHost;
 
 /// Capabilities that not every engine grants by default. `docs/reference/platforms.md` lists what fails without each.
-pub const CAPABILITIES: &[&str] = &[
+pub(crate) const CAPABILITIES: &[&str] = &[
     // mount, unshare and remount: systemd, containerd and the entry point
     "SYS_ADMIN",
     // addresses, routes, nft rules of pods and kube-proxy

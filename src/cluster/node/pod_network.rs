@@ -34,17 +34,19 @@ impl PodNetwork {
         archive.add_file(path::NETWORK_SCRIPT, 0o755, self.script().as_bytes())
     }
 
-    /// The shell script that sets this node's routes to the pods of the other nodes.
+    /// Fills in the template of the shell script that sets up this node's pod network. `@RANGE@` becomes the addresses of its own pods, and
+    /// `@ROUTES@` one line of arguments to `ip route` for the pods of each other node.
     fn script(&self) -> String {
-        let routes: Vec<String> = self
+        let route_lines: Vec<String> = self
             .routes
             .iter()
             .map(|route| format!("{} via {}", route.range, route.via))
             .collect();
 
-        include_str!("../../../images/node/network")
+        let template = include_str!("../../../images/node/network");
+        template
             .replace("@RANGE@", &self.range.to_string())
-            .replace("@ROUTES@", &routes.join("\n"))
+            .replace("@ROUTES@", &route_lines.join("\n"))
     }
 
     /// The CNI configuration that gives pods addresses from the node's range. Its plugins need no download and no daemon.

@@ -26,8 +26,10 @@ impl Node {
         Ok(end_state)
     }
 
-    /// Stops the container, waits until the engine reports that it no longer runs, and returns how it has ended. It gets `grace` to shut
-    /// down; with `None` it is killed immediately.
+    /// Stops the container, and waits until the engine reports that it no longer runs. It gets `grace` to shut down; with `None` it is
+    /// killed immediately.
+    ///
+    /// Returns the state in which it has ended, such as "exited with code 137". A [`ContainerProblem`] is any state but running.
     pub async fn stop_container(
         &self,
         grace: Option<Duration>,
@@ -39,12 +41,17 @@ impl Node {
         }
 
         // The engine would ignore a request to start the container until it has noticed the end.
+        self.wait_for_container_end(stop).await
+    }
+
+    /// Waits until the engine reports that the container no longer runs, and returns its state then. This is the first half of a reboot, so
+    /// it has the time limit and the error of a boot, though without the container's output.
+    async fn wait_for_container_end(&self, stop: &CancellationToken) -> Result<ContainerProblem> {
         let condition = format!("end of container {}", self.name);
-        wait(condition, &boot_wait_options(stop), || {
-            self.poll_end_state()
-        })
-        .await
-        .map_err(|error| NodeError::Boot {
+        let wait_options = boot_wait_options(stop);
+
+        let result = wait(condition, &wait_options, || self.poll_end_state()).await;
+        result.map_err(|error| NodeError::Boot {
             wait: error,
             log: String::new(),
         })

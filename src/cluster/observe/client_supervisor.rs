@@ -39,13 +39,14 @@ impl LoadSettings {
         format!("joinder/{run}/")
     }
 
-    /// How joinder's own clients connect to the node's etcd member. On a control plane they get the key of etcd's CA and no certificate,
-    /// so that the agent issues one for them.
+    /// How the clients that joinder runs in a node, to put load on etcd, connect to the node's own member.
     pub fn etcd_access(node: &Node) -> EtcdAccess {
-        // without Kubernetes, the node already has a client certificate for joinder
+        // a node without Kubernetes already has a client certificate for joinder
         if node.role == Role::Etcd {
             return node.etcd_access();
         }
+
+        // A control plane does not. Given the key of etcd's CA and no certificate, joinder's agent in the node issues one.
         EtcdAccess {
             address: path::ETCD_ADDRESS.into(),
             ca: path::ETCD_CA.into(),
@@ -102,7 +103,7 @@ fn send_voters_if_changed(events: &Bus, sender: &watch::Sender<Voters>) {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum ClientSet {
     /// Its member is not a voter.
-    None,
+    Empty,
     /// A writer and a reader of its member.
     Etcd,
     /// The same, and the cluster's only writer and reader that use the API server.
@@ -115,41 +116,40 @@ impl ClientSet {
         match voters.iter().position(|voter| voter == node) {
             Some(0) => Self::EtcdAndApi,
             Some(_) => Self::Etcd,
-            None => Self::None,
+            None => Self::Empty,
         }
     }
 }
 
-/// Runs joinder's own clients in one node while its etcd member is a voter, until `stop` fires.
+/// Keeps joinder's test clients, which write to etcd and read from it, running in one node until `stop` fires.
 ///
-/// The clients are replaced at once when the node should run other ones. If one of them ends, for example because the node restarts, all
-/// are started again after a pause.
+/// Which clients a node runs depends on the current voters, so they are replaced at once when that changes. If one of them ends, for
+/// example because the node restarts, all are started again after a pause.
 pub(super) async fn supervise_clients(
     node: Arc<Node>,
     context: ClientContext,
     stop: CancellationToken,
 ) {
     let mut voters = context.voters.clone();
-    let mut agents = node.watch_agent();
+    // the clients run in joinder's agent in the node, and each restart of the node brings a new agent
+    let mut agent_updates = node.watch_agent();
     let mut last_reported_failure = None;
 
     loop {
-        let client_set = ClientSet::for_node(&voters.borrow_and_update(), &node.name);
-        let agent = agents.borrow_and_update().clone();
-
-        let end = tokio::select! {
-            () = stop.cancelled() => ClientsEnd::Stopped,
-            end = wait_for_other_client_set(&mut voters, &node.name, client_set) => end,
-            result = context.run_clients(&agent, &node, client_set) => ClientsEnd::OneEnded(result),
-        };
-        drop(agent);
+        let agent = agent_updates.borrow_and_update().clone();
+        let end = context
+            .run_until_change(agent, &node, &mut voters, &stop)
+            .await;
 
         match end {
             ClientsEnd::Stopped => return,
-            ClientsEnd::OtherSetNeeded => {}
+            ClientsEnd::OtherClientsNeeded => {}
             ClientsEnd::OneEnded(result) => {
                 context.warn_of_new_failure(&node, result, &mut last_reported_failure);
-                if pause_before_restart(&mut agents, &stop).await.is_break() {
+                if pause_before_restart(&mut agent_updates, &stop)
+                    .await
+                    .is_break()
+                {
                     return;
                 }
             }
@@ -162,7 +162,7 @@ enum ClientsEnd {
     /// The observation is over.
     Stopped,
     /// The voters have changed, so the node is to run other clients.
-    OtherSetNeeded,
+    OtherClientsNeeded,
     /// One of the clients has ended, with this result.
     OneEnded(Result<(), AgentError>),
 }
@@ -192,7 +192,7 @@ async fn wait_for_other_client_set(
         .wait_for(|voters| ClientSet::for_node(voters, node) != current)
         .await;
     match changed {
-        Ok(_) => ClientsEnd::OtherSetNeeded,
+        Ok(_) => ClientsEnd::OtherClientsNeeded,
         Err(_sender_dropped) => ClientsEnd::Stopped,
     }
 }
@@ -220,18 +220,39 @@ impl ClientContext {
         *last_reported = Some(reason);
     }
 
-    /// Runs these clients in one node until the first of them ends, and returns its result. Never returns for [`ClientSet::None`].
+    /// Runs the test clients that this node is to run with the current voters. Ends them, and says why, when `stop` fires, when a change of
+    /// the voters calls for other clients, or when one of them ends by itself.
+    async fn run_until_change(
+        &self,
+        agent: Arc<Agent>,
+        node: &Node,
+        voters: &mut watch::Receiver<Voters>,
+        stop: &CancellationToken,
+    ) -> ClientsEnd {
+        let client_set = ClientSet::for_node(&voters.borrow_and_update(), &node.name);
+
+        tokio::select! {
+            () = stop.cancelled() => ClientsEnd::Stopped,
+            end = wait_for_other_client_set(voters, &node.name, client_set) => end,
+            result = self.run_clients(&agent, node, client_set) => ClientsEnd::OneEnded(result),
+        }
+    }
+
+    /// Lets the agent in a node run joinder's test clients until the first of them ends, and returns its result.
+    ///
+    /// `client_set` says which: a writer and a reader of the node's etcd member, and perhaps also a pair for the API server. With an empty
+    /// set, nothing can end, so this never returns.
     async fn run_clients(
         &self,
         agent: &Agent,
         node: &Node,
         client_set: ClientSet,
     ) -> Result<(), AgentError> {
-        if client_set == ClientSet::None {
+        if client_set == ClientSet::Empty {
             return std::future::pending().await;
         }
 
-        let mut specs = Vec::from(self.member_client_specs(node));
+        let mut specs = vec![self.etcd_writer_spec(node), self.etcd_reader_spec(node)];
         if client_set == ClientSet::EtcdAndApi && node.role == Role::ControlPlane {
             specs.extend(self.api_client_specs());
         }
@@ -243,34 +264,30 @@ impl ClientContext {
         first_result
     }
 
-    /// Describes the two clients that call the node's own etcd member: a writer and a reader.
-    fn member_client_specs(&self, node: &Node) -> [LoadSpec; 2] {
-        let name = &node.name;
-        let settings = &self.settings;
-        let etcd = LoadSettings::etcd_access(node);
-        let prefix = LoadSettings::key_prefix(&settings.run_id);
-
+    /// Describes the test client that writes to the node's own etcd member. The node's index keeps its writes apart from those of others.
+    fn etcd_writer_spec(&self, node: &Node) -> LoadSpec {
         let writer = LoadClient::Writer {
-            etcd: etcd.clone(),
-            prefix: prefix.clone(),
+            etcd: LoadSettings::etcd_access(node),
+            prefix: LoadSettings::key_prefix(&self.settings.run_id),
             index: u64::from(node.index),
-            value_size: settings.value_size,
+            value_size: self.settings.value_size,
         };
-        let reader = LoadClient::Reader { etcd, prefix };
-        [
-            self.client_spec(
-                format!("writer {name}"),
-                name,
-                settings.writes_per_second,
-                writer,
-            ),
-            self.client_spec(
-                format!("reader {name}"),
-                name,
-                settings.reads_per_second,
-                reader,
-            ),
-        ]
+
+        let client_name = format!("writer {}", node.name);
+        let rate = self.settings.writes_per_second;
+        self.client_spec(client_name, &node.name, rate, writer)
+    }
+
+    /// Describes the test client that reads the keys of all writers from the node's own etcd member.
+    fn etcd_reader_spec(&self, node: &Node) -> LoadSpec {
+        let reader = LoadClient::Reader {
+            etcd: LoadSettings::etcd_access(node),
+            prefix: LoadSettings::key_prefix(&self.settings.run_id),
+        };
+
+        let client_name = format!("reader {}", node.name);
+        let rate = self.settings.reads_per_second;
+        self.client_spec(client_name, &node.name, rate, reader)
     }
 
     /// Describes the two clients that call the API server: one writes a `ConfigMap`, and one reads it. Both run at the rate of readers.
@@ -288,7 +305,10 @@ impl ClientContext {
         ]
     }
 
-    /// Describes one client for the agent. If a client of this name has run before, the numbers of its writes continue where they ended.
+    /// Builds the instructions with which joinder's agent in a node runs one test client.
+    ///
+    /// A client numbers its writes, so that each value is unique. If a client of this name has run before, the new one continues with the
+    /// next number.
     fn client_spec(
         &self,
         name: String,
@@ -336,7 +356,7 @@ mod tests {
 
         assert_eq!(
             client_sets,
-            [ClientSet::EtcdAndApi, ClientSet::Etcd, ClientSet::None]
+            [ClientSet::EtcdAndApi, ClientSet::Etcd, ClientSet::Empty]
         );
     }
 }

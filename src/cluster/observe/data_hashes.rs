@@ -33,10 +33,9 @@ enum Comparison {
     Different,
 }
 
-/// Publishes the hash of each answering voter's data, all at the same revision, for the invariant that compares them. Does nothing
-/// while the cluster has a learner.
+/// Publishes the hash of each voter's data, all at the same revision, so that a later check can tell whether they hold the same data.
 ///
-/// Voters that do not answer are not asked, because their timeouts would delay the next task.
+/// Voters that currently do not answer are not asked, because waiting for their timeouts would delay the caller.
 pub(super) async fn publish_hashes(nodes: &SharedNodes, events: &Bus) {
     let (has_learner, answering_voters) = events.read_state(|state| {
         let cluster = &state.cluster;
@@ -48,48 +47,50 @@ pub(super) async fn publish_hashes(nodes: &SharedNodes, events: &Bus) {
     }
 
     let comparison = fetch_and_compare(nodes, &answering_voters, events).await;
-    // A compaction between the requests can explain one difference, so the invariant needs a second set of hashes.
+
+    // A single difference may be caused by a compaction between the requests. The later check only counts one that a second set of hashes
+    // confirms, so that set is published at once.
     if comparison == Comparison::Different {
         fetch_and_compare(nodes, &answering_voters, events).await;
     }
 }
 
-/// Fetches and publishes one hash of each of these voters, and compares them. The first voter that answers gives the reference: its hash
-/// at its newest revision. The later ones are asked for the same revision.
+/// Fetches and publishes a hash of the data of each of these etcd voters, and compares the hashes.
+///
+/// They must be of the same revision. So the voters are asked in turn until one gives its newest hash, and the remaining ones are then asked
+/// for that revision.
 async fn fetch_and_compare(
     nodes: &SharedNodes,
     voter_names: &BTreeSet<String>,
     events: &Bus,
 ) -> Comparison {
-    let voters: Vec<Arc<Node>> = lock(nodes)
+    let mut remaining: Vec<Arc<Node>> = lock(nodes)
         .values()
         .filter(|node| voter_names.contains(&node.name))
         .cloned()
         .collect();
 
-    for (index, voter) in voters.iter().enumerate() {
-        let later_voters = &voters[index + 1..];
-        // a single hash has nothing to be compared with
-        if later_voters.is_empty() {
-            break;
-        }
-
+    // a comparison needs at least two hashes
+    while remaining.len() >= 2 {
+        let voter = remaining.remove(0);
         let newest_revision = None;
-        if let Some(reference) = fetch_hash(voter, newest_revision, events).await {
-            return compare_with(&reference, later_voters, events).await;
+        if let Some(reference) = fetch_hash(&voter, newest_revision, events).await {
+            return compare_with(&reference, &remaining, events).await;
         }
     }
     Comparison::NoDifference
 }
 
-/// Fetches and publishes the hashes of these voters at the revision of `reference`, in parallel, and compares them with it.
+/// Fetches and publishes the hashes of these voters' data at the revision of `reference`, in parallel, and compares them with it. Voters
+/// that give no hash are ignored.
 async fn compare_with(reference: &DataHash, voters: &[Arc<Node>], events: &Bus) -> Comparison {
     let requests = voters
         .iter()
         .map(|voter| fetch_hash(voter, Some(reference.revision), events));
+    let replies: Vec<Option<DataHash>> = join_all(requests).await;
 
-    for other in join_all(requests).await.into_iter().flatten() {
-        // a hash covers the revisions since the last compaction
+    for other in replies.into_iter().flatten() {
+        // a hash covers the revisions since the last compaction, so equal data has different hashes after different compactions
         let is_comparable = other.compacted_revision == reference.compacted_revision;
         if is_comparable && other.hash != reference.hash {
             return Comparison::Different;
@@ -98,7 +99,9 @@ async fn compare_with(reference: &DataHash, voters: &[Arc<Node>], events: &Bus) 
     Comparison::NoDifference
 }
 
-/// Asks the node's etcd member for the hash of its data at `revision`, or at its newest revision, and publishes the hash or the error.
+/// Asks the node's etcd member for the hash of its data at `revision`, or at its newest revision. The hash or the error is published as a
+/// [`Notice`], which is the event for any single observation about a member.
+///
 /// Returns `None` after an error, and for a learner, which has no hash.
 async fn fetch_hash(node: &Node, revision: Option<u64>, events: &Bus) -> Option<DataHash> {
     let call = Call::DataHash {
@@ -108,26 +111,27 @@ async fn fetch_hash(node: &Node, revision: Option<u64>, events: &Bus) -> Option<
 
     match node.agent().request(call, HASH_TIMEOUT).await {
         Ok(CallResult::Notice { time, notice }) => {
-            let hash = DataHash::from_notice(&notice)?;
-            events.publish(Event::Noticed {
-                node: node.name.clone(),
-                observed_at: time,
-                notice,
-            });
-            Some(hash)
+            let hash = DataHash::from_notice(&notice);
+            if hash.is_some() {
+                publish_notice(node, time, notice, events);
+            }
+            hash
         }
-        Ok(_) => None,
+        Ok(_reply_without_hash) => None,
         Err(error) => {
-            events.publish(Event::Noticed {
-                node: node.name.clone(),
-                observed_at: Stamp::now(),
-                notice: Notice::NoDataHash {
-                    reason: error.to_string(),
-                },
-            });
+            let reason = error.to_string();
+            publish_notice(node, Stamp::now(), Notice::NoDataHash { reason }, events);
             None
         }
     }
+}
+
+fn publish_notice(node: &Node, observed_at: Stamp, notice: Notice, events: &Bus) {
+    events.publish(Event::Noticed {
+        node: node.name.clone(),
+        observed_at,
+        notice,
+    });
 }
 
 impl DataHash {

@@ -4,5 +4,5 @@ mod client_supervisor;
 mod data_hashes;
 mod observer;
 
-pub use client_supervisor::LoadSettings;
-pub use observer::Observer;
+pub(crate) use client_supervisor::LoadSettings;
+pub(crate) use observer::Observer;

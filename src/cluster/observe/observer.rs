@@ -38,7 +38,7 @@ pub struct Observer {
     stop: CancellationToken,
     nodes: BTreeMap<String, ObservedNode>,
     /// The same nodes, for the task that compares their data.
-    shared_nodes: SharedNodes,
+    nodes_to_compare: SharedNodes,
     /// `None` until joinder's clients are started.
     clients: Option<ClientContext>,
 }
@@ -57,7 +57,7 @@ impl Observer {
             events: events.clone(),
             stop: CancellationToken::new(),
             nodes: BTreeMap::new(),
-            shared_nodes: SharedNodes::default(),
+            nodes_to_compare: SharedNodes::default(),
             clients: None,
         };
 
@@ -65,15 +65,15 @@ impl Observer {
             observer.add_node(node);
         }
         observer.tasks.spawn(compare_data_regularly(
-            observer.shared_nodes.clone(),
+            observer.nodes_to_compare.clone(),
             events.clone(),
             observer.stop.clone(),
         ));
         observer
     }
 
-    /// Starts to sample one more node. If it can have an etcd member, that is sampled too, and the node gets joinder's own clients if
-    /// those have been started.
+    /// Starts to observe one more node, in background tasks that a token of its own can stop. They sample its CPU and memory and, unless it
+    /// is a worker, its etcd member. The node also takes part in the regular comparison of the members' data from now on.
     pub fn add_node(&mut self, node: &Arc<Node>) {
         let stop = self.stop.child_token();
         let observed = ObservedNode {
@@ -81,10 +81,11 @@ impl Observer {
             stop: stop.clone(),
         };
         self.nodes.insert(node.name.clone(), observed);
-        lock(&self.shared_nodes).insert(node.name.clone(), node.clone());
+        lock(&self.nodes_to_compare).insert(node.name.clone(), node.clone());
 
         if node.role.has_member() {
             self.spawn_sampler(Sampler::Member, node, &stop);
+            // if test clients already put load on etcd in the other nodes, this one gets them too
             if let Some(context) = &self.clients {
                 self.tasks.spawn(supervise_clients(
                     node.clone(),
@@ -106,7 +107,7 @@ impl Observer {
         if let Some(observed) = self.nodes.remove(node) {
             observed.stop.cancel();
         }
-        lock(&self.shared_nodes).remove(node);
+        lock(&self.nodes_to_compare).remove(node);
 
         self.events.publish(Event::NodeChanged {
             node: node.to_owned(),
@@ -116,7 +117,7 @@ impl Observer {
 
     /// Compares the hashes of all voters' data, unless there is a learner.
     pub async fn compare_data(&self) {
-        data_hashes::publish_hashes(&self.shared_nodes, &self.events).await;
+        data_hashes::publish_hashes(&self.nodes_to_compare, &self.events).await;
     }
 
     /// Starts joinder's own etcd and API clients. They run in each node while its member is a voter, also in nodes that are added later.
@@ -190,26 +191,28 @@ enum Sampler {
 }
 
 impl Sampler {
-    /// Runs this sampler in a node until `stop` fires. When it fails, usually because the container has ended, that is reported, and it
-    /// starts again once the node has a new agent.
+    /// Runs this sampler until `stop` fires.
+    ///
+    /// It works through joinder's agent in the node, so it fails when the node's container ends. That is reported, and the sampler starts
+    /// again once the restarted node has a new agent.
     async fn supervise(self, node: Arc<Node>, events: Bus, stop: CancellationToken) {
-        let mut agents = node.watch_agent();
+        let mut agent_updates = node.watch_agent();
         loop {
-            let agent = agents.borrow_and_update().clone();
+            let agent = agent_updates.borrow_and_update().clone();
             // a sampler only ends with an error
             let Err(error) = tokio::select! {
                 () = stop.cancelled() => return,
                 result = self.run(&agent, &node, &events) => result,
             };
+            // the old connection must not stay open during the wait for a new one
             drop(agent);
             self.report_end(error, &node, &events);
 
-            let new_agent = tokio::select! {
-                () = stop.cancelled() => return,
-                changed = agents.changed() => changed,
+            let has_new_agent = tokio::select! {
+                () = stop.cancelled() => false,
+                update = agent_updates.changed() => update.is_ok(),
             };
-            let is_node_dropped = new_agent.is_err();
-            if is_node_dropped {
+            if !has_new_agent {
                 return;
             }
         }

@@ -64,19 +64,14 @@ impl Check<'_> {
         self.finding(Answer::CannotTell, observation, remedy)
     }
 
-    /// Builds this check's result from its answer and what was observed. `remedy` says what to do, and is left out if the answer is yes.
-    /// The result cites the check's rules with their upstream sources.
+    /// Builds this check's result from its answer to whether a join may start, and from what was observed. `remedy` says what to do, and is
+    /// left out if the answer is yes.
     pub(super) fn finding(
         &self,
         answer: Answer,
         observation: impl Into<String>,
         remedy: &str,
     ) -> Finding {
-        let sources: Vec<String> = self
-            .rules
-            .iter()
-            .map(|rule| format!("{} ({})", rule.statement, rule.source))
-            .collect();
         let needed_remedy = match answer {
             Answer::Yes => None,
             Answer::No | Answer::CannotTell => Some(remedy.to_owned()),
@@ -87,8 +82,19 @@ impl Check<'_> {
             answer,
             observation: observation.into(),
             remedy: needed_remedy,
-            source: sources.join("; or, by version: "),
+            source: self.cite_rules(),
         }
+    }
+
+    /// States the rule of kubeadm or etcd that this check applies, with its upstream source. There are several alternatives if the rule
+    /// depends on the version of kubeadm, and that is not known.
+    fn cite_rules(&self) -> String {
+        let citations: Vec<String> = self
+            .rules
+            .iter()
+            .map(|rule| format!("{} ({})", rule.statement, rule.source))
+            .collect();
+        citations.join("; or, by version: ")
     }
 }
 

@@ -10,7 +10,7 @@ use crate::kubeadm::version_rules::HealthCheck;
 
 /// Decides whether the next control plane may join now. All checks run, in the order in which a join meets them, and the worst of their
 /// answers is the result.
-pub fn advise(situation: &Situation) -> Advice {
+pub(crate) fn advise(situation: &Situation) -> Advice {
     let findings = vec![
         check_quorum(situation),
         check_health(situation),
@@ -32,7 +32,7 @@ pub fn advise(situation: &Situation) -> Advice {
 fn check_quorum(situation: &Situation) -> Finding {
     let check = Check {
         name: "quorum",
-        rules: &[rules::QUORUM],
+        rules: &[rules::JOIN_NEEDS_QUORUM],
     };
     let Some(error) = &situation.member_list_error else {
         let members = situation.members.len();
@@ -66,29 +66,22 @@ fn check_quorum(situation: &Situation) -> Finding {
 
 /// Advises whether enough voters answer for kubeadm's `check-etcd` phase. Alarms are left to [`check_alarms`].
 fn check_health(situation: &Situation) -> Finding {
+    // Depending on its version, kubeadm requires each voter or a majority. If the version is not known, both are possible.
+    let possible_checks = situation.possible_health_checks();
     let voters = VoterHealth::count(situation);
-    // there are two if the version of kubeadm is not known
-    let health_checks = situation.possible_health_checks();
-    let answer = voters.answer(&health_checks);
+    let answer = voters.would_pass(&possible_checks);
 
-    let mut observations = vec![format!(
-        "{} of {} started voters answer",
-        voters.answering, voters.started
-    )];
-    observations.extend_from_slice(&voters.down);
-    if voters.not_asked > 0 {
-        observations.push(format!("{} could not be asked", voters.not_asked));
-    }
+    let mut observations = voters.describe();
     if answer == Answer::Yes && !voters.down.is_empty() {
         observations.push(
             "check-etcd waits etcdAPICall, 2 minutes by default, for each that is down".into(),
         );
     }
 
-    let rules: Vec<Rule> = health_checks.into_iter().map(health_rule).collect();
+    let rules_to_cite: Vec<Rule> = possible_checks.into_iter().map(health_rule).collect();
     let check = Check {
         name: "health",
-        rules: &rules,
+        rules: &rules_to_cite,
     };
     check.finding(answer, observations.join("; "), START_VOTERS_REMEDY)
 }
@@ -123,24 +116,40 @@ impl VoterHealth {
         health
     }
 
-    /// Whether kubeadm's health check passes, given that it is one of `possible_checks`.
+    /// Says how many voters answer, why each of those that are down does not, and how many could not be asked.
+    fn describe(&self) -> Vec<String> {
+        let mut parts = vec![format!(
+            "{} of {} started voters answer",
+            self.answering, self.started
+        )];
+        parts.extend_from_slice(&self.down);
+        if self.not_asked > 0 {
+            parts.push(format!("{} could not be asked", self.not_asked));
+        }
+        parts
+    }
+
+    /// Whether these voters would pass kubeadm's health check of etcd.
     ///
-    /// The answer is only yes or no if it is the same for each of them, and whether or not the voters that could not be asked are healthy.
-    fn answer(&self, possible_checks: &[HealthCheck]) -> Answer {
+    /// Two things may be unknown: which of `possible_checks` this kubeadm makes, and whether the voters that could not be asked are
+    /// healthy. The answer is only yes or no if it depends on neither.
+    fn would_pass(&self, possible_checks: &[HealthCheck]) -> Answer {
         if self.started == 0 {
             return Answer::CannotTell;
         }
 
-        let passes_at_worst = possible_checks
+        let certainly_healthy = self.answering;
+        let possibly_healthy = self.answering + self.not_asked;
+        let certainly_passes = possible_checks
             .iter()
-            .all(|check| check.passes(self.answering, self.started));
-        let passes_at_best = possible_checks
+            .all(|check| check.passes(certainly_healthy, self.started));
+        let possibly_passes = possible_checks
             .iter()
-            .any(|check| check.passes(self.answering + self.not_asked, self.started));
+            .any(|check| check.passes(possibly_healthy, self.started));
 
-        if passes_at_worst {
+        if certainly_passes {
             Answer::Yes
-        } else if passes_at_best {
+        } else if possibly_passes {
             Answer::CannotTell
         } else {
             Answer::No
@@ -150,55 +159,51 @@ impl VoterHealth {
 
 fn health_rule(check: HealthCheck) -> Rule {
     match check {
-        HealthCheck::Each => rules::HEALTH_EACH,
-        HealthCheck::Majority => rules::HEALTH_MAJORITY,
+        HealthCheck::Each => rules::EACH_VOTER_MUST_ANSWER,
+        HealthCheck::Majority => rules::MAJORITY_MUST_BE_HEALTHY,
     }
 }
 
-/// Advises whether errors in the voters' statuses, usually alarms, would fail kubeadm's `check-etcd` phase.
+/// Advises whether kubeadm's `check-etcd` phase would pass despite the errors in the voters' statuses, which are usually alarms.
 ///
 /// Versions of kubeadm that require an answer of each voter ignore these errors. Those that require a majority count a voter with errors
 /// as unhealthy.
 fn check_alarms(situation: &Situation) -> Finding {
     let check = Check {
         name: "alarms",
-        rules: &[rules::ALARM],
+        rules: &[rules::ALARM_MAKES_ALL_UNHEALTHY],
     };
     let Some(first_error) = situation.errors().next() else {
         return check.yes("none");
     };
 
     let started = situation.started_voters().count();
-    let healthy = situation
+    let without_errors = situation
         .answering_voters()
         .filter(|voter| voter.status.errors.is_empty())
         .count();
-    let unhealthy = situation.answering_voters().count() - healthy;
+    let with_errors = situation.answering_voters().count() - without_errors;
+    let has_healthy_majority = HealthCheck::Majority.passes(without_errors, started);
 
-    let observation = format!("{unhealthy} of {started} voters report {first_error}");
-    let remedy = match Alarm::parse(first_error) {
-        Some(_) => {
-            "check `etcdctl alarm list`; for NOSPACE compact and defragment, then `etcdctl alarm disarm`"
-        }
-        None => "check etcd's logs: this is not an alarm, but an error that counts as one",
-    };
-
-    let kubeadm_check = situation.health_check();
-    if kubeadm_check == Some(HealthCheck::Each) {
-        return check.yes(format!("{observation}, which this kubeadm ignores"));
-    }
-    if HealthCheck::Majority.passes(healthy, started) {
-        return check.yes(format!("{observation}, the others nothing"));
-    }
-
-    let is_version_known = kubeadm_check.is_some();
-    if is_version_known {
-        check.no(observation, remedy)
-    } else {
-        check.cannot_tell(
+    let observation = format!("{with_errors} of {started} voters report {first_error}");
+    let remedy = remedy_for_status_error(first_error);
+    match situation.health_check() {
+        Some(HealthCheck::Each) => check.yes(format!("{observation}, which this kubeadm ignores")),
+        _ if has_healthy_majority => check.yes(format!("{observation}, the others nothing")),
+        Some(HealthCheck::Majority) => check.no(observation, remedy),
+        // the version of kubeadm is not known
+        None => check.cannot_tell(
             format!("{observation}; whether this kubeadm ignores it is not known"),
             remedy,
-        )
+        ),
+    }
+}
+
+fn remedy_for_status_error(error: &str) -> &'static str {
+    if Alarm::parse(error).is_some() {
+        "check `etcdctl alarm list`; for NOSPACE compact and defragment, then `etcdctl alarm disarm`"
+    } else {
+        "check etcd's logs: this is not an alarm, but an error that counts as one"
     }
 }
 
@@ -219,25 +224,17 @@ fn check_learner_limit(situation: &Situation) -> Finding {
     }
 
     let count = learners.len();
-    let description_list: Vec<&str> = learners
-        .iter()
-        .map(|learner| learner.description.as_str())
-        .collect();
-    let descriptions = description_list.join("; ");
+    let descriptions = combine_descriptions(&learners);
     let remedy = combine_remedies(&learners);
 
     match situation.max_learners() {
         Ok(limit) => {
-            let answer = if count < limit {
-                Answer::Yes
+            let observation = format!("{count} learners, at most {limit} allowed: {descriptions}");
+            if count < limit {
+                check.yes(observation)
             } else {
-                Answer::No
-            };
-            check.finding(
-                answer,
-                format!("{count} learners, at most {limit} allowed: {descriptions}"),
-                &remedy,
-            )
+                check.no(observation, &remedy)
+            }
         }
         Err(error) => check.cannot_tell(
             format!("{count} learners: {descriptions}; the limit is not known: {error}"),
@@ -283,6 +280,14 @@ fn report_learner(situation: &Situation, learner: &Member) -> LearnerReport {
             remedy: Some(format!("remove it with {remove_command}")),
         },
     }
+}
+
+fn combine_descriptions(learners: &[LearnerReport]) -> String {
+    let descriptions: Vec<&str> = learners
+        .iter()
+        .map(|learner| learner.description.as_str())
+        .collect();
+    descriptions.join("; ")
 }
 
 /// What to do about these learners: the remedy of each one that is stuck, or to wait if all of them will be promoted.

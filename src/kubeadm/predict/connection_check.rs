@@ -10,25 +10,19 @@ use crate::sys::clock::human_duration;
 
 /// Advises whether etcd would accept a new member now. A voter only does so if it has been connected to enough other voters for 5 s.
 ///
-/// kubeadm may ask any voter, so the answer is only yes or no if it holds for all that answer, or if waiting is certain to help.
+/// kubeadm may ask any voter, so this needs all voters that answer to agree.
 pub(super) fn check_connections(situation: &Situation) -> Finding {
     let check = Check {
         name: "connected",
-        rules: &[rules::CONNECTED],
+        rules: &[rules::VOTERS_MUST_BE_CONNECTED],
     };
-    let AcceptanceTally {
-        answering,
-        accepting,
-        longest_wait,
-        is_any_unknown,
-        without_metric,
-        refusals,
-    } = AcceptanceTally::count(situation);
+    let tally = AcceptanceTally::count(situation);
+    let answering = tally.answering;
 
     if answering == 0 {
         return check.cannot_tell("no voter answers", START_VOTERS_REMEDY);
     }
-    if accepting == answering {
+    if tally.accepting == answering {
         return match situation.voters().count() {
             1 => check.yes("a single voter adds members at any time"),
             _ => check.yes(format!(
@@ -36,28 +30,39 @@ pub(super) fn check_connections(situation: &Situation) -> Finding {
             )),
         };
     }
-    if refusals.len() == answering {
-        return check.no(refusals.join("; "), START_VOTERS_REMEDY);
+    if tally.refusals.len() == answering {
+        return check.no(tally.refusals.join("; "), START_VOTERS_REMEDY);
     }
+    advise_without_agreement(&check, &tally)
+}
 
-    if !without_metric.is_empty() {
+/// Advises whether etcd would accept a new member now, if its voters neither all accept one nor all refuse it.
+///
+/// That cannot be told, with one exception: the answer is no if some voters are only known to need more time, until their connections are
+/// 5 s old.
+fn advise_without_agreement(check: &Check<'_>, tally: &AcceptanceTally) -> Finding {
+    if !tally.without_metric.is_empty() {
+        let metric = etcd::metric::ACTIVE_PEERS;
+        let voters = tally.without_metric.join(", ");
         return check.cannot_tell(
-            format!("the metric {} is missing on {}", etcd::metric::ACTIVE_PEERS, without_metric.join(", ")),
+            format!("the metric {metric} is missing on {voters}"),
             "check that these members reach their peers; if they do, this etcd has another name for the metric",
         );
     }
-    if !refusals.is_empty() {
+    if !tally.refusals.is_empty() {
         return check.cannot_tell(
             format!(
-                "{accepting} of {answering} voters accept new members; {}",
-                refusals.join("; ")
+                "{} of {} voters accept new members; {}",
+                tally.accepting,
+                tally.answering,
+                tally.refusals.join("; ")
             ),
             "ask again: which voter kubeadm asks is up to its client",
         );
     }
 
-    match longest_wait {
-        Some(wait) if !is_any_unknown => check.no(
+    match tally.longest_wait {
+        Some(wait) if !tally.is_any_unknown => check.no(
             format!(
                 "a voter was promoted or restarted less than 5 s ago: wait for another {}",
                 human_duration(wait)
@@ -132,7 +137,7 @@ fn predict_acceptance(situation: &Situation, voter: &AnsweringVoter<'_>) -> Acce
     };
 
     let needed = etcd_rules.connections_needed(voter_count);
-    let connected = connections.waits.len() + connections.of_unknown_age;
+    let connected = connections.count();
     if connected < needed {
         return Acceptance::Refuses(format!(
             "is connected to {connected} of {voter_count} voters, itself included, and needs {needed}: not to {}",
@@ -140,24 +145,18 @@ fn predict_acceptance(situation: &Situation, voter: &AnsweringVoter<'_>) -> Acce
         ));
     }
 
-    // `waits` has the time until each connection of known age is 5 s old, the shortest first
-    let Some(&wait_for_enough) = connections.waits.get(needed - 1) else {
-        return Acceptance::Unknown;
-    };
-    if wait_for_enough.is_zero() {
-        Acceptance::Now
-    } else if connections.of_unknown_age > 0 {
-        // those may be old enough already
-        Acceptance::Unknown
-    } else {
-        Acceptance::After(wait_for_enough)
+    match connections.time_until_old_enough(needed) {
+        Some(wait) if wait.is_zero() => Acceptance::Now,
+        Some(wait) if connections.of_unknown_age == 0 => Acceptance::After(wait),
+        // the connections of unknown age may be old enough already, or not
+        _ => Acceptance::Unknown,
     }
 }
 
 /// The connections of one voter.
 struct Connections {
-    /// For each connection, the time until it is 5 s old; the shortest first.
-    waits: Vec<Duration>,
+    /// For each connection of known age, the time until it is 5 s old; the shortest first.
+    times_until_old_enough: Vec<Duration>,
     /// How many others have been watched for less than 5 s, but may be older.
     of_unknown_age: usize,
     /// The names of the voters that it is not connected to.
@@ -165,34 +164,47 @@ struct Connections {
 }
 
 impl Connections {
-    /// Sorts this voter's connections to the other voters: missing, of unknown age, or with a known time until they are 5 s old, as etcd
-    /// requires. Returns `None` if the voter's metrics, which show its connections, were not read.
+    /// Classifies this voter's connection to each other voter. etcd only counts a connection once it is [`MIN_CONNECTION_AGE`] old.
+    ///
+    /// Returns `None` if the voter's metrics, which show its connections, were not read.
     fn to_other_voters(situation: &Situation, voter: &AnsweringVoter<'_>) -> Option<Self> {
         let connected_since_by_peer = voter.node.connections.as_ref()?;
 
-        // a member is always connected to itself
-        let mut connections = Self {
-            waits: vec![Duration::ZERO],
-            of_unknown_age: 0,
-            missing: Vec::new(),
-        };
+        // a member always counts as connected to itself, without a wait
+        let mut times_until_old_enough = vec![Duration::ZERO];
+        let mut of_unknown_age = 0;
+        let mut missing = Vec::new();
         for peer in situation.voters().filter(|peer| peer.id != voter.member.id) {
             let Some(connected_since) = connected_since_by_peer.get(&peer.id) else {
-                connections.missing.push(peer.label());
+                missing.push(peer.label());
                 continue;
             };
 
-            // if the start of a connection was not observed, it may be older than this
             let observed_age = situation.now.since(connected_since.time);
-            let wait = MIN_CONNECTION_AGE.saturating_sub(observed_age);
-            if wait.is_zero() || connected_since.is_start_observed {
-                connections.waits.push(wait);
+            let time_until_old_enough = MIN_CONNECTION_AGE.saturating_sub(observed_age);
+            if time_until_old_enough.is_zero() || connected_since.is_start_observed {
+                times_until_old_enough.push(time_until_old_enough);
             } else {
-                connections.of_unknown_age += 1;
+                // it already existed when the observation began, so it may be older than it seems
+                of_unknown_age += 1;
             }
         }
 
-        connections.waits.sort();
-        Some(connections)
+        times_until_old_enough.sort();
+        Some(Self {
+            times_until_old_enough,
+            of_unknown_age,
+            missing,
+        })
+    }
+
+    /// How many voters it is connected to, itself included.
+    fn count(&self) -> usize {
+        self.times_until_old_enough.len() + self.of_unknown_age
+    }
+
+    /// The time until `needed` of the connections of known age are 5 s old; `None` if there are fewer of them.
+    fn time_until_old_enough(&self, needed: usize) -> Option<Duration> {
+        self.times_until_old_enough.get(needed - 1).copied()
     }
 }

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use super::{Prediction, RULES, Unpredictable};
+use super::rules::RULES;
+use super::{Prediction, Unpredictable};
 use crate::event::{ExistingMembership, JoinPreconditions, JoinTimeouts};
 
 #[derive(Clone, Copy)]
@@ -11,11 +12,11 @@ struct Versions {
     etcd: &'static str,
 }
 
-const NEW: Versions = Versions {
+const NEW_RELEASE: Versions = Versions {
     kubeadm: "v1.36.3",
     etcd: "3.6.16",
 };
-const OLD: Versions = Versions {
+const OLD_RELEASE: Versions = Versions {
     kubeadm: "v1.34.4",
     etcd: "3.6.5",
 };
@@ -27,13 +28,14 @@ const SHORT_TIMEOUTS: JoinTimeouts = JoinTimeouts {
     discovery: Duration::from_mins(1),
 };
 
-/// A cluster with this many voters, of which `down` do not answer, before one new node joins.
-fn cluster(voters: usize, down: usize) -> JoinPreconditions {
+/// The state before one new node joins a cluster of the new release with this many voters. All voters answer, and earlier joins have left
+/// nothing behind.
+fn healthy_voters(voters: usize) -> JoinPreconditions {
     JoinPreconditions {
-        kubeadm_version: NEW.kubeadm.into(),
-        etcd_version: NEW.etcd.into(),
+        kubeadm_version: NEW_RELEASE.kubeadm.into(),
+        etcd_version: NEW_RELEASE.etcd.into(),
         voters,
-        down_voters: down,
+        down_voters: 0,
         stale_learners: 0,
         max_learners: 1,
         membership: ExistingMembership::Nothing,
@@ -44,11 +46,26 @@ fn cluster(voters: usize, down: usize) -> JoinPreconditions {
     }
 }
 
+fn one_voter_down_of(voters: usize) -> JoinPreconditions {
+    JoinPreconditions {
+        down_voters: 1,
+        ..healthy_voters(voters)
+    }
+}
+
+fn two_voters_down_of(voters: usize) -> JoinPreconditions {
+    JoinPreconditions {
+        down_voters: 2,
+        ..healthy_voters(voters)
+    }
+}
+
 fn predict(before: &JoinPreconditions) -> Result<Prediction, Unpredictable> {
     super::predict(Vec::new(), before.clone())
 }
 
-fn predict_with(
+/// Predicts the joins in the state `before` as if the cluster ran these versions of kubeadm and etcd.
+fn predict_for_versions(
     before: &JoinPreconditions,
     versions: Versions,
 ) -> Result<Prediction, Unpredictable> {
@@ -67,105 +84,209 @@ struct Row {
     before: JoinPreconditions,
 }
 
-fn row(name: &'static str, workflow: &'static str, before: JoinPreconditions) -> Row {
-    Row {
-        name,
-        workflow,
-        before,
-    }
-}
-
-/// The joining node's member from an earlier join, whose data is lost.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum OldMember {
-    LearnerInSync,
-    LearnerBehind,
-    VoterOfSameLeader,
-    VoterOfEarlierLeader,
-}
-
-fn with_wiped_member(before: JoinPreconditions, old: OldMember) -> JoinPreconditions {
-    JoinPreconditions {
-        membership: ExistingMembership::Wiped {
-            is_learner: matches!(old, OldMember::LearnerInSync | OldMember::LearnerBehind),
-            followed_leader: Some(old != OldMember::VoterOfEarlierLeader),
-            in_sync: Some(old != OldMember::LearnerBehind),
-        },
-        ..before
-    }
-}
-
-/// The situations that the page lists, each with the workflow that runs it on a real cluster.
+/// The situations that `docs/reference/predictions.md` lists, in its order.
 fn rows() -> Vec<Row> {
-    let stale_learner = JoinPreconditions {
-        stale_learners: 1,
-        ..cluster(1, 0)
+    let mut rows = rows_of_healthy_clusters();
+    rows.extend(rows_with_voters_down());
+    rows.extend(rows_with_stale_learner());
+    rows.push(row_with_own_unstarted_learner());
+    rows.extend(rows_with_own_wiped_learner());
+    rows.extend(rows_with_own_wiped_voter());
+    rows.push(row_with_full_database());
+    rows.push(row_with_queue());
+    rows
+}
+
+/// The rows of the documentation's table in which nothing is wrong. Each names the workflow that runs it on a real cluster.
+fn rows_of_healthy_clusters() -> Vec<Row> {
+    vec![
+        Row {
+            name: "one",
+            workflow: "healthy --case voters=1",
+            before: healthy_voters(1),
+        },
+        Row {
+            name: "three",
+            workflow: "healthy --case voters=3",
+            before: healthy_voters(3),
+        },
+    ]
+}
+
+/// The rows of the documentation's table in which some voters do not answer. Each names the workflow that runs it on a real cluster.
+fn rows_with_voters_down() -> Vec<Row> {
+    vec![
+        Row {
+            name: "three-one-down",
+            workflow: "one-down --case voters=3",
+            before: one_voter_down_of(3),
+        },
+        Row {
+            name: "four-one-down",
+            workflow: "one-down --case voters=4",
+            before: one_voter_down_of(4),
+        },
+        Row {
+            name: "five-one-down",
+            workflow: "one-down --case voters=5",
+            before: one_voter_down_of(5),
+        },
+        Row {
+            name: "five-two-down",
+            workflow: "two-down --case voters=5",
+            before: two_voters_down_of(5),
+        },
+        Row {
+            name: "three-two-down",
+            workflow: "two-down --case voters=3",
+            before: two_voters_down_of(3),
+        },
+    ]
+}
+
+/// The rows of the documentation's table in which a failed join of another node has left a "stale" learner, which nobody will promote.
+/// etcd's `--max-learners` is 1 in the first row, and 2 in the second.
+fn rows_with_stale_learner() -> Vec<Row> {
+    vec![
+        Row {
+            name: "stale-learner",
+            workflow: "stale-learner --case limit=1",
+            before: JoinPreconditions {
+                stale_learners: 1,
+                max_learners: 1,
+                ..healthy_voters(1)
+            },
+        },
+        Row {
+            name: "stale-learner-of-two",
+            workflow: "stale-learner --case limit=2",
+            before: JoinPreconditions {
+                stale_learners: 1,
+                max_learners: 2,
+                ..healthy_voters(1)
+            },
+        },
+    ]
+}
+
+/// The row of the documentation's table in which an earlier join of the same node has added a learner that never started. etcd lists such a
+/// member without a name.
+fn row_with_own_unstarted_learner() -> Row {
+    Row {
+        name: "own-unnamed",
+        workflow: "own-unnamed",
+        before: JoinPreconditions {
+            membership: ExistingMembership::Unstarted,
+            ..healthy_voters(1)
+        },
+    }
+}
+
+/// The rows of the documentation's table in which the joining node is still a learner from an earlier join, but its data was wiped. They
+/// differ in whether that learner had caught up with the leader, and in the number of voters.
+fn rows_with_own_wiped_learner() -> Vec<Row> {
+    let learner_in_sync = ExistingMembership::Wiped {
+        is_learner: true,
+        followed_leader: Some(true),
+        in_sync: Some(true),
     };
-    let stale_learner_of_two = JoinPreconditions {
-        max_learners: 2,
-        ..stale_learner.clone()
+    let learner_behind = ExistingMembership::Wiped {
+        is_learner: true,
+        followed_leader: Some(true),
+        in_sync: Some(false),
     };
-    let unnamed_learner = JoinPreconditions {
-        membership: ExistingMembership::Unstarted,
-        ..cluster(1, 0)
-    };
-    let no_space = JoinPreconditions {
-        has_nospace_alarm: true,
-        ..cluster(1, 0)
-    };
-    let mut queue = JoinPreconditions {
-        joiners: 3,
-        ..cluster(1, 0)
-    };
-    queue.timeouts.etcd_api_call = Duration::from_secs(7);
 
     vec![
-        row("one", "healthy --case voters=1", cluster(1, 0)),
-        row("three", "healthy --case voters=3", cluster(3, 0)),
-        row("three-one-down", "one-down --case voters=3", cluster(3, 1)),
-        row("four-one-down", "one-down --case voters=4", cluster(4, 1)),
-        row("five-one-down", "one-down --case voters=5", cluster(5, 1)),
-        row("five-two-down", "two-down --case voters=5", cluster(5, 2)),
-        row("three-two-down", "two-down --case voters=3", cluster(3, 2)),
-        row(
-            "stale-learner",
-            "stale-learner --case limit=1",
-            stale_learner,
-        ),
-        row(
-            "stale-learner-of-two",
-            "stale-learner --case limit=2",
-            stale_learner_of_two,
-        ),
-        row("own-unnamed", "own-unnamed", unnamed_learner),
-        row(
-            "own-learner",
-            "own-learner --case row=own-learner",
-            with_wiped_member(cluster(1, 0), OldMember::LearnerInSync),
-        ),
-        row(
-            "own-learner-behind",
-            "own-learner --case row=own-learner-behind",
-            with_wiped_member(cluster(1, 0), OldMember::LearnerBehind),
-        ),
-        row(
-            "own-learner-of-three",
-            "own-learner --case row=own-learner-of-three",
-            with_wiped_member(cluster(3, 0), OldMember::LearnerInSync),
-        ),
-        row(
-            "own-voter",
-            "own-voter --case leader=same",
-            with_wiped_member(cluster(3, 1), OldMember::VoterOfSameLeader),
-        ),
-        row(
-            "own-voter-new-leader",
-            "own-voter --case leader=new",
-            with_wiped_member(cluster(3, 1), OldMember::VoterOfEarlierLeader),
-        ),
-        row("no-space", "no-space", no_space),
-        row("queue", "queue", queue),
+        Row {
+            name: "own-learner",
+            workflow: "own-learner --case row=own-learner",
+            before: JoinPreconditions {
+                membership: learner_in_sync,
+                ..healthy_voters(1)
+            },
+        },
+        Row {
+            name: "own-learner-behind",
+            workflow: "own-learner --case row=own-learner-behind",
+            before: JoinPreconditions {
+                membership: learner_behind,
+                ..healthy_voters(1)
+            },
+        },
+        Row {
+            name: "own-learner-of-three",
+            workflow: "own-learner --case row=own-learner-of-three",
+            before: JoinPreconditions {
+                membership: learner_in_sync,
+                ..healthy_voters(3)
+            },
+        },
     ]
+}
+
+/// The rows of the documentation's table in which the joining node is still one of three voters, but is down because its data was wiped.
+/// They differ in whether etcd has elected another leader since.
+fn rows_with_own_wiped_voter() -> Vec<Row> {
+    let voter_of_same_leader = ExistingMembership::Wiped {
+        is_learner: false,
+        followed_leader: Some(true),
+        in_sync: Some(true),
+    };
+    let voter_of_earlier_leader = ExistingMembership::Wiped {
+        is_learner: false,
+        followed_leader: Some(false),
+        in_sync: Some(true),
+    };
+
+    vec![
+        Row {
+            name: "own-voter",
+            workflow: "own-voter --case leader=same",
+            before: JoinPreconditions {
+                membership: voter_of_same_leader,
+                ..one_voter_down_of(3)
+            },
+        },
+        Row {
+            name: "own-voter-new-leader",
+            workflow: "own-voter --case leader=new",
+            before: JoinPreconditions {
+                membership: voter_of_earlier_leader,
+                ..one_voter_down_of(3)
+            },
+        },
+    ]
+}
+
+/// The row of the documentation's table in which etcd has exceeded its quota, and raised the alarm NOSPACE.
+fn row_with_full_database() -> Row {
+    Row {
+        name: "no-space",
+        workflow: "no-space",
+        before: JoinPreconditions {
+            has_nospace_alarm: true,
+            ..healthy_voters(1)
+        },
+    }
+}
+
+/// The row of the documentation's table in which three nodes join in parallel. etcd takes one learner at a time, and kubeadm's timeout is
+/// so short that not all of them get their turn.
+fn row_with_queue() -> Row {
+    let timeouts = JoinTimeouts {
+        etcd_api_call: Duration::from_secs(7),
+        ..SHORT_TIMEOUTS
+    };
+
+    Row {
+        name: "queue",
+        workflow: "queue",
+        before: JoinPreconditions {
+            joiners: 3,
+            timeouts,
+            ..healthy_voters(1)
+        },
+    }
 }
 
 fn table_of_rules() -> String {
@@ -175,31 +296,29 @@ fn table_of_rules() -> String {
     format!("| rule | says | source |\n|---|---|---|\n{}", rows.concat())
 }
 
+/// Builds the Markdown table that shows, for each example situation, the prediction for a new and an old release of kubeadm, and the
+/// workflow that checks it on a real cluster.
 fn table_of_situations() -> String {
     let mut lines = vec![
         "| situation | before the join | kubeadm 1.36.3 | kubeadm 1.34.4 | `joinder run oracle/…` |\n".to_owned(),
         "|---|---|---|---|---|\n".to_owned(),
     ];
 
-    for Row {
-        name,
-        workflow,
-        before,
-    } in rows()
-    {
-        let new = describe_prediction(&before, NEW);
-        let old = describe_prediction(&before, OLD);
+    for row in rows() {
+        let new_prediction = describe_prediction(&row.before, NEW_RELEASE);
+        let old_prediction = describe_prediction(&row.before, OLD_RELEASE);
         lines.push(format!(
-            "| {name} | {before} | {new} | {old} | `{workflow}` |\n"
+            "| {} | {} | {new_prediction} | {old_prediction} | `{}` |\n",
+            row.name, row.before, row.workflow
         ));
     }
 
     lines.concat()
 }
 
-/// The prediction, and the rules that decide it.
+/// Says how a join in the state `before` will end with these versions. The ids of the rules that decide this follow in parentheses.
 fn describe_prediction(before: &JoinPreconditions, versions: Versions) -> String {
-    let prediction = predict_with(before, versions).expect("a prediction");
+    let prediction = predict_for_versions(before, versions).expect("a prediction");
     let rules: Vec<&str> = prediction.rules.iter().map(|rule| rule.id).collect();
 
     if rules.is_empty() {
@@ -217,6 +336,8 @@ fn replace_table(page: &str, head: &str, table: &str) -> String {
     format!("{}{table}{}", &page[..start], &page[end..])
 }
 
+/// The two tables of the documentation page are generated from the code. With `JOINDER_UPDATE` set, this test rewrites them instead of
+/// comparing them.
 #[test]
 fn the_page_has_the_rules_and_their_predictions() {
     let path =
@@ -231,34 +352,42 @@ fn the_page_has_the_rules_and_their_predictions() {
     } else {
         assert!(
             page == expected,
-            "{} is out of date: JOINDER_UPDATE=1 cargo test --lib predict. Run what has changed",
+            "{} is out of date: JOINDER_UPDATE=1 cargo test --lib predict. Then run the workflows of the rows that have changed",
             path.display()
         );
     }
 }
 
-/// Its rows name its default etcd, and were run with a newer one.
+/// The documentation's table predicts the old release of kubeadm with its default etcd, but the real clusters that confirmed it ran a
+/// newer etcd. That only counts if the version of etcd makes no difference.
 #[test]
 fn predictions_for_the_older_release_hold_with_either_etcd() {
     let with_new_etcd = Versions {
-        etcd: NEW.etcd,
-        ..OLD
+        etcd: NEW_RELEASE.etcd,
+        ..OLD_RELEASE
     };
 
     for Row { name, before, .. } in rows() {
-        let old = predict_with(&before, OLD).expect(name);
-        let new = predict_with(&before, with_new_etcd).expect(name);
+        let old = predict_for_versions(&before, OLD_RELEASE).expect(name);
+        let new = predict_for_versions(&before, with_new_etcd).expect(name);
         assert_eq!(old.to_string(), new.to_string(), "{name}");
     }
 }
 
+/// The documentation's table of example situations must show each rule of kubeadm and etcd at work, with one of the two releases.
 #[test]
 fn each_rule_decides_some_row() {
     let mut applied = Vec::new();
     for row in rows() {
-        for kubeadm in [NEW.kubeadm, OLD.kubeadm] {
-            let prediction =
-                predict_with(&row.before, Versions { kubeadm, ..NEW }).expect("a prediction");
+        for kubeadm in [NEW_RELEASE.kubeadm, OLD_RELEASE.kubeadm] {
+            let prediction = predict_for_versions(
+                &row.before,
+                Versions {
+                    kubeadm,
+                    ..NEW_RELEASE
+                },
+            )
+            .expect("a prediction");
             applied.extend(prediction.rules);
         }
     }
@@ -270,14 +399,14 @@ fn each_rule_decides_some_row() {
 
 #[test]
 fn versions_with_unknown_rules_have_no_prediction() {
-    for (kubeadm, etcd, expected) in [
+    for (kubeadm, etcd, expected_error) in [
         ("v1.32.9", "3.5.16", "1.33 or newer"),
         ("v1.36.3", "3.4.23", "need no quorum"),
         ("nonsense", "3.6.16", "not a Kubernetes version"),
     ] {
-        let result = predict_with(&cluster(3, 0), Versions { kubeadm, etcd });
+        let result = predict_for_versions(&healthy_voters(3), Versions { kubeadm, etcd });
         assert!(
-            result.is_err_and(|error| error.to_string().contains(expected)),
+            result.is_err_and(|error| error.to_string().contains(expected_error)),
             "{kubeadm} {etcd}"
         );
     }
@@ -285,62 +414,66 @@ fn versions_with_unknown_rules_have_no_prediction() {
 
 #[test]
 fn joins_that_no_rule_covers_have_no_prediction() {
-    let no_joiner = JoinPreconditions {
+    let nobody_joins = JoinPreconditions {
         joiners: 0,
-        ..cluster(3, 0)
+        ..healthy_voters(3)
     };
-    assert!(predict(&no_joiner).is_err());
+    assert!(predict(&nobody_joins).is_err());
 
-    let member_among_several = JoinPreconditions {
+    let one_of_two_joiners_is_already_a_member = JoinPreconditions {
         joiners: 2,
         membership: ExistingMembership::Unstarted,
-        ..cluster(3, 0)
+        ..healthy_voters(3)
     };
-    assert!(predict(&member_among_several).is_err());
+    assert!(predict(&one_of_two_joiners_is_already_a_member).is_err());
 
-    let unknown_old_member = JoinPreconditions {
+    // the joining node is a voter that has lost its data, and its state before that is not known
+    let wiped_voter_with_unknown_past = JoinPreconditions {
         membership: ExistingMembership::Wiped {
             is_learner: false,
             followed_leader: None,
             in_sync: None,
         },
-        ..cluster(3, 1)
+        ..one_voter_down_of(3)
     };
-    assert!(predict(&unknown_old_member).is_err());
+    assert!(predict(&wiped_voter_with_unknown_past).is_err());
 }
 
+/// A join only succeeds while a voter is down if both versions are new enough: kubeadm must be content with a healthy majority, and etcd
+/// with connections to a quorum that counts the new member.
 #[test]
 fn the_rules_follow_the_versions_of_etcd_and_kubeadm() {
-    // 5 voters, some of them down: does a join succeed?
-    for (kubeadm, etcd, down, joins) in [
-        ("v1.36.3", "3.6.12", 1, true),
-        ("v1.36.3", "3.6.8", 1, false),
-        ("v1.35.4", "3.6.12", 1, false),
-        ("v1.36.3", "3.6.12", 2, false),
-        ("v1.37.2", "3.7.0", 1, true),
-        ("v1.34.0", "3.6.4", 0, true),
-        // kind's images
-        ("v1.34.11", "3.6.5", 0, true),
-        ("v1.34.11", "3.6.5", 1, false),
-        ("v1.35.8", "3.6.6", 1, false),
-        ("v1.35.8", "3.6.16", 1, true),
+    for (kubeadm, etcd, before, expected_successes) in [
+        ("v1.36.3", "3.6.12", one_voter_down_of(5), 1),
+        ("v1.36.3", "3.6.8", one_voter_down_of(5), 0),
+        ("v1.35.4", "3.6.12", one_voter_down_of(5), 0),
+        ("v1.36.3", "3.6.12", two_voters_down_of(5), 0),
+        ("v1.37.2", "3.7.0", one_voter_down_of(5), 1),
+        ("v1.34.0", "3.6.4", healthy_voters(5), 1),
+        // the versions in kind's images
+        ("v1.34.11", "3.6.5", healthy_voters(5), 1),
+        ("v1.34.11", "3.6.5", one_voter_down_of(5), 0),
+        ("v1.35.8", "3.6.6", one_voter_down_of(5), 0),
+        ("v1.35.8", "3.6.16", one_voter_down_of(5), 1),
     ] {
         let prediction =
-            predict_with(&cluster(5, down), Versions { kubeadm, etcd }).expect("a prediction");
+            predict_for_versions(&before, Versions { kubeadm, etcd }).expect("a prediction");
         assert_eq!(
-            prediction.successes == (1..=1),
-            joins,
-            "{kubeadm} {etcd}, {down} down: {prediction}"
+            prediction.successes,
+            expected_successes..=expected_successes,
+            "{kubeadm} {etcd}, {before}: {prediction}"
         );
     }
 }
 
+/// Each successful join adds a voter that answers, so a cluster that takes the first of three joins takes the others too. `successes` is
+/// the range of how many may succeed.
 #[test]
 fn each_join_in_a_row_meets_one_voter_more() {
     let before = JoinPreconditions {
         joiners: 3,
         in_parallel: false,
-        ..cluster(4, 1)
+        ..one_voter_down_of(4)
     };
 
     let prediction = predict(&before).expect("a prediction");
@@ -349,12 +482,14 @@ fn each_join_in_a_row_meets_one_voter_more() {
     assert_eq!(prediction.failure, None);
 }
 
+/// etcd takes one learner at a time, each for up to 15 s. Within kubeadm's timeout of two minutes, the ninth join is certain to get its turn
+/// after eight others, but the tenth is not. `successes` is the range of how many may succeed.
 #[test]
 fn with_kubeadms_default_timeouts_nine_can_join_in_parallel() {
     let mut before = JoinPreconditions {
         joiners: 9,
         timeouts: JoinTimeouts::default(),
-        ..cluster(1, 0)
+        ..healthy_voters(1)
     };
     let nine = predict(&before).expect("a prediction");
     assert_eq!(nine.successes, 9..=9);

@@ -15,9 +15,8 @@ mod situation_tests;
 mod unpredictable;
 
 pub use advice::{Advice, Answer, Finding};
-pub use advice_checks::advise;
-pub use prediction::{JoinDuration, PredictedFailure, Prediction};
+pub(crate) use advice_checks::advise;
+pub(crate) use prediction::Prediction;
 pub use predictor::predict;
-pub use rules::{RULES, Rule};
-pub use situation::{ControlPlaneProbe, MemberReply, Situation};
-pub use unpredictable::{UnknownLearnerLimit, Unpredictable};
+pub(crate) use situation::{ControlPlaneProbe, MemberReply, Situation};
+pub(crate) use unpredictable::{UnknownLearnerLimit, Unpredictable};

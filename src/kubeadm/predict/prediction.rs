@@ -50,7 +50,7 @@ pub struct JoinDuration {
 }
 
 impl JoinDuration {
-    /// Of a join in which kubeadm waits for this long.
+    /// The duration of a join in which kubeadm waits for this long: at least that, and at most that plus a margin for its actual work.
     pub(super) fn with_waits(waits: Duration) -> Self {
         Self {
             min: waits,
@@ -68,11 +68,20 @@ impl JoinDuration {
 }
 
 impl PredictedFailure {
-    pub(super) fn new(text: &'static str, residue: Option<Residue>, waits: Duration) -> Self {
+    /// A join that fails with this text in kubeadm's error, after kubeadm has waited for this long. What it leaves in etcd is not known.
+    pub(super) fn with_error(text: &'static str, waits: Duration) -> Self {
         Self {
             texts: vec![text],
-            residue,
+            residue: None,
             took: JoinDuration::with_waits(waits),
+        }
+    }
+
+    /// Adds what the failed join leaves of the joining node in etcd's member list.
+    pub(super) fn leaving_in_etcd(self, residue: Residue) -> Self {
+        Self {
+            residue: Some(residue),
+            ..self
         }
     }
 }
@@ -92,22 +101,26 @@ impl fmt::Display for JoinDuration {
 }
 
 impl fmt::Display for PredictedFailure {
+    /// Writes the texts of which kubeadm's error will contain one, what the join will leave in etcd's member list, and how long it will take.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let texts: Vec<String> = self.texts.iter().map(|text| format!("{text:?}")).collect();
-        let residue = match self.residue {
+        let quoted_texts: Vec<String> = self.texts.iter().map(|text| format!("{text:?}")).collect();
+        let possible_errors = quoted_texts.join(" or ");
+
+        let left_in_etcd = match self.residue {
             Some(residue) => residue.as_str(),
+            // without a quorum the member list cannot be read
             None => "no quorum to tell what",
         };
         write!(
             f,
-            "{}, leaves {residue}, in {}",
-            texts.join(" or "),
+            "{possible_errors}, leaves {left_in_etcd}, in {}",
             self.took
         )
     }
 }
 
 impl fmt::Display for Prediction {
+    /// Writes how many of the joins will succeed and how long each will take, and how the others will fail.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let total = self.before.joiners;
         let took = self.took;

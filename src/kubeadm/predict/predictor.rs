@@ -12,20 +12,21 @@ use crate::event::{ExistingMembership, JoinPreconditions};
 use crate::kubeadm::version_rules::{HealthCheck, VersionRules};
 use crate::workflow::Residue;
 
-/// The longest that a learner holds the slot, etcd's 5 s included: a little more than the waits in docs/results/parallel-joins.md.
-const MAX_SLOT_TIME: Duration = Duration::from_secs(15);
+/// The longest that a join has its turn as the only learner, etcd's 5 s included: a little more than the waits in docs/results/parallel-joins.md.
+const LONGEST_TURN: Duration = Duration::from_secs(15);
 /// The shortest, without etcd's 5 s: a member that starts immediately.
-const MIN_SLOT_TIME: Duration = Duration::from_secs(1);
+const SHORTEST_TURN: Duration = Duration::from_secs(1);
 /// kubeadm's tries after a promotion, and the time between them (`app/phases/etcd/local.go`).
 const HEALTH_ATTEMPTS: u32 = 8;
 const HEALTH_RETRY_INTERVAL: Duration = Duration::from_secs(5);
 /// kubeadm's last try to add a member may begin just before its timeout, and lasts up to this long.
 const MEMBER_ADD_ATTEMPT_TIME: Duration = Duration::from_secs(2);
 
-/// Predicts how the joins of these control planes will end, by applying kubeadm's and etcd's rules to the cluster's state `before` them.
+/// Predicts how the joins of the control planes in `nodes` will end, by applying kubeadm's and etcd's rules to the cluster's state
+/// `before` them.
 ///
-/// The joins are first predicted one after the other. If all of them would succeed but they run in parallel, they also compete for
-/// etcd's learner slot, and some may time out while they wait for it.
+/// The joins are first predicted one after the other. If all of them would succeed but they run in parallel, some may still time out,
+/// because etcd takes only one learner at a time.
 ///
 /// # Errors
 /// If the rules of these versions are not known, or a fact that decides the result was not observed.
@@ -34,16 +35,21 @@ pub fn predict(nodes: Vec<String>, before: JoinPreconditions) -> Result<Predicti
     if before.joiners == 0 {
         return Err(Unpredictable::NoJoiner);
     }
-    if before.joiners > 1 && before.membership != ExistingMembership::Nothing {
+
+    let several_join = before.joiners > 1;
+    let is_one_already_member = before.membership != ExistingMembership::Nothing;
+    if several_join && is_one_already_member {
+        // `before` does not say which of them it is
         return Err(Unpredictable::JoinerIsMember { member: None });
     }
 
-    let compete_for_slot = before.in_parallel && before.joiners > 1;
+    let must_queue = several_join && before.in_parallel;
     let mut prediction = predictor.predict_in_sequence(nodes, before)?;
-    if compete_for_slot && prediction.failure.is_none() {
+    if must_queue && prediction.failure.is_none() {
         predictor.apply_learner_queue(&mut prediction);
     }
 
+    // the prediction lists the rules that have decided it, as its reasons
     prediction.rules = predictor.applied_rules;
     prediction.rules.dedup();
     Ok(prediction)
@@ -113,25 +119,25 @@ impl Predictor {
             }
         }
 
+        // in sequence, the lowest and the highest possible number of successes are the same
         let success_count = success_durations.len();
-        let took = success_durations.into_iter().reduce(JoinDuration::union);
         Ok(Prediction {
             nodes,
             before,
             successes: success_count..=success_count,
-            took: took.unwrap_or(JoinDuration::with_waits(Duration::ZERO)),
+            took: range_covering_all(success_durations),
             failure: first_failure,
             rules: Vec::new(),
         })
     }
 
-    /// Predicts one join: first up to the point where the node's member is in etcd's list, then how that member starts.
+    /// Predicts one join in two parts: up to the point where the node's member is in etcd's list, and then how that member starts.
     ///
-    /// The second part is special if the node was a member before and has lost its data (`Wiped`). A leader that still remembers the
-    /// member's old log makes it crash at each start, while a newer leader sends it the whole log.
+    /// The second part is special if the node was a member before and has lost its data (`Wiped`). If that member has followed the current
+    /// leader, the leader still counts on its old log, which makes it crash at each start. A newer leader sends it the whole log instead.
     fn predict_one_join(&mut self, before: &JoinPreconditions) -> Result<Outcome, Unpredictable> {
-        let health_wait = match self.predict_until_member_added(before) {
-            Ok(health_wait) => health_wait,
+        let health_check_time = match self.predict_until_member_added(before) {
+            Ok(health_check_time) => health_check_time,
             Err(failure) => return Ok(Outcome::Fails(failure)),
         };
 
@@ -141,20 +147,22 @@ impl Predictor {
             in_sync,
         } = before.membership
         else {
-            return Ok(self.predict_new_member(before, health_wait));
+            return Ok(self.predict_new_member(before, health_check_time));
         };
 
-        let leader_remembers_old_log = followed_leader.ok_or(Unpredictable::UnknownOldLeader)?;
-        if !leader_remembers_old_log {
-            self.cite_rules(&[rules::NEW_LEADER]);
-            return Ok(Outcome::Joins(JoinDuration::with_waits(health_wait)));
+        let Some(has_followed_current_leader) = followed_leader else {
+            return Err(Unpredictable::UnknownOldLeader);
+        };
+        if !has_followed_current_leader {
+            self.cite_rules(&[rules::NEW_LEADER_SENDS_WHOLE_LOG]);
+            return Ok(Outcome::Joins(JoinDuration::with_waits(health_check_time)));
         }
 
         if is_learner {
             let was_in_sync = in_sync.ok_or(Unpredictable::UnknownOldProgress)?;
-            Ok(self.predict_crashing_learner(before, was_in_sync, health_wait))
+            Ok(self.predict_crashing_learner(before, was_in_sync, health_check_time))
         } else {
-            let failure = self.predict_crashing_voter(before, health_wait);
+            let failure = self.predict_crashing_voter(before, health_check_time);
             Ok(Outcome::Fails(failure))
         }
     }
@@ -168,62 +176,52 @@ impl Predictor {
     ) -> Result<Duration, PredictedFailure> {
         // without a quorum no API server answers, so discovery runs into its timeout
         if voters_up(before) < etcd::quorum(before.voters) {
-            self.cite_rules(&[rules::QUORUM]);
-            let unreadable_residue = None;
-            return Err(PredictedFailure::new(
-                kubeadm::NO_API_SERVER,
-                unreadable_residue,
-                before.timeouts.discovery,
-            ));
+            self.cite_rules(&[rules::JOIN_NEEDS_QUORUM]);
+            let waits = before.timeouts.discovery;
+            return Err(PredictedFailure::with_error(kubeadm::NO_API_SERVER, waits));
         }
 
-        let health_wait = self.predict_health_check(before)?;
+        let health_check_time = self.predict_health_check(before)?;
 
         // kubeadm retries a refused `MemberAdd` until its timeout, and leaves no member behind
         if let Some(refusal) = self.predict_member_add_refusal(before) {
-            let waits = health_wait + before.timeouts.etcd_api_call;
-            return Err(PredictedFailure::new(
-                refusal.message_part(),
-                Some(Residue::None),
-                waits,
-            ));
+            let waits = health_check_time + before.timeouts.etcd_api_call;
+            let failure = PredictedFailure::with_error(refusal.message_part(), waits);
+            return Err(failure.leaving_in_etcd(Residue::None));
         }
-        Ok(health_wait)
+        Ok(health_check_time)
     }
 
     /// Predicts kubeadm's `check-etcd`. Returns how long it waits for voters that are down, or as the error how it fails.
     ///
-    /// It asks the voters one after the other, and each one that is down costs a whole `etcdAPICall` timeout. Older versions fail at the
-    /// first such voter. Newer ones only need a healthy majority, but an alarm makes every voter count as unhealthy.
+    /// It asks the voters one after the other, and each one that is down costs a whole `etcdAPICall` timeout. Older versions need each
+    /// voter, and fail at the first one that is down. Newer ones only need a healthy majority, but an alarm makes every voter count as
+    /// unhealthy.
     fn predict_health_check(
         &mut self,
         before: &JoinPreconditions,
     ) -> Result<Duration, PredictedFailure> {
-        let call_timeout = before.timeouts.etcd_api_call;
-        let health_wait = call_timeout * u32::try_from(before.down_voters).unwrap_or(u32::MAX);
-        // a failure here leaves the member list as it was
-        let residue = Some(unchanged_residue(before.membership));
+        let wait_for_one = before.timeouts.etcd_api_call;
+        let wait_for_all = wait_for_one * u32::try_from(before.down_voters).unwrap_or(u32::MAX);
 
         match self.health_check {
             HealthCheck::Each if before.down_voters > 0 => {
-                self.cite_rules(&[rules::HEALTH_EACH]);
-                Err(PredictedFailure::new(
-                    kubeadm::ETCD_UNHEALTHY,
-                    residue,
-                    call_timeout,
-                ))
+                self.cite_rules(&[rules::EACH_VOTER_MUST_ANSWER]);
+                Err(failed_health_check(before, wait_for_one))
             }
             HealthCheck::Majority if before.has_nospace_alarm => {
-                self.cite_rules(&[rules::HEALTH_MAJORITY, rules::ALARM]);
-                Err(PredictedFailure::new(
-                    kubeadm::ETCD_UNHEALTHY,
-                    residue,
-                    health_wait,
-                ))
+                self.cite_rules(&[
+                    rules::MAJORITY_MUST_BE_HEALTHY,
+                    rules::ALARM_MAKES_ALL_UNHEALTHY,
+                ]);
+                Err(failed_health_check(before, wait_for_all))
             }
             HealthCheck::Majority if before.down_voters > 0 => {
-                self.cite_rules(&[rules::HEALTH_MAJORITY, rules::HEALTH_WAITS]);
-                Ok(health_wait)
+                self.cite_rules(&[
+                    rules::MAJORITY_MUST_BE_HEALTHY,
+                    rules::DOWN_VOTER_COSTS_A_TIMEOUT,
+                ]);
+                Ok(wait_for_all)
             }
             _ => Ok(Duration::ZERO),
         }
@@ -233,11 +231,11 @@ impl Predictor {
     /// that member and adds nothing. Otherwise etcd first requires connections to enough voters, and then a free learner slot.
     fn predict_member_add_refusal(&mut self, before: &JoinPreconditions) -> Option<Refusal> {
         if before.membership != ExistingMembership::Nothing {
-            self.cite_rules(&[rules::REUSE]);
+            self.cite_rules(&[rules::EXISTING_MEMBER_IS_REUSED]);
             return None;
         }
         if voters_up(before) < self.etcd.connections_needed(before.voters) {
-            self.cite_rules(&[rules::CONNECTED]);
+            self.cite_rules(&[rules::VOTERS_MUST_BE_CONNECTED]);
             return Some(Refusal::UnhealthyCluster);
         }
         if before.stale_learners >= before.max_learners {
@@ -247,81 +245,92 @@ impl Predictor {
         None
     }
 
-    /// Predicts the rest of a join whose etcd member starts for the first time. `health_wait` is how long one health check waits for voters
-    /// that are down.
+    /// Predicts the rest of a join whose etcd member starts for the first time. `health_check_time` is how long one health check waits for
+    /// voters that are down.
     ///
     /// With a NOSPACE alarm etcd takes no writes, so the member is promoted, but the kubelet never gets its certificate.
-    fn predict_new_member(&mut self, before: &JoinPreconditions, health_wait: Duration) -> Outcome {
+    fn predict_new_member(
+        &mut self,
+        before: &JoinPreconditions,
+        health_check_time: Duration,
+    ) -> Outcome {
         if before.has_nospace_alarm {
-            self.cite_rules(&[rules::LOCAL_API_SERVER]);
-            return Outcome::Fails(PredictedFailure::new(
-                kubeadm::NO_CERTIFICATE,
-                Some(Residue::Voter),
-                before.timeouts.tls_bootstrap,
-            ));
+            self.cite_rules(&[rules::KUBELET_NEEDS_LOCAL_API_SERVER]);
+            let waits = before.timeouts.tls_bootstrap;
+            let failure = PredictedFailure::with_error(kubeadm::NO_CERTIFICATE, waits);
+            return Outcome::Fails(failure.leaving_in_etcd(Residue::Voter));
         }
 
         // kubeadm checks the health twice: before it adds the member, and after the promotion
-        Outcome::Joins(JoinDuration::with_waits(health_wait * 2))
+        Outcome::Joins(JoinDuration::with_waits(health_check_time * 2))
     }
 
     /// Predicts the rest of a join whose old learner crashes at each start, because it has lost the log that the leader remembers.
+    /// `health_check_time` is how long kubeadm has already waited in `check-etcd`.
     ///
-    /// etcd decides on the promotion by that memory alone. If the learner was behind, it is never promoted. If it was in sync, it is
-    /// promoted although it does not run, and becomes a crashing voter.
+    /// etcd decides on the promotion by the leader's memory alone. If the learner was behind, it is never promoted. If it was in sync, it
+    /// is promoted although it does not run, and becomes a crashing voter.
     fn predict_crashing_learner(
         &mut self,
         before: &JoinPreconditions,
-        is_in_sync: bool,
-        health_wait: Duration,
+        was_in_sync: bool,
+        health_check_time: Duration,
     ) -> Outcome {
         let call_timeout = before.timeouts.etcd_api_call;
 
-        if !is_in_sync {
-            self.cite_rules(&[rules::STALE_MATCH, rules::DEAD_PROMOTION]);
-            return Outcome::Fails(PredictedFailure::new(
-                Refusal::NotInSync.message_part(),
-                Some(Residue::NamedLearner),
-                health_wait + call_timeout,
-            ));
+        if !was_in_sync {
+            self.cite_rules(&[
+                rules::LEADER_REMEMBERS_LOST_LOG,
+                rules::PROMOTION_TRUSTS_LEADERS_MEMORY,
+            ]);
+            // kubeadm retries the promotion until its timeout
+            let waits = health_check_time + call_timeout;
+            let failure = PredictedFailure::with_error(Refusal::NotInSync.message_part(), waits);
+            return Outcome::Fails(failure.leaving_in_etcd(Residue::NamedLearner));
         }
         if before.voters > 1 {
-            self.cite_rules(&[rules::DEAD_PROMOTION]);
-            return Outcome::Fails(self.predict_crashing_voter(before, health_wait));
+            self.cite_rules(&[rules::PROMOTION_TRUSTS_LEADERS_MEMORY]);
+            return Outcome::Fails(self.predict_crashing_voter(before, health_check_time));
         }
 
         // With a single other voter, the promotion costs the leader its quorum. It steps down and leads again in a new term, in which it
-        // sends the whole log. The member recovers while kubeadm retries its health check.
-        self.cite_rules(&[rules::STALE_MATCH, rules::DEAD_PROMOTION, rules::NEW_LEADER]);
-        let mut duration = JoinDuration::with_waits(health_wait);
-        duration.max += (call_timeout + HEALTH_RETRY_INTERVAL) * HEALTH_ATTEMPTS;
+        // sends the whole log. The member recovers during one of the attempts of kubeadm's health check after the promotion.
+        self.cite_rules(&[
+            rules::LEADER_REMEMBERS_LOST_LOG,
+            rules::PROMOTION_TRUSTS_LEADERS_MEMORY,
+            rules::NEW_LEADER_SENDS_WHOLE_LOG,
+        ]);
+        let longest_recovery = (call_timeout + HEALTH_RETRY_INTERVAL) * HEALTH_ATTEMPTS;
+        let mut duration = JoinDuration::with_waits(health_check_time);
+        duration.max += longest_recovery;
         Outcome::Joins(duration)
     }
 
     /// Predicts how a join fails whose voter crashes at each start, because it has lost the log that the leader remembers.
-    ///
-    /// A kubeadm that requires each voter to be healthy fails when its health check after the promotion has used up its attempts. One that
-    /// requires only a majority goes on, and fails when the kubelet gets no certificate from the node's own API server.
+    /// `health_check_time` is how long one health check waits for voters that are down.
     fn predict_crashing_voter(
         &mut self,
         before: &JoinPreconditions,
-        health_wait: Duration,
+        health_check_time: Duration,
     ) -> PredictedFailure {
-        self.cite_rules(&[rules::STALE_MATCH]);
+        self.cite_rules(&[rules::LEADER_REMEMBERS_LOST_LOG]);
 
-        match self.health_check {
+        let failure = match self.health_check {
+            // This kubeadm requires each voter to be healthy, so each attempt of its health check after the promotion times out.
             HealthCheck::Each => {
-                self.cite_rules(&[rules::HEALTH_EACH]);
-                let waits = before.timeouts.etcd_api_call * HEALTH_ATTEMPTS
-                    + HEALTH_RETRY_INTERVAL * (HEALTH_ATTEMPTS - 1);
-                PredictedFailure::new(kubeadm::ETCD_UNAVAILABLE, Some(Residue::Voter), waits)
+                self.cite_rules(&[rules::EACH_VOTER_MUST_ANSWER]);
+                let attempts_time = before.timeouts.etcd_api_call * HEALTH_ATTEMPTS;
+                let pauses_time = HEALTH_RETRY_INTERVAL * (HEALTH_ATTEMPTS - 1);
+                PredictedFailure::with_error(kubeadm::ETCD_UNAVAILABLE, attempts_time + pauses_time)
             }
+            // This one only requires a majority, and goes on. But the kubelet gets no certificate from the node's own API server.
             HealthCheck::Majority => {
-                self.cite_rules(&[rules::LOCAL_API_SERVER]);
-                let waits = health_wait + before.timeouts.tls_bootstrap;
-                PredictedFailure::new(kubeadm::NO_CERTIFICATE, Some(Residue::Voter), waits)
+                self.cite_rules(&[rules::KUBELET_NEEDS_LOCAL_API_SERVER]);
+                let waits = health_check_time + before.timeouts.tls_bootstrap;
+                PredictedFailure::with_error(kubeadm::NO_CERTIFICATE, waits)
             }
-        }
+        };
+        failure.leaving_in_etcd(Residue::Voter)
     }
 
     /// Corrects a prediction in which all joins succeed for the fact that they run in parallel.
@@ -331,26 +340,20 @@ impl Predictor {
     fn apply_learner_queue(&mut self, prediction: &mut Prediction) {
         let call_timeout = prediction.before.timeouts.etcd_api_call;
         prediction.successes = self.count_turns_in_time(&prediction.before);
+        // a join that succeeds may have queued for almost the whole timeout
         prediction.took.max += call_timeout;
 
-        let may_some_fail = *prediction.successes.start() < prediction.before.joiners;
-        if may_some_fail {
-            self.cite_rules(&[rules::SLOT]);
-            prediction.failure = Some(PredictedFailure {
-                texts: vec![
-                    Refusal::TooManyLearners.message_part(),
-                    Refusal::UnhealthyCluster.message_part(),
-                ],
-                residue: Some(Residue::None),
-                took: JoinDuration::with_waits(call_timeout),
-            });
+        let certain_successes = *prediction.successes.start();
+        if certain_successes < prediction.before.joiners {
+            self.cite_rules(&[rules::LEARNERS_QUEUE]);
+            prediction.failure = Some(timed_out_in_queue(call_timeout));
         }
     }
 
-    /// How many parallel joins get etcd's one learner slot before kubeadm's `etcdAPICall` timeout, at least and at most.
+    /// How many parallel joins get their turn as etcd's only learner before kubeadm's `etcdAPICall` timeout, at least and at most.
     ///
-    /// The first join gets it at once. Each other one waits until all before it are promoted, which takes each of them between
-    /// [`Self::min_slot_time`] and [`MAX_SLOT_TIME`].
+    /// The first join gets it at once. Each other one waits for the turns of all before it, each of which lasts between
+    /// [`Self::shortest_turn`] and [`LONGEST_TURN`].
     fn count_turns_in_time(&self, before: &JoinPreconditions) -> RangeInclusive<usize> {
         let call_timeout = before.timeouts.etcd_api_call;
         let mut shortest_wait = Duration::ZERO;
@@ -359,8 +362,10 @@ impl Predictor {
         let mut possible_successes = 1;
 
         for earlier_joins in 1..before.joiners {
-            shortest_wait += self.min_slot_time(before.voters + earlier_joins);
-            longest_wait += MAX_SLOT_TIME;
+            // each earlier join has added a voter
+            let voters = before.voters + earlier_joins;
+            shortest_wait += self.shortest_turn(voters);
+            longest_wait += LONGEST_TURN;
 
             // kubeadm's last attempt may begin just before the timeout, and still succeed
             if shortest_wait <= call_timeout + MEMBER_ADD_ATTEMPT_TIME {
@@ -375,23 +380,51 @@ impl Predictor {
 
     /// The shortest time from one learner being added to the next, which meets this many voters. If etcd requires connections to all
     /// voters, the connection to the newest one must first become 5 s old.
-    fn min_slot_time(&self, voters: usize) -> Duration {
+    fn shortest_turn(&self, voters: usize) -> Duration {
         if self.etcd.connections_needed(voters) == voters {
             MIN_CONNECTION_AGE
         } else {
-            MIN_SLOT_TIME
+            SHORTEST_TURN
         }
     }
+}
+
+/// The shortest range of time that contains each of these. For an empty list, that of a join in which kubeadm never waits.
+fn range_covering_all(durations: Vec<JoinDuration>) -> JoinDuration {
+    let union = durations.into_iter().reduce(JoinDuration::union);
+    union.unwrap_or(JoinDuration::with_waits(Duration::ZERO))
 }
 
 fn voters_up(before: &JoinPreconditions) -> usize {
     before.voters.saturating_sub(before.down_voters)
 }
 
-/// What a failed join leaves of the joining node in etcd's member list if it has changed nothing: whatever was there before.
+/// The failure of a join in kubeadm's `check-etcd`, after it has waited for this long. It leaves etcd's member list as it was.
+fn failed_health_check(before: &JoinPreconditions, waits: Duration) -> PredictedFailure {
+    PredictedFailure::with_error(kubeadm::ETCD_UNHEALTHY, waits)
+        .leaving_in_etcd(unchanged_residue(before.membership))
+}
+
+/// The failure of a join that has retried `MemberAdd` for the whole of `call_timeout`, while other joins had their turns.
+///
+/// kubeadm reports etcd's last refusal: either another learner exists, or that was promoted too recently. No member is left in etcd.
+fn timed_out_in_queue(call_timeout: Duration) -> PredictedFailure {
+    PredictedFailure {
+        texts: vec![
+            Refusal::TooManyLearners.message_part(),
+            Refusal::UnhealthyCluster.message_part(),
+        ],
+        residue: Some(Residue::None),
+        took: JoinDuration::with_waits(call_timeout),
+    }
+}
+
+/// Translates what etcd's member list had of a node before its join into the "residue": what the list has of it after a failed join.
+/// This is for joins that fail before they change the list.
 fn unchanged_residue(membership: ExistingMembership) -> Residue {
     match membership {
         ExistingMembership::Nothing => Residue::None,
+        // a member only gets its name in the list when it starts
         ExistingMembership::Unstarted => Residue::UnnamedLearner,
         ExistingMembership::Wiped {
             is_learner: true, ..

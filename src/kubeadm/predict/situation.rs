@@ -19,7 +19,7 @@ const CERTAINLY_IN_SYNC_PERCENT: u64 = 95;
 
 /// What is known of a cluster at one moment.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Situation {
+pub(crate) struct Situation {
     /// The version of the kubeadm that would join, `v1.36.3`.
     pub kubeadm: String,
     /// From a linearizable read; if that failed, the newest list that any member holds.
@@ -32,7 +32,7 @@ pub struct Situation {
 
 /// What is known of one control plane.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ControlPlaneProbe {
+pub(crate) struct ControlPlaneProbe {
     pub name: String,
     /// `None` if its container does not run.
     pub address: Option<Ipv4Addr>,
@@ -69,7 +69,7 @@ impl ControlPlaneProbe {
 
 /// What a node's member answers.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum MemberReply {
+pub(crate) enum MemberReply {
     Status(Box<MemberStatus>),
     /// It did not answer, for this reason.
     NoAnswer(String),
@@ -178,7 +178,7 @@ impl Situation {
     }
 
     /// How the joins of these nodes will end, in parallel or one after the other.
-    pub fn predict(
+    pub(crate) fn predict(
         &self,
         joining: Vec<String>,
         in_parallel: bool,
@@ -188,7 +188,7 @@ impl Situation {
         predict(joining, preconditions)
     }
 
-    /// Reduces the situation to the facts that decide how the joins of the nodes in `joining` end.
+    /// Reduces the observations of the cluster to the facts that decide how the joins of the nodes in `joining` end.
     ///
     /// # Errors
     /// If one of these facts is not known, the observations contradict each other, or no rule covers the situation.
@@ -207,9 +207,14 @@ impl Situation {
             return Err(Unpredictable::CorruptAlarm(alarm.clone()));
         }
 
-        let leftovers = self.find_leftovers(joining)?;
-        // the real limit may be unknown, and only matters if learners of earlier joins use it up
-        let max_learners = if leftovers.stale_learners > 0 {
+        // Failed joins may have left members behind: one of the joining node itself, and "stale" learners of other nodes.
+        let Leftovers {
+            membership,
+            stale_learners,
+        } = self.find_leftovers(joining)?;
+
+        // Without stale learners any limit leaves room for a join, so it is no error then if the real limit is not known.
+        let max_learners = if stale_learners > 0 {
             self.max_learners()?
         } else {
             etcd::DEFAULT_MAX_LEARNERS
@@ -220,9 +225,9 @@ impl Situation {
             etcd_version,
             voters,
             down_voters,
-            stale_learners: leftovers.stale_learners,
+            stale_learners,
             max_learners,
-            membership: leftovers.membership,
+            membership,
             has_nospace_alarm: self.find_alarm(Alarm::NoSpace).is_some(),
             joiners: joining.len(),
             in_parallel,
@@ -325,30 +330,33 @@ impl Situation {
         Ok(leftovers)
     }
 
-    /// Describes the member that an earlier join of this node has left in the list: a learner that never started, or a member whose data
-    /// has been wiped since.
+    /// Describes the member that an earlier join of this node has left in etcd's list: a learner that never started, or a member whose
+    /// data has been wiped since.
     ///
-    /// For the latter, its last status tells whether the current leader knew it, and whether it had caught up. Without a status, both stay
-    /// unknown.
+    /// How a wiped member starts again depends on what the leader remembers of it. Its last status before the wipe tells that.
     fn old_membership(&self, member: &Member, node: &ControlPlaneProbe) -> ExistingMembership {
         if member.is_learner && !member.has_started() {
             return ExistingMembership::Unstarted;
         }
 
-        let last_status = node
-            .last_status
-            .as_ref()
-            .filter(|status| status.id == member.id);
-        ExistingMembership::Wiped {
-            is_learner: member.is_learner,
-            followed_leader: last_status.and_then(|status| self.is_of_current_term(status)),
-            in_sync: last_status.and_then(|status| self.is_in_sync(status)),
+        match &node.last_status {
+            Some(status) if status.id == member.id => ExistingMembership::Wiped {
+                is_learner: member.is_learner,
+                followed_leader: self.has_followed_current_leader(status),
+                in_sync: self.is_in_sync(status),
+            },
+            // no status of this member was ever observed, so both facts are unknown
+            _ => ExistingMembership::Wiped {
+                is_learner: member.is_learner,
+                followed_leader: None,
+                in_sync: None,
+            },
         }
     }
 
     /// Whether this old status of a member is from the current raft term, and so from under the current leader. Returns `None` if no voter
     /// answers.
-    fn is_of_current_term(&self, status: &MemberStatus) -> Option<bool> {
+    fn has_followed_current_leader(&self, status: &MemberStatus) -> Option<bool> {
         let current_term = self
             .answering_voters()
             .map(|voter| voter.status.term)
@@ -361,17 +369,16 @@ impl Situation {
     /// Returns `None` if that is not certain: no voter answers, or the learner is so close to the limit that further writes may push it
     /// below before kubeadm asks for the promotion.
     fn is_in_sync(&self, learner: &MemberStatus) -> Option<bool> {
-        let leader_index = self
-            .answering_voters()
-            .map(|voter| voter.status.raft_index)
-            .max()?;
+        // no voter has a longer log than the leader
+        let voter_indexes = self.answering_voters().map(|voter| voter.status.raft_index);
+        let leader_index = voter_indexes.max()?;
 
-        if !etcd::is_in_sync(learner.raft_index, leader_index) {
-            Some(false)
-        } else if learner.raft_index * 100 >= leader_index * CERTAINLY_IN_SYNC_PERCENT {
-            Some(true)
-        } else {
-            None
+        let reaches_limit = etcd::is_in_sync(learner.raft_index, leader_index);
+        if !reaches_limit {
+            return Some(false);
         }
+
+        let has_safe_margin = learner.raft_index * 100 >= leader_index * CERTAINLY_IN_SYNC_PERCENT;
+        if has_safe_margin { Some(true) } else { None }
     }
 }
