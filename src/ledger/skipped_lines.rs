@@ -34,25 +34,27 @@ struct Group {
 }
 
 impl SkippedLines {
-    /// Counts the line with this number as skipped, together with earlier lines that had the same kind of reason. A line that is added again
-    /// for that kind, because it holds several rounds, counts once.
-    pub(super) fn add(&mut self, line: usize, reason: SkipReason) {
-        let existing = self
+    /// Notes that a line of a ledger file was skipped. Lines whose reasons are the same enum variant form a group, for which
+    /// the user gets a single warning.
+    pub(super) fn add(&mut self, line_number: usize, reason: SkipReason) {
+        let matching_group = self
             .groups
             .iter_mut()
             .find(|group| discriminant(&group.first_reason) == discriminant(&reason));
-        match existing {
-            Some(group) if group.last_line == line => {}
-            Some(group) => {
-                group.last_line = line;
-                group.count += 1;
-            }
-            None => self.groups.push(Group {
+        let Some(group) = matching_group else {
+            self.groups.push(Group {
                 first_reason: reason,
-                first_line: line,
-                last_line: line,
+                first_line: line_number,
+                last_line: line_number,
                 count: 1,
-            }),
+            });
+            return;
+        };
+
+        // A damaged line can be reported several times in a row, but counts once.
+        if group.last_line != line_number {
+            group.last_line = line_number;
+            group.count += 1;
         }
     }
 
@@ -60,35 +62,35 @@ impl SkippedLines {
         self.groups.is_empty()
     }
 
-    /// Describes the first line that was not a valid round, as evidence that the file is no ledger. Returns `None` if there is no such line,
-    /// or if some line has a newer format, which shows that the file is a ledger after all.
+    /// Describes the first line that could not be parsed, as evidence that the file is not a ledger. `None` if there is no
+    /// such line, or if the file is a ledger after all.
     pub(super) fn first_invalid_line(&self) -> Option<String> {
-        let mut description = None;
+        let is_ledger_of_newer_joinder = self
+            .groups
+            .iter()
+            .any(|group| matches!(group.first_reason, SkipReason::NewerFormat));
+        if is_ledger_of_newer_joinder {
+            return None;
+        }
+
         for group in &self.groups {
-            match &group.first_reason {
-                SkipReason::NewerFormat => return None,
-                SkipReason::Invalid { cause } => {
-                    description = Some(format!("line {}: {cause}", group.first_line));
-                }
-                _ => {}
+            if let SkipReason::Invalid { cause } = &group.first_reason {
+                return Some(format!("line {}: {cause}", group.first_line));
             }
         }
-        description
+        None
     }
 
-    /// One warning for each kind of reason for which lines of `file` were skipped.
+    /// One warning for each group of lines that were skipped for the same kind of reason, such as
+    /// `rounds.jsonl: line 7 skipped: round already counted`.
     pub(super) fn warnings(&self, file: &Path) -> Vec<String> {
-        self.groups
-            .iter()
-            .map(|group| {
-                format!(
-                    "{}: {}: {}",
-                    file.display(),
-                    group.describe_lines(),
-                    group.first_reason
-                )
-            })
-            .collect()
+        let mut warnings = Vec::new();
+        for group in &self.groups {
+            let lines = group.describe_lines();
+            let reason = &group.first_reason;
+            warnings.push(format!("{}: {lines}: {reason}", file.display()));
+        }
+        warnings
     }
 }
 

@@ -1,6 +1,5 @@
 //! Statistics over many rounds of one case: the pass rate, the highest likely failure rate, and times. Pure.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -60,6 +59,14 @@ impl Tally {
         }
     }
 
+    /// Counts a round of the current run, unless a signal has stopped it.
+    fn add_finished_round(&mut self, round: &Case) {
+        if let Some(outcome) = RoundOutcome::from_case(round) {
+            let join_time = round.operation_durations.get(&Operation::AllJoins).copied();
+            self.add(outcome, join_time);
+        }
+    }
+
     pub(super) fn conclusive(&self) -> usize {
         self.passed + self.failed
     }
@@ -105,38 +112,54 @@ impl Tally {
     }
 }
 
-/// One line of statistics for each case that was run in several rounds, in the order of their first rounds. Cases of different files
-/// can have the same name; they are counted separately, and their lines name the file.
+/// One line of statistics for each case that the run has repeated. Cases of different workflow files can have the same
+/// name; their lines then name the file too.
 pub(crate) fn summarize_rounds(run: &RunState) -> Vec<String> {
-    let mut first_rounds: Vec<&Case> = Vec::new();
-    let mut tallies_by_name_and_file: BTreeMap<&str, BTreeMap<&str, Tally>> = BTreeMap::new();
-    for case in run.finished_cases.iter().filter(|case| case.rounds > 1) {
-        let tallies_by_file = tallies_by_name_and_file
-            .entry(case.name_without_round())
-            .or_default();
-        if !tallies_by_file.contains_key(case.file.as_str()) {
-            first_rounds.push(case);
-        }
-
-        let tally = tallies_by_file.entry(&case.file).or_default();
-        if let Some(outcome) = RoundOutcome::from_case(case) {
-            let join_time = case.operation_durations.get(&Operation::AllJoins).copied();
-            tally.add(outcome, join_time);
-        }
-    }
+    let cases = tally_repeated_cases(run);
 
     let mut lines = Vec::new();
-    for case in first_rounds {
-        let name = case.name_without_round();
-        let tallies_by_file = &tallies_by_name_and_file[name];
-        let summary = tallies_by_file[case.file.as_str()].summarize();
-        if tallies_by_file.len() == 1 {
-            lines.push(format!("{name}: {summary}"));
+    for case in &cases {
+        let summary = case.tally.summarize();
+        let is_name_ambiguous = cases
+            .iter()
+            .any(|other| other.name == case.name && other.file != case.file);
+        if is_name_ambiguous {
+            lines.push(format!("{} ({}): {summary}", case.name, case.file));
         } else {
-            lines.push(format!("{name} ({}): {summary}", case.file));
+            lines.push(format!("{}: {summary}", case.name));
         }
     }
     lines
+}
+
+/// A case that was run in several rounds, with their results.
+struct RepeatedCase<'a> {
+    name: &'a str,
+    file: &'a str,
+    tally: Tally,
+}
+
+/// Counts the results of each case that was executed several times (in rounds). The cases are in the order of their
+/// first rounds.
+fn tally_repeated_cases(run: &RunState) -> Vec<RepeatedCase<'_>> {
+    let mut cases: Vec<RepeatedCase<'_>> = Vec::new();
+    // The run lists each round as a case of its own.
+    for round in run.finished_cases.iter().filter(|case| case.rounds > 1) {
+        let name = round.name_without_round();
+        let file = round.file.as_str();
+        let known_case = cases
+            .iter_mut()
+            .find(|case| case.name == name && case.file == file);
+
+        if let Some(case) = known_case {
+            case.tally.add_finished_round(round);
+        } else {
+            let mut tally = Tally::default();
+            tally.add_finished_round(round);
+            cases.push(RepeatedCase { name, file, tally });
+        }
+    }
+    cases
 }
 
 /// The highest failure rate that is plausible after `failures` in `rounds`, with 95 % confidence (the one-sided Clopper-Pearson bound).
@@ -162,11 +185,15 @@ fn failure_rate_bound(rounds: usize, failures: usize) -> f64 {
     high
 }
 
-/// The probability of at most `max_failures` in rounds that each fail with the probability `failure_rate`.
+/// The probability that at most `max_failures` of `rounds` independent trials fail, if each fails with the probability
+/// `failure_rate`.
+///
+/// It is the sum of `C(n, k) * p^k * (1 - p)^(n - k)` for `n` rounds and each number `k` of failures up to that
+/// maximum.
 fn binomial_cdf(rounds: usize, max_failures: usize, failure_rate: f64) -> f64 {
-    // logarithms, because the terms for hundreds of rounds are too small for plain products
+    // Each term is computed in logarithms, because with hundreds of rounds its factors are too extreme for a float.
     let log_failure = failure_rate.ln();
-    let log_success = (-failure_rate).ln_1p();
+    let log_success = (-failure_rate).ln_1p(); // ln(1 - p)
 
     let mut log_combinations = 0.0;
     let mut sum = 0.0;

@@ -3,16 +3,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, absolute};
 
-/// `join/parallel` for `workflows/join/parallel.yaml`, whatever the current folder was.
+/// A workflow's name in a ledger: the folder that contains its file, and the file's name without extension. For
+/// `workflows/join/parallel.yaml` it is `join/parallel`, whatever the current folder is.
 pub(super) fn short_name(file: &Path) -> String {
     let path = absolute(file).unwrap_or_else(|_| file.to_owned());
-    let folder = path.parent().and_then(Path::file_name);
 
-    let parts: Vec<_> = [folder, path.file_stem()]
-        .into_iter()
-        .flatten()
-        .map(|part| part.to_string_lossy())
-        .collect();
+    let mut parts = Vec::new();
+    if let Some(folder) = path.parent().and_then(Path::file_name) {
+        parts.push(folder.to_string_lossy());
+    }
+    if let Some(stem) = path.file_stem() {
+        parts.push(stem.to_string_lossy());
+    }
     parts.join("/")
 }
 
@@ -32,51 +34,47 @@ pub(super) struct WorkflowOfRound<'a> {
     pub(super) path_name: &'a str,
 }
 
-/// The short names of workflows, such as `join/parallel`, that stand for more than one file in these rounds.
-///
-/// Two different paths in one run are always two files. In different runs they may be one file, named from different folders.
-pub(super) fn ambiguous_names<'a>(
-    rounds: impl Iterator<Item = WorkflowOfRound<'a>>,
-) -> BTreeSet<String> {
-    let mut paths_by_name: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
-    let mut first_path_by_run_and_name = BTreeMap::new();
-    let mut ambiguous = BTreeSet::new();
-
-    for WorkflowOfRound {
-        run,
-        short_name,
-        path_name,
-    } in rounds
-    {
-        paths_by_name
-            .entry(short_name)
+/// Finds the short names of workflows that stand for more than one file. For example, `join/parallel` is the short name
+/// of both `ours/join/parallel` and `theirs/join/parallel`.
+pub(super) fn ambiguous_names(workflows: Vec<WorkflowOfRound<'_>>) -> BTreeSet<String> {
+    let mut uses_by_name: BTreeMap<&str, Vec<WorkflowOfRound<'_>>> = BTreeMap::new();
+    for workflow in workflows {
+        uses_by_name
+            .entry(workflow.short_name)
             .or_default()
-            .insert(path_name);
-
-        let first_path = first_path_by_run_and_name
-            .entry((run, short_name))
-            .or_insert(path_name);
-        if *first_path != path_name {
-            ambiguous.insert(short_name.to_owned());
-        }
+            .push(workflow);
     }
 
-    for (name, paths) in paths_by_name {
-        if !may_be_one_file(&paths) {
+    let mut ambiguous = BTreeSet::new();
+    for (name, uses) in uses_by_name {
+        let paths = uses.iter().map(|workflow| workflow.path_name).collect();
+        // Different runs may reach one file by different paths, but a single run cannot.
+        if has_run_with_several_paths(&uses) || !may_be_one_file(&paths) {
             ambiguous.insert(name.to_owned());
         }
     }
     ambiguous
 }
 
-/// Whether these paths can all name the same file from different current folders: each, without leading `../`, is an end of the longest.
-fn may_be_one_file(files: &BTreeSet<&str>) -> bool {
-    let longest = files
+/// Whether two of these workflows belong to the same run, but have different paths.
+fn has_run_with_several_paths(workflows: &[WorkflowOfRound<'_>]) -> bool {
+    let mut paths_by_run: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+    for workflow in workflows {
+        paths_by_run
+            .entry(workflow.run)
+            .or_default()
+            .insert(workflow.path_name);
+    }
+    paths_by_run.values().any(|paths| paths.len() > 1)
+}
+
+/// Whether these paths could all be the same file, seen from different current folders, as `workflows/join/parallel` and
+/// `../join/parallel` could. That is assumed if the longest path ends with each of the others, apart from leading `../`.
+fn may_be_one_file(paths: &BTreeSet<&str>) -> bool {
+    let Some(longest) = paths.iter().max_by_key(|path| path.len()) else {
+        return true;
+    };
+    paths
         .iter()
-        .max_by_key(|file| file.len())
-        .copied()
-        .unwrap_or_default();
-    files
-        .iter()
-        .all(|file| Path::new(longest).ends_with(file.trim_start_matches("../")))
+        .all(|path| Path::new(longest).ends_with(path.trim_start_matches("../")))
 }

@@ -123,21 +123,23 @@ impl Candidates {
         ends_with_new && self.image_counts_for(Side::Old, &round.node_image())
     }
 
-    /// Removes the recorded rounds that ran with an image or a setup that is neither the new side's nor the old side's.
-    /// Returns one warning for each cause, with the number of rounds.
-    ///
-    /// Before that, it determines each side's most frequent image in these rounds, which counts unless another is in use.
-    pub(super) fn remove_foreign_rounds(&mut self, rounds: &mut Vec<LedgerEntry>) -> Vec<String> {
+    /// Decides for each of the two compared versions (sides) which of its node images most of these recorded rounds ran
+    /// with. If no image is being tested right now, only the rounds with that one count.
+    pub(super) fn choose_most_recorded_images(&mut self, rounds: &[LedgerEntry]) {
         self.most_recorded.clear();
         for side in Side::BOTH {
             if let Some(contents) = self.most_frequent_contents(side, rounds) {
                 self.most_recorded.insert(side, contents);
             }
         }
+    }
 
+    /// Removes the recorded rounds that say nothing about the two compared versions, because they ran with another image or
+    /// setup. Returns one warning for each cause, with the number of rounds.
+    pub(super) fn remove_unrelated_rounds(&self, rounds: &mut Vec<LedgerEntry>) -> Vec<String> {
         let mut removed_by_cause: BTreeMap<String, usize> = BTreeMap::new();
         for round in std::mem::take(rounds) {
-            match self.describe_foreign_setup(&round) {
+            match self.describe_unrelated_setup(&round) {
                 Some(cause) => *removed_by_cause.entry(cause).or_default() += 1,
                 None => rounds.push(round),
             }
@@ -161,18 +163,17 @@ impl Candidates {
             .or_else(|| self.most_recorded.get(&side))
     }
 
-    /// Whether an image has this side's version of Kubernetes, and is the image that the user has named for the side
-    /// or, if none is named, that of a release. Its etcd or its build may still differ.
+    /// Whether a node image is what one side of the comparison (the new or the old version) is meant to test, going by its
+    /// version of Kubernetes and its name. Its version of etcd and its build are not compared.
     fn has_version_and_name_of(&self, side: Side, image: &UsedImage) -> bool {
         let candidate = self.get(side);
         if candidate.version != image.kubernetes {
             return false;
         }
 
-        if candidate.image.is_some() {
-            candidate.names_image(image)
-        } else {
-            self.is_release(image)
+        match &candidate.image {
+            Some(name_from_user) => *name_from_user == image.name,
+            None => self.is_release(image),
         }
     }
 
@@ -189,8 +190,9 @@ impl Candidates {
                 .is_some_and(|contents| contents.matches(image))
     }
 
-    /// Among the images with this side's version and name, the contents (etcd and build) that the most rounds ran with.
-    /// Contents whose version of etcd is recorded win over more frequent ones without it. `None` if there is no such round.
+    /// Node images with the same name and version of Kubernetes can still differ in their contents: their version of
+    /// etcd, or their build. This finds the contents that most of the recorded rounds of one side of the comparison ran
+    /// with. `None` if that side has no rounds.
     fn most_frequent_contents(&self, side: Side, rounds: &[LedgerEntry]) -> Option<ImageContents> {
         let mut counts: BTreeMap<ImageContents, usize> = BTreeMap::new();
         for round in rounds {
@@ -205,28 +207,33 @@ impl Candidates {
             }
         }
 
+        // Contents with a known version of etcd are preferred, even to more frequent ones.
         let (contents, _count) = counts
             .into_iter()
             .max_by_key(|(contents, count)| (contents.etcd_version().is_some(), *count))?;
         Some(contents)
     }
 
-    /// If a recorded round counts for neither side of the comparison, says why, in words that follow "it ran with".
-    /// `None` if the round counts.
-    fn describe_foreign_setup(&self, round: &LedgerEntry) -> Option<String> {
+    /// If a recorded round ran with something other than the two compared versions, names that, in words that complete the
+    /// sentence "it ran with …". `None` if the round belongs to the comparison.
+    fn describe_unrelated_setup(&self, round: &LedgerEntry) -> Option<String> {
         if !round.customizations.is_empty() {
             return Some(format!("custom {}", round.customizations.join(" and ")));
         }
 
-        let foreign_image = images_of_round(round).find(|image| {
-            !self.image_counts_for(Side::New, image) && !self.image_counts_for(Side::Old, image)
-        })?;
-        Some(self.describe_foreign_image(&foreign_image))
+        for image in images_of_round(round) {
+            let is_compared = self.image_counts_for(Side::New, &image)
+                || self.image_counts_for(Side::Old, &image);
+            if !is_compared {
+                return Some(self.describe_unrelated_image(&image));
+            }
+        }
+        None
     }
 
-    /// Says how an image that counts for neither side differs from the compared ones, in words that follow "it ran
-    /// with". It names the first difference: in the version of Kubernetes, the image's name, its build, or its etcd.
-    fn describe_foreign_image(&self, image: &UsedImage) -> String {
+    /// Says how a node image differs from those of the two compared versions, in words that complete the sentence "it ran
+    /// with …". It names the first difference: in the version of Kubernetes, the image's name, its build, or its etcd.
+    fn describe_unrelated_image(&self, image: &UsedImage) -> String {
         let UsedImage {
             name,
             kubernetes,
@@ -236,24 +243,28 @@ impl Candidates {
         if kubernetes.is_empty() {
             return "etcd alone".to_owned();
         }
-        if *kubernetes != self.new.version && *kubernetes != self.old.version {
-            return format!(
-                "Kubernetes {kubernetes}, and not {} or {}",
-                self.new.version, self.old.version
-            );
+
+        let new_version = &self.new.version;
+        let old_version = &self.old.version;
+        if kubernetes != new_version && kubernetes != old_version {
+            return format!("Kubernetes {kubernetes}, and not {new_version} or {old_version}");
         }
-        let Some(side) = Side::BOTH
+
+        let side_with_same_name = Side::BOTH
             .into_iter()
-            .find(|side| self.has_version_and_name_of(*side, image))
-        else {
+            .find(|side| self.has_version_and_name_of(*side, image));
+        let Some(side) = side_with_same_name else {
             return format!(
                 "the image {name}; name it with --image or --against-image to compare it"
             );
         };
+
+        // Only an image that the user has built has a custom id.
         if let Some(id) = custom_id {
             return format!("another build of {name}, which had the ID {id}");
         }
 
+        // Everything else matches, so the difference is in etcd.
         let expected_etcd = self.etcd_version(side).unwrap_or("of this image");
         format!("{kubernetes} and etcd {etcd}, and not etcd {expected_etcd}")
     }
@@ -264,11 +275,10 @@ fn images_of_round(round: &LedgerEntry) -> impl Iterator<Item = UsedImage> {
     std::iter::once(round.node_image()).chain(round.upgrade_image.clone())
 }
 
-/// Makes a round with a custom build comparable to one with a release.
+/// Makes the result of a round with the user's own build of Kubernetes comparable to that of a round with a release.
 ///
-/// In a release, a known bug is expected, and is recorded under `known_failures`. In a custom build it is not, so it is
-/// recorded under `reasons`, together with the failures that it has caused in the same task. This moves the bug to
-/// `known_failures`, and drops those other failures, unless the task has also failed in a way that the bug does not explain.
+/// A workflow only expects a known bug in releases, where the ledger lists it in `known_failures`. In a custom build the
+/// same bug is listed as an ordinary failure, in `reasons`. This moves it to `known_failures`.
 pub(super) fn reclassify_known_bugs(round: &mut LedgerEntry) {
     let has_custom_build = images_of_round(round).any(|image| image.custom_id.is_some());
     if !has_custom_build {
@@ -280,14 +290,19 @@ pub(super) fn reclassify_known_bugs(round: &mut LedgerEntry) {
         .extract_if(.., |reason| reason.known_bad_issue().is_some())
         .collect();
     for bug in &known_bugs {
-        let task = bug.task_name();
-        let has_unexplained_failure = round
-            .reasons
-            .iter()
-            .any(|reason| reason.task_name() == task && reason.is_besides_known_bug());
-        if !has_unexplained_failure {
-            round.reasons.retain(|reason| reason.task_name() != task);
-        }
+        remove_consequences_of_bug(&mut round.reasons, bug);
     }
     round.known_failures.extend(known_bugs);
+}
+
+/// Removes the `failures` of the task in which a known `bug` has appeared, since the bug has caused them. They all stay
+/// if one of them says that the task has also failed in a way that the bug does not explain.
+fn remove_consequences_of_bug(failures: &mut Vec<Reason>, bug: &Reason) {
+    let task = bug.task_name();
+    let has_unexplained_failure = failures
+        .iter()
+        .any(|failure| failure.task_name() == task && failure.is_besides_known_bug());
+    if !has_unexplained_failure {
+        failures.retain(|failure| failure.task_name() != task);
+    }
 }

@@ -90,7 +90,8 @@ fn set_upgrade_target(test: &mut Test, version: &Version) {
     test.case = assignment;
 }
 
-/// The test that runs one plan of a workflow file. A file has one plan for each set of its matrix values.
+/// Describes one case of a workflow file as a test for the comparison of two versions. A file has one case, and one
+/// plan for it, for each combination of the values in its matrix.
 fn test_from_plan(file: &WorkflowFile, plan: &Plan) -> Test {
     let workflow = file.path.display().to_string();
     let matrix_values: Vec<String> = plan
@@ -98,6 +99,7 @@ fn test_from_plan(file: &WorkflowFile, plan: &Plan) -> Test {
         .iter()
         .map(|(name, value)| format!("{name}={value}"))
         .collect();
+    // These options make `joinder run` select this one case of the file.
     let options = if matrix_values.is_empty() {
         Vec::new()
     } else {
@@ -114,7 +116,7 @@ fn test_from_plan(file: &WorkflowFile, plan: &Plan) -> Test {
             .tasks
             .iter()
             .any(|task| matches!(task.step, Step::Upgrade(_))),
-        takes_version: file.contents.vars.contains("kubernetes"),
+        has_kubernetes_variable: file.contents.vars.contains("kubernetes"),
     }
 }
 

@@ -36,16 +36,18 @@ impl Comparison {
         self.candidates.use_image(side, image);
     }
 
-    /// Replaces the recorded rounds with those in these ledger files, except for rounds that ran with neither side's
-    /// image. Returns warnings about what was left out.
+    /// Loads the results of the tests from ledger files, in place of those loaded before. A ledger has one line for each
+    /// execution (round) of a test. Rounds that ran with neither of the two compared versions are left out. Returns warnings
+    /// about what was left out.
     pub(crate) fn read_ledgers(&mut self, ledgers: &[PathBuf]) -> io::Result<Vec<String>> {
         self.ledger = file::read_ledgers(ledgers)?;
+        let rounds = &mut self.ledger.entries;
 
-        let warnings = self
-            .candidates
-            .remove_foreign_rounds(&mut self.ledger.entries);
+        self.candidates.choose_most_recorded_images(rounds);
+        let warnings = self.candidates.remove_unrelated_rounds(rounds);
         self.ledger.warnings.extend(warnings);
-        for round in &mut self.ledger.entries {
+
+        for round in rounds {
             reclassify_known_bugs(round);
         }
         Ok(self.warnings().to_vec())
@@ -91,9 +93,11 @@ impl Comparison {
     pub(super) fn results(&self, test: &Test, side: Side) -> TestResults<'_> {
         let mut results = TestResults::default();
         for round in self.rounds(test, side) {
+            let has_failure_or_known_bug = failure_reasons(round).next().is_some();
             if test.is_upgrade && failed_before_upgrade(round) {
+                // The new version has not run at all, so the failure says nothing about it.
                 results.inconclusive += 1;
-            } else if failure_reasons(round).next().is_some() {
+            } else if has_failure_or_known_bug {
                 results.failed.push(round);
             } else if round.outcome == RoundOutcome::Inconclusive {
                 results.inconclusive += 1;

@@ -13,7 +13,7 @@ use super::test_definition::Test;
 use crate::event::UsedImage;
 use crate::sys::file::write_atomic;
 use crate::sys::stop::Stop;
-use crate::sys::wait::{Attempt, FOREVER, WaitOptions, wait};
+use crate::sys::wait::{Attempt, FOREVER, WaitError, WaitOptions, wait};
 
 const LOCK_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -44,27 +44,24 @@ impl ComparisonFolder {
         self.path.join("qualify.md")
     }
 
-    /// The artifacts folder and the log file for one execution (round) of a test with an image. Both sides may have the
-    /// same version of Kubernetes, so the names also have the id of a custom image, or else the version of etcd.
+    /// The artifacts folder and the log file for one execution (round) of a test with a node image. Their name consists of
+    /// the test, the version of Kubernetes, the build, and the round's number.
     pub(super) fn round_paths(
         &self,
         test: &Test,
         image: &UsedImage,
         round_number: usize,
     ) -> RoundPaths {
+        // The two compared images may have the same version of Kubernetes. This tells them apart.
         let build = match &image.custom_id {
             Some(id) => id.clone(),
             None => format!("etcd{}", image.etcd),
         };
-        let description = format!(
+        let name = to_file_name(&format!(
             "{} {} {build} {round_number}",
             test.name(),
             image.kubernetes
-        );
-        let name = description.replace(
-            |character: char| !character.is_ascii_alphanumeric() && character != '.',
-            "-",
-        );
+        ));
 
         RoundPaths {
             artifacts: self.path.join(&name),
@@ -96,48 +93,39 @@ impl ComparisonFolder {
         Ok(page.finding)
     }
 
-    /// Creates the folder and locks it, so that only one comparison uses it. If it is locked, this says so and waits.
-    /// The lock ends when the returned file is closed, and the child processes have ended.
+    /// Creates the folder and locks it, so that only one comparison uses it. If another one has locked it, this tells the
+    /// user and waits. The lock ends when the returned file is closed, and the child processes have ended.
     pub(crate) async fn lock(
         &self,
         stop: &Stop,
         show_message: impl Fn(&str),
     ) -> Result<File, QualifyError> {
+        let folder = self.create_and_open()?;
+        // Clear close-on-exec, so that the processes of tests inherit the lock: they run on if this process is killed.
+        fcntl(&folder, FcntlArg::F_SETFD(FdFlag::empty())).map_err(QualifyError::ShareLock)?;
+
+        if !try_lock(&folder) {
+            let description = format!(
+                "waiting for another `joinder qualify` in {}, or for its last test",
+                self.path.display()
+            );
+            show_message(&description);
+            wait_for_lock(&folder, &description, stop).await?;
+        }
+        Ok(folder)
+    }
+
+    /// Creates the folder if it is missing, and opens the folder itself as a file, so that it can be locked.
+    fn create_and_open(&self) -> Result<File, QualifyError> {
         let path = &self.path;
         std::fs::create_dir_all(path).map_err(|source| QualifyError::CreateFolder {
             path: path.clone(),
             source,
         })?;
-        let folder = File::open(path).map_err(|source| QualifyError::OpenFolder {
+        File::open(path).map_err(|source| QualifyError::OpenFolder {
             path: path.clone(),
             source,
-        })?;
-        // Clear close-on-exec, so that the processes of tests inherit the lock: they run on if this process is killed.
-        fcntl(&folder, FcntlArg::F_SETFD(FdFlag::empty())).map_err(QualifyError::ShareLock)?;
-
-        if try_lock(&folder) {
-            return Ok(folder);
-        }
-
-        let description = format!(
-            "waiting for another `joinder qualify` in {}, or for its last test",
-            path.display()
-        );
-        show_message(&description);
-        let options = WaitOptions {
-            limit: FOREVER,
-            interval: LOCK_INTERVAL,
-            stop: stop.soft.clone(),
-        };
-        wait(description, &options, async || {
-            if try_lock(&folder) {
-                Attempt::Done(())
-            } else {
-                Attempt::NotYet("it still runs".into())
-            }
         })
-        .await?;
-        Ok(folder)
     }
 }
 
@@ -145,6 +133,32 @@ impl ComparisonFolder {
 /// so that a file system without locks can be used.
 fn try_lock(folder: &File) -> bool {
     !matches!(folder.try_lock(), Err(TryLockError::WouldBlock))
+}
+
+/// Tries to lock the folder again and again, until that succeeds or the user presses Ctrl-C. `description` names the wait
+/// in the error.
+async fn wait_for_lock(folder: &File, description: &str, stop: &Stop) -> Result<(), WaitError> {
+    let options = WaitOptions {
+        limit: FOREVER,
+        interval: LOCK_INTERVAL,
+        stop: stop.soft.clone(),
+    };
+    wait(description, &options, async || {
+        if try_lock(folder) {
+            Attempt::Done(())
+        } else {
+            Attempt::NotYet("it still runs".into())
+        }
+    })
+    .await
+}
+
+/// Replaces everything but ASCII letters, digits and dots with dashes.
+fn to_file_name(text: &str) -> String {
+    text.replace(
+        |character: char| !character.is_ascii_alphanumeric() && character != '.',
+        "-",
+    )
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! The node images of the two sides.
 
-use super::candidate::Side;
+use super::candidate::{Candidate, Side};
 use super::comparison::Comparison;
 use super::error::QualifyError;
 use crate::event::UsedImage;
@@ -44,47 +44,62 @@ impl ImagePair {
     }
 }
 
-/// Gets the node image for one side of the comparison: the one that the user has named, or else that of the release. If
-/// earlier rounds of the release are recorded, it gets their version of etcd, so that they still count.
-///
-/// Fails if the image does not have the expected version, or if a custom build stands in for a release.
+/// Pulls or builds the node image for one side of the comparison, the new or the old version, and checks that it is what
+/// the user has asked for.
 async fn provide_image(
     comparison: &Comparison,
     side: Side,
     provider: &ImageProvider<'_>,
 ) -> Result<UsedImage, QualifyError> {
     let candidate = comparison.candidate(side);
-    let version = &candidate.version;
-    let image = match (&candidate.image, comparison.etcd_version(side)) {
-        (Some(name), _) => provider.named_image(name).await?,
-        (None, Some(etcd)) => {
+    let used_image = if let Some(name) = &candidate.image {
+        let image = provider.named_image(name).await?;
+        // Whether an image counts as a custom build depends on its name, so keep the one that the user has given.
+        describe_node_image(&image, name, provider).await?
+    } else {
+        let recorded_etcd = comparison.etcd_version(side);
+        provide_release_image(&candidate.version, recorded_etcd, provider).await?
+    };
+    check_image(used_image, candidate)
+}
+
+/// Pulls or builds the node image of a release of Kubernetes. `recorded_etcd` is the version of etcd that earlier tests
+/// of this release ran with, if there are any. The image gets the same one, so that their results still count.
+async fn provide_release_image(
+    version: &str,
+    recorded_etcd: Option<&str>,
+    provider: &ImageProvider<'_>,
+) -> Result<UsedImage, QualifyError> {
+    let image = match recorded_etcd {
+        Some(etcd) => {
             (provider.on_progress)(&format!(
                 "{version} continues with etcd {etcd}, as in the ledger"
             ));
             provider.node_image(Some(version), Some(etcd)).await?
         }
-        (None, None) => provider.release_image(version).await?,
+        None => provider.release_image(version).await?,
     };
+    Ok(describe_node_image(&image, image_reference(&image), provider).await?)
+}
 
-    // Whether an image counts as a custom build depends on the name by which the tests get it, so keep the user's name.
-    let name = candidate
-        .image
-        .as_deref()
-        .unwrap_or_else(|| image_reference(&image));
-    let used_image = describe_node_image(&image, name, provider).await?;
-
-    if used_image.kubernetes != *version {
+/// Returns the image if it fits what the user wants to test. It is refused if it has another version of Kubernetes, or if
+/// it is a custom build although the user has asked for the release.
+fn check_image(image: UsedImage, wanted: &Candidate) -> Result<UsedImage, QualifyError> {
+    if image.kubernetes != wanted.version {
         return Err(QualifyError::WrongVersion {
-            image: used_image.name,
-            actual: used_image.kubernetes,
-            expected: version.clone(),
+            image: image.name,
+            actual: image.kubernetes,
+            expected: wanted.version.clone(),
         });
     }
-    if candidate.image.is_none() && used_image.custom_id.is_some() {
+
+    let wants_release = wanted.image.is_none();
+    let is_custom_build = image.custom_id.is_some();
+    if wants_release && is_custom_build {
         return Err(QualifyError::NotTheRelease {
-            version: version.clone(),
-            image: used_image.name,
+            version: wanted.version.clone(),
+            image: image.name,
         });
     }
-    Ok(used_image)
+    Ok(image)
 }

@@ -49,6 +49,8 @@ enum Conclusion {
 }
 
 impl Conclusion {
+    /// Reduces the conclusion in the page's headline to the coarser result that decides the exit code of `joinder
+    /// qualify`.
     fn finding(self) -> Finding {
         match self {
             Self::NewProblems(_) => Finding::Worse,
@@ -104,11 +106,13 @@ impl Section {
             return Self::NoResult;
         }
         if !new.has_failures() {
-            let is_fixed = old.makes_passes_unlikely(new.passed);
+            // It counts as fixed if the old version fails too often for these passes to be luck.
+            let is_fixed = old.is_fixed_by_passes(new.passed);
             return if is_fixed { Self::Fixed } else { Self::Passed };
         }
 
-        // A failure needs a result of the old version to compare it with. Only the upgrade test never has one.
+        // A failure needs a result of the old version to compare it with. The test that upgrades from the old version
+        // to the new one is exempt, because it cannot run with the old version alone.
         if old.conclusive_count() == 0 && !test.is_upgrade {
             Self::NoResult
         } else if new.is_worse_than(&old) {
@@ -256,10 +260,14 @@ impl<'a> PageWriter<'a> {
         )
     }
 
+    /// The page's warnings, as Markdown paragraphs: about a compared version of Kubernetes that is newer than joinder
+    /// knows, and about recorded results that were left out.
     fn warnings(&self) -> String {
         let mut text = String::new();
         for side in Side::BOTH {
-            if let Some(warning) = unknown_minor_warning(&self.comparison.candidate(side).version) {
+            if let Some(warning) =
+                warn_of_newer_kubernetes(&self.comparison.candidate(side).version)
+            {
                 let _ = writeln!(text, "\nWarning: {warning}");
             }
         }
@@ -269,6 +277,8 @@ impl<'a> PageWriter<'a> {
         text
     }
 
+    /// The main part of the page, in Markdown: a section for each kind of result. Tests with a failure are explained
+    /// one by one, and the others are listed in a table.
     fn test_sections(&self) -> String {
         let mut text = String::new();
         for (section, tests) in &self.sections {
@@ -411,10 +421,12 @@ fn issue_url(issue: &str) -> String {
     format!("https://github.com/{path}")
 }
 
-/// A warning if this version of Kubernetes is newer than the newest minor version whose kubeadm's output joinder knows.
-fn unknown_minor_warning(version: &str) -> Option<String> {
+/// A warning if a version of Kubernetes, such as `v1.38.0`, is newer than any whose kubeadm output joinder can parse.
+/// `None` if it is not, or if the text is no version.
+fn warn_of_newer_kubernetes(version: &str) -> Option<String> {
     let semver::Version { major, minor, .. } = version.trim_start_matches('v').parse().ok()?;
-    if (major, minor) <= (1, NEWEST_KNOWN_MINOR) {
+    let newest_known = (1, NEWEST_KNOWN_MINOR);
+    if (major, minor) <= newest_known {
         return None;
     }
 
@@ -430,43 +442,63 @@ struct TimedOperation {
     times: TimeComparison,
 }
 
-/// Reads the time of an operation from a round.
-type ReadMilliseconds = fn(&LedgerEntry) -> Option<u64>;
+/// The operations whose times are compared.
+#[derive(Clone, Copy)]
+enum ComparedOperation {
+    Init,
+    Joins,
+}
 
-const TIMED_OPERATIONS: [(&str, ReadMilliseconds); 2] = [
-    ("`kubeadm init`", |round| round.millis.init),
-    ("the joins", |round| round.millis.joins),
-];
+impl ComparedOperation {
+    /// Its name on the page, in Markdown.
+    fn name(self) -> &'static str {
+        match self {
+            Self::Init => "`kubeadm init`",
+            Self::Joins => "the joins",
+        }
+    }
 
-/// Compares how long `kubeadm init` and the joins took with the two versions, in the passed rounds of the first test.
-/// An operation with too few rounds is left out.
+    fn duration_in(self, round: &LedgerEntry) -> Option<Duration> {
+        let milliseconds = match self {
+            Self::Init => round.millis.init,
+            Self::Joins => round.millis.joins,
+        };
+        milliseconds.map(Duration::from_millis)
+    }
+}
+
+/// Compares how long `kubeadm init` and the joins took with the two versions. The times are those of the first test, which
+/// is repeated for this purpose. An operation with too few measurements is left out.
 fn compare_times(comparison: &Comparison) -> Vec<TimedOperation> {
     let Some(test) = comparison.tests().first() else {
         return Vec::new();
     };
 
-    let mut operations = Vec::new();
-    for (name, read_milliseconds) in TIMED_OPERATIONS {
-        let new = times_of_passed_rounds(comparison.rounds(test, Side::New), read_milliseconds);
-        let old = times_of_passed_rounds(comparison.rounds(test, Side::Old), read_milliseconds);
-        if let Some(times) = TimeComparison::new(&new, &old) {
-            operations.push(TimedOperation { name, times });
+    let mut timed_operations = Vec::new();
+    for operation in [ComparedOperation::Init, ComparedOperation::Joins] {
+        let new_times = times_of_passed_rounds(comparison.rounds(test, Side::New), operation);
+        let old_times = times_of_passed_rounds(comparison.rounds(test, Side::Old), operation);
+        if let Some(times) = TimeComparison::new(&new_times, &old_times) {
+            let name = operation.name();
+            timed_operations.push(TimedOperation { name, times });
         }
     }
-    operations
+    timed_operations
 }
 
+/// How long an operation took in each of these recorded executions (rounds) of a test that has passed.
 fn times_of_passed_rounds<'a>(
     rounds: impl Iterator<Item = &'a LedgerEntry>,
-    read_milliseconds: ReadMilliseconds,
+    operation: ComparedOperation,
 ) -> Vec<Duration> {
     rounds
         .filter(|round| round.outcome == RoundOutcome::Passed)
-        .filter_map(read_milliseconds)
-        .map(Duration::from_millis)
+        .filter_map(|round| operation.duration_in(round))
         .collect()
 }
 
+/// Says in one line how the speed of the new version compares with that of the old one, such as "slower in the joins",
+/// or why it was not compared.
 fn summarize_times(operations: &[TimedOperation]) -> String {
     if operations.is_empty() {
         return format!("not compared, which takes {MIN_TIMED_ROUNDS} rounds with each version");

@@ -63,9 +63,9 @@ impl<'a> TestResults<'a> {
             || self.find_regression(old).is_some()
     }
 
-    /// Whether, at the failure rate of these results, it would be unlikely for `passes` rounds in a row to pass by
-    /// chance. If another version has passed that often, it has probably fixed the failure.
-    pub(super) fn makes_passes_unlikely(&self, passes: usize) -> bool {
+    /// Whether the failure in these results is probably fixed in another version that has passed `passes` times and
+    /// never failed. That is so if, at the failure rate of these results, so many passes in a row would be unlikely.
+    pub(super) fn is_fixed_by_passes(&self, passes: usize) -> bool {
         if !self.has_failures() {
             return false;
         }

@@ -20,6 +20,8 @@ use crate::sys::stop::Stop;
 
 /// Time for a run to remove its cluster after a signal.
 const GRACE_PERIOD: Duration = Duration::from_mins(3);
+/// The name of the cluster that each test creates.
+const CLUSTER_NAME: &str = "qualify";
 
 /// What all rounds of a comparison need.
 pub(crate) struct RoundRunner<'a> {
@@ -60,15 +62,17 @@ impl RoundRunner<'_> {
         Ok(())
     }
 
-    /// Runs one test with one version, as a child process that appends its result to the ledger. Then reads the ledger
-    /// again, and updates the page. Returns whether the ledger has got that result.
+    /// Runs one test once with one of the two compared versions (a round), in a child process that appends its result
+    /// to the ledger file. Then reads the ledger again, and updates the comparison's page. Returns whether the child
+    /// has recorded a result.
     async fn run_round(
         &self,
         comparison: &mut Comparison,
         round: Round,
     ) -> Result<bool, QualifyError> {
         let test = comparison.test(round.test_index).clone();
-        let round_number = comparison.round_count(&test, round.side) + 1;
+        let earlier_rounds = comparison.round_count(&test, round.side);
+        let round_number = earlier_rounds + 1;
         let paths = self
             .folder
             .round_paths(&test, self.images.get(round.side), round_number);
@@ -78,7 +82,8 @@ impl RoundRunner<'_> {
 
         self.folder.read_rounds(comparison)?;
         self.folder.write_page(comparison)?;
-        let has_result = comparison.round_count(&test, round.side) >= round_number;
+
+        let has_result = comparison.round_count(&test, round.side) > earlier_rounds;
         if !has_result && !self.stop.soft.is_cancelled() {
             (self.show_message)(&format!(
                 "warning: this test gave no result ({exit}): see {}",
@@ -88,8 +93,8 @@ impl RoundRunner<'_> {
         Ok(has_result)
     }
 
-    /// The `joinder run` that executes a test with the image of one side, and appends the result to the comparison's
-    /// ledger. The upgrade test starts with the old image instead, and upgrades to the tested one.
+    /// Builds the `joinder run` command that executes a test with one of the two compared versions (`side`), and
+    /// appends the result to the comparison's ledger file.
     fn program_for(
         &self,
         test: &Test,
@@ -97,20 +102,19 @@ impl RoundRunner<'_> {
         artifacts: &Path,
     ) -> Result<Program, QualifyError> {
         let tested_image = self.images.get(side);
+        // The upgrade test starts with the old version, and upgrades to the tested one.
         let initial_image = if test.is_upgrade {
             self.images.get(Side::Old)
         } else {
             tested_image
         };
+        let version = &tested_image.kubernetes;
+        let upgrade_image = Some(tested_image.name.as_str());
 
-        let mut args = test.arguments(
-            &tested_image.kubernetes,
-            &initial_image.name,
-            Some(&tested_image.name),
-        );
+        let mut args = test.arguments(version, &initial_image.name, upgrade_image);
         args.extend([
             "--name".to_owned(),
-            "qualify".to_owned(),
+            CLUSTER_NAME.to_owned(),
             "--artifacts".to_owned(),
             artifacts.display().to_string(),
             "--ledger".to_owned(),

@@ -9,6 +9,10 @@ use super::timing::MIN_TIMED_ROUNDS;
 pub(super) const MAX_TIMED_ROUNDS: usize = 20;
 /// This many tests are compared completely before the others start, because the budget may not be enough for all.
 pub(super) const PRIORITY_TESTS: usize = 12;
+/// Rounds of a test with one version, unless there is a reason to repeat it.
+const MIN_ROUNDS: usize = 1;
+/// The first test is the one whose times are compared.
+const TIMED_TEST_INDEX: usize = 0;
 
 /// One execution of a test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,10 +21,11 @@ pub(crate) struct Round {
     pub(crate) side: Side,
 }
 
-/// Chooses which test runs next, and with which version; `None` if the comparison is complete. `excluded` are rounds
-/// that were tried and left no result.
+/// Chooses which test runs next, and with which version (together, a round); `None` if the comparison is complete.
+/// `excluded` are rounds that were tried and left no result.
 ///
-/// Time may run out, so the most valuable tests are compared completely first, and only then all the others.
+/// Time may run out, so there are two stages. The first covers only the most valuable tests, which are at the start of
+/// the list, and as few repetitions as are needed to compare times. The second covers everything.
 pub(crate) fn next_round(comparison: &Comparison, excluded: &[Round]) -> Option<Round> {
     let total_test_count = comparison.tests().len();
     let priority_stage = Stage {
@@ -56,16 +61,19 @@ impl Stage<'_> {
             .or_else(|| self.next_to_compare_times())
     }
 
-    /// The first round that is missing to find new problems. Each test has to run with the new version and, if it fails
-    /// there, also with the old one. A failure that is not a known bug may be chance, and needs several rounds of each.
+    /// Chooses the next execution (round) of a test that is needed to find out whether the new version has new
+    /// problems; `None` if no such round is missing.
+    ///
+    /// Each test has to run with the new version and, if it fails there, also with the old one.
     fn next_to_find_problems(&self) -> Option<Round> {
         for test_index in 0..self.test_count {
             let test = self.comparison.test(test_index);
             let new_results = self.comparison.results(test, Side::New);
+            // A failure that is not a known bug may be chance, so it has to be confirmed.
             let required_rounds = if new_results.has_unknown_failure() {
                 CONFIRMATION_ROUNDS
             } else {
-                1
+                MIN_ROUNDS
             };
 
             let with_new = Round {
@@ -89,36 +97,39 @@ impl Stage<'_> {
         None
     }
 
-    /// The first test that has no result with the old version yet. The upgrade test never runs with that version alone.
+    /// Chooses the first test that has no result with the old version yet, to run it with that version. The test that
+    /// upgrades from the old version to the new one is skipped, because it cannot run with the old one alone.
     fn next_with_old_version(&self) -> Option<Round> {
         for test_index in 0..self.test_count {
+            let test = self.comparison.test(test_index);
             let round = Round {
                 test_index,
                 side: Side::Old,
             };
-            if !self.comparison.test(test_index).is_upgrade && self.needs_another_round(round, 1) {
+            if !test.is_upgrade && self.needs_another_round(round, MIN_ROUNDS) {
                 return Some(round);
             }
         }
         None
     }
 
-    /// The next repetition of the first test, whose times are compared. The version with fewer rounds is next, so that
-    /// the two take turns. `None` once both have enough rounds.
+    /// Chooses the next repetition (round) of the one test whose times are compared between the two versions. The version
+    /// with fewer rounds is next, so that the two take turns. `None` once both have enough.
     fn next_to_compare_times(&self) -> Option<Round> {
-        let first_test = self.comparison.tests().first()?;
-        if first_test.is_upgrade {
+        let timed_test = self.comparison.tests().get(TIMED_TEST_INDEX)?;
+        // An upgrade uses both versions, so its times belong to neither.
+        if timed_test.is_upgrade {
             return None;
         }
 
-        let rounds = Side::BOTH.map(|side| Round {
-            test_index: 0,
+        let one_round_per_version = Side::BOTH.map(|side| Round {
+            test_index: TIMED_TEST_INDEX,
             side,
         });
-        rounds
+        one_round_per_version
             .into_iter()
             .filter(|round| self.needs_another_round(*round, self.timed_rounds))
-            .min_by_key(|round| self.comparison.round_count(first_test, round.side))
+            .min_by_key(|round| self.comparison.round_count(timed_test, round.side))
     }
 
     /// Whether a test should run again with this version: it has fewer than `required` rounds that passed or failed. It

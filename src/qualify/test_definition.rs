@@ -15,8 +15,8 @@ pub(crate) struct Test {
     pub(super) is_upgrade: bool,
     /// It runs `kubeadm upgrade` by the step `upgrade`.
     pub(super) has_upgrade_step: bool,
-    /// It has the variable `kubernetes`. An image alone would not change the version that it upgrades to.
-    pub(super) takes_version: bool,
+    /// If so, that variable has to be set too: an image alone would not change the version that the test upgrades to.
+    pub(super) has_kubernetes_variable: bool,
 }
 
 impl Test {
@@ -45,7 +45,7 @@ impl Test {
         {
             arguments.extend(["--upgrade-image".to_owned(), upgrade_image.to_owned()]);
         }
-        if self.takes_version {
+        if self.has_kubernetes_variable {
             arguments.extend(["--var".to_owned(), format!("kubernetes={version}")]);
         }
         arguments.extend_from_slice(&self.options);

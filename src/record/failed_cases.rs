@@ -13,46 +13,39 @@ const FAILURE_EXIT_CODES: [u8; 2] = [100, 102];
 
 /// A case to be run again.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct FailedCase {
-    pub name: String,
+pub(crate) struct FailedCase {
+    pub(crate) name: String,
     /// As given on the command line; empty if the case did not come from a file.
-    pub file: String,
-    pub matrix_values: Vec<(String, String)>,
-    pub seed: u64,
+    pub(crate) file: String,
+    pub(crate) matrix_values: Vec<(String, String)>,
+    pub(crate) seed: u64,
     /// Variables from the command line.
-    pub vars: Vec<(String, String)>,
-    pub repeat_command: String,
+    pub(crate) vars: Vec<(String, String)>,
+    pub(crate) repeat_command: String,
 }
 
 /// What an earlier run leaves to be run again.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct FailedCases {
+pub(crate) struct FailedCases {
     /// In the order of the run.
-    pub cases: Vec<FailedCase>,
+    pub(crate) cases: Vec<FailedCase>,
     /// What is missing or damaged in its record.
-    pub warnings: Vec<String>,
+    pub(crate) warnings: Vec<String>,
 }
 
 /// Reads which cases of the run in `dir` failed, were inconclusive or never ended, so that they can be run again.
 ///
 /// # Errors
 /// If the events cannot be used, or contain no failure but are incomplete.
-pub fn read_failed_cases(dir: &Path) -> Result<FailedCases, RecordError> {
+pub(crate) fn read_failed_cases(dir: &Path) -> Result<FailedCases, RecordError> {
     let mut progress = RunProgress::default();
     let read_warnings = read_unmasked_events(dir, |entry| progress.apply(entry.event))?;
 
     let has_run_ended = progress.exit_code.is_some();
     let mut warnings = read_warnings.messages(has_run_ended);
-    // a run with --until-fail stops at the first failure
-    let never_started = progress.total.saturating_sub(progress.started.len());
-    if never_started > 0 {
-        warnings.push(format!(
-            "{never_started} of {} cases never started",
-            progress.total
-        ));
-    }
+    warnings.extend(progress.describe_unstarted_cases());
 
-    // "nothing failed" is only believed if the record is complete and agrees with the exit code
+    // "Nothing failed" is only believed if the record is complete and agrees with the run's exit code.
     if progress.not_passed.is_empty() {
         let path = dir.join(EVENTS_FILE);
         if let Some(exit_code) = progress.exit_code
@@ -74,7 +67,7 @@ pub fn read_failed_cases(dir: &Path) -> Result<FailedCases, RecordError> {
 /// The cases of a run, by their indexes.
 #[derive(Default)]
 struct RunProgress {
-    total: usize,
+    planned_count: usize,
     started: BTreeSet<usize>,
     not_passed: BTreeMap<usize, FailedCase>,
     exit_code: Option<u8>,
@@ -95,7 +88,7 @@ impl RunProgress {
                 repeat_command,
                 ..
             } => {
-                self.total = case_count;
+                self.planned_count = case_count;
                 self.started.insert(index);
                 let case = FailedCase {
                     name,
@@ -107,6 +100,7 @@ impl RunProgress {
                 };
                 self.not_passed.insert(index, case);
             }
+            // The case has passed: no task has failed, and nothing was inconclusive.
             Event::CaseFinished {
                 index,
                 failed_task: None,
@@ -117,6 +111,15 @@ impl RunProgress {
             }
             Event::RunFinished { exit_code, .. } => self.exit_code = Some(exit_code),
             _ => {}
+        }
+    }
+
+    /// A warning if some of the planned cases never started, as when `--until-fail` has ended the run early.
+    fn describe_unstarted_cases(&self) -> Option<String> {
+        let planned = self.planned_count;
+        match planned.saturating_sub(self.started.len()) {
+            0 => None,
+            unstarted => Some(format!("{unstarted} of {planned} cases never started")),
         }
     }
 }

@@ -6,7 +6,8 @@ use crate::sys::secret;
 use crate::text::style::shorten_middle;
 
 /// joinder never writes longer lines.
-const MAX_LINE_BYTES: u64 = 64 << 20;
+const MAX_LINE_MIB: u64 = 64;
+const MAX_LINE_BYTES: u64 = MAX_LINE_MIB * 1_024 * 1_024;
 /// serde quotes the value that it refuses, and lists all that it would accept.
 const MAX_CAUSE_CHARS: usize = 160;
 
@@ -17,8 +18,10 @@ pub(crate) struct Line {
     pub(crate) is_complete: bool,
 }
 
-/// Reads the next line; `None` at the end of the file. Of a line longer than [`MAX_LINE_BYTES`], only the start is kept, and the rest is
-/// skipped.
+/// Reads the next line; `None` at the end of the file. Of a line longer than [`MAX_LINE_BYTES`], only the start is
+/// kept, and the rest is skipped.
+///
+/// A line is incomplete if the file ends in the middle of it, as it does when its writer was killed.
 pub(crate) fn read_line(reader: &mut impl BufRead) -> io::Result<Option<Line>> {
     let mut bytes = Vec::new();
     let length = reader
@@ -32,6 +35,7 @@ pub(crate) fn read_line(reader: &mut impl BufRead) -> io::Result<Option<Line>> {
     let has_line_feed = bytes.ends_with(b"\n");
     let is_cut_at_limit = !has_line_feed && bytes.len() as u64 == MAX_LINE_BYTES;
     let is_complete = if is_cut_at_limit {
+        // If the file goes on after the limit, the line counts as too long, and not as incomplete.
         let skipped_bytes = reader.skip_until(b'\n')?;
         skipped_bytes > 0
     } else {
@@ -44,10 +48,7 @@ pub(crate) fn read_line(reader: &mut impl BufRead) -> io::Result<Option<Line>> {
 /// otherwise it gives serde's `error`, shortened and without secrets.
 pub(crate) fn describe_error(line: &[u8], error: &serde_json::Error) -> String {
     if line.len() as u64 >= MAX_LINE_BYTES {
-        return format!(
-            "it exceeds the limit of {} MiB for a line",
-            MAX_LINE_BYTES >> 20
-        );
+        return format!("it exceeds the limit of {MAX_LINE_MIB} MiB for a line");
     }
     if let Some(explanation) = explain_reformatting(line.trim_ascii()) {
         return explanation.to_owned();

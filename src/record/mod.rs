@@ -9,9 +9,9 @@ mod read;
 mod warnings;
 mod write;
 
-pub use error::RecordError;
-pub use failed_cases::{FailedCase, FailedCases, read_failed_cases};
-pub use read::{events_file, read_events};
+pub(crate) use error::RecordError;
+pub(crate) use failed_cases::{FailedCase, FailedCases, read_failed_cases};
+pub(crate) use read::{events_file, read_events};
 pub(crate) use write::{FinishError, RecordWriter};
 
 pub(crate) const EVENTS_FILE: &str = "events.jsonl";

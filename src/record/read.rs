@@ -23,7 +23,7 @@ struct Header {
 
 /// Calls `on_event` with each event of the run in `dir`, in order and with secrets masked. Lines that cannot be read are skipped, and
 /// counted in the result.
-pub fn read_events(
+pub(crate) fn read_events(
     dir: &Path,
     mut on_event: impl FnMut(&EventRecord),
 ) -> Result<ReadWarnings, RecordError> {
@@ -31,7 +31,7 @@ pub fn read_events(
 }
 
 /// The record in a run's folder. It may have been compressed since.
-pub fn events_file(dir: &Path) -> PathBuf {
+pub(crate) fn events_file(dir: &Path) -> PathBuf {
     let plain = dir.join(EVENTS_FILE);
     let compressed = dir.join(COMPRESSED_EVENTS_FILE);
     if !plain.exists() && compressed.exists() {
@@ -109,14 +109,16 @@ impl LineParser {
         }
     }
 
-    /// Counts events that are repeated, out of order or missing, by their numbers, which go up by one in a complete record.
+    /// Takes the sequence number of the event that was just read, and counts the events that are repeated, out of order or
+    /// missing. In a complete record, each event's number is one higher than that of the event before it.
     fn track_sequence(&mut self, seq: u64) {
         if seq <= self.highest_seq {
             self.warnings.out_of_order_events += 1;
             return;
         }
 
-        let skipped = usize::try_from(seq - self.highest_seq - 1).unwrap_or(usize::MAX);
+        let expected_seq = self.highest_seq + 1;
+        let skipped = usize::try_from(seq - expected_seq).unwrap_or(usize::MAX);
         self.warnings.skipped_numbers = self.warnings.skipped_numbers.saturating_add(skipped);
         self.highest_seq = seq;
     }
@@ -147,9 +149,10 @@ impl LineParser {
             return;
         }
 
-        // a file of one line is only taken for a cut-off record if that line is the beginning of valid JSON
-        let is_cut_off = !line.is_complete && (self.has_read_event || error.is_eof());
-        if is_cut_off {
+        // Any file may lack its last line feed. That only points to a killed run if the file looks like a record.
+        let is_start_of_valid_json = error.is_eof();
+        let looks_like_record = self.has_read_event || is_start_of_valid_json;
+        if !line.is_complete && looks_like_record {
             self.warnings.is_last_line_incomplete = true;
         } else if is_unknown_variant(error) {
             self.warnings.unknown_events += 1;
@@ -183,7 +186,7 @@ impl LineParser {
     }
 }
 
-/// serde has no other way to say so than its text.
+/// Whether the JSON names an enum variant that this version lacks. serde only says so in the error's text.
 fn is_unknown_variant(error: &serde_json::Error) -> bool {
     error.to_string().starts_with("unknown variant")
 }

@@ -3,7 +3,7 @@
 use super::error::{DamagedLine, NoEventReason};
 
 #[derive(Debug, Default)]
-pub struct ReadWarnings {
+pub(crate) struct ReadWarnings {
     pub(super) unknown_events: usize,
     pub(super) damaged_lines: usize,
     pub(super) first_damaged_line: Option<DamagedLine>,
@@ -14,10 +14,25 @@ pub struct ReadWarnings {
 }
 
 impl ReadWarnings {
-    /// One sentence for each kind of defect that was found in the record. `has_run_ended` says whether it has the run's last event.
+    /// One sentence for each kind of defect that was found in a run's file of events. `has_run_ended` says whether the file
+    /// has the event that ends the run.
     pub(crate) fn messages(&self, has_run_ended: bool) -> Vec<String> {
-        let mut messages = Vec::new();
+        let mut messages = self.describe_skipped_lines();
+        messages.extend(self.describe_sequence_defects());
 
+        if self.is_last_line_incomplete {
+            messages
+                .push("the last line is incomplete: the run was killed, or is still going".into());
+        }
+        if !has_run_ended {
+            messages.push("the run has no end: it was killed, or is still going".into());
+        }
+        messages
+    }
+
+    /// The warnings about lines that could not be read as events: those of an unknown kind, and damaged ones.
+    fn describe_skipped_lines(&self) -> Vec<String> {
+        let mut messages = Vec::new();
         match self.unknown_events {
             0 => {}
             1 => messages
@@ -26,36 +41,27 @@ impl ReadWarnings {
                 "{count} events are of kinds that this version does not know; skipped"
             )),
         }
-        if let Some(first) = &self.first_damaged_line {
-            messages.push(describe_events(
-                self.damaged_lines,
-                &format!("damaged; skipped ({first})"),
-            ));
+        if let Some(first_line) = &self.first_damaged_line {
+            let problem = format!("damaged; skipped ({first_line})");
+            messages.push(describe_events(self.damaged_lines, &problem));
         }
+        messages
+    }
 
-        // unknown and damaged events also leave gaps in the numbers, and are reported above
-        let missing_events = self
-            .skipped_numbers
-            .saturating_sub(self.unknown_events + self.damaged_lines);
+    /// The warnings about events that are missing, repeated or out of order, as their sequence numbers show.
+    fn describe_sequence_defects(&self) -> Vec<String> {
+        // Unreadable lines also leave gaps in the numbers, but have their own warnings.
+        let unreadable_lines = self.unknown_events + self.damaged_lines;
+        let missing_events = self.skipped_numbers.saturating_sub(unreadable_lines);
+
+        let mut messages = Vec::new();
         if missing_events > 0 {
-            messages.push(describe_events(
-                missing_events,
-                "missing; the report is incomplete",
-            ));
+            let problem = "missing; the report is incomplete";
+            messages.push(describe_events(missing_events, problem));
         }
         if self.out_of_order_events > 0 {
-            messages.push(describe_events(
-                self.out_of_order_events,
-                "repeated or out of order; the report may be wrong",
-            ));
-        }
-
-        if self.is_last_line_incomplete {
-            messages
-                .push("the last line is incomplete: the run was killed, or is still going".into());
-        }
-        if !has_run_ended {
-            messages.push("the run has no end: it was killed, or is still going".into());
+            let problem = "repeated or out of order; the report may be wrong";
+            messages.push(describe_events(self.out_of_order_events, problem));
         }
         messages
     }

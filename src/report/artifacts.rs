@@ -27,7 +27,7 @@ pub(crate) enum ArtifactsError {
 }
 
 /// Writes a run's artifacts. An error does not end the run; the first one is reported at its end.
-pub struct ArtifactsWriter {
+pub(crate) struct ArtifactsWriter {
     dir: PathBuf,
     record: RecordWriter,
     logs: TaskLogs,
@@ -38,7 +38,7 @@ pub struct ArtifactsWriter {
 
 impl ArtifactsWriter {
     /// Creates the folder if needed, and starts `events.jsonl` in it.
-    pub fn create(dir: &Path) -> io::Result<Self> {
+    pub(crate) fn create(dir: &Path) -> io::Result<Self> {
         fs::create_dir_all(dir).map_err(|error| with_path(&error, dir))?;
         let record = RecordWriter::create(dir).map_err(|error| with_path(&error, dir))?;
 
@@ -53,7 +53,7 @@ impl ArtifactsWriter {
     }
 
     /// From now on, also appends each round to this ledger.
-    pub fn open_ledger(&mut self, path: &Path) -> io::Result<()> {
+    pub(crate) fn open_ledger(&mut self, path: &Path) -> io::Result<()> {
         let ledger = LedgerWriter::open(path).map_err(|error| with_path(&error, path))?;
         self.ledger = Some(ledger);
         Ok(())

@@ -3,7 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::case_queries::is_one_of_several;
+use super::case_queries::is_one_of_several_cases;
 use super::ci::junit;
 use super::{html, trace};
 use crate::state::{Case, RunState};
@@ -44,7 +44,7 @@ pub(super) fn render_run_files(run: &RunState) -> Vec<ReportFile> {
     if let Some(case) = run.cases().last() {
         files.extend(render_page_and_trace(run, case));
     }
-    if run.cases().any(is_one_of_several) {
+    if run.cases().any(is_one_of_several_cases) {
         files.push(ReportFile {
             path: html::INDEX_FILE.into(),
             content: html::render_index(run),

@@ -7,7 +7,7 @@ use crate::state::{Case, CaseStatus, ExplainedVerdict, RunState, TaskRecord, Tas
 use crate::text::style::join_counts;
 
 /// Whether the case's run has planned other cases too.
-pub(super) fn is_one_of_several(case: &Case) -> bool {
+pub(super) fn is_one_of_several_cases(case: &Case) -> bool {
     case.case_count > 1
 }
 

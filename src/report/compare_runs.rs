@@ -11,15 +11,15 @@ use crate::state::RunState;
 use crate::sys::file::write_atomic;
 
 #[derive(Debug)]
-pub struct RunComparison {
+pub(crate) struct RunComparison {
     /// The page of the first case that both runs have.
-    pub page: PathBuf,
+    pub(crate) page: PathBuf,
     /// Problems with the events of the other run.
-    pub warnings: Vec<String>,
+    pub(crate) warnings: Vec<String>,
 }
 
 #[derive(Debug, Error)]
-pub enum CompareError {
+pub(crate) enum CompareError {
     #[error(transparent)]
     Events(#[from] RecordError),
     #[error(
@@ -30,41 +30,67 @@ pub enum CompareError {
     Write(PathBuf, #[source] io::Error),
 }
 
-/// Compares cases of the same name, and writes the pages into `dir`. Two runs of one case each are compared whatever their names are.
-pub fn compare_runs(dir: &Path, other_dir: &Path) -> Result<RunComparison, CompareError> {
+/// Writes a page into `dir` for each case that the runs in `dir` and `other_dir` have in common, which
+/// shows its two executions side by side.
+pub(crate) fn compare_runs(dir: &Path, other_dir: &Path) -> Result<RunComparison, CompareError> {
     let run = RecordedRun::read(dir)?;
     let other_run = RecordedRun::read(other_dir)?;
-    let ignores_names = run.cases.len() == 1 && other_run.cases.len() == 1;
 
-    let mut first_page = None;
-    for recorded in &run.cases {
-        let counterpart = other_run
-            .cases
-            .iter()
-            .find(|other| ignores_names || other.case.name == recorded.case.name);
-        let Some(counterpart) = counterpart else {
-            continue;
-        };
-
-        let path = dir.join(&recorded.case.folder).join(COMPARISON_FILE);
-        render_comparison(recorded, counterpart)
-            .and_then(|page| write_atomic(&path, &page, 0o644))
-            .map_err(|error| CompareError::Write(path.clone(), error))?;
-        first_page.get_or_insert(path);
+    let mut pages = Vec::new();
+    for (case, other_case) in pair_cases(&run.cases, &other_run.cases) {
+        pages.push(write_comparison(dir, case, other_case)?);
     }
-
-    let Some(page) = first_page else {
+    let Some(first_page) = pages.into_iter().next() else {
         return Err(CompareError::NothingInCommon(
             dir.to_owned(),
             other_dir.to_owned(),
         ));
     };
+
     let warnings = other_run
         .warnings
         .iter()
         .map(|warning| format!("{}: {warning}", other_dir.display()))
         .collect();
-    Ok(RunComparison { page, warnings })
+    Ok(RunComparison {
+        page: first_page,
+        warnings,
+    })
+}
+
+/// Pairs the cases of two runs by their names. If each run has only one case, these two are paired
+/// whatever their names are.
+fn pair_cases<'a>(
+    cases: &'a [CaseWithRun],
+    other_cases: &'a [CaseWithRun],
+) -> Vec<(&'a CaseWithRun, &'a CaseWithRun)> {
+    if let ([only], [other_only]) = (cases, other_cases) {
+        return vec![(only, other_only)];
+    }
+
+    let mut pairs = Vec::new();
+    for recorded in cases {
+        let name = &recorded.case.name;
+        if let Some(other) = other_cases.iter().find(|other| other.case.name == *name) {
+            pairs.push((recorded, other));
+        }
+    }
+    pairs
+}
+
+/// Writes the page that compares two cases into the folder of the first one, and returns its path.
+fn write_comparison(
+    run_dir: &Path,
+    recorded: &CaseWithRun,
+    other: &CaseWithRun,
+) -> Result<PathBuf, CompareError> {
+    const READABLE_BY_ALL: u32 = 0o644;
+
+    let path = run_dir.join(&recorded.case.folder).join(COMPARISON_FILE);
+    render_comparison(recorded, other)
+        .and_then(|page| write_atomic(&path, &page, READABLE_BY_ALL))
+        .map_err(|error| CompareError::Write(path.clone(), error))?;
+    Ok(path)
 }
 
 struct RecordedRun {

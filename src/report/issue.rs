@@ -7,6 +7,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::case_queries::task_verdicts;
+use super::optional_text::prefix_unless_empty;
 use crate::event::{
     Event, EventRecord, FaultStatus, INVARIANTS_TASK, Judgement, MemberMilestone, Verdict,
 };
@@ -15,7 +16,6 @@ use crate::state::{Case, CaseStatus, RunState};
 use crate::sys::clock::{Stamp, human_duration};
 use crate::sys::shell;
 use crate::text::markdown::{code_block, code_cell, escape_markdown};
-use crate::text::style::surround_nonempty;
 
 const MAX_KUBEADM_LINES: usize = 20;
 /// Later rows of the table of what happened are left out.
@@ -23,17 +23,17 @@ const MAX_HISTORY_ROWS: usize = 100;
 
 /// The text of an issue about a failed case.
 #[derive(Debug)]
-pub struct Issue {
-    pub markdown: String,
+pub(crate) struct Issue {
+    pub(crate) markdown: String,
     /// Problems with the run's record.
-    pub warnings: Vec<String>,
+    pub(crate) warnings: Vec<String>,
 }
 
 /// Describes the first failed case of the run in `dir` for a GitHub issue.
 ///
 /// # Errors
 /// If the events cannot be used, or contain no failure.
-pub fn render_issue(dir: &Path) -> Result<Issue, RecordError> {
+pub(crate) fn render_issue(dir: &Path) -> Result<Issue, RecordError> {
     let mut search = FailureSearch::default();
     let read_warnings = read_events(dir, |entry| search.apply(entry))?;
     let has_run_ended = search.run.finished.is_some();
@@ -225,6 +225,8 @@ fn describe_kubeadm_end(exit_code: Option<i32>, error: Option<&str>, duration: D
     }
 }
 
+/// Words for a change of an etcd member, for the table of events in an issue. `None` for the steps
+/// of a learner's catching up, which are too detailed for it.
 fn describe_membership_change(milestone: MemberMilestone) -> Option<&'static str> {
     match milestone {
         MemberMilestone::Announced => Some("is added as a learner"),
@@ -232,9 +234,9 @@ fn describe_membership_change(milestone: MemberMilestone) -> Option<&'static str
         MemberMilestone::Started => Some("has started"),
         MemberMilestone::Promoted => Some("becomes a voter"),
         MemberMilestone::Removed => Some("is removed"),
-        MemberMilestone::PeerActive | MemberMilestone::CaughtUp | MemberMilestone::GatePassed => {
-            None
-        }
+        MemberMilestone::ConnectedToVoters
+        | MemberMilestone::CaughtUp
+        | MemberMilestone::ConnectionsOldEnough => None,
     }
 }
 
@@ -407,7 +409,7 @@ impl Failure<'_> {
         } else {
             format!("{kubernetes}, etcd {etcd}")
         };
-        let custom = surround_nonempty(", with a custom ", &customizations.join(" and "), "");
+        let custom = prefix_unless_empty(", with a custom ", &customizations.join(" and "));
         let engine = match &self.run.info {
             Some(info) => info.engine.as_str(),
             None => "",

@@ -12,6 +12,7 @@ mod html;
 mod issue;
 mod kinder_format;
 mod node_times;
+mod optional_text;
 mod periods;
 mod rebuild;
 mod reporter;
@@ -21,16 +22,17 @@ mod terminal;
 mod trace;
 
 pub(crate) use artifacts::ArtifactsError;
-pub use artifacts::ArtifactsWriter;
-pub use compare_runs::compare_runs;
-pub use issue::{Issue, render_issue};
+pub(crate) use artifacts::ArtifactsWriter;
+pub(crate) use compare_runs::compare_runs;
+pub(crate) use issue::render_issue;
 pub use rebuild::rebuild_report;
 pub(crate) use reporter::ArtifactsResult;
-pub use reporter::Reporter;
+pub(crate) use reporter::Reporter;
 pub use terminal::cluster_snapshot::{
     ClusterSnapshot, ComponentUsage, MemberSnapshot, NodeSnapshot, NodeStatus, SlotSnapshot,
 };
-pub use terminal::event_text::verbose_event_text;
-pub use terminal::kinder_lines::KinderLines;
-pub use terminal::mode::{escape_ci_commands, escape_ci_commands_in_json, sanitize_for_output};
-pub use terminal::watch_output::{WatchDisplay, wait_for_closed_stdout};
+pub(crate) use terminal::event_text::verbose_event_text;
+pub(crate) use terminal::kinder_lines::KinderLines;
+pub(crate) use terminal::mode::sanitize_for_output;
+pub(crate) use terminal::mode::{escape_ci_commands, escape_ci_commands_in_json};
+pub(crate) use terminal::watch_output::{WatchDisplay, wait_for_closed_stdout};

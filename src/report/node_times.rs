@@ -75,7 +75,9 @@ enum Timing {
 }
 
 impl Timing {
-    /// This column's time for one node; `None` if it was not measured.
+    /// The time that one column of the table of times shows for a node: how long an operation took
+    /// on it, or how long its etcd member took from one milestone, such as being added, to another.
+    /// `None` if that was not measured.
     fn for_node(self, cluster: &ClusterState, name: &str, node: &NodeState) -> Option<Duration> {
         match self {
             Self::Operation { on_node, .. } => node.total_duration(on_node),

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use super::case_files::{ReportFile, render_case_files, render_run_files};
-use super::case_queries::is_one_of_several;
+use super::case_queries::is_one_of_several_cases;
 use super::html;
 use super::terminal::summary::render_summary;
 use crate::record::{RecordError, events_file, read_events};
@@ -20,47 +20,56 @@ pub struct RebuiltReport {
     pub warnings: Vec<String>,
 }
 
-/// Recreates the pages, traces and JUnit files of the run in `dir`.
+/// Recreates the pages, traces and JUnit files of the run in `dir` from its recorded events.
 pub fn rebuild_report(dir: &Path) -> Result<RebuiltReport, RecordError> {
     let mut run = RunState::default();
-    let mut last_event_time = Stamp::default();
-    let mut write_result = Ok(());
-    let warnings = read_events(dir, |entry| {
-        run.apply(entry);
-        last_event_time = entry.time;
-        // Write each case's files as soon as it ends, because those of a thousand rounds do not fit
-        // into memory. After an error, nothing more is written.
-        if let Some(case) = run.just_ended()
-            && write_result.is_ok()
-        {
-            write_result = write_files(dir, render_case_files(&run, case, entry.time));
-        }
-    })?;
-    write_result?;
-
+    let warnings = replay_and_write_cases(dir, &mut run)?;
     if run.cases().next().is_none() {
         return Err(RecordError::NoCase {
             path: events_file(dir),
         });
     }
-    // A run that was killed leaves a case without an end.
-    if let Some(unfinished) = &run.current_case {
-        write_files(dir, render_case_files(&run, unfinished, last_event_time))?;
-    }
     write_files(dir, render_run_files(&run))?;
 
-    let first_page = if run.cases().any(is_one_of_several) {
+    let first_page = if run.cases().any(is_one_of_several_cases) {
         html::INDEX_FILE
     } else {
         html::PAGE_FILE
     };
-    let (artifacts, use_colour) = (None, false);
-    let has_run_ended = run.finished.is_some();
+    let artifacts_to_mention = None;
+    let use_colour = false;
     Ok(RebuiltReport {
         page: dir.join(first_page),
-        summary: render_summary(&run, artifacts, use_colour),
-        warnings: warnings.messages(has_run_ended),
+        summary: render_summary(&run, artifacts_to_mention, use_colour),
+        warnings,
     })
+}
+
+/// Applies the events that are recorded in `dir` to `run`, and writes the files of each case. Returns
+/// warnings about defects of the record.
+fn replay_and_write_cases(dir: &Path, run: &mut RunState) -> Result<Vec<String>, RecordError> {
+    let mut last_event_time = Stamp::default();
+    let mut write_result = Ok(());
+    let warnings = read_events(dir, |entry| {
+        run.apply(entry);
+        last_event_time = entry.time;
+        // Write each case's files as soon as it ends, because those of a thousand cases do not fit
+        // into memory. After an error, nothing more is written.
+        if let Some(case) = run.just_ended()
+            && write_result.is_ok()
+        {
+            write_result = write_files(dir, render_case_files(run, case, entry.time));
+        }
+    })?;
+    write_result?;
+
+    // A run that was killed leaves a case without an end.
+    if let Some(unfinished) = &run.current_case {
+        write_files(dir, render_case_files(run, unfinished, last_event_time))?;
+    }
+
+    let has_run_ended = run.finished.is_some();
+    Ok(warnings.messages(has_run_ended))
 }
 
 fn write_files(dir: &Path, files: Vec<ReportFile>) -> Result<(), RecordError> {

@@ -28,7 +28,7 @@ const REFRESH_INTERVAL: Duration = Duration::from_millis(250);
 /// The path of a run's artifacts, or why they are incomplete; `None` if it has none.
 pub(crate) type ArtifactsResult = Option<Result<PathBuf, ArtifactsError>>;
 
-pub struct Reporter {
+pub(crate) struct Reporter {
     artifacts: Option<ArtifactsWriter>,
     mode: OutputMode,
     output: Output,
@@ -49,7 +49,7 @@ impl Output {
 
 impl Reporter {
     /// Shows events in the way that fits the terminal, and records them in `artifacts` if given.
-    pub fn new(artifacts: Option<ArtifactsWriter>, verbose: bool) -> Self {
+    pub(crate) fn new(artifacts: Option<ArtifactsWriter>, verbose: bool) -> Self {
         let mode = OutputMode::detect(verbose);
         let output = match mode.view {
             View::Live => Output::Live(LiveView::new()),

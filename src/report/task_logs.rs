@@ -7,11 +7,12 @@ use std::path::{Path, PathBuf};
 
 use super::case_queries::{expected_and_actual, find_task, is_group};
 use super::kinder_format::{format_go_duration, is_kinder_case};
+use super::optional_text::suffix_unless_empty;
 use super::task_names::{kinder_log_file_name, log_file_name, numbered_name};
 use crate::event::{Event, EventRecord, Outcome, TaskPlan};
-use crate::state::{Case, TaskRecord, TaskState};
+use crate::state::{Case, ExplainedVerdict, TaskRecord, TaskState};
 use crate::sys::clock::human_duration;
-use crate::text::style::{make_printable, one_line, surround_nonempty, verdict_label};
+use crate::text::style::{make_printable, one_line, verdict_label};
 
 const RULE_WIDTH: usize = 80;
 
@@ -83,6 +84,8 @@ impl TaskLogs {
         Ok(())
     }
 
+    /// Creates the log file of a task that has just started, and writes its header. A workflow in
+    /// the language of kinder, kubeadm's own test tool, gets kinder's file names and format.
     fn open_log(&mut self, task: &TaskPlan, case: &Case) -> io::Result<()> {
         let format = if is_kinder_case(case) {
             LogFormat::Kinder
@@ -117,7 +120,7 @@ impl TaskLogs {
             return writeln!(log.file, "{line}");
         }
 
-        let prefix = surround_nonempty("", &one_line(node), ": ");
+        let prefix = suffix_unless_empty(&one_line(node), ": ");
         // Tabs stay: they indent stack traces and are harmless.
         let parts: Vec<String> = line.split('\t').map(one_line).collect();
         let text = format!("{prefix}{}\n", parts.join("\t"));
@@ -158,7 +161,7 @@ fn task_running_kubeadm(case: &Case, subcommand: &str) -> Option<usize> {
 pub(super) fn render_header(task: &TaskPlan, format: LogFormat) -> String {
     let rule = "-".repeat(RULE_WIDTH);
     let name = numbered_name(task.index, &task.name);
-    let description = surround_nonempty("", &make_printable(&task.description), "\n");
+    let description = suffix_unless_empty(&make_printable(&task.description), "\n");
     let timeout = match format {
         LogFormat::Joinder => human_duration(task.timeout),
         LogFormat::Kinder => format_go_duration(task.timeout),
@@ -175,23 +178,12 @@ pub(super) fn render_header(task: &TaskPlan, format: LogFormat) -> String {
     }
 }
 
-/// The end of a task's log: its verdicts with their samples, its outcome and its duration.
+/// The end of a task's log: a line of dashes, the verdicts on the task's expectations, its outcome
+/// and its duration.
 fn render_footer(task: &TaskRecord) -> String {
     let mut lines = vec!["-".repeat(RULE_WIDTH)];
-
-    for verdict in &task.verdicts {
-        let judgement = &verdict.judgement;
-        lines.push(format!(
-            "{} {}: {}",
-            verdict_label(judgement.verdict),
-            judgement.name,
-            expected_and_actual(verdict)
-        ));
-        lines.extend(
-            verdict
-                .evidence_lines()
-                .map(|sample| format!("     {sample}")),
-        );
+    for check in &task.verdicts {
+        lines.extend(verdict_lines(check));
     }
 
     if let TaskState::Ended {
@@ -200,18 +192,32 @@ fn render_footer(task: &TaskRecord) -> String {
         duration,
     } = &task.state
     {
-        lines.push(format!(
-            "outcome : {}",
-            describe_outcome(outcome, *counts_as_failure)
-        ));
+        let outcome = describe_outcome(outcome, *counts_as_failure);
+        lines.push(format!("outcome : {outcome}"));
         lines.push(format!("time    : {}", human_duration(*duration)));
     }
+
     lines
         .iter()
         .map(|line| make_printable(line) + "\n")
         .collect()
 }
 
+/// A line with the verdict on one expectation, and below it the samples of the cluster that the
+/// verdict is based on.
+fn verdict_lines(check: &ExplainedVerdict) -> Vec<String> {
+    let label = verdict_label(check.judgement.verdict);
+    let name = &check.judgement.name;
+
+    let mut lines = vec![format!("{label} {name}: {}", expected_and_actual(check))];
+    for sample in check.evidence_lines() {
+        lines.push(format!("     {sample}"));
+    }
+    lines
+}
+
+/// Says how a task has ended. `fails_case` can differ from the outcome of its step: an error may be
+/// ignored, and a step that passed may miss an expectation.
 fn describe_outcome(outcome: &Outcome, fails_case: bool) -> String {
     let ignored = if fails_case { "" } else { ", but ignored" };
     match outcome {

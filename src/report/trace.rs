@@ -9,8 +9,8 @@ use super::periods::{
 };
 use crate::event::{CallKind, MemberId, MemberMilestone, Operation};
 use crate::state::{
-    CallSummary, Case, ClusterState, KubeadmRun, Measure, MemberHistory, NodeState,
-    OperationRecord, RunState, TaskRecord,
+    CallSummary, Case, ClusterState, KubeadmRun, Measure, MemberHistory, NodeState, RunState,
+    TaskRecord,
 };
 use crate::sys::clock::Stamp;
 use crate::sys::time_range::TimeRange;
@@ -163,6 +163,8 @@ impl TraceBuilder<'_> {
         }
     }
 
+    /// Adds a bar (slice) to the trace for one call of a test client. Its result is unknown if the
+    /// client got an error, but the call may still have taken effect.
     fn add_client_call(&mut self, thread: Thread, call: &CallSummary) {
         let operation = match call.kind {
             CallKind::Write => "write",
@@ -211,26 +213,17 @@ impl TraceBuilder<'_> {
         self.add_counters(pid, name);
     }
 
-    /// Adds slices for creating and booting the node's container.
+    /// Adds bars (slices) to the trace for creating and booting the node's container.
     fn add_node_start(&mut self, thread: Thread, node: &NodeState) {
-        for &OperationRecord {
-            operation,
-            began,
-            duration,
-        } in &node.operations
-        {
-            let name = match operation {
+        for record in &node.operations {
+            let name = match record.operation {
                 Operation::CreateNode => "create",
                 Operation::Boot => "boot",
                 // The other operations run kubeadm, which gets its own slices.
                 _ => continue,
             };
-            self.add_slice(
-                thread,
-                name,
-                TimeRange::new(began, began.after(duration)),
-                &json!({}),
-            );
+            let range = TimeRange::new(record.began, record.began.after(record.duration));
+            self.add_slice(thread, name, range, &json!({}));
         }
     }
 
@@ -266,10 +259,10 @@ impl TraceBuilder<'_> {
                 MemberMilestone::Announced => "announced",
                 MemberMilestone::Founded => "founded",
                 MemberMilestone::Started => "started",
-                MemberMilestone::PeerActive => "peers connected",
+                MemberMilestone::ConnectedToVoters => "peers connected",
                 MemberMilestone::CaughtUp => "caught up",
                 MemberMilestone::Promoted => "voter",
-                MemberMilestone::GatePassed => "connected for long enough",
+                MemberMilestone::ConnectionsOldEnough => "connected for long enough",
                 MemberMilestone::Removed => continue,
             };
             let end = milestones

@@ -32,20 +32,22 @@ impl CheckPath {
         }
     }
 
-    /// The check after the task's name; `None` if only a task is named.
+    /// The `CHECK` of a path of the form `TASK / CHECK`; `None` if the path only names a task.
+    ///
+    /// A task's name may contain the separator too, so the check is what follows the last one. The exception is the check of
+    /// a known bug, which ends with the user's text: it is recognized by its beginning, and may contain separators itself.
     pub(crate) fn check_id(&self) -> Option<CheckId> {
-        let mut rest = self.0.as_str();
-        let mut check = None;
-        while let Some((_, after_separator)) = rest.split_once(SEPARATOR) {
-            rest = after_separator;
-            check = Some(CheckId::parse(rest));
-
-            // The name of a known bug is the user's text, and may contain the separator too.
-            if matches!(check, Some(CheckId::KnownBad { .. })) {
-                break;
+        let (_task, mut rest) = self.0.split_once(SEPARATOR)?;
+        loop {
+            let check = CheckId::parse(rest);
+            if matches!(check, CheckId::KnownBad { .. }) {
+                return Some(check);
+            }
+            match rest.split_once(SEPARATOR) {
+                Some((_part_of_task, after_separator)) => rest = after_separator,
+                None => return Some(check),
             }
         }
-        check
     }
 }
 

@@ -145,9 +145,9 @@ impl LedgerReader {
     }
 }
 
-/// Merges a second line for the same round into the one that is `counted`, so that the order of the ledgers cannot hide a failure. The
-/// worse outcome is kept, with the reasons of both if their outcomes are equal. Returns why the second line is not counted itself.
-fn merge_copy(counted: &mut LedgerEntry, mut copy: LedgerEntry) -> SkipReason {
+/// Handles a second ledger line (`copy`) for a round that is already `counted`. If the two disagree, the worse outcome
+/// wins, so that the order of the ledgers cannot hide a failure. Returns why the copy is not counted as a further round.
+fn merge_copy(counted: &mut LedgerEntry, copy: LedgerEntry) -> SkipReason {
     if counted.outcome == copy.outcome
         && counted.reasons == copy.reasons
         && counted.known_failures == copy.known_failures
@@ -156,13 +156,17 @@ fn merge_copy(counted: &mut LedgerEntry, mut copy: LedgerEntry) -> SkipReason {
     }
 
     let is_copy_worse = copy.outcome > counted.outcome;
-    if is_copy_worse {
-        std::mem::swap(counted, &mut copy);
+    let discarded = if is_copy_worse {
+        std::mem::replace(counted, copy)
+    } else {
+        copy
+    };
+
+    // Reasons explain an outcome, so they only carry over to the same one.
+    if discarded.outcome == counted.outcome {
+        counted.reasons.extend(discarded.reasons);
     }
-    if copy.outcome == counted.outcome {
-        counted.reasons.append(&mut copy.reasons);
-    }
-    counted.known_failures.append(&mut copy.known_failures);
+    counted.known_failures.extend(discarded.known_failures);
     SkipReason::Contradicted
 }
 
@@ -184,21 +188,25 @@ fn refuse_folder(path: &Path) -> io::Result<()> {
     ))
 }
 
-/// Masks the secrets in a round, which ledgers of joinder 0.2.0 may contain. The `NAME=VALUE` pairs of its case are registered first, so
-/// that a value with a secret's name is also masked in the other fields.
+/// Masks the secrets in a line of a ledger, which old versions of joinder have stored in clear text.
 fn mask_secrets(round: &mut LedgerEntry) {
-    for pair in round.case.split(' ') {
-        if let Some((name, value)) = pair.split_once('=') {
+    // `case` lists variables as `NAME=VALUE`. If a name sounds secret, its value has to be masked in all other fields too.
+    for variable in round.case.split(' ') {
+        if let Some((name, value)) = variable.split_once('=') {
             secret::remember_variable(name, value);
         }
     }
-    if let Some(masked) = secret::mask_data(round) {
-        *round = masked;
+
+    // There is no masked copy if the line has no secret.
+    if let Some(masked_copy) = secret::mask_data(round) {
+        *round = masked_copy;
     }
 }
 
-/// Splits a line of a ledger into its rounds (JSON objects) and the damaged pieces between them. A line normally is one round. But `cat`
-/// may have appended a ledger to the incomplete last line of another, and a crash can leave zero bytes.
+/// Splits a line of a ledger into JSON objects, which describe one round each, and the damaged pieces between them.
+///
+/// Normally the whole line is one object. It has several parts if `cat` has appended a ledger to the incomplete last
+/// line of another, or if a crash has left NUL bytes in the file.
 fn split_at_rounds(line: &[u8]) -> Vec<&[u8]> {
     let mut rest = line
         .strip_prefix(BYTE_ORDER_MARK)
@@ -214,39 +222,41 @@ fn split_at_rounds(line: &[u8]) -> Vec<&[u8]> {
     parts
 }
 
-/// The length of the round (a JSON object with the key `format`) that the bytes begin with. If they begin with none, it is the length of
-/// the damaged piece up to the start of the next round, or up to their end.
+/// The length of the first part of a ledger's line. A part is either an intact JSON object with the key `format`, which
+/// describes one round, or a piece of damaged text.
 fn first_part_length(bytes: &[u8]) -> usize {
     let mut objects = serde_json::Deserializer::from_slice(bytes).into_iter::<FormatOnly>();
-    if let Some(Ok(_)) = objects.next() {
+    let begins_with_intact_object = matches!(objects.next(), Some(Ok(_)));
+    if begins_with_intact_object {
         return objects.byte_offset();
     }
 
-    (1..bytes.len())
-        .find(|offset| bytes[*offset..].starts_with(ROUND_START))
-        .unwrap_or(bytes.len())
+    // The damage reaches up to the next round. Offset 0 is skipped, because the damaged text may begin like a round too.
+    let next_round = (1..bytes.len()).find(|&offset| bytes[offset..].starts_with(ROUND_START));
+    next_round.unwrap_or(bytes.len())
 }
 
-/// Reads one round of a ledger, or says why it has to be skipped. `is_line_complete` is false for a last line without a line feed, in
-/// which broken JSON only means that writing it was interrupted.
+/// Parses the JSON with which a ledger records one round of a case, or says why it has to be skipped.
+/// `is_line_complete` is false if the file ends in the middle of the line.
 fn parse_round(bytes: &[u8], is_line_complete: bool) -> Result<LedgerEntry, SkipReason> {
-    if let Ok(FormatOnly { format }) = serde_json::from_slice(bytes)
-        && format > LEDGER_FORMAT
-    {
+    if has_newer_format(bytes) {
         return Err(SkipReason::NewerFormat);
     }
 
     let mut round: LedgerEntry = match serde_json::from_slice(bytes) {
         Ok(round) => round,
-        Err(error) if !is_line_complete && !error.is_data() => return Err(SkipReason::Incomplete),
         Err(error) => {
-            return Err(SkipReason::Invalid {
-                cause: describe_error(bytes, &error),
-            });
+            // A data error is about wrong keys or values. An interrupted write only breaks the syntax.
+            let was_write_interrupted = !is_line_complete && !error.is_data();
+            if was_write_interrupted {
+                return Err(SkipReason::Incomplete);
+            }
+            let cause = describe_error(bytes, &error);
+            return Err(SkipReason::Invalid { cause });
         }
     };
 
-    // failures are listed by their reasons, so each needs one
+    // Failures are listed by their reasons, so each needs one.
     if round.outcome == RoundOutcome::Failed && round.reasons.is_empty() {
         round.reasons.push(Reason {
             check: "unknown".into(),
@@ -254,6 +264,11 @@ fn parse_round(bytes: &[u8], is_line_complete: bool) -> Result<LedgerEntry, Skip
         });
     }
     Ok(round)
+}
+
+/// Whether this JSON is a round in a format that only a newer joinder can read.
+fn has_newer_format(bytes: &[u8]) -> bool {
+    serde_json::from_slice::<FormatOnly>(bytes).is_ok_and(|round| round.format > LEDGER_FORMAT)
 }
 
 /// The part of a round that every format has.

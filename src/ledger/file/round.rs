@@ -97,55 +97,44 @@ pub(super) struct RowKey {
 }
 
 impl LedgerEntry {
-    /// The ledger's line for a case that has just ended; `None` if a signal stopped it, since such a round does not count.
+    /// Describes one execution (round) of a case that has just ended, as a line for the ledger. `None` if the round does not
+    /// count: a signal has stopped it, or the start of its run is unknown.
     pub(super) fn from_case(run: &RunState, case: &Case) -> Option<Self> {
         let outcome = RoundOutcome::from_case(case)?;
-        let run_info = run.info.clone()?;
-        let reasons = match outcome {
-            RoundOutcome::Passed => Vec::new(),
-            RoundOutcome::Failed => collect_reasons(case, Verdict::Fail),
-            RoundOutcome::Inconclusive => collect_reasons(case, Verdict::Inconclusive),
-        };
-
-        let path = Path::new(&case.file);
-        let node_image = case.node_image.as_ref();
-
-        // cases that differ only in a secret look the same once it is masked, and then need their index to be told apart
-        let has_masked_value = case
-            .matrix_values
-            .iter()
-            .any(|(_, value)| value.contains(MASK));
-        let index = if has_masked_value {
-            Some(case.index)
-        } else {
-            None
-        };
+        let run_info = run.info.as_ref()?;
+        let workflow_file = Path::new(&case.file);
 
         Some(Self {
             format: LEDGER_FORMAT,
-            run_id: run_info.id,
-            joinder_version: run_info.joinder_version,
+
+            // Which run it was part of.
+            run_id: run_info.id.clone(),
+            joinder_version: run_info.joinder_version.clone(),
             commit: option_env!("JOINDER_COMMIT").map(str::to_owned),
-            began: case
-                .began
-                .wall
-                .round(Unit::Second)
-                .unwrap_or(case.began.wall),
-            workflow: short_name(path),
-            file: Some(path_name(path)),
-            case: describe_values(case),
-            index,
-            kubernetes: case.kubernetes.clone(),
-            etcd: case.etcd.clone(),
-            image: node_image.map_or(&case.image, |image| &image.name).clone(),
-            custom_image_id: node_image.and_then(|image| image.custom_id.clone()),
-            upgrade_image: case.upgrade_image.clone(),
-            customizations: case.customizations.clone(),
+            began: round_to_second(case.began.wall),
+
+            // What was run.
+            workflow: short_name(workflow_file),
+            file: Some(path_name(workflow_file)),
+            case: describe_variables(case),
+            index: index_if_values_are_masked(case),
             round: case.round,
             seed: case.seed,
+
+            // What it ran with.
+            kubernetes: case.kubernetes.clone(),
+            etcd: case.etcd.clone(),
+            image: node_image_name(case).to_owned(),
+            custom_image_id: custom_image_id(case),
+            upgrade_image: case.upgrade_image.clone(),
+            customizations: case.customizations.clone(),
+
+            // How it ended.
             outcome,
-            reasons,
+            reasons: explain_outcome(case, outcome),
             known_failures: collect_reasons(case, Verdict::KnownFailure),
+
+            // How long it took, and how busy the machine was.
             millis: RoundTimes::from_case(run, case),
             load_average: read_load_average(),
             processors: std::thread::available_parallelism().ok().map(usize::from),
@@ -162,12 +151,27 @@ impl LedgerEntry {
         }
     }
 
-    /// The row of the summary table that this round is counted in: its workflow and case, the versions, and whatever the user has replaced,
-    /// such as in `join/matrix order=serial, custom kubeadm`.
+    /// Identifies the row of the summary table that this round is counted in. The row's name has the workflow, its
+    /// variables, and whatever the user has replaced, as in `join/matrix order=serial, custom kubeadm`.
     pub(super) fn row_key(&self) -> RowKey {
-        let case = format!("{} {}", self.workflow, self.case);
-        let mut parts = vec![case.trim_end().to_owned()];
-        parts.extend_from_slice(&self.customizations);
+        let workflow_and_variables = format!("{} {}", self.workflow, self.case);
+        let mut name = workflow_and_variables.trim_end().to_owned();
+        for part in self.replaced_parts() {
+            name.push_str(", custom ");
+            name.push_str(&part);
+        }
+
+        RowKey {
+            name,
+            kubernetes: version_or_dash(&self.kubernetes),
+            etcd: version_or_dash(&self.etcd),
+        }
+    }
+
+    /// Names what the user has replaced with their own in this round: programs or configurations, the node image, and the
+    /// image of an upgrade. Only an image that the user has built has a custom id.
+    fn replaced_parts(&self) -> Vec<String> {
+        let mut parts = self.customizations.clone();
         if let Some(id) = &self.custom_image_id {
             parts.push(format!("image {} ({id})", self.image));
         }
@@ -176,12 +180,7 @@ impl LedgerEntry {
         {
             parts.push(format!("upgrade image {} ({id})", image.name));
         }
-
-        RowKey {
-            name: parts.join(", custom "),
-            kubernetes: version_or_dash(&self.kubernetes),
-            etcd: version_or_dash(&self.etcd),
-        }
+        parts
     }
 }
 
@@ -216,20 +215,8 @@ impl Reason {
 }
 
 impl RoundTimes {
-    /// How long a case, its main operations and each of its tasks that has ended took.
+    /// How long a case, its main operations and each of its ended tasks took, in milliseconds.
     fn from_case(run: &RunState, case: &Case) -> Self {
-        // `init` is an operation on the whole cluster for etcd alone, and on the first node with Kubernetes
-        let init = case
-            .operation_durations
-            .get(&Operation::Init)
-            .copied()
-            .or_else(|| {
-                run.cluster
-                    .nodes
-                    .values()
-                    .find_map(|node| node.total_duration(Operation::Init))
-            });
-
         let mut tasks = BTreeMap::new();
         for task in &case.tasks {
             if let Some(run_time) = task.run_time
@@ -242,7 +229,7 @@ impl RoundTimes {
         Self {
             case: to_millis(case.duration.unwrap_or_default()),
             create: operation_millis(case, Operation::CreateNodes),
-            init: init.map(to_millis),
+            init: init_duration(run, case).map(to_millis),
             joins: operation_millis(case, Operation::AllJoins),
             ready: operation_millis(case, Operation::WaitForReady),
             tasks,
@@ -250,52 +237,80 @@ impl RoundTimes {
     }
 }
 
-/// Everything in a case that has this verdict: first the steps that failed (only for [`Verdict::Fail`]), then the expectations of the
-/// tasks, then the invariants. Failures of tasks that ignore errors are left out.
+/// How long it took to initialize the cluster. For a cluster of etcd alone, that time is recorded with the case. For
+/// Kubernetes, it is recorded with the node that ran `kubeadm init`.
+fn init_duration(run: &RunState, case: &Case) -> Option<Duration> {
+    if let Some(duration) = case.operation_durations.get(&Operation::Init) {
+        return Some(*duration);
+    }
+    run.cluster
+        .nodes
+        .values()
+        .find_map(|node| node.total_duration(Operation::Init))
+}
+
+/// The reasons why a case has failed or is inconclusive; empty if it has passed.
+fn explain_outcome(case: &Case, outcome: RoundOutcome) -> Vec<Reason> {
+    match outcome {
+        RoundOutcome::Passed => Vec::new(),
+        RoundOutcome::Failed => collect_reasons(case, Verdict::Fail),
+        RoundOutcome::Inconclusive => collect_reasons(case, Verdict::Inconclusive),
+    }
+}
+
+/// Lists everything in a case that has got this verdict: first the steps, then the expectations that the workflow has
+/// after its tasks, then the invariants, which must hold in every run.
 pub(super) fn collect_reasons(case: &Case, verdict: Verdict) -> Vec<Reason> {
     let mut reasons = Vec::new();
-
     if verdict == Verdict::Fail {
-        for task in &case.tasks {
-            if task.failed()
-                && let Some(error) = task.step_error()
-            {
-                let step = CheckPath::from(task.plan.name.as_str());
-                reasons.push(Reason::new(case, &step, &error));
-            }
-        }
+        reasons.extend(failed_step_reasons(case));
     }
+    reasons.extend(expectation_reasons(case, verdict));
 
-    for task in &case.tasks {
-        if verdict == Verdict::Fail && task.ignores_failures() {
-            continue;
-        }
-        for expectation in &task.verdicts {
-            if expectation.judgement.verdict == verdict {
-                reasons.push(Reason::from_judgement(
-                    case,
-                    &task.plan.name,
-                    &expectation.judgement,
-                ));
-            }
-        }
-    }
-
-    // an invariant that a known bug violates is not listed, since the bug is already listed with its task
+    // An invariant that a known bug violates is not listed, since the bug is already listed with its task.
     if verdict != Verdict::KnownFailure {
         for invariant in case.invariants_with(verdict) {
-            reasons.push(Reason::from_judgement(
-                case,
-                INVARIANTS_TASK,
-                &invariant.judgement,
-            ));
+            let reason = Reason::from_judgement(case, INVARIANTS_TASK, &invariant.judgement);
+            reasons.push(reason);
         }
     }
     reasons
 }
 
-/// The matrix values and vars of a case, as in `order=serial n=3`. Versions are left out, since they have their own keys.
-fn describe_values(case: &Case) -> String {
+/// One reason for each failed task whose step, the action that it carries out, has ended with an error.
+fn failed_step_reasons(case: &Case) -> Vec<Reason> {
+    let mut reasons = Vec::new();
+    for task in &case.tasks {
+        if task.failed()
+            && let Some(error) = task.step_error()
+        {
+            let step = CheckPath::from(task.plan.name.as_str());
+            reasons.push(Reason::new(case, &step, &error));
+        }
+    }
+    reasons
+}
+
+/// One reason for each expectation that has got this verdict. Failures that their task ignores are left out.
+fn expectation_reasons(case: &Case, verdict: Verdict) -> Vec<Reason> {
+    let mut reasons = Vec::new();
+    for task in &case.tasks {
+        if verdict == Verdict::Fail && task.ignores_failures() {
+            continue;
+        }
+        for expectation in &task.verdicts {
+            let judgement = &expectation.judgement;
+            if judgement.verdict == verdict {
+                reasons.push(Reason::from_judgement(case, &task.plan.name, judgement));
+            }
+        }
+    }
+    reasons
+}
+
+/// The variables of a case, from its workflow's matrix and from the command line, as in `order=serial n=3`. Those that
+/// hold the version of Kubernetes or etcd are left out, since a ledger stores the versions in separate fields.
+fn describe_variables(case: &Case) -> String {
     let pairs: Vec<String> = case
         .matrix_values
         .iter()
@@ -304,6 +319,32 @@ fn describe_values(case: &Case) -> String {
         .map(|(name, value)| format!("{name}={value}"))
         .collect();
     pairs.join(" ")
+}
+
+/// The case's number in its run, if one of its matrix values has a masked secret. Cases that differ only in a secret
+/// look the same once it is masked, and need the number to be told apart.
+fn index_if_values_are_masked(case: &Case) -> Option<usize> {
+    let has_masked_value = case
+        .matrix_values
+        .iter()
+        .any(|(_, value)| value.contains(MASK));
+    has_masked_value.then_some(case.index)
+}
+
+fn node_image_name(case: &Case) -> &str {
+    match &case.node_image {
+        Some(image) => &image.name,
+        None => &case.image,
+    }
+}
+
+/// The short ID of the case's node image, if it is the user's own build.
+fn custom_image_id(case: &Case) -> Option<String> {
+    case.node_image.as_ref()?.custom_id.clone()
+}
+
+fn round_to_second(time: Timestamp) -> Timestamp {
+    time.round(Unit::Second).unwrap_or(time)
 }
 
 /// Clusters with only etcd have no Kubernetes version.

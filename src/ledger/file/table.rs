@@ -22,7 +22,8 @@ pub struct LedgerSummary {
     pub warnings: Vec<String>,
 }
 
-/// Merges ledgers into a table.
+/// Reads ledgers, which are files with one line for each execution (round) of a case, and sums them up in one Markdown
+/// table of failure rates and times.
 ///
 /// # Errors
 /// If a file cannot be read.
@@ -41,16 +42,20 @@ pub fn merge_ledgers(paths: &[PathBuf]) -> io::Result<LedgerSummary> {
     })
 }
 
-/// Where one short name, such as `join/parallel`, stands for several workflow files, replaces it with each file's path, so that their
-/// rounds are not counted together.
+/// Keeps the rounds of different workflow files from being counted together. A ledger names a workflow by a short name,
+/// such as `join/parallel`. Where several files have the same one, this replaces it with each file's path.
 fn disambiguate_workflows(rounds: &mut [LedgerEntry]) {
-    let workflows = rounds.iter().filter_map(|round| {
-        Some(WorkflowOfRound {
-            run: &round.run_id,
-            short_name: &round.workflow,
-            path_name: round.file.as_ref()?,
-        })
-    });
+    let mut workflows = Vec::new();
+    for round in rounds.iter() {
+        // Old ledgers have no paths.
+        if let Some(file) = &round.file {
+            workflows.push(WorkflowOfRound {
+                run: &round.run_id,
+                short_name: &round.workflow,
+                path_name: file,
+            });
+        }
+    }
     let ambiguous = ambiguous_names(workflows);
 
     for round in rounds {

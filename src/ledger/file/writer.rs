@@ -79,16 +79,19 @@ impl LedgerWriter {
     }
 }
 
-/// Whether a file can be a ledger, each of whose lines begins with `{"format"`. That is so if this key occurs near its beginning, if the
-/// file is empty, or if writing its first line was interrupted within that key.
+/// Guesses from its beginning whether a file is a ledger, so that no other file is appended to by mistake. Each line of a
+/// ledger is a JSON object whose first key is `format`.
 fn may_be_ledger(path: &Path) -> io::Result<bool> {
     let mut bytes = Vec::new();
     input::open(path)?
         .take(MAX_INSPECTED_BYTES)
         .read_to_end(&mut bytes)?;
     let text = String::from_utf8_lossy(&bytes);
+    if text.contains(r#""format""#) {
+        return Ok(true);
+    }
 
+    // A ledger lacks that key if it is still empty, or if a crash has left only its first few bytes, such as `{"for`.
     let content = text.trim_matches(['\0', '\n', '\r', ' ']);
-    let ends_within_first_key = r#"{"format""#.starts_with(content);
-    Ok(ends_within_first_key || text.contains(r#""format""#))
+    Ok(r#"{"format""#.starts_with(content))
 }

@@ -165,7 +165,7 @@ fn example_test(workflow: &str, summary: &str) -> Test {
         options: Vec::new(),
         is_upgrade: workflow == UPGRADE,
         has_upgrade_step: workflow == UPGRADE,
-        takes_version: workflow.starts_with("bugs/"),
+        has_kubernetes_variable: workflow.starts_with("bugs/"),
     }
 }
 

@@ -222,6 +222,8 @@ fn write_case_table(text: &mut String, cases: &[Case]) {
     }
 }
 
+/// Appends a Markdown section about a case that did not pass: its problems, what its clean-up could
+/// not remove, and the command that runs it again.
 fn write_case_details(text: &mut String, case: &Case) {
     let _ = write!(text, "\n#### {}\n\n", escape_markdown(case_title(case)));
 

@@ -6,6 +6,9 @@
 use crate::state::Case;
 use crate::sys::clock::Stamp;
 
+/// Returns to the start of the line and erases it, so that a terminal does not show the marker before it.
+const HIDE_MARKER: &str = "\r\x1b[0K";
+
 #[derive(Clone, Copy)]
 pub(in crate::report) enum Section {
     Case,
@@ -21,7 +24,7 @@ impl Section {
             Self::Task { .. } => "[collapsed=true]",
         };
         format!(
-            "section_start:{}:{}{options}\r\x1b[0K",
+            "section_start:{}:{}{options}{HIDE_MARKER}",
             time.wall.as_second(),
             self.name(case)
         )
@@ -29,7 +32,7 @@ impl Section {
 
     pub(in crate::report) fn end(self, case: &Case, time: Stamp) -> String {
         format!(
-            "section_end:{}:{}\r\x1b[0K\n",
+            "section_end:{}:{}{HIDE_MARKER}\n",
             time.wall.as_second(),
             self.name(case)
         )

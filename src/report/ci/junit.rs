@@ -21,7 +21,7 @@ use super::test_result::{CANCELED, NOT_RUN, STILL_RUNNING, TestResult, timeout_m
 use super::xml_writer::{Dialect, TestSuite, Testcase};
 use crate::event::{Event, INVARIANTS_TASK, Outcome, Verdict};
 use crate::report::case_queries::{
-    expected_and_actual, explain_with_samples, is_one_of_several, was_interrupted,
+    expected_and_actual, explain_with_samples, is_one_of_several_cases, was_interrupted,
 };
 use crate::report::kinder_format::{self, is_kinder_case};
 use crate::report::task_names::{log_file_name, numbered_name};
@@ -86,7 +86,7 @@ pub(in crate::report) fn render_run_without_case(
 fn kinder_suite(case: &Case, now: Stamp) -> TestSuite<'_> {
     // Many JUnit readers merge testcases of the same class and name, so several cases need
     // different classes.
-    let class_name = if is_one_of_several(case) {
+    let class_name = if is_one_of_several_cases(case) {
         one_line(&case.name)
     } else {
         KINDER_CLASS.to_owned()
@@ -106,6 +106,8 @@ fn kinder_suite(case: &Case, now: Stamp) -> TestSuite<'_> {
     }
 }
 
+/// The JUnit test suite for a case of one of joinder's own workflows. Its properties say which
+/// versions ran, and how to run the case again.
 fn joinder_suite(case: &Case, now: Stamp) -> TestSuite<'_> {
     let mut properties = vec![
         ("kubernetes", case.kubernetes.as_str()),
@@ -152,6 +154,7 @@ fn collect_testcases(case: &Case, now: Stamp) -> Vec<Testcase> {
     }
 
     for verdict in &case.invariants {
+        // Only a task can ignore failures, and invariants belong to no task.
         let is_failure_ignored = false;
         testcases.push(verdict_testcase(
             case,
@@ -183,6 +186,7 @@ fn make_names_unique(testcases: &mut [Testcase]) {
     }
 }
 
+/// The JUnit testcase for a task with this result. A task that still runs is timed up to `now`.
 fn task_testcase(task: &TaskRecord, now: Stamp, result: TestResult) -> Testcase {
     let duration = match &task.state {
         TaskState::Waiting => Duration::ZERO,
@@ -196,17 +200,19 @@ fn task_testcase(task: &TaskRecord, now: Stamp, result: TestResult) -> Testcase 
     }
 }
 
-/// The JUnit result of a task's step. A failure that does not fail the case is softened: a known
-/// bug becomes a skip, and an ignored error a pass with a note.
+/// The JUnit result of a task. A failure of its step is only reported as one if it fails the case.
+/// Otherwise a known bug is reported as skipped, and an ignored error as passed with a note.
 fn task_result(task: &TaskRecord, case: &Case) -> TestResult {
-    let result = step_result(task, case);
-    let TestResult::Failure(message) = &result else {
-        return result;
-    };
-    if !task.ignores_failures() {
-        return result;
+    match step_result(task, case) {
+        TestResult::Failure(message) if task.ignores_failures() => {
+            tolerated_failure_result(task, message)
+        }
+        result => result,
     }
+}
 
+/// The JUnit result of a task whose step has failed with `message`, but does not fail the case.
+fn tolerated_failure_result(task: &TaskRecord, message: String) -> TestResult {
     let known_bug = task
         .verdicts
         .iter()
@@ -214,10 +220,10 @@ fn task_result(task: &TaskRecord, case: &Case) -> TestResult {
     if let Some(verdict) = known_bug {
         known_failure(verdict)
     } else if was_interrupted(task) {
-        // A stopped task does not fail the case either, but must not look like a pass.
-        result
+        // A task that a signal has stopped must not look like a pass.
+        TestResult::Failure(message)
     } else {
-        ignored_failure(message)
+        ignored_failure(&message)
     }
 }
 

@@ -13,10 +13,10 @@ use super::scale::Scale;
 use super::templates::render_template;
 use super::timeline::{Timeline, task_bands};
 use crate::event::{Outcome, Verdict};
-use crate::report::case_queries::{is_one_of_several, is_problem, task_timeout};
+use crate::report::case_queries::{is_one_of_several_cases, is_problem, task_timeout};
 use crate::report::node_times::NodeTimes;
 use crate::state::{Case, ClusterState, ProxiedCallStats, RunState, TaskRecord, TaskState};
-use crate::sys::clock::human_duration;
+use crate::sys::clock::{Stamp, human_duration};
 use crate::text::style::join_counts;
 
 const CALL_HEADERS: [&str; 8] = [
@@ -66,7 +66,8 @@ pub(super) struct PageView<'a> {
 
     timeline: Timeline,
     /// Left edges and widths.
-    bands: Vec<(String, String)>,
+    #[serde(rename = "bands")]
+    task_bands: Vec<(String, String)>,
     #[serde(rename = "seconds")]
     axis_length: String,
     plots: Vec<Plot>,
@@ -100,33 +101,35 @@ impl<'a> PageView<'a> {
         }
 
         Self {
+            // The header.
             title: &case.name,
-            index_link: is_one_of_several(case).then_some("../index.html"),
+            index_link: is_one_of_several_cases(case).then_some("../index.html"),
             outcome: CaseOutcome::new(case),
             summary: &case.summary,
             highlights: highlights(&run.cluster, case, scale),
-            facts: facts(run, case),
+            facts: header_facts(run, case),
             repeat: case.repeat_command(),
 
+            // The verdicts, and what the clean-up could not remove.
             problems: findings::problems(run, case, scale),
             leftovers: &case.leftovers,
             passed: findings::passed_expectations(case, scale),
             invariants: findings::invariants(case, scale),
             invariant_counts: describe_invariant_counts(case),
-            invariants_held: case
-                .invariants
-                .iter()
-                .all(|check| !is_problem(check.judgement.verdict)),
+            invariants_held: !has_problem_with_invariant(case),
 
+            // The charts.
             timeline: Timeline::new(run, case, scale),
-            bands: task_bands(case, scale),
+            task_bands: task_bands(case, scale),
             axis_length: format!("{:.1}s", scale.length_in_seconds()),
             plots: plots(&run.cluster, case, scale),
 
+            // The tables.
             etcd_calls: etcd_calls_table(&run.cluster, case),
             node_times: NodeTimes::new(&run.cluster, case).to_cells(),
             tasks: case.tasks.iter().map(TaskRow::new).collect(),
 
+            // The messages of the run.
             warnings,
             notes,
             omitted_notes: run.dropped_notes,
@@ -143,32 +146,14 @@ impl<'a> PageView<'a> {
 
 /// The labelled facts in the header of a case's page, such as its versions and its seed. Those
 /// without a value are left out.
-fn facts(run: &RunState, case: &Case) -> Vec<(&'static str, String)> {
+fn header_facts(run: &RunState, case: &Case) -> Vec<(&'static str, String)> {
     let info = run.info.clone().unwrap_or_default();
-    let position = if is_one_of_several(case) {
-        format!("{} of {}", case.index, case.case_count)
-    } else {
-        String::new()
-    };
-    let matrix_values: Vec<String> = case
-        .matrix_values
-        .iter()
-        .map(|(name, value)| format!("{name}={value}"))
-        .collect();
-    // `2026-12-01T15:03:21Z` becomes `2026-12-01 15:03:21 UTC`.
-    let start = format!("{:.0}", case.began.wall)
-        .replace('T', " ")
-        .replace('Z', " UTC");
-    // The exit code belongs to the run, so it is only shown for a run's only case.
-    let exit_code = match run.finished {
-        Some(end) if case.case_count == 1 => end.exit_code.to_string(),
-        _ => String::new(),
-    };
+    let duration = case.duration.map(human_duration).unwrap_or_default();
 
     let mut facts = vec![
         ("workflow", case.file.clone()),
-        ("case", position),
-        ("matrix", matrix_values.join(", ")),
+        ("case", describe_position_in_run(case)),
+        ("matrix", describe_matrix_values(case)),
         ("Kubernetes", case.kubernetes.clone()),
         ("etcd", case.etcd.clone()),
         ("node image", case.image.clone()),
@@ -176,15 +161,50 @@ fn facts(run: &RunState, case: &Case) -> Vec<(&'static str, String)> {
         ("joinder", info.joinder_version),
         ("run", info.id),
         ("seed", case.seed.to_string()),
-        ("began", start),
-        (
-            "took",
-            case.duration.map(human_duration).unwrap_or_default(),
-        ),
-        ("exit code", exit_code),
+        ("began", format_utc(case.began)),
+        ("took", duration),
+        ("exit code", describe_exit_code(run, case)),
     ];
     facts.retain(|(_, value)| !value.is_empty());
     facts
+}
+
+/// Such as `2 of 5`; empty for a run's only case.
+fn describe_position_in_run(case: &Case) -> String {
+    if is_one_of_several_cases(case) {
+        format!("{} of {}", case.index, case.case_count)
+    } else {
+        String::new()
+    }
+}
+
+fn describe_matrix_values(case: &Case) -> String {
+    let pairs: Vec<String> = case
+        .matrix_values
+        .iter()
+        .map(|(name, value)| format!("{name}={value}"))
+        .collect();
+    pairs.join(", ")
+}
+
+/// Such as `2026-12-01 15:03:21 UTC`.
+fn format_utc(time: Stamp) -> String {
+    let rfc3339 = format!("{:.0}", time.wall);
+    rfc3339.replace('T', " ").replace('Z', " UTC")
+}
+
+/// The exit code of the run. It is empty unless the run has ended, and this is its only case.
+fn describe_exit_code(run: &RunState, case: &Case) -> String {
+    match run.finished {
+        Some(end) if case.case_count == 1 => end.exit_code.to_string(),
+        _ => String::new(),
+    }
+}
+
+fn has_problem_with_invariant(case: &Case) -> bool {
+    case.invariants
+        .iter()
+        .any(|check| is_problem(check.judgement.verdict))
 }
 
 /// How many invariants have each verdict, such as `12 held, 1 broken, 1 not applicable`.
@@ -265,6 +285,8 @@ pub(super) struct TaskRow<'a> {
 }
 
 impl<'a> TaskRow<'a> {
+    /// Prepares a task for the page's table of tasks. Its result chooses the CSS class that colours
+    /// it.
     fn new(task: &'a TaskRecord) -> Self {
         let has_step_passed = matches!(
             task.state,
@@ -298,6 +320,7 @@ impl<'a> TaskRow<'a> {
     }
 }
 
+/// The words for a task's result in the page's table of tasks.
 fn describe_task_state(task: &TaskRecord) -> String {
     let outcome = match &task.state {
         TaskState::Waiting => return "did not run".into(),

@@ -72,8 +72,8 @@ pub(in crate::report) fn render_comparison(
 ) -> io::Result<Vec<u8>> {
     let scale_a = Scale::for_case(&a.run, &a.case);
     let scale_b = Scale::for_case(&b.run, &b.case);
-    let view_a = PageView::new(&a.run, &a.case, scale_a.extended_to(scale_b));
-    let view_b = PageView::new(&b.run, &b.case, scale_b.extended_to(scale_a));
+    let view_a = PageView::new(&a.run, &a.case, scale_a.at_least_as_long_as(scale_b));
+    let view_b = PageView::new(&b.run, &b.case, scale_b.at_least_as_long_as(scale_a));
 
     let comparison = ComparisonView {
         verdicts: pair_by_name(
@@ -137,6 +137,7 @@ fn verdict_cells(view: &PageView<'_>, case: &Case) -> Vec<Cell> {
         .collect()
 }
 
+/// One case's column of the comparison of tasks: a cell for each task, with the time that it took.
 fn task_time_cells(view: &PageView<'_>) -> Vec<Cell> {
     view.tasks
         .iter()
@@ -148,6 +149,8 @@ fn task_time_cells(view: &PageView<'_>) -> Vec<Cell> {
         .collect()
 }
 
+/// One case's column of the comparison of times: a cell for each time that was measured on a node,
+/// such as that of its boot or its join.
 fn node_time_cells(recorded: &CaseWithRun) -> Vec<Cell> {
     NodeTimes::new(&recorded.run.cluster, &recorded.case)
         .measurements()

@@ -135,6 +135,8 @@ impl Finding {
         Self::for_check(badge, &task.plan.name, check, scale)
     }
 
+    /// The page's entry for the verdict on one expectation or invariant, with the samples that it
+    /// is based on.
     fn for_check(badge: Badge, task_name: &str, check: &ExplainedVerdict, scale: Scale) -> Self {
         Self {
             badge,
@@ -179,6 +181,8 @@ impl Finding {
 }
 
 impl Evidence {
+    /// Prepares one of the samples that a verdict is based on for the page, which shows the
+    /// sequence number of its event and, if they are known, its time and what it says.
     fn new(line: &EvidenceLine, scale: Scale) -> Self {
         let (time, text) = match &line.description {
             Some((time, text)) => (Some(scale.format_time(*time)), text.to_string()),
@@ -188,6 +192,7 @@ impl Evidence {
             seq: line.seq,
             time,
             text,
+            // A fallback is not cited by the verdict, but is only the last sample before it.
             is_last_sample: line.is_fallback,
         }
     }

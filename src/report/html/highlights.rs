@@ -38,7 +38,8 @@ fn has_failed_write_gap_check(case: &Case) -> bool {
     })
 }
 
-/// One sentence for each kind of delay that has occurred, starting with the topic `first`.
+/// The sentences at the top of a case's page: one for each kind of delay that has occurred. `first`
+/// says which topic is the most important, and leads the list.
 fn sentences(cluster: &ClusterState, case: &Case, scale: Scale, first: FirstTopic) -> Vec<String> {
     let write_gap = describe_longest_gap(cluster, case, scale);
     let learner_slot = describe_learner_slot(cluster, case, scale);

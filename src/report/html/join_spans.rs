@@ -33,7 +33,7 @@ pub(super) fn describe_span_kind(kind: SpanKind) -> &'static str {
             "its kube-apiserver restarts while the kubelet waits for its certificate"
         }
         SpanKind::KubeletCertificate => "until its kubelet has a certificate and a Node object",
-        SpanKind::ReadinessFloor => "from the Node object to the Ready condition",
+        SpanKind::WaitForNodeReady => "from the Node object to the Ready condition",
         SpanKind::Rest => "everything else",
     }
 }
@@ -45,19 +45,15 @@ pub(super) fn is_publish_timeout(span: &JoinSpan) -> bool {
 /// A sentence about the node that became Ready last, with the longest parts of its join. `None` if
 /// no join was timed in parts, or if a join on that node has failed.
 pub(super) fn describe_last_join(cluster: &ClusterState, case: &Case) -> Option<String> {
-    let (name, node, join) = cluster
-        .nodes
-        .iter()
-        .filter_map(|(name, node)| Some((name, node, latest_join(node)?)))
-        .max_by_key(|(_, _, join)| span_range(join).end)?;
+    let last = find_last_join(cluster)?;
     // A failed join is listed among the page's problems instead.
-    if has_failed_join(node) {
+    if has_failed_join(last.node) {
         return None;
     }
 
-    let parts: Vec<String> = longest_parts(node, join)
+    let parts: Vec<String> = longest_parts(last.node, last.span)
         .iter()
-        .map(|span| format!("{} {}", span.kind.as_str(), human_duration(span.duration)))
+        .map(|part| format!("{} {}", part.kind.as_str(), human_duration(part.duration)))
         .collect();
     if parts.is_empty() {
         return None;
@@ -65,10 +61,34 @@ pub(super) fn describe_last_join(cluster: &ClusterState, case: &Case) -> Option<
 
     Some(format!(
         "{} was the last node to become Ready, after {}: {}",
-        case.short_node_name(name),
-        human_duration(join.duration),
+        case.short_node_name(last.node_name),
+        human_duration(last.span.duration),
         parts.join(", ")
     ))
+}
+
+struct NodeJoin<'a> {
+    node_name: &'a str,
+    node: &'a NodeState,
+    /// From kubeadm's start until the node is Ready.
+    span: &'a JoinSpan,
+}
+
+/// Of the timed joins of all nodes, the one that has ended last.
+fn find_last_join(cluster: &ClusterState) -> Option<NodeJoin<'_>> {
+    let mut joins = Vec::new();
+    for (node_name, node) in &cluster.nodes {
+        if let Some(span) = latest_join(node) {
+            joins.push(NodeJoin {
+                node_name,
+                node,
+                span,
+            });
+        }
+    }
+    joins
+        .into_iter()
+        .max_by_key(|join| span_range(join.span).end)
 }
 
 fn latest_join(node: &NodeState) -> Option<&JoinSpan> {

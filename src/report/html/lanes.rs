@@ -9,18 +9,20 @@ use crate::sys::time_range::TimeRange;
 
 /// The ticks above the lanes, and again below them.
 const AXIS_HEIGHT: u32 = 22;
-pub(super) const TALL_LANE: u32 = 20;
-pub(super) const LOW_LANE: u32 = 15;
+pub(super) const TALL_LANE_HEIGHT: u32 = 20;
+pub(super) const LOW_LANE_HEIGHT: u32 = 15;
 pub(super) const LANE_GAP: u32 = 3;
 /// To the right of this position, a flag has its text on its left.
 const RIGHT_EDGE: f64 = 0.9;
 
-/// Its name is the CSS class.
+/// How the label of a lane looks. Its serialized name is the CSS class.
 #[derive(Clone, Copy, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub(super) enum LabelStyle {
-    Head,
-    Sub,
+    #[serde(rename = "head")]
+    Heading,
+    #[serde(rename = "sub")]
+    Indented,
     Node,
 }
 
@@ -136,13 +138,19 @@ impl Lanes {
             height,
             row: 0,
         };
-        self.select_row(0);
+        self.make_room_for_selected_row();
     }
 
     /// Puts the following bars into this row of the lane, which grows as needed.
     pub(super) fn select_row(&mut self, row: u32) {
         self.current.row = row;
-        self.next_y = self.next_y.max(self.current.top_of_row(row + 1));
+        self.make_room_for_selected_row();
+    }
+
+    /// Makes sure that the next lane starts below the selected row of the current one.
+    fn make_room_for_selected_row(&mut self) {
+        let below_row = self.current.top_of_row(self.current.row + 1);
+        self.next_y = self.next_y.max(below_row);
     }
 
     /// Adds a bar to the selected row of the current lane. `class` has its CSS classes, and `text`

@@ -5,6 +5,7 @@ const ELEMENTS: &str = "html head meta title style body a header p h1 h2 h3 dl d
     table thead tbody tr th td time fieldset legend label input svg defs pattern rect g line text path polyline figure figcaption b small strong footer";
 const ATTRIBUTES: &str = "lang charset http-equiv content name href class title tabindex role aria-label aria-labelledby aria-hidden scope id open \
     type value checked style x y width height d points viewBox preserveAspectRatio overflow y1 y2 x1 x2 patternUnits patternTransform text-anchor";
+const ELEMENTS_WITHOUT_END_TAG: [&str; 2] = ["meta", "input"];
 
 struct Tag<'a> {
     name: &'a str,
@@ -15,37 +16,57 @@ struct Tag<'a> {
 enum TagKind {
     Start,
     End,
-    Empty,
+    SelfClosing,
 }
 
-/// Asserts that every element of a page is known and closed, and that the page loads and links to
-/// nothing outside.
+/// Asserts that a page is well formed, and that no text from outside has become markup in it.
 pub(super) fn assert_safe_page(html: &str) {
-    let mut open_elements = Vec::new();
-    for tag in parse_tags(html) {
-        assert_known_tag(&tag);
-        match tag.kind {
-            TagKind::Empty => {}
-            TagKind::Start => open_elements.push(tag.name),
-            TagKind::End => assert_eq!(open_elements.pop(), Some(tag.name), "ends in its place"),
-        }
+    let tags = parse_tags(html);
+    for tag in &tags {
+        assert_known_tag(tag);
     }
-    assert_eq!(open_elements, [""; 0], "all is closed");
-
-    assert!(html.contains("default-src 'none'"), "its policy");
-    let (_, after_style_tag) = html.split_once("<style>").expect("a style");
-    let (style, _) = after_style_tag.split_once("</style>").expect("its end");
-    assert!(
-        !style.contains("url(") && !style.contains("@import"),
-        "the style asks for nothing"
-    );
-
+    assert_properly_nested(&tags);
+    assert_loads_nothing(html);
     assert!(
         html.chars().all(|c| c == '\n' || !c.is_control()),
-        "no character commands"
+        "the page has a control character"
     );
 }
 
+/// Asserts that every element is closed, and that inner elements are closed before outer ones.
+fn assert_properly_nested(tags: &[Tag<'_>]) {
+    let mut open_elements = Vec::new();
+    for tag in tags {
+        match tag.kind {
+            TagKind::SelfClosing => {}
+            TagKind::Start => open_elements.push(tag.name),
+            TagKind::End => assert_eq!(open_elements.pop(), Some(tag.name), "misplaced end tag"),
+        }
+    }
+    assert!(open_elements.is_empty(), "not closed: {open_elements:?}");
+}
+
+/// Asserts that a page forbids the browser to load anything, and that its style sheet does not try to.
+fn assert_loads_nothing(html: &str) {
+    assert!(
+        html.contains("default-src 'none'"),
+        "the content security policy is missing"
+    );
+
+    let (_, after_style_tag) = html
+        .split_once("<style>")
+        .expect("the page has a style sheet");
+    let (style, _) = after_style_tag
+        .split_once("</style>")
+        .expect("the style sheet ends");
+    assert!(
+        !style.contains("url(") && !style.contains("@import"),
+        "the style sheet loads a file"
+    );
+}
+
+/// Asserts that a tag and its attributes are among those that the templates use, and that it does
+/// not link to anything outside the report.
 fn assert_known_tag(tag: &Tag<'_>) {
     assert!(is_listed(ELEMENTS, tag.name), "<{}>", tag.name);
 
@@ -72,10 +93,13 @@ fn is_internal_link(escaped: &str) -> bool {
     link.starts_with('#') || link == "../index.html" || is_page_of_case
 }
 
-/// Panics if the templates could not have produced the HTML.
+/// Lists the start and end tags of a page, in order. It only understands the simple HTML that
+/// joinder's templates produce, and panics at anything else.
 fn parse_tags(html: &str) -> Vec<Tag<'_>> {
     let mut tags = Vec::new();
-    let mut rest = html.strip_prefix("<!doctype html>").expect("its type");
+    let mut rest = html
+        .strip_prefix("<!doctype html>")
+        .expect("the page begins with its doctype");
     while let Some((_, from_tag)) = rest.split_once('<') {
         let (tag, after_tag) = from_tag.split_once('>').expect("a tag ends");
         tags.push(parse_tag(tag));
@@ -93,8 +117,8 @@ fn parse_tag(text: &str) -> Tag<'_> {
 
     let kind = if text.starts_with('/') {
         TagKind::End
-    } else if text.ends_with('/') || ["meta", "input"].contains(&name) {
-        TagKind::Empty
+    } else if text.ends_with('/') || ELEMENTS_WITHOUT_END_TAG.contains(&name) {
+        TagKind::SelfClosing
     } else {
         TagKind::Start
     };

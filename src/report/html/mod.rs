@@ -7,6 +7,7 @@ mod badge;
 mod case_outcome;
 mod case_page;
 mod comparison_page;
+mod css_class;
 mod findings;
 mod highlights;
 mod index_page;

@@ -61,6 +61,16 @@ struct PlotKey<'a> {
     measure: Measure,
 }
 
+impl<'a> PlotKey<'a> {
+    fn new(component: &'a str, measure: Measure) -> Self {
+        Self {
+            rank: component_rank(component),
+            component,
+            measure,
+        }
+    }
+}
+
 /// The values of one node in one plot.
 struct NodeSeries<'a> {
     node_index: usize,
@@ -74,34 +84,17 @@ pub(super) fn plots(cluster: &ClusterState, case: &Case, scale: Scale) -> Vec<Pl
     let mut series_by_plot: BTreeMap<PlotKey<'_>, Vec<NodeSeries<'_>>> = BTreeMap::new();
     // A node's index chooses its colour, which is thus the same in all plots.
     for (node_index, (node, _)) in cluster.sorted_nodes().into_iter().enumerate() {
-        for MeasuredSeries {
-            component,
-            measure,
-            values,
-        } in cluster.measurements.over_time(node)
-        {
-            if !is_plotted(cluster, node, component, measure) {
+        for measured in cluster.measurements.over_time(node) {
+            if !is_plotted(cluster, node, measured.component, measured.measure) {
                 continue;
             }
 
-            let points = values
-                .into_iter()
-                .map(|(time, value)| Point {
-                    time,
-                    value: to_display_unit(measure, value),
-                })
-                .collect();
-            let series = NodeSeries {
+            let key = PlotKey::new(measured.component, measured.measure);
+            series_by_plot.entry(key).or_default().push(NodeSeries {
                 node_index,
                 node_name: case.short_node_name(node),
-                points,
-            };
-            let key = PlotKey {
-                rank: component_rank(component),
-                component,
-                measure,
-            };
-            series_by_plot.entry(key).or_default().push(series);
+                points: to_points(&measured),
+            });
         }
     }
 
@@ -109,6 +102,16 @@ pub(super) fn plots(cluster: &ClusterState, case: &Case, scale: Scale) -> Vec<Pl
         .into_iter()
         .map(|(key, series)| Plot::new(key.component, key.measure, &series, scale))
         .collect()
+}
+
+/// The measured values in the unit in which they are plotted.
+fn to_points(series: &MeasuredSeries<'_>) -> Vec<Point> {
+    let mut points = Vec::new();
+    for &(time, recorded_value) in &series.values {
+        let value = to_display_unit(series.measure, recorded_value);
+        points.push(Point { time, value });
+    }
+    points
 }
 
 /// Whether this metric of a component gets a line in a plot.
@@ -141,7 +144,8 @@ impl Plot {
     /// keep the page small.
     fn new(component: &str, measure: Measure, all_series: &[NodeSeries<'_>], scale: Scale) -> Self {
         let peak = all_series.iter().map(NodeSeries::peak).fold(0.0, f64::max);
-        let top = if peak > 0.0 { peak * HEADROOM } else { 1.0 };
+        // The axis needs a positive length even if all values are zero.
+        let axis_top = if peak > 0.0 { peak * HEADROOM } else { 1.0 };
         let max_points = (POINTS_PER_PLOT / all_series.len().max(1))
             .clamp(MIN_POINTS_PER_LINE, MAX_POINTS_PER_LINE);
 
@@ -151,7 +155,7 @@ impl Plot {
             lines.push(PlotLine {
                 node: series.node_name.to_owned(),
                 class: series.colour_class(),
-                segments: line_segments(&points, top, scale),
+                segments: line_segments(&points, axis_top, scale),
                 peak: format_value(measure, series.peak()),
             });
         }
@@ -159,7 +163,7 @@ impl Plot {
         Self {
             component: component.to_owned(),
             title: measure_title(measure),
-            top: format_value(measure, top),
+            top: format_value(measure, axis_top),
             lines,
         }
     }
@@ -260,6 +264,7 @@ fn format_value(measure: Measure, value: f64) -> String {
     }
 }
 
+/// Formats a size in the largest unit that fits, such as `512 B` or `1.5 MiB`.
 fn format_bytes(bytes: f64) -> String {
     let mut value = bytes;
     let mut unit = "B";
@@ -270,10 +275,10 @@ fn format_bytes(bytes: f64) -> String {
         }
     }
 
-    if bytes >= 1_024.0 {
-        format!("{value:.1} {unit}")
-    } else {
+    if unit == "B" {
         format!("{value:.0} {unit}")
+    } else {
+        format!("{value:.1} {unit}")
     }
 }
 

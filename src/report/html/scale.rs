@@ -14,6 +14,8 @@ const TEXT_PADDING_PIXELS: f64 = 8.0;
 /// A bar has at least this fraction of the axis, so that it stays visible.
 const MIN_WIDTH: f64 = 0.000_4;
 const TICKS_WITHOUT_ZOOM: f64 = 10.0;
+/// No tick is closer to the right edge than this fraction of the distance between ticks.
+const RIGHT_MARGIN_IN_STEPS: f64 = 0.1;
 
 /// The time axis of a case.
 #[derive(Clone, Copy, Debug)]
@@ -42,7 +44,7 @@ impl Scale {
     }
 
     /// The same axis, but at least as long as another one.
-    pub(super) fn extended_to(self, other: Self) -> Self {
+    pub(super) fn at_least_as_long_as(self, other: Self) -> Self {
         Self {
             length_in_seconds: self.length_in_seconds.max(other.length_in_seconds),
             ..self
@@ -88,20 +90,20 @@ impl Scale {
             .find(|zoom| range_pixels * f64::from(*zoom) >= needed_pixels)
     }
 
-    /// The tick marks of the axis at a zoom level, each as its position in percent and its label.
-    /// They are a round number of seconds apart.
+    /// The tick marks of the time axis when it is stretched by the factor `zoom`, each as its position in
+    /// percent and its label. They are a round number of seconds apart.
     pub(super) fn ticks(self, zoom: u32) -> Vec<(String, String)> {
-        let step = round_up_step(self.length_in_seconds / (TICKS_WITHOUT_ZOOM * f64::from(zoom)));
+        let max_tick_count = TICKS_WITHOUT_ZOOM * f64::from(zoom);
+        let step = round_up_step(self.length_in_seconds / max_tick_count);
         // Leave out a tick that is very close to the right edge, where its label would be cut off.
-        let last_tick = self.length_in_seconds - step * 0.1;
+        let max_seconds = self.length_in_seconds - step * RIGHT_MARGIN_IN_STEPS;
 
         let mut ticks = Vec::new();
         let mut seconds = 0.0;
-        while seconds <= last_tick {
-            ticks.push((
-                format_percent(seconds / self.length_in_seconds),
-                format_tick(seconds, step),
-            ));
+        while seconds <= max_seconds {
+            let position = format_percent(seconds / self.length_in_seconds);
+            let label = format_tick(seconds, step);
+            ticks.push((position, label));
             seconds += step;
         }
         ticks
@@ -137,12 +139,14 @@ fn round_up_step(seconds: f64) -> f64 {
     reason = "seconds of a run"
 )]
 fn format_tick(seconds: f64, step: f64) -> String {
+    const SHOW_MINUTES_FROM: u64 = 120;
+
     if step < 1.0 {
         return format!("{seconds:.1}s");
     }
 
     let whole_seconds = seconds.round() as u64;
-    if whole_seconds < 120 {
+    if whole_seconds < SHOW_MINUTES_FROM {
         format!("{whole_seconds}s")
     } else {
         format!("{}m{:02}", whole_seconds / 60, whole_seconds % 60)

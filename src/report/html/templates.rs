@@ -43,7 +43,8 @@ fn template_environment() -> Result<Environment<'static>, minijinja::Error> {
         _ => AutoEscape::Html,
     });
 
-    // Control characters and invisible characters are made visible before escaping.
+    // The formatter prints each value. In text, it makes control characters and invisible characters
+    // visible before escaping it. A value that is marked as safe is HTML already, and stays as it is.
     environment.set_formatter(|output, state, value| match value.as_str() {
         Some(text) if !value.is_safe() => {
             minijinja::escape_formatter(output, state, &Value::from(make_printable(text)))

@@ -7,8 +7,9 @@ use std::time::Duration;
 use serde::Serialize;
 
 use super::badge::StatusClass;
+use super::css_class;
 use super::join_spans::{describe_span_kind, is_publish_timeout};
-use super::lanes::{LANE_GAP, LOW_LANE, LabelStyle, Lanes, TALL_LANE, assign_rows};
+use super::lanes::{LANE_GAP, LOW_LANE_HEIGHT, LabelStyle, Lanes, TALL_LANE_HEIGHT, assign_rows};
 use super::scale::{Scale, ZOOM_LEVELS};
 use crate::event::{FaultStatus, Judgement, MemberId, MemberMilestone, Operation, SpanKind};
 use crate::report::case_queries::all_verdicts;
@@ -18,8 +19,8 @@ use crate::report::periods::{
 };
 use crate::report::terminal::event_text::fault_change_line;
 use crate::state::{
-    Case, ClientStats, ClusterState, KubeadmRun, MemberHistory, NodeState, OperationRecord,
-    RepeatedFailure, RunState, TaskRecord, TaskState,
+    Case, ClientStats, ClusterState, KubeadmRun, MemberHistory, NodeState, RepeatedFailure,
+    RunState, TaskRecord, TaskState,
 };
 use crate::sys::clock::{Stamp, human_duration};
 use crate::sys::time_range::TimeRange;
@@ -32,37 +33,41 @@ const LEADER_COLOURS: usize = 4;
 /// In place of a zoom level, for a text that fits at none of them.
 const NO_ZOOM_FITS: u32 = 0;
 
-/// The CSS class of bars during which a new member waited for etcd's publish timeout.
-const PUBLISH_TIMEOUT_CLASS: &str = "late";
-/// Explains those bars (docs/findings/etcd-publish-timeout.md).
+/// Explains the bars during which a new member waited for etcd's publish timeout (docs/findings/etcd-publish-timeout.md).
 const PUBLISH_TIMEOUT_EXPLANATION: &str = "publish timeout: a new etcd member serves clients only after it has seen its own name published. After etcd has \
     compacted its log, the new member receives that within a snapshot, does not notice, and publishes again after 7s. Until then it may be promoted \
     and its metrics work, but clients wait, and kube-apiserver on the same node cannot start.";
 
 /// CSS classes of bars, and what they mean.
 const LEGEND: [(&str, &str); 22] = [
-    ("f-armed", "fault waiting for its trigger"),
-    ("f-done", "fault active"),
-    ("k-boot", "create and boot"),
-    ("k-check", "preflight"),
-    ("k-prep", "certificates, kubeconfigs, manifests"),
-    ("k-kubelet", "kubelet"),
-    ("k-etcd", "etcd"),
-    ("k-wait", "waiting for the control plane"),
-    ("k-finish", "marks, tokens, addons"),
-    ("k-other", "other phases"),
-    ("waits", "waiting for the learner slot"),
-    ("m-announced", "added, not started"),
-    ("m-learner", "learner"),
-    ("m-voter", "voter"),
-    ("m-silent", "etcd does not answer"),
-    (PUBLISH_TIMEOUT_CLASS, "etcd's publish timeout"),
-    ("s-span", "span"),
-    ("s-slot-wait", "span: slot-wait"),
-    ("w-ok", "calls succeed"),
-    ("w-gap", "no call succeeds"),
-    ("w-fail", "call failed"),
-    ("w-unknown", "call with unknown result"),
+    (css_class::FAULT_WAITING, "fault waiting for its trigger"),
+    (css_class::FAULT_ACTIVE, "fault active"),
+    (css_class::NODE_START, "create and boot"),
+    (css_class::PHASE_PREFLIGHT, "preflight"),
+    (
+        css_class::PHASE_PREPARATION,
+        "certificates, kubeconfigs, manifests",
+    ),
+    (css_class::PHASE_KUBELET, "kubelet"),
+    (css_class::PHASE_ETCD, "etcd"),
+    (css_class::PHASE_WAIT, "waiting for the control plane"),
+    (css_class::PHASE_FINISH, "marks, tokens, addons"),
+    (css_class::PHASE_OTHER, "other phases"),
+    (
+        css_class::WAITING_FOR_LEARNER_SLOT,
+        "waiting for the learner slot",
+    ),
+    (css_class::MEMBER_ADDED, "added, not started"),
+    (css_class::MEMBER_LEARNER, "learner"),
+    (css_class::MEMBER_VOTER, "voter"),
+    (css_class::MEMBER_NOT_ANSWERING, "etcd does not answer"),
+    (css_class::PUBLISH_TIMEOUT, "etcd's publish timeout"),
+    (css_class::JOIN_SPAN, "span"),
+    (css_class::JOIN_SPAN_SLOT_WAIT, "span: slot-wait"),
+    (css_class::CALLS_SUCCEED, "calls succeed"),
+    (css_class::NO_CALL_SUCCEEDS, "no call succeeds"),
+    (css_class::CALL_FAILED, "call failed"),
+    (css_class::CALL_RESULT_UNKNOWN, "call with unknown result"),
 ];
 
 /// The serialized names are those that `timeline.html` reads.
@@ -87,37 +92,31 @@ pub(super) struct Timeline {
 }
 
 impl Timeline {
-    /// Lays out the timeline of a case as horizontal lanes: the tasks, the samples that verdicts
-    /// are based on, and the lanes of each cluster. The legend only lists the colours that occur.
+    /// Lays out the timeline of a case as horizontal lanes below each other: the tasks, the evidence for
+    /// its verdicts, and the lanes of each cluster.
     pub(super) fn new(run: &RunState, case: &Case, scale: Scale) -> Self {
         let mut lanes = Lanes::new(scale);
         draw_tasks(&mut lanes, case, scale);
 
+        // The template draws the marks of the evidence itself, so their lane only gets a label here.
         let marks = evidence_marks(case, scale);
         let marks_y = lanes.next_y();
         if !marks.is_empty() {
-            lanes.start_lane("evidence", LabelStyle::Head, LOW_LANE);
+            lanes.start_lane("evidence", LabelStyle::Heading, LOW_LANE_HEIGHT);
         }
 
         for cluster in run.clusters() {
             ClusterPainter::new(&mut lanes, cluster, case, scale).draw();
         }
 
-        let mut legend = LEGEND.to_vec();
-        legend.retain(|(class, _)| lanes.has_bar_of_class(class));
-        let mut explanations = Vec::new();
-        if lanes.has_bar_of_class(PUBLISH_TIMEOUT_CLASS) {
-            explanations.push(PUBLISH_TIMEOUT_EXPLANATION);
-        }
-
         Self {
             height: lanes.total_height(),
+            legend: legend_for(&lanes),
+            explanations: explanations_for(&lanes),
             lanes,
             marks,
             marks_y,
             ticks_by_zoom: ZOOM_LEVELS.map(|zoom| (zoom, scale.ticks(zoom))),
-            legend,
-            explanations,
             not_recorded: list_not_recorded(&run.cluster),
             description: format!(
                 "{} nodes over {:.0} seconds; the tables below contain the same data",
@@ -125,6 +124,23 @@ impl Timeline {
                 scale.length_in_seconds()
             ),
         }
+    }
+}
+
+/// The entries of the legend whose colours occur in these lanes.
+fn legend_for(lanes: &Lanes) -> Vec<(&'static str, &'static str)> {
+    LEGEND
+        .into_iter()
+        .filter(|(class, _meaning)| lanes.has_bar_of_class(class))
+        .collect()
+}
+
+/// The paragraphs below the legend, which explain unusual bars in these lanes.
+fn explanations_for(lanes: &Lanes) -> Vec<&'static str> {
+    if lanes.has_bar_of_class(css_class::PUBLISH_TIMEOUT) {
+        vec![PUBLISH_TIMEOUT_EXPLANATION]
+    } else {
+        Vec::new()
     }
 }
 
@@ -168,18 +184,18 @@ fn list_not_recorded(cluster: &ClusterState) -> Vec<&'static str> {
 /// Draws the lane with one bar for each task that has started. Tasks that overlap in time get
 /// separate rows.
 fn draw_tasks(lanes: &mut Lanes, case: &Case, scale: Scale) {
-    lanes.start_lane("tasks", LabelStyle::Head, TALL_LANE);
+    lanes.start_lane("tasks", LabelStyle::Heading, TALL_LANE_HEIGHT);
 
     let rows = assign_rows(started_tasks(case, scale).map(|(_, range)| range));
     for ((task, range), row) in started_tasks(case, scale).zip(rows) {
         let has_step_passed =
             matches!(&task.state, TaskState::Ended { outcome, .. } if outcome.passed());
         let class = if task.failed() {
-            "t-fail"
+            css_class::TASK_FAILED
         } else if has_step_passed {
-            "t-pass"
+            css_class::TASK_PASSED
         } else {
-            "t-other"
+            css_class::TASK_UNDECIDED
         };
         let tooltip = format!("task {}: {}", task.plan.name, task.plan.summary);
 
@@ -201,37 +217,42 @@ struct EvidenceMark {
     text_zoom: u32,
 }
 
-/// A mark on the time axis for each sample that a verdict is based on, earliest first.
+impl EvidenceMark {
+    /// Places the mark for a sample on the timeline. Its label is the sequence number of the sample's
+    /// event, which the page only shows if it is zoomed in far enough to fit before the next mark.
+    fn new(sample: &CitedSample<'_>, next_mark_time: Stamp, scale: Scale) -> Self {
+        let seq = sample.seq;
+        let label = format!(" {seq}");
+        let room_for_label = TimeRange::new(sample.time, next_mark_time);
+        let min_zoom = scale.zoom_to_fit(&label, room_for_label);
+
+        let tooltip = format!(
+            "event {seq} at {}: {}\nshows: {}",
+            scale.format_time(sample.time),
+            sample.text,
+            sample.judgement.name
+        );
+        Self {
+            seq,
+            x: scale.x_percent(sample.time),
+            class: StatusClass::for_verdict(sample.judgement.verdict),
+            title: tooltip,
+            text_zoom: min_zoom.unwrap_or(NO_ZOOM_FITS),
+        }
+    }
+}
+
+/// A mark on the timeline for each sample of the cluster that a verdict is based on, earliest first.
 fn evidence_marks(case: &Case, scale: Scale) -> Vec<EvidenceMark> {
     let samples = cited_samples(case);
 
     let mut marks = Vec::new();
     for (index, sample) in samples.iter().enumerate() {
-        let CitedSample {
-            time,
-            seq,
-            text,
-            judgement,
-        } = sample;
-
-        // The mark is labelled with the event's number, which has to fit before the next mark.
-        let next_time = match samples.get(index + 1) {
+        let next_mark_time = match samples.get(index + 1) {
             Some(next) => next.time,
             None => scale.end(),
         };
-        let text_zoom = scale.zoom_to_fit(&format!(" {seq}"), TimeRange::new(*time, next_time));
-
-        marks.push(EvidenceMark {
-            seq: *seq,
-            x: scale.x_percent(*time),
-            class: StatusClass::for_verdict(judgement.verdict),
-            title: format!(
-                "event {seq} at {}: {text}\nshows: {}",
-                scale.format_time(*time),
-                judgement.name
-            ),
-            text_zoom: text_zoom.unwrap_or(NO_ZOOM_FITS),
-        });
+        marks.push(EvidenceMark::new(sample, next_mark_time, scale));
     }
     marks
 }
@@ -245,12 +266,13 @@ struct CitedSample<'a> {
     judgement: &'a Judgement,
 }
 
-/// The samples that the case's verdicts are based on, earliest first. A sample that several
-/// verdicts cite is listed once, with the first of them.
+/// The samples of the cluster's state that the case's verdicts are based on, earliest first. A
+/// sample that several verdicts cite is listed once, with the first of them.
 fn cited_samples(case: &Case) -> Vec<CitedSample<'_>> {
     let mut samples = BTreeMap::new();
     for check in all_verdicts(case) {
         for evidence in &check.evidence {
+            // Without a description, the sample has no time at which it could be drawn.
             let Some((time, text)) = &evidence.description else {
                 continue;
             };
@@ -322,14 +344,17 @@ impl<'a> ClusterPainter<'a> {
             let label = format!("fault {}", fault.id);
             let changes = self.describe_fault_changes(&fault.description, &fault.status_changes);
             let tooltip = format!("{label}\n{changes}");
-            self.lanes.start_lane(&label, LabelStyle::Head, LOW_LANE);
+            self.lanes
+                .start_lane(&label, LabelStyle::Heading, LOW_LANE_HEIGHT);
 
             let end = fault.ended.unwrap_or(self.end);
             let armed = TimeRange::new(fault.armed, fault.began.unwrap_or(end));
-            self.lanes.add_unlabelled_bar(armed, "f-armed", &tooltip);
+            self.lanes
+                .add_unlabelled_bar(armed, css_class::FAULT_WAITING, &tooltip);
             if let Some(start) = fault.began {
                 let active = TimeRange::new(start, end);
-                self.lanes.add_bar(active, "f-done", &fault.id, &tooltip);
+                self.lanes
+                    .add_bar(active, css_class::FAULT_ACTIVE, &fault.id, &tooltip);
             }
         }
     }
@@ -350,21 +375,19 @@ impl<'a> ClusterPainter<'a> {
             return;
         }
         self.lanes
-            .start_lane("leader, term", LabelStyle::Head, LOW_LANE);
+            .start_lane("leader, term", LabelStyle::Heading, LOW_LANE_HEIGHT);
 
         let mut colours: BTreeMap<MemberId, usize> = BTreeMap::new();
         for (term, period) in leader_terms(self.cluster) {
             let range = period.ending_by(self.end);
             let Some(leader_id) = term.leader else {
-                self.lanes.add_bar(
-                    range,
-                    "w-fail",
-                    "no leader",
-                    "no answering member knows a leader",
-                );
+                let tooltip = "no answering member knows a leader";
+                self.lanes
+                    .add_bar(range, css_class::NO_LEADER, "no leader", tooltip);
                 continue;
             };
 
+            // A member that leads for the first time gets the next of the numbered colours.
             let next_colour = colours.len() % LEADER_COLOURS;
             let colour = *colours.entry(leader_id).or_insert(next_colour);
             let leader = match leader_node(self.cluster, term) {
@@ -374,7 +397,7 @@ impl<'a> ClusterPainter<'a> {
             let text = format!("{leader}, term {}", term.term);
             self.lanes.add_bar(
                 range,
-                &format!("lead l{colour}"),
+                &css_class::for_leader(colour),
                 &text,
                 &format!("leader {text}"),
             );
@@ -385,26 +408,30 @@ impl<'a> ClusterPainter<'a> {
     /// admits one learner at a time (the learner slot), so the nodes that waited for it are drawn
     /// below.
     fn draw_learner_slot(&mut self) {
-        let learners: Vec<_> = self
-            .cluster
-            .members
-            .values()
-            .filter_map(|member| Some((member, learner_period(member)?)))
-            .collect();
+        let mut learners = Vec::new();
+        for member in self.cluster.members.values() {
+            if let Some(period) = learner_period(member) {
+                learners.push((member, period));
+            }
+        }
         if learners.is_empty() {
             return;
         }
 
         self.lanes
-            .start_lane("learner slot", LabelStyle::Head, LOW_LANE);
+            .start_lane("learner slot", LabelStyle::Heading, LOW_LANE_HEIGHT);
         for (member, period) in learners {
             let name = match &member.node {
                 Some(node) => self.abbreviate(node),
                 None => "?".to_owned(),
             };
             let tooltip = format!("{name} holds the learner slot");
-            self.lanes
-                .add_bar(period.ending_by(self.end), "m-learner", &name, &tooltip);
+            self.lanes.add_bar(
+                period.ending_by(self.end),
+                css_class::MEMBER_LEARNER,
+                &name,
+                &tooltip,
+            );
         }
         self.draw_waiting_nodes();
     }
@@ -430,14 +457,19 @@ impl<'a> ClusterPainter<'a> {
         } else {
             "waiting (some)"
         };
-        self.lanes.start_lane(label, LabelStyle::Sub, LOW_LANE);
+        self.lanes
+            .start_lane(label, LabelStyle::Indented, LOW_LANE_HEIGHT);
 
         for (wait, row) in waits.iter().zip(rows) {
             if row < MAX_WAITING_ROWS {
                 let tooltip = format!("{} {}", wait.node, wait.text);
                 self.lanes.select_row(row);
-                self.lanes
-                    .add_bar(wait.range, "waits", &wait.node, &tooltip);
+                self.lanes.add_bar(
+                    wait.range,
+                    css_class::WAITING_FOR_LEARNER_SLOT,
+                    &wait.node,
+                    &tooltip,
+                );
             }
         }
     }
@@ -452,12 +484,7 @@ impl<'a> ClusterPainter<'a> {
                 continue;
             };
 
-            let added = self
-                .members_on(name)
-                .into_iter()
-                .filter_map(|member| milestone_time(member, MemberMilestone::Announced))
-                .filter(|time| *time >= refusals.first)
-                .min();
+            let added = self.first_addition_since(name, refusals.first);
             let end = added.or(run.ended).unwrap_or(self.scale.end());
             waits.push(SlotWait {
                 range: TimeRange::new(refusals.first, end),
@@ -468,31 +495,44 @@ impl<'a> ClusterPainter<'a> {
         waits
     }
 
-    /// Draws the lane of one of joinder's test clients: a bar up to its last successful call, and
-    /// on top of that the gaps without a success, and the calls that failed.
+    /// The first time from `start` on at which an etcd member of this node was added as a learner.
+    fn first_addition_since(&self, node: &str, start: Stamp) -> Option<Stamp> {
+        self.members_on(node)
+            .into_iter()
+            .filter_map(|member| milestone_time(member, MemberMilestone::Announced))
+            .filter(|time| *time >= start)
+            .min()
+    }
+
+    /// Draws the lane of one of joinder's test clients, which reads or writes all the time: a bar up to
+    /// its last successful call, and on top of that the gaps without a success, and the failed calls.
     fn draw_client(&mut self, name: &str, client: &ClientStats) {
-        let (Some(first_call), Some(end)) = (client.first_calls.first(), client.last_call_ended)
-        else {
+        let Some(first_call) = client.first_calls.first() else {
             return;
         };
-        let operations = if client.is_writer { "writes" } else { "reads" };
-        self.lanes
-            .start_lane(&self.abbreviate(name), LabelStyle::Sub, LOW_LANE);
-
+        let Some(last_call_end) = client.last_call_ended else {
+            return;
+        };
         let last_success = client.last_success.unwrap_or(first_call.began);
-        let successful = TimeRange::new(first_call.began, last_success);
-        self.lanes.add_unlabelled_bar(
-            successful,
-            "w-ok",
-            &describe_client(name, client, operations),
+        let operations = if client.is_writer { "writes" } else { "reads" };
+        self.lanes.start_lane(
+            &self.abbreviate(name),
+            LabelStyle::Indented,
+            LOW_LANE_HEIGHT,
         );
-        if last_success < end {
+
+        let until_last_success = TimeRange::new(first_call.began, last_success);
+        let statistics = describe_client(name, client, operations);
+        self.lanes
+            .add_unlabelled_bar(until_last_success, css_class::CALLS_SUCCEED, &statistics);
+
+        if last_success < last_call_end {
+            let final_gap = TimeRange::new(last_success, last_call_end);
             self.draw_gap(
-                TimeRange::new(last_success, end),
+                final_gap,
                 &format!("{name}: no more successful {operations}"),
             );
         }
-
         for &gap in &client.gaps {
             self.draw_gap(gap, &format!("{name}: no successful {operations}"));
         }
@@ -500,8 +540,12 @@ impl<'a> ClusterPainter<'a> {
     }
 
     fn draw_gap(&mut self, gap: TimeRange, tooltip: &str) {
-        self.lanes
-            .add_bar(gap, "w-gap", &human_duration(gap.duration()), tooltip);
+        self.lanes.add_bar(
+            gap,
+            css_class::NO_CALL_SUCCEEDS,
+            &human_duration(gap.duration()),
+            tooltip,
+        );
     }
 
     /// Draws a bar for each failed call of a client. A series of repeated failures has one bar, at
@@ -509,9 +553,9 @@ impl<'a> ClusterPainter<'a> {
     fn draw_failed_calls(&mut self, name: &str, client: &ClientStats) {
         for RepeatedFailure { call, count } in &client.failures {
             let class = if call.is_result_unknown {
-                "w-unknown"
+                css_class::CALL_RESULT_UNKNOWN
             } else {
-                "w-fail"
+                css_class::CALL_FAILED
             };
             let error = call.failure_reason.as_deref().unwrap_or_default();
             let tooltip = if *count > 1 {
@@ -528,8 +572,11 @@ impl<'a> ClusterPainter<'a> {
     /// of its joins.
     fn draw_node(&mut self, name: &str, node: &NodeState) {
         self.lanes.add_space(SPACE_ABOVE_NODE);
-        self.lanes
-            .start_lane(self.case.short_node_name(name), LabelStyle::Node, TALL_LANE);
+        self.lanes.start_lane(
+            self.case.short_node_name(name),
+            LabelStyle::Node,
+            TALL_LANE_HEIGHT,
+        );
         self.draw_node_start(node);
         for run in &node.kubeadm_runs {
             self.draw_kubeadm_run(run);
@@ -541,24 +588,16 @@ impl<'a> ClusterPainter<'a> {
 
     /// Draws bars for creating and booting the node's container.
     fn draw_node_start(&mut self, node: &NodeState) {
-        for &OperationRecord {
-            operation,
-            began,
-            duration,
-        } in &node.operations
-        {
-            let (text, tooltip) = match operation {
+        for record in &node.operations {
+            let (label, tooltip) = match record.operation {
                 Operation::CreateNode => ("create", "creating the container"),
                 Operation::Boot => ("boot", "boots, up to containerd's socket"),
                 // The other operations run kubeadm, whose phases are drawn instead.
                 _ => continue,
             };
-            self.lanes.add_bar(
-                TimeRange::new(began, began.after(duration)),
-                "k-boot",
-                text,
-                tooltip,
-            );
+            let range = TimeRange::new(record.began, record.began.after(record.duration));
+            self.lanes
+                .add_bar(range, css_class::NODE_START, label, tooltip);
         }
     }
 
@@ -570,8 +609,11 @@ impl<'a> ClusterPainter<'a> {
 
         let first_phase_start = run.phases.first().map_or(end, |(_, start)| *start);
         let startup = TimeRange::new(run.began, first_phase_start);
-        self.lanes
-            .add_unlabelled_bar(startup, "k-other", &format!("{command} starts"));
+        self.lanes.add_unlabelled_bar(
+            startup,
+            css_class::PHASE_OTHER,
+            &format!("{command} starts"),
+        );
 
         for (phase, period) in kubeadm_phases(run) {
             let tooltip = format!("{command}: {phase}");
@@ -604,10 +646,15 @@ impl<'a> ClusterPainter<'a> {
             return;
         }
 
-        self.lanes.start_lane("member", LabelStyle::Sub, LOW_LANE);
+        self.lanes
+            .start_lane("member", LabelStyle::Indented, LOW_LANE_HEIGHT);
         for wait in waits {
-            self.lanes
-                .add_bar(wait.range, "waits", &wait.text, &wait.text);
+            self.lanes.add_bar(
+                wait.range,
+                css_class::WAITING_FOR_LEARNER_SLOT,
+                &wait.text,
+                &wait.text,
+            );
         }
         for member in members {
             self.draw_member_states(member);
@@ -629,34 +676,32 @@ impl<'a> ClusterPainter<'a> {
             let name = state.name();
             self.lanes.add_bar(
                 TimeRange::new(start, state_end),
-                &format!("m-{name}"),
+                state.css_class(),
                 name,
                 &format!("member {name}"),
             );
         }
     }
 
-    /// Draws the times during which the node's etcd served no clients: while a new member waited
-    /// for etcd's timeout to publish its name again, and while it did not answer at all.
+    /// Draws the times during which the node's etcd served no clients. That has two causes. A new member
+    /// may miss that its name was published to the cluster, and then waits for a timeout before it tries
+    /// again. Or etcd does not answer at all.
     fn draw_member_outages(&mut self, node: &NodeState) {
         for delay in node.publish_delays(self.end) {
-            self.lanes.add_bar(
-                delay,
-                &format!("m-silent {PUBLISH_TIMEOUT_CLASS}"),
-                "publish timeout",
-                "etcd serves no clients until it publishes its name again after 7s",
-            );
+            let class = css_class::with_publish_timeout(css_class::MEMBER_NOT_ANSWERING);
+            let tooltip = "etcd serves no clients until it publishes its name again after 7s";
+            self.lanes
+                .add_bar(delay, &class, "publish timeout", tooltip);
         }
 
         for outage in &node.outages {
+            // `self.end` is where this cluster's lanes end, for example because it was deleted.
             if outage.start < self.end {
                 let end = outage.end.unwrap_or(self.end).max(outage.start);
-                self.lanes.add_bar(
-                    TimeRange::new(outage.start, end),
-                    "m-silent",
-                    "no answer",
-                    "etcd does not answer",
-                );
+                let range = TimeRange::new(outage.start, end);
+                let tooltip = "etcd does not answer";
+                self.lanes
+                    .add_bar(range, css_class::MEMBER_NOT_ANSWERING, "no answer", tooltip);
             }
         }
     }
@@ -667,21 +712,22 @@ impl<'a> ClusterPainter<'a> {
         if node.spans.is_empty() {
             return;
         }
-        self.lanes.start_lane("spans", LabelStyle::Sub, LOW_LANE);
+        self.lanes
+            .start_lane("spans", LabelStyle::Indented, LOW_LANE_HEIGHT);
 
         // The span of the whole join is left out, because its bar would hide those of its parts.
         for span in join_spans(node).filter(|span| span.kind != SpanKind::Join) {
             let name = span.kind.as_str();
             let tooltip = format!("span {name}: {}", describe_span_kind(span.kind));
-            let (class, text) = if is_publish_timeout(span) {
-                (
-                    format!("s-span s-{name} {PUBLISH_TIMEOUT_CLASS}"),
-                    "publish timeout",
-                )
+            let range = span_range(span);
+            let class = css_class::for_join_span(span.kind);
+            if is_publish_timeout(span) {
+                let class = css_class::with_publish_timeout(&class);
+                self.lanes
+                    .add_bar(range, &class, "publish timeout", &tooltip);
             } else {
-                (format!("s-span s-{name}"), name)
-            };
-            self.lanes.add_bar(span_range(span), &class, text, &tooltip);
+                self.lanes.add_bar(range, &class, name, &tooltip);
+            }
         }
     }
 
@@ -710,7 +756,14 @@ enum MemberState {
 }
 
 impl MemberState {
-    /// Also part of its CSS class.
+    fn css_class(self) -> &'static str {
+        match self {
+            Self::Announced => css_class::MEMBER_ADDED,
+            Self::Learner => css_class::MEMBER_LEARNER,
+            Self::Voter => css_class::MEMBER_VOTER,
+        }
+    }
+
     fn name(self) -> &'static str {
         match self {
             Self::Announced => "announced",
@@ -729,6 +782,7 @@ fn state_changes(member: &MemberHistory) -> Vec<(Stamp, MemberState)> {
             MemberMilestone::Announced => MemberState::Announced,
             // A member that was added as a voter does not become a learner by starting.
             MemberMilestone::Started if !is_voter => MemberState::Learner,
+            // `Founded` means that it was a voter from the start.
             MemberMilestone::Founded | MemberMilestone::Promoted => MemberState::Voter,
             _ => continue,
         };
@@ -748,18 +802,18 @@ fn describe_client(name: &str, client: &ClientStats, operations: &str) -> String
 /// The CSS class that colours a phase of kubeadm's.
 fn phase_class(phase: &str) -> &'static str {
     match phase {
-        "init" | "preflight" | "discovery" => "k-check",
+        "init" | "preflight" | "discovery" => css_class::PHASE_PREFLIGHT,
         "certs" | "download-certs" | "kubeconfig" | "control-plane" | "upload-config"
-        | "upload-certs" | "patches" => "k-prep",
-        "etcd" | "check-etcd" | "etcd-join" => "k-etcd",
+        | "upload-certs" | "patches" => css_class::PHASE_PREPARATION,
+        "etcd" | "check-etcd" | "etcd-join" => css_class::PHASE_ETCD,
         "kubelet"
         | "kubelet-start"
         | "kubelet-check"
         | "kubelet-finalize"
         | "kubelet-wait-bootstrap"
-        | "tls-bootstrap" => "k-kubelet",
-        "wait-control-plane" | "control-plane-check" => "k-wait",
-        "mark-control-plane" | "bootstrap-token" | "addons" => "k-finish",
-        _ => "k-other",
+        | "tls-bootstrap" => css_class::PHASE_KUBELET,
+        "wait-control-plane" | "control-plane-check" => css_class::PHASE_WAIT,
+        "mark-control-plane" | "bootstrap-token" | "addons" => css_class::PHASE_FINISH,
+        _ => css_class::PHASE_OTHER,
     }
 }

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use super::scale::Scale;
 use crate::event::MemberMilestone;
+use crate::report::optional_text::prefix_unless_empty;
 use crate::report::periods::{leader_terms, milestone_time};
 use crate::state::{Case, ClusterState, MemberHistory, OpenTimeRange};
 use crate::sys::clock::{Stamp, human_duration};
 use crate::sys::time_range::TimeRange;
-use crate::text::style::surround_nonempty;
 
 /// Events up to this long before a gap may be its cause.
 const CAUSE_WINDOW: Duration = Duration::from_secs(1);
@@ -42,7 +42,7 @@ pub(super) fn describe_longest_gap(
         scale,
         gap: gap.range,
     };
-    let incidents = surround_nonempty("; ", &search.describe_first_incidents(), "");
+    let incidents = prefix_unless_empty("; ", &search.describe_first_incidents());
 
     let duration = human_duration(gap.range.duration());
     let start = scale.format_time(gap.range.start);
@@ -71,8 +71,9 @@ pub(super) fn describe_api_gap(cluster: &ClusterState, scale: Scale) -> Option<S
     ))
 }
 
-/// The longest time in which etcd acknowledged no write. A gap that lasts to the end of the record
-/// only counts above a minimum length, because the clients always stop slightly later than etcd.
+/// The longest time in which etcd acknowledged no write. It may be a gap that was still going on at
+/// the end of the record, unless that is very short: when a cluster is shut down, the clients
+/// always keep trying for a moment after etcd has stopped.
 fn longest_gap(cluster: &ClusterState) -> Option<Gap> {
     let longest_ended = cluster.etcd_write_gap.longest;
 
@@ -224,6 +225,8 @@ impl IncidentSearch<'_> {
             .collect()
     }
 
+    /// Describes a `condition` that lasted for a while, such as `etcd on node-2 gave no answer`,
+    /// together with its start and, if it has ended, its end.
     fn lasting_incident(&self, condition: &str, period: OpenTimeRange) -> Incident {
         let start = self.scale.format_time(period.start);
         let text = match period.end {

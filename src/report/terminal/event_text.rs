@@ -5,10 +5,11 @@ use std::time::Duration;
 use super::mode::View;
 use crate::event::upstream::kubeadm::{describe_phase, failed_phase};
 use crate::event::{
-    Event, EventRecord, FaultStatus, INVARIANTS_TASK, Judgement, MemberMilestone, Operation,
-    Outcome,
+    Event, EventRecord, FaultStatus, INVARIANTS_TASK, Judgement, MemberId, MemberMilestone,
+    Operation, Outcome,
 };
 use crate::report::case_queries::{is_problem, join_task_names};
+use crate::report::optional_text::{prefix_unless_empty, suffix_unless_empty};
 use crate::state::{Case, CaseStatus, TaskRecord};
 use crate::sys::clock::human_duration;
 use crate::text::style::{StyledLine, Tone, surround_nonempty, truncate_to_width, verdict_label};
@@ -19,26 +20,51 @@ const MAX_VERDICT_WIDTH: usize = 111;
 const LINE_BREAK: &str = "\n         ";
 
 /// The verbose line for an event, without its time and colour.
-pub fn verbose_event_text(entry: &EventRecord) -> Option<String> {
+pub(crate) fn verbose_event_text(entry: &EventRecord) -> Option<String> {
     Some(event_line(entry, View::Verbose)?.text)
 }
 
 /// The line that shows an event to the user, without its time; `None` if the event is not shown.
 /// The verbose view shows more events, such as kubeadm's phases.
 pub(super) fn event_line(entry: &EventRecord, view: View) -> Option<StyledLine> {
-    let verbose = view == View::Verbose;
-    if verbose && let Some(detail) = describe_detail(entry) {
+    if view == View::Verbose
+        && let Some(detail) = describe_detail(entry)
+    {
         return Some(StyledLine::faint(detail));
     }
 
-    let line = match &entry.event {
+    let event = &entry.event;
+    match event {
+        Event::CaseStarted { .. } => describe_case_start(event).map(StyledLine::plain),
+        Event::Judged { judgement, .. } => {
+            // There are many invariants, and the summary at the end lists them all.
+            let is_routine = is_verdict_on_invariant(event) && !is_problem(judgement.verdict);
+            if is_routine && view != View::Verbose {
+                None
+            } else {
+                Some(verdict_line(judgement, view))
+            }
+        }
+        // An event belongs to at most one of these two groups.
+        _ => progress_line(event).or_else(|| cluster_change_line(event)),
+    }
+}
+
+fn is_verdict_on_invariant(event: &Event) -> bool {
+    // Invariants belong to no task of the workflow, so they get an index that no task has.
+    matches!(event, Event::Judged { task_index: 0, task_name, .. } if task_name == INVARIANTS_TASK)
+}
+
+/// The line for an event that shows how far the run has got, or that is a message to the user;
+/// `None` for all other events.
+fn progress_line(event: &Event) -> Option<StyledLine> {
+    let line = match event {
         Event::RunStarted {
             run_id,
             joinder_version,
             engine,
             ..
         } => StyledLine::faint(format!("joinder {joinder_version}, run {run_id}, {engine}")),
-        Event::CaseStarted { .. } => StyledLine::plain(describe_case_start(&entry.event)?),
         Event::TaskStarted { name, .. } => StyledLine::plain(format!("▶ {name}")),
         Event::TaskFinished {
             name,
@@ -47,63 +73,68 @@ pub(super) fn event_line(entry: &EventRecord, view: View) -> Option<StyledLine> 
             duration,
             ..
         } => task_end_line(name, outcome, *counts_as_failure, *duration),
-        Event::OperationFinished {
-            operation,
-            target,
-            duration,
-            ..
-        } => StyledLine::plain(describe_operation(*operation, target, *duration)?),
-        Event::KubeadmFinished {
-            node,
-            error: Some(error),
-            phase,
-            ..
-        } => {
-            // Prefer the phase that kubeadm's error names: in old records, `phase` is only the last
-            // one that kubeadm announced.
-            let in_phase = describe_phase(failed_phase(error).or(phase.as_deref()));
-            StyledLine::bad(format!("  {node}: kubeadm failed {in_phase}: {error}"))
-        }
-        Event::MemberMilestone {
-            id,
-            name,
-            milestone,
-            ..
-        } => {
-            let in_brackets = surround_nonempty(" (", name, ")");
-            let change = describe_milestone(*milestone);
-            StyledLine::plain(format!("  etcd: member {id}{in_brackets} {change}"))
-        }
-        Event::FaultChanged {
-            id,
-            node,
-            description,
-            status,
-            ..
-        } => {
-            let on_node = surround_nonempty(" on ", node, "");
-            let change = fault_change_line(description, status);
-            StyledLine::new(
-                change.tone,
-                format!("  fault {id}{on_node}: {}", change.text),
-            )
-        }
-        // Verdicts on invariants have the task index 0. The many that show no problem are left to
-        // the summary.
-        Event::Judged {
-            task_index: 0,
-            task_name,
-            judgement,
-        } if task_name == INVARIANTS_TASK && !is_problem(judgement.verdict) && !verbose => {
-            return None;
-        }
-        Event::Judged { judgement, .. } => verdict_line(judgement, verbose),
         Event::Cleaned { removed, leftovers } => cleanup_line(removed.len(), leftovers),
         Event::Note { text } => StyledLine::faint(format!("  {text}")),
         Event::Warning { text } => StyledLine::warning(format!("  warning: {text}")),
         _ => return None,
     };
     Some(line)
+}
+
+/// The line for something that has happened in the cluster: an operation such as a join has
+/// finished, kubeadm has failed, or an etcd member or an injected fault has changed its state. `None`
+/// for all other events.
+fn cluster_change_line(event: &Event) -> Option<StyledLine> {
+    match event {
+        Event::OperationFinished {
+            operation,
+            target,
+            duration,
+            ..
+        } => describe_operation(*operation, target, *duration).map(StyledLine::plain),
+        Event::KubeadmFinished {
+            node,
+            error: Some(error),
+            phase,
+            ..
+        } => Some(kubeadm_failure_line(node, error, phase.as_deref())),
+        Event::MemberMilestone {
+            id,
+            name,
+            milestone,
+            ..
+        } => Some(member_line(*id, name, *milestone)),
+        Event::FaultChanged {
+            id,
+            node,
+            description,
+            status,
+            ..
+        } => Some(fault_line(id, node, description, status)),
+        _ => None,
+    }
+}
+
+fn kubeadm_failure_line(node: &str, error: &str, recorded_phase: Option<&str>) -> StyledLine {
+    // Prefer the phase that kubeadm's error names: in old records, the recorded phase is only the
+    // last one that kubeadm announced.
+    let in_phase = describe_phase(failed_phase(error).or(recorded_phase));
+    StyledLine::bad(format!("  {node}: kubeadm failed {in_phase}: {error}"))
+}
+
+/// The line for an etcd member that has changed its state. Its `name` is empty until it has started.
+fn member_line(id: MemberId, name: &str, milestone: MemberMilestone) -> StyledLine {
+    let name_in_brackets = surround_nonempty(" (", name, ")");
+    let change = describe_milestone(milestone);
+    StyledLine::plain(format!("  etcd: member {id}{name_in_brackets} {change}"))
+}
+
+/// The line for a fault that has changed its status. `node` is empty until the affected node is known.
+fn fault_line(id: &str, node: &str, description: &str, status: &FaultStatus) -> StyledLine {
+    let on_node = prefix_unless_empty(" on ", node);
+    let change = fault_change_line(description, status);
+    let text = format!("  fault {id}{on_node}: {}", change.text);
+    StyledLine::new(change.tone, text)
 }
 
 /// The text for an event that is only shown in verbose output; `None` for all other events.
@@ -129,7 +160,7 @@ fn describe_detail(entry: &EventRecord) -> Option<String> {
         Event::KubeadmStarted { node, argv } => format!("  {node}: {}", argv.join(" ")),
         Event::KubeadmPhase { node, phase, .. } => format!("  {node}: [{phase}]"),
         Event::Output { node, line, .. } => {
-            let prefix = surround_nonempty("", node, ": ");
+            let prefix = suffix_unless_empty(node, ": ");
             format!("    | {prefix}{}", line.replace('\n', " "))
         }
         _ => return None,
@@ -143,7 +174,7 @@ fn describe_case_start(event: &Event) -> Option<String> {
     let Event::CaseStarted {
         index,
         case_count,
-        case,
+        case: case_name,
         matrix_values,
         file,
         summary,
@@ -161,7 +192,8 @@ fn describe_case_start(event: &Event) -> Option<String> {
         title = format!("case {index} of {case_count}: {title}");
     }
     if !matrix_values.is_empty() {
-        title = format!("{title} ({case})");
+        // The file has several cases, and the name says which one this is.
+        title = format!("{title} ({case_name})");
     }
 
     let mut lines = vec![title];
@@ -170,15 +202,21 @@ fn describe_case_start(event: &Event) -> Option<String> {
     }
     // a workflow without nodes has no image
     if !image.is_empty() {
-        let kubernetes = surround_nonempty("Kubernetes ", kubernetes, ", ");
-        let etcd = if etcd.is_empty() {
-            "kubeadm's choice"
-        } else {
-            etcd
-        };
-        lines.push(format!("{kubernetes}etcd {etcd}, image {image}"));
+        lines.push(describe_versions(kubernetes, etcd, image));
     }
     Some(lines.join(LINE_BREAK))
+}
+
+/// Names what a case runs with. `kubernetes` is empty for a cluster of etcd alone, and `etcd` if the
+/// workflow leaves its version to kubeadm.
+fn describe_versions(kubernetes: &str, etcd: &str, image: &str) -> String {
+    let kubernetes = surround_nonempty("Kubernetes ", kubernetes, ", ");
+    let etcd = if etcd.is_empty() {
+        "kubeadm's choice"
+    } else {
+        etcd
+    };
+    format!("{kubernetes}etcd {etcd}, image {image}")
 }
 
 /// The line for an operation that has finished on `subject`, a node or a cluster. `None` for the
@@ -195,6 +233,8 @@ fn describe_operation(operation: Operation, subject: &str, duration: Duration) -
     }
 }
 
+/// Words for a step that an etcd member has taken on its way into or out of the cluster. They
+/// follow the member's name in a line of output.
 fn describe_milestone(milestone: MemberMilestone) -> &'static str {
     match milestone {
         MemberMilestone::Announced => "added as a learner",
@@ -202,8 +242,8 @@ fn describe_milestone(milestone: MemberMilestone) -> &'static str {
         MemberMilestone::Started => "has started",
         MemberMilestone::Promoted => "promoted to voter",
         MemberMilestone::CaughtUp => "has caught up",
-        MemberMilestone::PeerActive => "is connected to each voter",
-        MemberMilestone::GatePassed => "has been connected to each voter for 5 s",
+        MemberMilestone::ConnectedToVoters => "is connected to each voter",
+        MemberMilestone::ConnectionsOldEnough => "has been connected to each voter for 5 s",
         MemberMilestone::Removed => "removed",
     }
 }
@@ -242,7 +282,9 @@ fn task_end_line(
     }
 }
 
-fn verdict_line(judgement: &Judgement, verbose: bool) -> StyledLine {
+/// The line for the verdict on one expectation or invariant. Except in the verbose view, a long
+/// line is cut off.
+fn verdict_line(judgement: &Judgement, view: View) -> StyledLine {
     let mut text = format!(
         "  {} {}: wanted {}; saw {}",
         verdict_label(judgement.verdict),
@@ -251,7 +293,7 @@ fn verdict_line(judgement: &Judgement, verbose: bool) -> StyledLine {
         judgement.actual
     );
     // the summary and the report page contain the full text
-    if !verbose {
+    if view != View::Verbose {
         text = truncate_to_width(&text, MAX_VERDICT_WIDTH);
     }
     StyledLine::new(Tone::for_verdict(judgement.verdict), text)
@@ -267,6 +309,9 @@ fn cleanup_line(removed_count: usize, leftovers: &[String]) -> StyledLine {
     ))
 }
 
+/// Says what has just happened to a fault, something that a test breaks on purpose. A fault is
+/// first armed, then started by its trigger, confirmed to work, and finally undone. `description`
+/// says what it breaks.
 pub(in crate::report) fn fault_change_line(description: &str, change: &FaultStatus) -> StyledLine {
     match change {
         FaultStatus::Armed => StyledLine::faint(format!("armed: {description}")),
@@ -283,7 +328,8 @@ pub(in crate::report) fn fault_change_line(description: &str, change: &FaultStat
     }
 }
 
-/// The line that says how a case ended. It is only printed if the run has several cases.
+/// The line that says how a case ended, and which of its tasks have failed. It is only printed if
+/// the run has several cases.
 pub(super) fn case_end_line(case: &Case) -> StyledLine {
     let (tone, result) = match case.status() {
         CaseStatus::Failed => (Tone::Bad, "failed"),
@@ -293,7 +339,7 @@ pub(super) fn case_end_line(case: &Case) -> StyledLine {
         CaseStatus::Passed => (Tone::Good, "passed"),
     };
     let duration = human_duration(case.duration.unwrap_or_default());
-    let failed_tasks = surround_nonempty(": ", &join_task_names(case, TaskRecord::failed), "");
+    let failed_tasks = prefix_unless_empty(": ", &join_task_names(case, TaskRecord::failed));
 
     let text = format!(
         "case {} of {}, {}: {result} in {duration}{failed_tasks}",

@@ -6,7 +6,7 @@ use crate::report::task_names::numbered_name;
 use crate::text::style::make_printable;
 
 #[derive(Debug, Default)]
-pub struct KinderLines {
+pub(crate) struct KinderLines {
     /// Of the current case; none if it is not in kinder's language.
     tasks: Vec<TaskPlan>,
 }
@@ -14,7 +14,7 @@ pub struct KinderLines {
 impl KinderLines {
     /// Takes the next event, and returns what kinder would print for it, with line ends. That is
     /// empty except at the start and the end of a task in a workflow of kinder's.
-    pub fn apply(&mut self, event: &Event) -> String {
+    pub(crate) fn apply(&mut self, event: &Event) -> String {
         match event {
             Event::CaseStarted {
                 language, tasks, ..
@@ -45,7 +45,7 @@ impl KinderLines {
 
     /// The task's name and command, as kinder prints them before it runs the task, and in a dry
     /// run.
-    pub fn task_header(task: &TaskPlan) -> String {
+    pub(crate) fn task_header(task: &TaskPlan) -> String {
         format!(
             "# {}\n{}\n\n",
             numbered_name(task.index, &task.name),

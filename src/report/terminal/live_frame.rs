@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use super::live_view::TerminalSize;
 use crate::event::{MemberMilestone, Verdict};
-use crate::report::case_queries::{describe_case_counts, is_one_of_several, task_timeout};
+use crate::report::case_queries::{describe_case_counts, is_one_of_several_cases, task_timeout};
 use crate::state::{Activity, Case, ClusterState, RunState, TaskRecord, TaskState};
 use crate::sys::clock::{Stamp, human_duration};
 use crate::text::style::{
@@ -169,6 +169,8 @@ impl ColumnWidths {
 }
 
 impl NodeRow<'_> {
+    /// A node's line in the live view: its name, what it is doing, the state of its etcd member,
+    /// and for how long it has been doing that. The line of an idle node is faint.
     fn to_line(&self, widths: ColumnWidths, now: Stamp) -> StyledLine {
         let tone = if self.activity.is_busy() {
             Tone::Plain
@@ -223,12 +225,14 @@ fn running_task_line(task: &TaskRecord, now: Stamp) -> Option<StyledLine> {
     )))
 }
 
+/// The last line of the live view: the progress of the running case, the results of the ended cases
+/// if the run has several, and the time since the run began.
 fn describe_totals(run: &RunState, now: Stamp) -> String {
     let mut parts = Vec::new();
     if let Some(case) = &run.current_case {
         parts.extend(describe_case_progress(case, now));
     }
-    if run.cases().any(is_one_of_several) {
+    if run.cases().any(is_one_of_several_cases) {
         parts.push(format!("cases: {}", describe_case_counts(run)));
     }
 
@@ -241,7 +245,7 @@ fn describe_totals(run: &RunState, now: Stamp) -> String {
 /// ended, and its verdicts so far.
 fn describe_case_progress(case: &Case, now: Stamp) -> Vec<String> {
     let mut parts = Vec::new();
-    if is_one_of_several(case) {
+    if is_one_of_several_cases(case) {
         parts.push(format!("case {} of {}", case.index, case.case_count));
     }
 
@@ -264,7 +268,7 @@ fn describe_case_progress(case: &Case, now: Stamp) -> Vec<String> {
         }
     }
 
-    if is_one_of_several(case) {
+    if is_one_of_several_cases(case) {
         parts.push(format!(
             "this case {}",
             human_duration(now.since(case.began))

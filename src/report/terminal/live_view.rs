@@ -29,6 +29,8 @@ pub(in crate::report) struct LiveView {
 }
 
 impl LiveView {
+    /// Starts an area at the bottom of the terminal whose text can be replaced. It is a progress
+    /// bar that shows nothing but its message, so that `indicatif` does the redrawing.
     pub(in crate::report) fn new() -> Self {
         let progress =
             MultiProgress::with_draw_target(ProgressDrawTarget::stderr_with_hz(UPDATES_PER_SECOND));

@@ -104,19 +104,19 @@ fn is_variable_true(name: &str) -> bool {
 }
 
 /// `text` for either output stream, changed so that a CI system finds no command in it.
-pub fn escape_ci_commands(text: &str) -> String {
+pub(crate) fn escape_ci_commands(text: &str) -> String {
     LogReader::detect().escape_commands(text)
 }
 
 /// Changes JSON so that GitHub Actions finds no command in it, without changing its values. `##[`
 /// can only occur in a string, where the bracket can be escaped, and no line of JSON begins with
 /// `::`.
-pub fn escape_ci_commands_in_json(json: &str) -> String {
+pub(crate) fn escape_ci_commands_in_json(json: &str) -> String {
     json.replace("##[", r"##\u005b")
 }
 
 /// Text from anywhere, for either output stream: without secrets, and without commands for a terminal or a CI system.
-pub fn sanitize_for_output(text: &str) -> String {
+pub(crate) fn sanitize_for_output(text: &str) -> String {
     escape_ci_commands(&make_printable(&mask(text)))
 }
 

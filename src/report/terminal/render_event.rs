@@ -3,7 +3,7 @@
 use super::event_text::{case_end_line, event_line};
 use super::mode::{LogReader, OutputMode, View};
 use crate::event::{Event, EventRecord};
-use crate::report::case_queries::{find_task, is_one_of_several};
+use crate::report::case_queries::{find_task, is_one_of_several_cases};
 use crate::report::ci::github;
 use crate::report::ci::gitlab::Section;
 use crate::state::{Case, RunState, TaskRecord};
@@ -18,13 +18,13 @@ pub(in crate::report) fn render_event(
     run: &RunState,
     mode: OutputMode,
 ) -> String {
-    let time = time_prefix(entry.time, run);
+    let time_column = time_prefix(entry.time, run);
     let mut text = String::new();
 
     if let Some(case) = run.just_ended() {
         text += &ci_case_end(case, entry.time, mode.reader);
-        if is_one_of_several(case) {
-            text += &render_line(&time, &case_end_line(case), mode);
+        if is_one_of_several_cases(case) {
+            text += &render_line(&time_column, &case_end_line(case), mode);
         }
     }
 
@@ -32,18 +32,25 @@ pub(in crate::report) fn render_event(
         text += &command;
     }
     if let Some(line) = event_line(entry, mode.view) {
-        text += &render_line(&time, &line, mode);
+        text += &render_line(&time_column, &line, mode);
     }
 
-    // Verbose output has already shown these lines.
+    // The verbose view has already shown all output of the task.
     if mode.view != View::Verbose
         && let Some(task) = task_that_just_failed(entry, run)
     {
-        let indent = " ".repeat(time.len());
-        for output in &task.last_lines {
-            let line = StyledLine::faint(format!("    | {}", output.replace('\n', " ")));
-            text += &render_line(&indent, &line, mode);
-        }
+        text += &render_last_output(task, time_column.len(), mode);
+    }
+    text
+}
+
+/// The last lines that a task has printed, quoted with `|` and indented by `indent_width` spaces.
+fn render_last_output(task: &TaskRecord, indent_width: usize, mode: OutputMode) -> String {
+    let indent = " ".repeat(indent_width);
+    let mut text = String::new();
+    for output in &task.last_lines {
+        let line = StyledLine::faint(format!("    | {}", output.replace('\n', " ")));
+        text += &render_line(&indent, &line, mode);
     }
     text
 }
@@ -89,14 +96,13 @@ fn github_command(event: &Event, run: &RunState) -> Option<String> {
 
 /// The marker that opens or closes a foldable section of a GitLab job log at this event, if any.
 fn gitlab_command(entry: &EventRecord, case: &Case) -> Option<String> {
-    let has_section = |index| find_task(case, index).is_some_and(has_gitlab_section);
     match entry.event {
         Event::CaseStarted { .. } => Some(Section::Case.start(case, entry.time)),
-        Event::TaskStarted { index, .. } if has_section(index) => {
+        Event::TaskStarted { index, .. } if has_gitlab_section(case, index) => {
             Some(Section::Task { index }.start(case, entry.time))
         }
         // The section ends before the task's result is printed, so that this is not folded away.
-        Event::TaskFinished { index, .. } if has_section(index) => {
+        Event::TaskFinished { index, .. } if has_gitlab_section(case, index) => {
             Some(Section::Task { index }.end(case, entry.time))
         }
         _ => None,
@@ -104,8 +110,9 @@ fn gitlab_command(entry: &EventRecord, case: &Case) -> Option<String> {
 }
 
 /// A task gets its section when it starts. Tasks of a group get none, because sections must not overlap.
-fn has_gitlab_section(task: &TaskRecord) -> bool {
-    task.run_time.is_some() && task.plan.group.is_none()
+fn has_gitlab_section(case: &Case, task_index: usize) -> bool {
+    find_task(case, task_index)
+        .is_some_and(|task| task.run_time.is_some() && task.plan.group.is_none())
 }
 
 /// The task that this event ends, if its step has failed.

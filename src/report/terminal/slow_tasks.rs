@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use crate::report::case_queries::is_group;
+use crate::report::optional_text::prefix_unless_empty;
 use crate::state::{Case, ClusterState, RunState, TaskState};
 use crate::sys::clock::{Stamp, human_duration};
-use crate::text::style::surround_nonempty;
 
 /// A task is slow after half of its timeout, and at the latest after this time.
 const ALWAYS_SLOW_AFTER: Duration = Duration::from_mins(1);
@@ -60,7 +60,7 @@ impl SlowTasks {
                     task.plan.name,
                     human_duration(elapsed),
                     human_duration(task.plan.timeout),
-                    surround_nonempty("; ", &busy_nodes, "")
+                    prefix_unless_empty("; ", &busy_nodes)
                 ));
             }
         }

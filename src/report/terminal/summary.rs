@@ -7,7 +7,7 @@ use crate::event::{Outcome, Verdict};
 use crate::ledger::statistics;
 use crate::report::artifacts::ArtifactsError;
 use crate::report::case_queries::{
-    describe_case_counts, expected_and_actual, is_one_of_several, task_verdicts,
+    describe_case_counts, expected_and_actual, is_one_of_several_cases, task_verdicts,
 };
 use crate::report::node_times::NodeTimes;
 use crate::state::{
@@ -40,7 +40,7 @@ pub(in crate::report) fn render_summary(
     };
     let mut summary = Summary {
         run,
-        has_several_cases: run.finished_cases.iter().any(is_one_of_several),
+        has_several_cases: run.finished_cases.iter().any(is_one_of_several_cases),
         lines: Vec::new(),
     };
 
@@ -87,8 +87,8 @@ impl Summary<'_> {
         }
     }
 
-    /// Adds the results of all cases, the worst first. A run's only case also gets lines for what
-    /// has passed.
+    /// Adds the results of all cases, the worst first. If there are several, only their problems are
+    /// listed.
     fn add_cases(&mut self) {
         let mut cases: Vec<&Case> = self.run.finished_cases.iter().collect();
         cases.sort_by_key(|case| case.status());
@@ -99,16 +99,23 @@ impl Summary<'_> {
             }
             self.add_problems(case);
             if !self.has_several_cases {
-                self.add_expectations(case, Verdict::Pass);
-                self.add_invariant_names(case, Verdict::Pass, "held");
-                self.add_invariant_names(case, Verdict::KnownFailure, "known");
-                self.add_invariant_names(case, Verdict::NotApplicable, "n/a");
+                self.add_checks_without_problem(case);
                 self.add_write_gaps(&self.run.cluster);
             }
+            // Leftovers are containers and other objects that the clean-up could not remove.
             if !case.leftovers.is_empty() {
                 self.add_line(Tone::Bad, "LEFT", &case.leftovers.join("; "));
             }
         }
+    }
+
+    /// Adds the expectations that have passed. Then adds one labelled line each for the invariants that
+    /// have held, that a known bug has broken, and that do not apply.
+    fn add_checks_without_problem(&mut self, case: &Case) {
+        self.add_expectations(case, Verdict::Pass);
+        self.add_invariant_names(case, Verdict::Pass, "held");
+        self.add_invariant_names(case, Verdict::KnownFailure, "known");
+        self.add_invariant_names(case, Verdict::NotApplicable, "n/a");
     }
 
     /// Adds a case's failed steps, its failed and inconclusive checks, the command that runs it
@@ -259,24 +266,12 @@ impl Summary<'_> {
 
     /// Adds the last line: the counts of tasks and verdicts, the run's duration, and its exit code.
     fn add_result(&mut self, run_end: RunEnd, is_record_incomplete: bool) {
-        let RunEnd {
-            exit_code,
-            duration,
-        } = run_end;
         let tasks = surround_nonempty("tasks ", &describe_task_counts(self.run), "; ");
         let verdicts = surround_nonempty("verdicts ", &describe_verdict_counts(self.run), "; ");
-        let exit = match exit_code {
-            // a pass cannot be verified if its record is incomplete, so the program will fail
-            0 if is_record_incomplete => "not counted as passed: its record is incomplete".into(),
-            0 if count_verdicts(self.run, Verdict::KnownFailure) > 0 => {
-                "exit code 0: only known failures".into()
-            }
-            EXIT_SIGINT => format!("stopped by SIGINT, exit code {exit_code}"),
-            EXIT_SIGTERM => format!("stopped by SIGTERM, exit code {exit_code}"),
-            _ => format!("exit code {exit_code}"),
-        };
+        let duration = human_duration(run_end.duration);
+        let exit = self.describe_exit(run_end.exit_code, is_record_incomplete);
 
-        let tone = if exit_code == 0 {
+        let tone = if run_end.exit_code == 0 {
             Tone::Good
         } else {
             Tone::Bad
@@ -284,8 +279,23 @@ impl Summary<'_> {
         self.add_line(
             tone,
             "result",
-            &format!("{tasks}{verdicts}{}, {exit}", human_duration(duration)),
+            &format!("{tasks}{verdicts}{duration}, {exit}"),
         );
+    }
+
+    /// Names the run's exit code, and explains it where it may surprise. `is_record_incomplete` says that
+    /// the run's files could not all be written.
+    fn describe_exit(&self, exit_code: u8, is_record_incomplete: bool) -> String {
+        match exit_code {
+            // Such a pass cannot be verified later, so the program will fail after all.
+            0 if is_record_incomplete => "not counted as passed: its record is incomplete".into(),
+            0 if count_verdicts(self.run, Verdict::KnownFailure) > 0 => {
+                "exit code 0: only known failures".into()
+            }
+            EXIT_SIGINT => format!("stopped by SIGINT, exit code {exit_code}"),
+            EXIT_SIGTERM => format!("stopped by SIGTERM, exit code {exit_code}"),
+            _ => format!("exit code {exit_code}"),
+        }
     }
 }
 

@@ -19,7 +19,7 @@ const BLOCK_SIZE: TerminalSize = TerminalSize {
     rows: 200,
 };
 
-pub struct WatchDisplay {
+pub(crate) struct WatchDisplay {
     format: Format,
     use_colour: bool,
 }
@@ -33,9 +33,11 @@ enum Format {
 }
 
 impl WatchDisplay {
-    /// Chooses how snapshots are shown: as lines of JSON if `json`, as a table that is updated in
-    /// place on a terminal unless `once`, and else as one table after another.
-    pub fn detect(json: bool, once: bool) -> Self {
+    /// Chooses how `joinder watch` shows its snapshots of the cluster; `json` and `once` are its
+    /// flags. They are printed as lines of JSON, as one table that is updated in place if the
+    /// terminal can do that, or else as one table after another.
+    pub(crate) fn detect(json: bool, once: bool) -> Self {
+        // `joinder watch` has no verbose view.
         let verbose = false;
         let mode = OutputMode::detect(verbose);
         let is_stdout_terminal = io::stdout().is_terminal();
@@ -58,7 +60,7 @@ impl WatchDisplay {
     ///
     /// # Errors
     /// If standard output fails, for example because its reader is gone.
-    pub fn show(&mut self, snapshot: &ClusterSnapshot) -> io::Result<()> {
+    pub(crate) fn show(&mut self, snapshot: &ClusterSnapshot) -> io::Result<()> {
         match &mut self.format {
             Format::Live(view) => {
                 let table = render_table(snapshot, view.size());
@@ -84,7 +86,7 @@ impl WatchDisplay {
     }
 
     /// Removes the changing lines.
-    pub fn close(self) {
+    pub(crate) fn close(self) {
         if let Format::Live(view) = self.format {
             view.close();
         }
@@ -92,7 +94,7 @@ impl WatchDisplay {
 }
 
 /// Ends when the reader of standard output is gone; never if that cannot be detected, as with a file.
-pub async fn wait_for_closed_stdout() {
+pub(crate) async fn wait_for_closed_stdout() {
     wait_for_closed_pipe(io::stdout()).await;
 }
 

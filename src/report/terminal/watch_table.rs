@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use super::cluster_snapshot::{ClusterSnapshot, ComponentUsage, MemberSnapshot, NodeSnapshot};
 use super::live_view::TerminalSize;
+use crate::report::optional_text::prefix_unless_empty;
 use crate::sys::clock::human_duration;
 use crate::text::style::{
-    StyledLine, Tone, display_width, fit_to_width, one_line, surround_nonempty, truncate_to_width,
+    StyledLine, Tone, display_width, fit_to_width, one_line, truncate_to_width,
 };
 
 const MIN_NAME_WIDTH: usize = "NODE".len();
@@ -84,7 +85,7 @@ pub(super) fn render_table(snapshot: &ClusterSnapshot, size: TerminalSize) -> Ve
 
 /// The heading of the table: the cluster's name and version, its members, its leader, and the time.
 fn describe_cluster(snapshot: &ClusterSnapshot) -> String {
-    let kubernetes = surround_nonempty(" · Kubernetes ", &snapshot.kubernetes, "");
+    let kubernetes = prefix_unless_empty(" · Kubernetes ", &snapshot.kubernetes);
     let voters = pluralize(snapshot.voters, "voter");
     let learners = pluralize(snapshot.learners, "learner");
     let leader = match (&snapshot.leader, snapshot.term) {
@@ -139,10 +140,11 @@ struct Layout {
 struct Cells<'a> {
     name: &'a str,
     state: &'a str,
-    lag: &'a str,
-    sync: &'a str,
-    store: &'a str,
-    usage: Vec<String>,
+    entries_behind_leader: &'a str,
+    percent_in_sync: &'a str,
+    database_size: &'a str,
+    /// One cell for each component that is shown.
+    resource_usage: Vec<String>,
 }
 
 impl Layout {
@@ -160,15 +162,18 @@ impl Layout {
         let available = size
             .usable_columns()
             .saturating_sub(name_width + FIXED_WIDTH);
-        let component_count = (available / (1 + USAGE_WIDTH)).min(COMPONENTS.len());
+        let width_with_space = USAGE_WIDTH + 1;
+        let component_count = (available / width_with_space).min(COMPONENTS.len());
         Self {
             name_width,
             components: &COMPONENTS[..component_count],
         }
     }
 
+    /// The line with the titles of the table's columns. The last ones name the components, such as etcd,
+    /// whose CPU and memory are shown.
     fn titles_line(&self) -> StyledLine {
-        let usage = self
+        let component_titles = self
             .components
             .iter()
             .map(|component| component.title.to_owned())
@@ -176,21 +181,24 @@ impl Layout {
         let titles = Cells {
             name: "NODE",
             state: "MEMBER",
-            lag: "LAG",
-            sync: "SYNC",
-            store: "STORE",
-            usage,
+            entries_behind_leader: "LAG",
+            percent_in_sync: "SYNC",
+            database_size: "STORE",
+            resource_usage: component_titles,
         };
         StyledLine::faint(self.align(&titles))
     }
 
+    /// The table's line for one node: the state of its etcd member, how far that member's Raft log is
+    /// behind the leader's, the size of its database, and the CPU and memory of the node's components.
+    /// A value that is unknown is shown as a dash.
     fn node_line(&self, name: &str, node: &NodeSnapshot) -> StyledLine {
         let state = node_state(node);
         let member = node.member.as_ref();
         let lag = member.and_then(|member| member.lag);
         let in_sync = member.and_then(|member| member.in_sync);
         let db_size = member.and_then(|member| member.db_size);
-        let usage = self
+        let resource_usage = self
             .components
             .iter()
             .map(|component| format_optional(node.usage.get(component.name), format_usage))
@@ -199,24 +207,28 @@ impl Layout {
         let cells = Cells {
             name,
             state: &state.text,
-            lag: &format_optional(lag, |entries| entries.to_string()),
-            sync: &format_optional(in_sync, |percent| format!("{:.0} %", percent.floor())),
-            store: &format_optional(db_size, format_bytes),
-            usage,
+            entries_behind_leader: &format_optional(lag, |entries| entries.to_string()),
+            percent_in_sync: &format_optional(in_sync, |percent| {
+                format!("{:.0} %", percent.floor())
+            }),
+            database_size: &format_optional(db_size, format_bytes),
+            resource_usage,
         };
         StyledLine::new(state.tone, self.align(&cells))
     }
 
+    /// Joins the cells of one line of the table, each padded to the width of its column. The three
+    /// columns of numbers about the etcd member are aligned to the right.
     fn align(&self, cells: &Cells<'_>) -> String {
         let mut line = format!(
             "  {} {} {:>LAG_WIDTH$} {:>SYNC_WIDTH$} {:>STORE_WIDTH$}",
             fit_to_width(cells.name, self.name_width),
             fit_to_width(cells.state, STATE_WIDTH),
-            cells.lag,
-            cells.sync,
-            cells.store
+            cells.entries_behind_leader,
+            cells.percent_in_sync,
+            cells.database_size
         );
-        for usage in &cells.usage {
+        for usage in &cells.resource_usage {
             line.push(' ');
             line += &fit_to_width(usage, USAGE_WIDTH);
         }
@@ -243,6 +255,8 @@ fn node_state(node: &NodeSnapshot) -> StyledLine {
     StyledLine::new(tone, describe_member(member))
 }
 
+/// An etcd member's role, followed by the most notable thing about it, such as `learner, not
+/// started`.
 fn describe_member(member: &MemberSnapshot) -> String {
     let role = if member.learner { "learner" } else { "voter" };
     if member.is_leader {
@@ -291,6 +305,7 @@ fn alarms_line(snapshot: &ClusterSnapshot) -> StyledLine {
     }
 }
 
+/// One warning for each of the first few nodes that do not answer, or whose etcd does not.
 fn node_error_lines(snapshot: &ClusterSnapshot) -> Vec<StyledLine> {
     let mut lines = Vec::new();
     for node in &snapshot.nodes {
@@ -325,7 +340,8 @@ fn format_usage(usage: &ComponentUsage) -> String {
     format!("{cores:>5} {}", format_bytes(memory))
 }
 
-/// Formats a size in the largest unit that fits, rounded down. 0 means that it is unknown.
+/// Formats a size in the largest unit that fits, rounded down. Only GiB get a decimal place. A size
+/// of 0 means that it is unknown.
 fn format_bytes(bytes: u64) -> String {
     const KIB: u64 = 1 << 10;
     const MIB: u64 = 1 << 20;
@@ -338,8 +354,8 @@ fn format_bytes(bytes: u64) -> String {
         MIB..GIB => format!("{}MiB", bytes / MIB),
         _ => {
             let remaining_mib = (bytes % GIB) / MIB;
-            let tenths = remaining_mib * 10 / 1_024;
-            format!("{}.{tenths}GiB", bytes / GIB)
+            let tenths_of_gib = remaining_mib * 10 / (GIB / MIB);
+            format!("{}.{tenths_of_gib}GiB", bytes / GIB)
         }
     }
 }
