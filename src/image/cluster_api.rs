@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use super::build::cache::{Cache, CacheEntry, cache_key};
+use super::build::cache::{Cache, CacheEntry, WorkDir, cache_key};
 use super::build::go_modules::{GoModAccess, download_module, go_command};
 use super::build::{BinarySource, BuiltImage, CopiedPath, VariantRequest, build_variant};
 use super::default_versions::{CLUSTER_API, CLUSTER_API_REPOSITORY};
@@ -19,18 +19,18 @@ use crate::engine::ContainerEngine;
 use crate::sys::stop::Stop;
 
 /// The folder in the image that has the managers and their manifests.
-pub const CLUSTER_API_HOME: &str = "/cluster-api";
+pub(crate) const CLUSTER_API_HOME: &str = "/cluster-api";
 
 /// One of Cluster API's controller programs.
 #[derive(Clone, Copy, Debug)]
-pub struct ClusterApiManager {
+pub(crate) struct ClusterApiManager {
     /// The name of its program, and of the folder with its manifests, in the image.
-    pub name: &'static str,
+    pub(crate) name: &'static str,
     /// Its Go package in Cluster API's source. Before 1.14 the core manager is in the root folder instead.
     source_subfolder: &'static str,
 }
 
-pub const CLUSTER_API_MANAGERS: [ClusterApiManager; 3] = [
+pub(crate) const CLUSTER_API_MANAGERS: [ClusterApiManager; 3] = [
     ClusterApiManager {
         name: "core",
         source_subfolder: "core",
@@ -61,7 +61,7 @@ const REQUIRED_DISK_BYTES: u64 = 2 << 30;
 /// those programs.
 ///
 /// The image's tag is the version of Cluster API, or `dev` if the source is a local checkout.
-pub async fn build_cluster_api_image(
+pub(crate) async fn build_cluster_api_image(
     source: &BinarySource,
     engine: &dyn ContainerEngine,
     cache_dir: &Path,
@@ -82,21 +82,7 @@ pub async fn build_cluster_api_image(
     let provider = ImageProvider::new(engine, stop, on_progress)?;
     let base = provider.default_node_image().await?;
 
-    let cache = Cache::open(cache_dir)?;
-    let requirements = Requirements {
-        compiles_go: true,
-        disk_bytes: REQUIRED_DISK_BYTES,
-        ..Requirements::default()
-    };
-    requirements.check(cache.root())?;
-
-    let entry = CacheEntry {
-        name: "cluster-api",
-        key: &cache_key(&["cluster-api", &tag]),
-    };
-    let lock = cache.lock(entry, stop, on_progress).await?;
-    let work_dir = lock.create_work_dir()?;
-
+    let work_dir = prepare_compile_dir(cache_dir, &tag, stop, on_progress).await?;
     let build = ManagerBuild {
         session: Session {
             engine,
@@ -110,10 +96,35 @@ pub async fn build_cluster_api_image(
         .build_image(name, image_reference(&base), cache_dir)
         .await;
 
+    // Remove the folder also after a failure. If it cannot be removed, the error or the result says so.
     let leftovers = work_dir.remove();
     let mut built = result.map_err(|error| error.with_leftovers(&leftovers))?;
     built.leftovers.extend(leftovers);
     Ok(built)
+}
+
+/// Checks that this machine has Go and enough disk space, and returns an empty folder in which to compile Cluster API.
+/// The folder comes with a lock, so this waits while another process builds the image with the same `tag`.
+async fn prepare_compile_dir(
+    cache_dir: &Path,
+    tag: &str,
+    stop: &Stop,
+    on_progress: &OnProgress<'_>,
+) -> Result<WorkDir, ImageError> {
+    let cache = Cache::open(cache_dir)?;
+    let requirements = Requirements {
+        compiles_go: true,
+        disk_bytes: REQUIRED_DISK_BYTES,
+        ..Requirements::default()
+    };
+    requirements.check(cache.root())?;
+
+    let entry = CacheEntry {
+        name: "cluster-api",
+        key: &cache_key(&["cluster-api", tag]),
+    };
+    let lock = cache.lock(entry, stop, on_progress).await?;
+    lock.create_work_dir()
 }
 
 enum ManagerSource {
@@ -146,7 +157,8 @@ struct ManagerBuild<'a> {
 }
 
 impl ManagerBuild<'_> {
-    /// Gets the source code, compiles the managers, and builds the image `name` by adding them to the image `base`.
+    /// Gets the source code of Cluster API, compiles its managers (the controller programs), and builds the image
+    /// `name` by adding them to the node image `base`.
     async fn build_image(
         &self,
         name: String,
@@ -172,7 +184,7 @@ impl ManagerBuild<'_> {
             "{name}: compiling the managers in {}",
             source_dir.display()
         ));
-        let copied_paths = self.prepare_files(&source_dir).await?;
+        let copied_paths = self.compile_and_list_files(&source_dir).await?;
 
         let request = VariantRequest {
             name,
@@ -183,9 +195,13 @@ impl ManagerBuild<'_> {
         build_variant(&request, engine, cache_dir, stop, on_progress).await
     }
 
-    /// Compiles the managers, and returns all that has to be copied into the image: their programs, their manifests
-    /// (the folder `config`), and the [`EMBEDDED_FILES`].
-    async fn prepare_files(&self, source_dir: &Path) -> Result<Vec<CopiedPath>, ImageError> {
+    /// Compiles Cluster API's managers (the controller programs). Returns all that has to be copied into the image,
+    /// each with its destination: the programs, their manifests, and a start script and CRDs that are embedded in
+    /// joinder.
+    async fn compile_and_list_files(
+        &self,
+        source_dir: &Path,
+    ) -> Result<Vec<CopiedPath>, ImageError> {
         if let ManagerSource::Release(version) = &self.source {
             self.write_module_files(source_dir, version)?;
         }
@@ -196,14 +212,18 @@ impl ManagerBuild<'_> {
             let program = self
                 .compile_manager(manager.name, source_dir, &package_dir)
                 .await?;
-            paths.push(copy_to_home(program, &format!("bin/{}", manager.name)));
-            paths.push(copy_to_home(package_dir.join("config"), manager.name));
+            let manifests_dir = package_dir.join("config");
+            paths.push(placed_in_cluster_api_dir(
+                program,
+                &format!("bin/{}", manager.name),
+            ));
+            paths.push(placed_in_cluster_api_dir(manifests_dir, manager.name));
         }
 
         for (name, text) in EMBEDDED_FILES {
             let path = self.work_dir.join(name);
             write_text(&path, text)?;
-            paths.push(copy_to_home(path, name));
+            paths.push(placed_in_cluster_api_dir(path, name));
         }
         Ok(paths)
     }
@@ -279,7 +299,7 @@ fn find_manager_package(source_dir: &Path, subfolder: &str) -> Result<PathBuf, I
 }
 
 /// The request to copy a local file or folder into the image, below [`CLUSTER_API_HOME`].
-fn copy_to_home(source: PathBuf, relative_destination: &str) -> CopiedPath {
+fn placed_in_cluster_api_dir(source: PathBuf, relative_destination: &str) -> CopiedPath {
     CopiedPath {
         source,
         destination: format!("{CLUSTER_API_HOME}/{relative_destination}"),

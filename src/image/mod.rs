@@ -8,29 +8,24 @@ mod checksum;
 mod cluster_api;
 mod container;
 pub mod default_versions;
-pub mod error;
+pub(crate) mod error;
 mod host;
 pub mod lookup;
 mod name;
 mod provider;
 mod release;
 mod session;
-pub mod version;
+pub(crate) mod version;
 
-pub use build::{
+pub(crate) use build::{
     BinarySource, BuiltImage, CopiedPath, EtcdImagePlan, NodeImagePlan, VariantRequest,
     build_etcd_image, build_node_image, build_variant,
 };
-pub use cluster_api::{
-    CLUSTER_API_HOME, CLUSTER_API_MANAGERS, ClusterApiManager, build_cluster_api_image,
-};
-pub use error::ImageError;
+pub(crate) use cluster_api::{CLUSTER_API_HOME, CLUSTER_API_MANAGERS, build_cluster_api_image};
+pub(crate) use error::ImageError;
 pub(crate) use host::{host_arch, is_executable_file};
-pub use lookup::custom_build::is_custom_build;
-pub use lookup::probe::{NodeVersions, node_versions};
-pub use lookup::published::PublishedImages;
-pub use provider::ImageProvider;
-pub use release::{
-    ParseSourceError, ReleaseError, ReleaseSource, RequestedFiles, get_artifacts,
-    resolve_release_label,
-};
+pub(crate) use lookup::custom_build::is_custom_build;
+pub(crate) use lookup::probe::node_versions;
+pub(crate) use lookup::published::PublishedImages;
+pub(crate) use provider::ImageProvider;
+pub(crate) use release::{ReleaseSource, RequestedFiles, get_artifacts, resolve_release_label};

@@ -29,20 +29,20 @@ use crate::sys::stop::Stop;
 const LOGIN_REFUSALS: [&str; 3] = ["unauthorized", "no basic auth", "toomanyrequests"];
 
 /// Gets images for versions.
-pub struct ImageProvider<'a> {
-    pub engine: &'a dyn ContainerEngine,
+pub(crate) struct ImageProvider<'a> {
+    pub(crate) engine: &'a dyn ContainerEngine,
     /// What may be pulled.
-    pub published: PublishedImages,
+    pub(crate) published: PublishedImages,
     /// The folder for downloads and locks.
-    pub cache_dir: PathBuf,
+    pub(crate) cache_dir: PathBuf,
     /// Ends a pull or a build.
-    pub stop: &'a Stop,
-    pub on_progress: &'a OnProgress<'a>,
+    pub(crate) stop: &'a Stop,
+    pub(crate) on_progress: &'a OnProgress<'a>,
 }
 
 impl<'a> ImageProvider<'a> {
     /// Creates a provider with the list of published images and the cache folder that the environment names.
-    pub fn new(
+    pub(crate) fn new(
         engine: &'a dyn ContainerEngine,
         stop: &'a Stop,
         on_progress: &'a OnProgress<'a>,
@@ -57,43 +57,51 @@ impl<'a> ImageProvider<'a> {
     }
 
     /// Returns the image with this name or id. The engine pulls it if it is missing.
-    pub async fn named_image(&self, name: &str) -> Result<Image, ImageError> {
+    pub(crate) async fn named_image(&self, name: &str) -> Result<Image, ImageError> {
         local_images::get_named_image(self.session(), name).await
     }
 
-    /// Returns a node image with these versions, which is pulled or derived from another image if the engine has none.
+    /// Returns a node image with these versions. If the engine has no such image, it is pulled, or made by replacing
+    /// Kubernetes or etcd in another node image.
     ///
-    /// `kubernetes` is an exact or a minor version; `None` means the default one. Without `etcd`, the image keeps
-    /// whichever version of etcd it has.
-    pub async fn node_image(
+    /// `kubernetes` is an exact version such as `1.36.3` or a minor one such as `1.36`; `None` means the default.
+    /// Without `etcd`, the image keeps whichever version of etcd it has.
+    pub(crate) async fn node_image(
         &self,
         kubernetes: Option<&str>,
         etcd: Option<&str>,
     ) -> Result<Image, ImageError> {
         let kubernetes_request = kubernetes.map(VersionRequest::parse).transpose()?;
-        let etcd_version = etcd.map(Version::parse_etcd).transpose()?;
+        let Some(etcd) = etcd else {
+            return self
+                .node_image_with_any_etcd(kubernetes_request.as_ref())
+                .await;
+        };
+        let etcd = Version::parse_etcd(etcd)?;
 
-        // An image of `joinder build node-image` may have exactly this pair of versions.
-        if let Some(etcd_version) = &etcd_version {
-            let request = kubernetes_request.clone().unwrap_or_default();
-            let built =
-                local_images::find_built_node_image(self.engine, &request, Some(etcd_version))
-                    .await?;
-            if let Some(image) = built {
-                return Ok(image);
-            }
+        // The user may have built an image with exactly this pair of versions.
+        let request_or_default = kubernetes_request.clone().unwrap_or_default();
+        let built =
+            local_images::find_built_node_image(self.engine, &request_or_default, Some(&etcd))
+                .await?;
+        if let Some(image) = built {
+            return Ok(image);
         }
 
-        let image_with_any_etcd = match &kubernetes_request {
-            Some(request) => self.requested_node_image(request).await?,
-            None => self.default_node_image().await?,
-        };
-        match &etcd_version {
-            Some(version) => {
-                self.replace_etcd_if_needed(image_with_any_etcd, version)
-                    .await
-            }
-            None => Ok(image_with_any_etcd),
+        let base = self
+            .node_image_with_any_etcd(kubernetes_request.as_ref())
+            .await?;
+        self.replace_etcd_if_needed(base, &etcd).await
+    }
+
+    /// Returns a node image with the requested version of Kubernetes, or the default node image if there is no request.
+    async fn node_image_with_any_etcd(
+        &self,
+        kubernetes: Option<&VersionRequest>,
+    ) -> Result<Image, ImageError> {
+        match kubernetes {
+            Some(request) => self.requested_node_image(request).await,
+            None => self.default_node_image().await,
         }
     }
 
@@ -108,11 +116,13 @@ impl<'a> ImageProvider<'a> {
         ))
     }
 
-    /// Returns the node image of a release of Kubernetes, with the version of etcd that its kubeadm installs by default.
+    /// Returns the node image of a release of Kubernetes, with the version of etcd that its kubeadm installs by
+    /// default.
     ///
-    /// Only that kubeadm knows the version of etcd, so an image with any etcd is fetched first, to ask it. An image that
-    /// can be neither pulled nor derived ([`ImageError::Missing`]) is compiled, which needs root and Go.
-    pub async fn release_image(&self, version: &str) -> Result<Image, ImageError> {
+    /// Only that kubeadm knows the version of etcd. So this first gets an image with any etcd and asks its kubeadm, and
+    /// then gets the image with the right etcd. If either image is not available ([`ImageError::Missing`]), the node
+    /// image is compiled from source instead, which needs root and Go.
+    pub(crate) async fn release_image(&self, version: &str) -> Result<Image, ImageError> {
         let any_etcd = None;
         let image_with_any_etcd = match self.node_image(Some(version), any_etcd).await {
             Err(error @ ImageError::Missing { .. }) => {
@@ -127,10 +137,8 @@ impl<'a> ImageProvider<'a> {
             return Err(no_default_etcd_error(version));
         };
 
-        match self
-            .node_image(Some(version), Some(&default_etcd.to_string()))
-            .await
-        {
+        let etcd_text = default_etcd.to_string();
+        match self.node_image(Some(version), Some(&etcd_text)).await {
             Err(error @ ImageError::Missing { .. }) => {
                 self.announce_compiling(&error);
                 self.compile_node_image(version, &default_etcd).await
@@ -143,7 +151,7 @@ impl<'a> ImageProvider<'a> {
     ///
     /// Without a `version`, it has joinder's default version if the user has built that image, and else the etcd of the
     /// default node image.
-    pub async fn etcd_image(&self, version: Option<&str>) -> Result<Image, ImageError> {
+    pub(crate) async fn etcd_image(&self, version: Option<&str>) -> Result<Image, ImageError> {
         if let Some(version) = version {
             return self.exact_etcd_image(&Version::parse_etcd(version)?).await;
         }
@@ -160,7 +168,10 @@ impl<'a> ImageProvider<'a> {
 
     /// Returns an image of etcd without Kubernetes that has the same version of etcd as this node image. If the engine
     /// has none, the programs are taken out of the node image.
-    pub async fn etcd_image_from_node_image(&self, node_image: Image) -> Result<Image, ImageError> {
+    pub(crate) async fn etcd_image_from_node_image(
+        &self,
+        node_image: Image,
+    ) -> Result<Image, ImageError> {
         let versions = node_versions(self.engine, &node_image).await?;
         let etcd = versions
             .etcd
@@ -332,33 +343,38 @@ impl<'a> ImageProvider<'a> {
         recipe.build(self.session(), name).await
     }
 
-    /// Returns the node image that serves best as the base for an image of this version.
+    /// Returns the node image into which the programs and images of this version of Kubernetes are best put.
     ///
-    /// One of the same minor version is preferred, because it has the right etcd and CoreDNS. If none exists, or it
-    /// cannot be pulled, any other one serves, so the nearest version that the engine already has is used.
+    /// One of the same minor version is preferred, because it has the right etcd and CoreDNS. If there is no such image, or
+    /// it cannot be pulled, the nearest version that the engine already has is used.
     async fn nearest_node_image(&self, kubernetes: &Version) -> Result<Image, ImageError> {
-        let request = VersionRequest::same_minor_as(kubernetes);
-        let same_minor_result = match self.choose_node_image(&request).await? {
-            Some(choice) => Some(self.get_chosen_image(choice, &request).await),
-            None => None,
+        let same_minor = VersionRequest::same_minor_as(kubernetes);
+        let Some(choice) = self.choose_node_image(&same_minor).await? else {
+            return match self.name_of_nearest_present_image(kubernetes).await? {
+                Some(name) => self.named_image(&name).await,
+                None => self.default_node_image().await,
+            };
         };
-        let is_same_minor_unavailable = matches!(
-            same_minor_result,
-            None | Some(Err(ImageError::Missing { .. }))
-        );
 
+        let result = self.get_chosen_image(choice, &same_minor).await;
+        let has_pull_failed = matches!(result, Err(ImageError::Missing { .. }));
+        let fallback_name = self.name_of_nearest_present_image(kubernetes).await?;
+        if has_pull_failed && let Some(name) = fallback_name {
+            return self.named_image(&name).await;
+        }
+        result
+    }
+
+    /// Of the node images that the engine has, names the one whose minor version is nearest to that of `kubernetes`.
+    async fn name_of_nearest_present_image(
+        &self,
+        kubernetes: &Version,
+    ) -> Result<Option<String>, ImageError> {
         let present = local_images::list_present_node_images(self.engine, &self.published).await?;
-        let nearest_present = present
-            .iter()
+        let nearest = present
+            .into_iter()
             .min_by_key(|image| image.kubernetes.minor_distance(kubernetes));
-
-        if is_same_minor_unavailable && let Some(nearest) = nearest_present {
-            return self.named_image(&nearest.name).await;
-        }
-        match same_minor_result {
-            Some(result) => result,
-            None => self.default_node_image().await,
-        }
+        Ok(nearest.map(|image| image.name))
     }
 
     /// Returns the node image `base` itself if it has this version of etcd. Otherwise returns an image that is derived
@@ -537,14 +553,16 @@ impl<'a> ImageProvider<'a> {
     }
 }
 
-/// The name of the image that is `base` with another etcd.
+/// Chooses the name for a copy of the node image `base` in which etcd is replaced, such as
+/// `joinder/release:v1.36.3-etcd3.7.4`. `kubernetes` is the version in `base`.
 ///
-/// The version of a user's own build does not identify its contents, so the name then has a hash of the image's id.
+/// If a user has built `base` from their own sources, that version does not identify its contents. The name then has a
+/// hash of the image's id instead.
 fn name_with_replaced_etcd(base: &Image, kubernetes: &Version, etcd: &Version) -> String {
     const HASH_DIGITS: usize = 12;
 
-    let requested_name = None;
-    let name_without_etcd = if is_custom_build(base, requested_name) {
+    let name_given_by_user = None;
+    let name_without_etcd = if is_custom_build(base, name_given_by_user) {
         let hash = cache_key(&[&base.id]);
         format!("joinder/variant:{}", &hash[..HASH_DIGITS])
     } else {

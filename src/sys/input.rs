@@ -5,6 +5,7 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader, Cursor, ErrorKind, Read};
 use std::ops::RangeInclusive;
 use std::path::Path;
+use std::string::FromUtf8Error;
 
 use flate2::bufread::MultiGzDecoder;
 
@@ -15,6 +16,7 @@ const SHELL_PIPES: [&str; 3] = ["/dev/fd", "/proc/self/fd", "/dev/stdin"];
 
 /// Enough bytes to tell all formats apart.
 const SIGNATURE_LENGTH: u64 = 6;
+const BYTES_PER_MIB: u64 = 1024 * 1024;
 
 /// What a file's first bytes say about it. `bom_length` is the length of its byte order mark in bytes, 0 if it has none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,6 +40,7 @@ impl Format {
     /// UTF-8.
     fn detect(start: &[u8]) -> Self {
         match start {
+            // Each compressed format begins with a magic number that its specification defines.
             [0x1f, 0x8b, ..] => Self::Gzip,
             [0x28, 0xb5, 0x2f, 0xfd, ..] => Self::Unsupported {
                 description: "compressed with zstd",
@@ -47,6 +50,7 @@ impl Format {
                 description: "compressed with xz",
                 advice: "unpack it with `xz -d`",
             },
+            // `BZh`, the block size, and the start of the first block's own magic number.
             [b'B', b'Z', b'h', b'1'..=b'9', b'1', b'A'] => Self::Unsupported {
                 description: "compressed with bzip2",
                 advice: "unpack it with `bzip2 -d`",
@@ -55,11 +59,12 @@ impl Format {
                 description: "a zip archive",
                 advice: "unpack it with `unzip`",
             },
+            // The BOMs of UTF-32. They are tested first, because one of them begins like a BOM of UTF-16.
             [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] => Self::Unsupported {
                 description: "in UTF-32",
                 advice: "save it as UTF-8",
             },
-            // byte order marks
+            // The BOMs of UTF-8 and UTF-16.
             [0xef, 0xbb, 0xbf, ..] => Self::Utf8 { bom_length: 3 },
             [0xff, 0xfe, ..] => Self::Utf16 {
                 bom_length: 2,
@@ -84,12 +89,12 @@ impl Format {
 }
 
 /// Whether a path is `-`, or a pipe that a shell has made. These can be read only once.
-pub fn is_pipe(path: &Path) -> bool {
+pub(crate) fn is_pipe(path: &Path) -> bool {
     path == Path::new("-") || SHELL_PIPES.iter().any(|folder| path.starts_with(folder))
 }
 
 /// Opens a text for reading. `-` is standard input.
-pub fn open(path: &Path) -> io::Result<Box<dyn BufRead>> {
+pub(crate) fn open(path: &Path) -> io::Result<Box<dyn BufRead>> {
     if path == Path::new("-") {
         decode(io::stdin())
     } else if is_pipe(path) {
@@ -103,29 +108,33 @@ pub fn open(path: &Path) -> io::Result<Box<dyn BufRead>> {
 ///
 /// # Errors
 /// [`ErrorKind::FileTooLarge`] above the limit; [`ErrorKind::InvalidData`] with advice if it is not a text.
-pub fn read_to_string(path: &Path, max_bytes: u64) -> io::Result<String> {
+pub(crate) fn read_to_string(path: &Path, max_bytes: u64) -> io::Result<String> {
     // One byte more than allowed shows whether the text is too large.
     let mut bytes = Vec::new();
     open(path)?.take(max_bytes + 1).read_to_end(&mut bytes)?;
     if bytes.len() as u64 > max_bytes {
-        let max_mib = max_bytes >> 20;
+        let max_mib = max_bytes / BYTES_PER_MIB;
         return Err(io::Error::new(
             ErrorKind::FileTooLarge,
             format!("it is larger than {max_mib} MiB"),
         ));
     }
 
-    String::from_utf8(bytes).map_err(|error| {
-        let valid_part = &error.as_bytes()[..error.utf8_error().valid_up_to()];
-        let line_number = line_number_at(&String::from_utf8_lossy(valid_part), valid_part.len());
-        invalid_data(format!(
-            "line {line_number} is not UTF-8; save the file as UTF-8"
-        ))
-    })
+    String::from_utf8(bytes).map_err(|error| not_utf8_error(&error))
+}
+
+/// The error for a file that is not UTF-8. It names the line of the first invalid byte.
+fn not_utf8_error(error: &FromUtf8Error) -> io::Error {
+    let invalid_offset = error.utf8_error().valid_up_to();
+    let text_before = String::from_utf8_lossy(&error.as_bytes()[..invalid_offset]);
+    let line_number = line_number_at(&text_before, invalid_offset);
+    invalid_data(format!(
+        "line {line_number} is not UTF-8; save the file as UTF-8"
+    ))
 }
 
 /// The line that the byte at `offset` is in, counted from 1. Lines may end with LF, CRLF or CR.
-pub fn line_number_at(text: &str, offset: usize) -> usize {
+pub(crate) fn line_number_at(text: &str, offset: usize) -> usize {
     let earlier_text = &text[..offset];
     let cr_line_ends = earlier_text
         .match_indices('\r')
@@ -134,7 +143,7 @@ pub fn line_number_at(text: &str, offset: usize) -> usize {
 }
 
 /// Replaces each CR that ends a line by itself with LF. All offsets stay the same.
-pub fn replace_cr_line_ends(text: &str) -> String {
+pub(crate) fn replace_cr_line_ends(text: &str) -> String {
     let mut replaced = text.to_owned();
     for (index, _) in text.match_indices('\r') {
         if is_cr_line_end(text, index) {
@@ -150,7 +159,7 @@ fn is_cr_line_end(text: &str, index: usize) -> bool {
 }
 
 /// Whether lines in UTF-8 can be appended to a file that begins with these bytes.
-pub fn is_plain_utf8(start: impl Read) -> io::Result<bool> {
+pub(crate) fn is_plain_utf8(start: impl Read) -> io::Result<bool> {
     let (format, _) = peek_format(start)?;
     Ok(matches!(format, Format::Utf8 { .. }))
 }

@@ -79,9 +79,12 @@ impl Owner {
         }
     }
 
-    /// Checks that `observer` can look this process up by its PID. That needs the same running kernel and the same PID namespace.
+    /// Checks that the process `observer` can look up the process `self` by its PID. For that, both must have run on
+    /// the same boot of one kernel and in the same PID namespace. A boot id or a namespace is empty if it could not be
+    /// read. The error says why it stays uncertain whether `self` still runs.
     fn check_visible_from(&self, observer: &Self) -> Result<(), Uncertainty> {
         if observer.boot_id.is_empty() || observer.namespace.is_empty() {
+            // The observer cannot read `/proc`.
             Err(Uncertainty::Hidden)
         } else if self.boot_id.is_empty() || self.namespace.is_empty() {
             Err(Uncertainty::Unidentified)
@@ -94,7 +97,8 @@ impl Owner {
         }
     }
 
-    /// Asks the kernel whether the process still runs. PIDs are reused, so its start time must match too.
+    /// Asks the kernel whether the process that `self` describes still runs. PIDs are reused, so the start time that
+    /// was recorded in `self` must match too.
     fn look_up_process(&self) -> Liveness {
         let pid = match i32::try_from(self.pid) {
             Ok(pid) if pid > 0 => pid,
@@ -102,11 +106,13 @@ impl Owner {
         };
 
         // `kill` without a signal only tests whether the process exists. That works even if `/proc` hides other users' processes.
-        if kill(Pid::from_raw(pid), None) == Err(Errno::ESRCH) {
+        let no_signal = None;
+        if kill(Pid::from_raw(pid), no_signal) == Err(Errno::ESRCH) {
             return Liveness::Ended;
         }
 
         let Some(stat_text) = read_stat(&pid.to_string()) else {
+            // It exists, but `/proc` does not show it.
             return Liveness::Unknown(Uncertainty::Hidden);
         };
         let Some(stat) = proc::parse_running_stat(&stat_text) else {
@@ -138,6 +144,8 @@ impl fmt::Display for Owner {
 impl FromStr for Owner {
     type Err = ParseOwnerError;
 
+    /// Parses `PID@STARTTIME@BOOT@NAMESPACE`, which identifies the process that owns a container or another object. The
+    /// start time is in clock ticks since boot, and the last two parts are the kernel's boot id and the PID namespace.
     fn from_str(text: &str) -> Result<Self, ParseOwnerError> {
         let parts: Vec<&str> = text.split('@').collect();
         let [pid, start_ticks, boot_id, namespace] = parts[..] else {

@@ -6,7 +6,7 @@ use flate2::read::DeflateDecoder;
 
 /// A file of the repository, compressed by `build.rs`.
 #[derive(Debug, Clone, Copy)]
-pub struct Packed(pub(crate) &'static [u8]);
+pub(crate) struct Packed(pub(crate) &'static [u8]);
 
 /// The file at a path below the repository's root. `build.rs` has to list it too.
 macro_rules! packed {
@@ -21,7 +21,7 @@ impl Packed {
     ///
     /// # Errors
     /// If the program file is damaged.
-    pub fn text(self) -> io::Result<String> {
+    pub(crate) fn text(self) -> io::Result<String> {
         let mut text = String::new();
         DeflateDecoder::new(self.0).read_to_string(&mut text)?;
         Ok(text)

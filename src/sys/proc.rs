@@ -4,11 +4,11 @@ use procfs::FromRead;
 use procfs::process::Stat;
 
 /// The unit of times in `stat`: `USER_HZ`, which Linux fixes at 100.
-pub const MICROS_PER_TICK: u64 = 10_000;
+pub(crate) const MICROS_PER_TICK: u64 = 10_000;
 
 /// Parses `stat`. `None` if the process has ended, also if it is a zombie: its parent has not read
 /// its exit status yet.
-pub fn parse_running_stat(text: &str) -> Option<Stat> {
+pub(crate) fn parse_running_stat(text: &str) -> Option<Stat> {
     let stat = Stat::from_read(text.as_bytes()).ok()?;
     match stat.state {
         'Z' | 'X' => None,
@@ -17,13 +17,13 @@ pub fn parse_running_stat(text: &str) -> Option<Stat> {
 }
 
 /// The CPU time of a process in user and kernel mode, without that of its children.
-pub fn cpu_micros(stat: &Stat) -> u64 {
+pub(crate) fn cpu_micros(stat: &Stat) -> u64 {
     (stat.utime + stat.stime) * MICROS_PER_TICK
 }
 
 /// The number after a name at the beginning of a line, as in `status` and `io`. Unlike the parsers
 /// of `procfs`, it does not depend on the other lines.
-pub fn find_number(text: &str, name: &str) -> Option<u64> {
+pub(crate) fn find_number(text: &str, name: &str) -> Option<u64> {
     text.lines().find_map(|line| {
         let value = line.strip_prefix(name)?.trim();
         value.trim_end_matches(" kB").parse().ok()

@@ -8,17 +8,17 @@ const WORD_ALPHABET: &[u8] = b"abcdefghijkmnpqrstuvwxyz23456789";
 const HEX_ALPHABET: &[u8] = b"0123456789abcdef";
 
 /// A random word of lower-case letters and digits.
-pub fn word(length: usize) -> io::Result<String> {
+pub(crate) fn word(length: usize) -> io::Result<String> {
     random_text(length, WORD_ALPHABET)
 }
 
 /// Random bytes in hexadecimal.
-pub fn hex(byte_count: usize) -> io::Result<String> {
+pub(crate) fn hex(byte_count: usize) -> io::Result<String> {
     random_text(2 * byte_count, HEX_ALPHABET)
 }
 
 /// A random seed of 32 bits, short enough to type.
-pub fn seed() -> io::Result<u64> {
+pub(crate) fn seed() -> io::Result<u64> {
     let mut bytes = [0; 4];
     fill_randomly(&mut bytes)?;
     Ok(u32::from_be_bytes(bytes).into())

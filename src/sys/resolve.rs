@@ -17,13 +17,13 @@ use thiserror::Error;
 /// A name has no address. The resolver's own error is no source, because it prints whole queries.
 #[derive(Debug, Error)]
 #[error("failed to lookup address information for {host}: {reason}")]
-pub struct ResolveError {
+pub(crate) struct ResolveError {
     host: String,
     reason: String,
 }
 
 /// Finds the addresses of a host, IPv4 first.
-pub async fn resolve(host: &str) -> Result<Vec<IpAddr>, ResolveError> {
+pub(crate) async fn resolve(host: &str) -> Result<Vec<IpAddr>, ResolveError> {
     Sources::from_system().resolve(host).await
 }
 

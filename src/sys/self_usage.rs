@@ -6,9 +6,12 @@ use std::time::Duration;
 use super::clock::human_duration;
 use super::proc;
 
+const BYTES_PER_KIB: u64 = 1024;
+const BYTES_PER_MIB: u64 = 1024 * BYTES_PER_KIB;
+
 /// Usage since the process started.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ProcessUsage {
+pub(crate) struct ProcessUsage {
     cpu_time: Duration,
     /// Resident memory, in bytes.
     peak_memory: u64,
@@ -16,7 +19,7 @@ pub struct ProcessUsage {
 
 impl ProcessUsage {
     /// What this process has used so far; `None` without `/proc`.
-    pub fn current() -> Option<Self> {
+    pub(crate) fn current() -> Option<Self> {
         let stat = fs::read_to_string("/proc/self/stat").ok()?;
         let status = fs::read_to_string("/proc/self/status").ok()?;
         Self::parse(&stat, &status)
@@ -27,15 +30,16 @@ impl ProcessUsage {
         let peak_kib = proc::find_number(status, "VmHWM:")?;
         Some(Self {
             cpu_time: Duration::from_micros(proc::cpu_micros(&stat)),
-            peak_memory: peak_kib << 10,
+            peak_memory: peak_kib * BYTES_PER_KIB,
         })
     }
 
     /// Describes the usage in a sentence. The share of a core is the CPU time divided by `elapsed`.
-    pub fn describe(self, elapsed: Duration) -> String {
+    pub(crate) fn describe(self, elapsed: Duration) -> String {
+        // The lower bound avoids a division by zero.
         let nonzero_seconds = elapsed.as_secs_f64().max(f64::MIN_POSITIVE);
         let percent = 100.0 * self.cpu_time.as_secs_f64() / nonzero_seconds;
-        let peak_mib = self.peak_memory >> 20;
+        let peak_mib = self.peak_memory / BYTES_PER_MIB;
 
         format!(
             "{} of CPU time, {percent:.1} % of a core, and at most {peak_mib} MiB of memory",

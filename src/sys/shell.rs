@@ -6,9 +6,8 @@ use super::terminal::{is_invisible, make_printable};
 
 /// The word, quoted if a shell would change it. The result is one line that a terminal and a CI log show unchanged, so that it can be
 /// copied from there.
-pub fn quoted(word: &str) -> String {
-    let is_safe = |c: char| c.is_ascii_alphanumeric() || "-_./:=,@%+".contains(c);
-    if !word.is_empty() && word.chars().all(is_safe) {
+pub(crate) fn quoted(word: &str) -> String {
+    if !word.is_empty() && word.chars().all(is_safe_unquoted) {
         return word.to_owned();
     }
 
@@ -19,6 +18,10 @@ pub fn quoted(word: &str) -> String {
     } else {
         format!("'{}'", word.replace('\'', r"'\''"))
     }
+}
+
+fn is_safe_unquoted(c: char) -> bool {
+    c.is_ascii_alphanumeric() || "-_./:=,@%+".contains(c)
 }
 
 /// Quotes a word as `$'…'`, with backslash escapes for what would not be shown as it is. bash, zsh and POSIX.1-2024 read this form.
@@ -41,7 +44,7 @@ fn quoted_with_escapes(word: &str) -> String {
 }
 
 /// A command as one line for display: of an argument with several lines, only the first is shown.
-pub fn abbreviated_command_line<'a>(argv: impl IntoIterator<Item = &'a String>) -> String {
+pub(crate) fn abbreviated_command_line<'a>(argv: impl IntoIterator<Item = &'a String>) -> String {
     let arguments: Vec<String> = argv
         .into_iter()
         .map(|argument| quote_first_line(argument))
@@ -57,7 +60,7 @@ fn quote_first_line(argument: &str) -> String {
 }
 
 /// A command as a line that can be pasted into a shell.
-pub fn command_line(argv: &[String]) -> String {
+pub(crate) fn command_line(argv: &[String]) -> String {
     let arguments: Vec<String> = argv.iter().map(|argument| quoted(argument)).collect();
     arguments.join(" ")
 }

@@ -39,10 +39,15 @@ impl Abort {
 }
 
 impl Stop {
-    /// A stop that has not been requested. Cancelling `hard` also cancels `soft`, and so does an abort.
+    /// Creates the tokens by which work is stopped. None of them is cancelled yet.
     pub fn new() -> Self {
+        // The first Ctrl-C cancels `soft`, which ends ordinary work. The second cancels `hard`, which also ends the clean-up.
         let hard = CancellationToken::new();
         let soft = hard.child_token();
+        // The third ends even the tasks that are meant to run after a hard stop.
+        let after_hard = CancellationToken::new();
+
+        // With this, the work itself can cancel `soft` and record a reason.
         let abort = Abort {
             root: soft.clone(),
             reason: Arc::default(),
@@ -50,7 +55,7 @@ impl Stop {
         Self {
             soft,
             hard,
-            after_hard: CancellationToken::new(),
+            after_hard,
             abort,
         }
     }

@@ -5,7 +5,7 @@ const ZERO_WIDTH_JOINER: char = '\u{200d}';
 
 /// Makes all characters in `text` visible that could control a terminal, hide or reverse text, or that XML 1.0 does not
 /// allow. The text may come from files, nodes and programs. Line feeds are kept, tabs become spaces, and colours are left out.
-pub fn make_printable(text: &str) -> String {
+pub(crate) fn make_printable(text: &str) -> String {
     let text = without_colours(text);
     let mut printable = String::with_capacity(text.len());
 
@@ -57,15 +57,16 @@ pub(super) fn without_colours(text: &str) -> String {
 pub(super) fn is_invisible(c: char) -> bool {
     let is_format_character = matches!(
         c,
-        '\u{ad}'
-            | '\u{61c}'
-            | '\u{180e}'
-            | '\u{200b}'..='\u{200f}'
-            | '\u{2028}'..='\u{202e}'
-            | '\u{2060}'..='\u{206f}'
-            | '\u{feff}'
-            | '\u{fff9}'..='\u{fffb}'
+        '\u{ad}' // soft hyphen
+            | '\u{61c}' // Arabic letter mark
+            | '\u{180e}' // Mongolian vowel separator
+            | '\u{200b}'..='\u{200f}' // zero-width space and joiners, direction marks
+            | '\u{2028}'..='\u{202e}' // line and paragraph separators, direction overrides
+            | '\u{2060}'..='\u{206f}' // word joiner, invisible operators, direction isolates
+            | '\u{feff}' // byte order mark
+            | '\u{fff9}'..='\u{fffb}' // annotation marks
     );
+    // Unicode reserves these two, and XML does not allow them.
     let is_noncharacter = matches!(c, '\u{fffe}' | '\u{ffff}');
 
     c.is_control() || is_format_character || is_noncharacter

@@ -97,40 +97,17 @@ impl Cache {
         self.root.join(entry.file_name())
     }
 
-    /// Takes the file lock of an entry, so that no other build works on it. If another build holds the lock, this says so
-    /// once and waits.
+    /// Takes the file lock of a cache entry, so that no other build works on it. If another build holds the lock, this
+    /// tells the user once, and tries again until the lock is free.
     pub(crate) async fn lock(
         &self,
         entry: CacheEntry<'_>,
         stop: &Stop,
         on_progress: &OnProgress<'_>,
     ) -> Result<EntryLock, ImageError> {
-        let name = entry.name;
         let path = self.root.join(LOCKS_DIR).join(entry.file_name());
         let file = File::create(&path).path_context(LOCK_ACTION, &path)?;
-
-        let wait_options = WaitOptions {
-            limit: LOCK_TIMEOUT,
-            interval: LOCK_POLL_INTERVAL,
-            stop: stop.soft.clone(),
-        };
-        let mut has_reported_wait = false;
-        let wait_result = wait(format!("another build of {name}"), &wait_options, || {
-            let attempt = try_lock(&file, &path);
-            if matches!(attempt, Attempt::NotYet(_)) && !has_reported_wait {
-                has_reported_wait = true;
-                on_progress(&format!("  {name}: waiting for another build of it"));
-            }
-            std::future::ready(attempt)
-        })
-        .await;
-
-        // The wait can time out or be stopped, and the call that locks the file can itself fail.
-        let lock_result = wait_result.map_err(|source| ImageError::Wait {
-            action: "wait for another build",
-            source,
-        })?;
-        lock_result.path_context(LOCK_ACTION, &path)?;
+        wait_for_file_lock(&file, &path, entry.name, stop, on_progress).await?;
 
         Ok(EntryLock {
             _file: file,
@@ -179,6 +156,41 @@ impl Cache {
         }
         on_progress(&format!("  {}: already built", entry.name));
         Some(self.finished_dir(entry))
+    }
+}
+
+/// Tries to lock `file` until no other process holds its lock. The first time that one does, the user is told so.
+/// `path` is the file's path and `name` says what is being built; both are only for messages.
+async fn wait_for_file_lock(
+    file: &File,
+    path: &Path,
+    name: &str,
+    stop: &Stop,
+    on_progress: &OnProgress<'_>,
+) -> Result<(), ImageError> {
+    let options = WaitOptions {
+        limit: LOCK_TIMEOUT,
+        interval: LOCK_POLL_INTERVAL,
+        stop: stop.soft.clone(),
+    };
+    let mut has_told_user = false;
+    let outcome = wait(format!("another build of {name}"), &options, || {
+        let attempt = try_lock(file, path);
+        let is_held_by_other = matches!(attempt, Attempt::NotYet(_));
+        if is_held_by_other && !has_told_user {
+            has_told_user = true;
+            on_progress(&format!("  {name}: waiting for another build of it"));
+        }
+        std::future::ready(attempt)
+    })
+    .await;
+
+    match outcome {
+        Ok(system_call_result) => system_call_result.path_context(LOCK_ACTION, path),
+        Err(timed_out_or_stopped) => Err(ImageError::Wait {
+            action: "wait for another build",
+            source: timed_out_or_stopped,
+        }),
     }
 }
 

@@ -37,7 +37,8 @@ impl Component {
         self.modules()[0]
     }
 
-    /// The required modules, all with the same version.
+    /// The Go modules that have to be downloaded to compile this component. If there are several, they are released
+    /// together and have the same version.
     pub(super) fn modules(self) -> &'static [&'static str] {
         match self {
             Self::Kubernetes => &["k8s.io/kubernetes"],
@@ -52,7 +53,7 @@ impl Component {
         }
     }
 
-    /// The package of each binary.
+    /// The Go packages that `go build` is given for this component. Each one becomes one program.
     pub(super) fn packages(self) -> &'static [&'static str] {
         match self {
             Self::Kubernetes => &[
@@ -69,6 +70,7 @@ impl Component {
                 "go.etcd.io/etcd/etcdutl/v3",
                 "go.etcd.io/etcd/server/v3",
             ],
+            // The main package of CoreDNS is the root of its module.
             Self::CoreDns => self.modules(),
             Self::Crictl => &["sigs.k8s.io/cri-tools/cmd/crictl"],
             Self::Containerd => &[

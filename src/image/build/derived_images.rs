@@ -7,9 +7,11 @@ use std::path::Path;
 use super::plan::ETCD_IMAGE_PASSWD;
 use super::variant_files::VariantFiles;
 use super::variant_request::VariantRequest;
-use crate::engine::label::{ETCD, KUBERNETES};
-use crate::engine::{Image, TarBuilder};
-use crate::image::container::dockerfile::{DockerfileBuild, SCRIPT_DIR};
+use crate::engine::{Image, TarBuilder, label};
+use crate::image::container::dockerfile::DockerfileBuild;
+use crate::image::container::dockerfile_writer::{
+    CHANGED_FILES_DIR, DockerfileWriter, EXPORT_DIR, SCRIPT_DIR, ScriptCommand, format_label,
+};
 use crate::image::error::{ImageError, PathContext};
 use crate::image::lookup::local_images::image_reference;
 use crate::image::session::Session;
@@ -37,52 +39,56 @@ impl NodeRecipe<'_> {
         build.run(name, &dockerfile, files).await
     }
 
-    /// Packs what the Dockerfile copies: the files of the release, if there is one, and the version of etcd that the
-    /// script `images/variant` records in the image.
+    /// Packs the files from which the engine builds the image: those of the Kubernetes release, if it is replaced, and a
+    /// file with the version of etcd, which the image keeps as `/kind/etcd-version`.
     fn pack_files(&self) -> io::Result<TarBuilder> {
-        let request = VariantRequest {
+        // The build also pulls the images that kubeadm needs besides those of the release, such as CoreDNS.
+        let options = VariantRequest {
             pulls_additional_images: true,
             ..VariantRequest::default()
         };
-        let mut archive = match self.release {
-            Some(release) => release.pack(&request)?,
-            None => VariantFiles::default().pack(&request)?,
-        };
+        let no_files = VariantFiles::default();
+        let release_files = self.release.unwrap_or(&no_files);
+        let mut archive = release_files.pack(&options)?;
 
         let etcd_version = self.etcd.to_string();
         archive.add_file("/work/etcd-version", 0o644, etcd_version.as_bytes())?;
         Ok(archive)
     }
 
-    /// The Dockerfile of the node image. Its stage `files` is the base image plus the programs of the release. In the
-    /// stage `work`, the script `images/variant` imports the release's images and etcd into containerd's store, and
-    /// collects what has changed in the folder `new`. The result is `files` plus that folder, without the script.
+    /// Writes the Dockerfile of a node image that is the base image with another Kubernetes release or another etcd.
+    /// `build_label` is the `KEY="VALUE"` by which the clean-up finds the images of this build.
     fn dockerfile(&self, build_label: &str) -> String {
-        let mut lines = Vec::new();
+        const ETCD_STAGE: &str = "etcd";
+        const PROGRAMS_STAGE: &str = "files";
+        const SCRIPT_STAGE: &str = "work";
+
+        let mut dockerfile = DockerfileWriter::default();
         if let Some(image) = self.etcd_image {
-            lines.push(format!("FROM {} AS etcd", image_reference(image)));
+            dockerfile.begin_stage(ETCD_STAGE, image_reference(image));
         }
 
-        let kubernetes = self.kubernetes.tagged();
-        let etcd = self.etcd;
-        lines.push(format!("FROM {} AS files", image_reference(self.base)));
-        lines.push(format!(
-            r#"LABEL {build_label} {KUBERNETES}="{kubernetes}" {ETCD}="{etcd}""#
-        ));
+        // Add the programs of the release to the base image.
+        let kubernetes_label = format_label(label::KUBERNETES, &self.kubernetes.tagged());
+        let etcd_label = format_label(label::ETCD, &self.etcd.to_string());
+        dockerfile.begin_stage(PROGRAMS_STAGE, image_reference(self.base));
+        dockerfile.set_labels(&[build_label, &kubernetes_label, &etcd_label]);
         if self.release.is_some() {
-            lines.push("COPY files /".to_owned());
+            dockerfile.copy_context_files_to_root();
         }
 
-        lines.push("FROM files AS work".to_owned());
-        lines.push(format!("COPY work {SCRIPT_DIR}"));
+        // Let a script import etcd and the release's images into containerd's store.
+        dockerfile.begin_stage(SCRIPT_STAGE, PROGRAMS_STAGE);
+        dockerfile.copy_helper_script();
         if self.etcd_image.is_some() {
-            lines.push(format!("COPY --from=etcd / {SCRIPT_DIR}/etcd"));
+            dockerfile.copy_from_stage(ETCD_STAGE, "/", &format!("{SCRIPT_DIR}/etcd"));
         }
-        lines.push(format!("RUN {SCRIPT_DIR}/run new"));
+        dockerfile.run_helper_script(ScriptCommand::ApplyChanges);
 
-        lines.push("FROM files".to_owned());
-        lines.push(format!("COPY --from=work {SCRIPT_DIR}/new /"));
-        lines.join("\n") + "\n"
+        // Keep the files that the script has changed, but not the script and its input.
+        dockerfile.begin_final_stage(PROGRAMS_STAGE);
+        dockerfile.copy_from_stage(SCRIPT_STAGE, CHANGED_FILES_DIR, "/");
+        dockerfile.finish()
     }
 }
 
@@ -114,28 +120,31 @@ impl EtcdSource {
         build.run(name, &dockerfile, files).await
     }
 
-    /// The Dockerfile that copies etcd's programs from the source image into an empty one. A node image has them only
-    /// inside containerd's store, so the script `images/variant` first extracts them into its folder `out`.
+    /// Writes the Dockerfile that copies etcd's programs from the source image into an empty image. `build_label` is the
+    /// `KEY="VALUE"` by which the clean-up finds the images of this build.
     fn dockerfile(&self, build_label: &str, version: &Version) -> String {
-        let mut lines = vec![format!("FROM {} AS source", image_reference(self.image()))];
+        const SOURCE_STAGE: &str = "source";
+
+        let mut dockerfile = DockerfileWriter::default();
+        dockerfile.begin_stage(SOURCE_STAGE, image_reference(self.image()));
         let programs_dir = match self {
-            Self::OfficialImage(_) => "/usr/local/bin".to_owned(),
+            Self::OfficialImage(_) => "/usr/local/bin",
+            // A node image has etcd only inside containerd's store, from which a script has to export it first.
             Self::NodeImage(_) => {
-                lines.push(format!("LABEL {build_label}"));
-                lines.push(format!("COPY work {SCRIPT_DIR}"));
-                lines.push(format!("RUN {SCRIPT_DIR}/run take_etcd {version}"));
-                format!("{SCRIPT_DIR}/out")
+                dockerfile.set_labels(&[build_label]);
+                dockerfile.copy_helper_script();
+                dockerfile.run_helper_script(ScriptCommand::ExportEtcd(version));
+                EXPORT_DIR
             }
         };
 
-        lines.push("FROM scratch".to_owned());
-        lines.push(format!(r#"LABEL {build_label} {ETCD}="{version}""#));
-        lines.push("COPY files /".to_owned());
-        lines.push(format!(
-            "COPY --from=source {programs_dir}/ /usr/local/bin/"
-        ));
-        lines.push(r#"ENTRYPOINT ["/usr/local/bin/etcd"]"#.to_owned());
-        lines.join("\n") + "\n"
+        let etcd_label = format_label(label::ETCD, &version.to_string());
+        dockerfile.begin_final_stage("scratch");
+        dockerfile.set_labels(&[build_label, &etcd_label]);
+        dockerfile.copy_context_files_to_root();
+        dockerfile.copy_from_stage(SOURCE_STAGE, &format!("{programs_dir}/"), "/usr/local/bin/");
+        dockerfile.set_entrypoint("/usr/local/bin/etcd");
+        dockerfile.finish()
     }
 }
 

@@ -30,12 +30,13 @@ const NODE_ASSEMBLY_BYTES: u64 = 3500 << 20;
 /// An archive of the binaries and one of the image.
 const ETCD_ASSEMBLY_BYTES: u64 = 200 << 20;
 
-/// Builds the node image of a plan, unless the engine already has it.
+/// Builds the node image that `plan` describes, unless the engine already has it.
 ///
-/// First the plan's stages are built: the root file system and the programs. They stay in `cache_dir`, where other
-/// builds can use them. Then the image is assembled from them. After a soft stop or a failure, unfinished parts are
-/// removed from the cache and from the engine; the error lists what could not be removed.
-pub async fn build_node_image(
+/// The parts of the image are built first, each in a stage of its own: the root file system, and each group of
+/// programs. They stay in `cache_dir`, where other builds can use them. Then the image is assembled from them. After
+/// Ctrl-C or a failure, unfinished parts are removed from the cache and from the engine; the error lists what could not
+/// be removed.
+pub(crate) async fn build_node_image(
     plan: &NodeImagePlan,
     engine: &dyn ContainerEngine,
     cache_dir: &Path,
@@ -47,17 +48,13 @@ pub async fn build_node_image(
         stop,
         on_progress,
     };
-    let image = PlannedImage {
-        kind: NODE_IMAGE_KIND,
-        name: &plan.name,
-        digest: &plan.digest,
-        progress_name: "node",
-    };
+    let image = PlannedImage::node(plan);
     if image.exists(engine).await? {
         return Ok(BuiltImage::existing(plan.name.clone()));
     }
 
     let cache = Cache::open(cache_dir)?;
+    // Builds that were killed may have left containers and images.
     remove_orphans(engine).await?;
     node_requirements(plan, &cache).check(cache.root())?;
 
@@ -75,7 +72,8 @@ pub async fn build_node_image(
         .await
 }
 
-/// What this machine needs to assemble a node image, and to build those of its stages that are not in the cache yet.
+/// Adds up the tools and the disk space that this machine needs to build a node image. Each part of the image (a stage)
+/// only counts if it is not in the cache yet.
 fn node_requirements<'a>(plan: &'a NodeImagePlan, cache: &Cache) -> Requirements<'a> {
     let mut requirements = Requirements {
         debian_mirror: plan.debian_mirror.as_deref(),
@@ -85,6 +83,7 @@ fn node_requirements<'a>(plan: &'a NodeImagePlan, cache: &Cache) -> Requirements
 
     for stage in plan.stages.in_order() {
         match pending_recipe(stage, cache) {
+            // This stage need not be built.
             None => {}
             Some(Recipe::Debootstrap { .. }) => {
                 requirements.builds_rootfs = true;
@@ -94,6 +93,7 @@ fn node_requirements<'a>(plan: &'a NodeImagePlan, cache: &Cache) -> Requirements
                 requirements.compiles_go = true;
                 requirements.disk_bytes += KUBERNETES_STAGE_BYTES;
             }
+            // All other stages compile smaller Go programs.
             Some(_) => {
                 requirements.compiles_go = true;
                 requirements.disk_bytes += OTHER_STAGE_BYTES;
@@ -105,7 +105,7 @@ fn node_requirements<'a>(plan: &'a NodeImagePlan, cache: &Cache) -> Requirements
 
 /// Builds the etcd image of a plan, unless the engine already has it. etcd's programs are kept in `cache_dir`, where
 /// the builds of node images use them too.
-pub async fn build_etcd_image(
+pub(crate) async fn build_etcd_image(
     plan: &EtcdImagePlan,
     engine: &dyn ContainerEngine,
     cache_dir: &Path,
@@ -117,12 +117,7 @@ pub async fn build_etcd_image(
         stop,
         on_progress,
     };
-    let image = PlannedImage {
-        kind: ETCD_IMAGE_KIND,
-        name: &plan.name,
-        digest: &plan.digest,
-        progress_name: "etcd image",
-    };
+    let image = PlannedImage::etcd(plan);
     if image.exists(engine).await? {
         return Ok(BuiltImage::existing(plan.name.clone()));
     }
@@ -198,8 +193,27 @@ struct PlannedImage<'a> {
     progress_name: &'static str,
 }
 
-impl PlannedImage<'_> {
-    /// Whether the engine has an image with this name that was built from the same plan.
+impl<'a> PlannedImage<'a> {
+    fn node(plan: &'a NodeImagePlan) -> Self {
+        Self {
+            kind: NODE_IMAGE_KIND,
+            name: &plan.name,
+            digest: &plan.digest,
+            progress_name: "node",
+        }
+    }
+
+    fn etcd(plan: &'a EtcdImagePlan) -> Self {
+        Self {
+            kind: ETCD_IMAGE_KIND,
+            name: &plan.name,
+            digest: &plan.digest,
+            progress_name: "etcd image",
+        }
+    }
+
+    /// Whether the engine has an image with this name that was built from the same inputs. A built image has the digest
+    /// of its inputs in the label [`label::PLAN`].
     async fn exists(&self, engine: &dyn ContainerEngine) -> Result<bool, ImageError> {
         let filters = [
             kind_filter(self.kind),
@@ -210,7 +224,8 @@ impl PlannedImage<'_> {
             return Ok(false);
         }
 
-        // Only Podman finds `localhost/NAME` as `NAME`. For Docker these are two names.
+        // `has_name` also accepts `localhost/NAME`, which is how Podman lists `NAME`. For Docker that is another name, so
+        // check that the engine really finds the image.
         let found_by_name = engine
             .inspect_image(self.name)
             .await
@@ -218,27 +233,22 @@ impl PlannedImage<'_> {
         Ok(found_by_name.is_some())
     }
 
-    /// Assembles the image under a lock, unless another build has made it while this one waited for the lock.
+    /// Calls `assemble` to make the image, while holding a lock so that only one process does so. Nothing is done if
+    /// another process has made the image in the meantime.
     ///
     /// `assemble` gets an empty folder for its files, and a list to which it adds the containers and images that it
-    /// creates on the way. Both are cleaned up afterwards, however it ends. An older image that loses its name is
-    /// removed too.
+    /// creates on the way. Both are cleaned up afterwards, however it ends. An older image that loses its name to the new
+    /// one is removed too.
     async fn assemble_once(
         &self,
         session: Session<'_>,
         cache: &Cache,
         assemble: impl AsyncFnOnce(&Path, &mut TemporaryObjects) -> Result<(), ImageError>,
     ) -> Result<BuiltImage, ImageError> {
-        let Session {
-            engine,
-            stop,
-            on_progress,
-        } = session;
-        let entry = CacheEntry {
-            name: self.kind,
-            key: self.digest,
-        };
-        let lock = cache.lock(entry, stop, on_progress).await?;
+        let engine = session.engine;
+        let lock = cache
+            .lock(self.cache_entry(), session.stop, session.on_progress)
+            .await?;
         if self.exists(engine).await? {
             return Ok(BuiltImage::existing(self.name.to_owned()));
         }
@@ -251,14 +261,9 @@ impl PlannedImage<'_> {
 
         let mut temporary = TemporaryObjects::default();
         let assembly = assemble(work_dir.path(), &mut temporary);
-        let result = tokio::select! {
-            result = report_duration(self.progress_name, on_progress, assembly) => result,
-            // Only a hard stop interrupts. `assemble` checks for a soft stop between its calls to the engine, because
-            // the engine may still execute an interrupted call.
-            () = stop.hard.cancelled() => Err(ImageError::stopped(format!("put the {} image together", self.kind))),
-        };
+        let result = self.await_assembly(session, assembly).await;
 
-        let mut leftovers = temporary.remove_all(engine, stop).await;
+        let mut leftovers = temporary.remove_all(engine, session.stop).await;
         leftovers.extend(work_dir.remove());
         result.map_err(|error| error.with_leftovers(&leftovers))?;
 
@@ -266,6 +271,30 @@ impl PlannedImage<'_> {
             remove_replaced_image(engine, &previous_image).await;
         }
         Ok(BuiltImage::newly_built(self.name.to_owned(), leftovers))
+    }
+
+    fn cache_entry(&self) -> CacheEntry<'_> {
+        CacheEntry {
+            name: self.kind,
+            key: self.digest,
+        }
+    }
+
+    /// Waits until the image is assembled, and tells the user how long that took.
+    ///
+    /// Only a hard stop (the second Ctrl-C) interrupts this, because the engine may still execute an interrupted call.
+    /// For the first Ctrl-C, `assembly` itself checks between its calls to the engine.
+    async fn await_assembly(
+        &self,
+        session: Session<'_>,
+        assembly: impl Future<Output = Result<(), ImageError>>,
+    ) -> Result<(), ImageError> {
+        tokio::select! {
+            result = report_duration(self.progress_name, session.on_progress, assembly) => result,
+            () = session.stop.hard.cancelled() => {
+                Err(ImageError::stopped(format!("put the {} image together", self.kind)))
+            }
+        }
     }
 }
 

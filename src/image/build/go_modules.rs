@@ -90,7 +90,7 @@ pub(super) async fn build_component(
         stop,
     };
     module
-        .write_requirements(component, version, &upstream)
+        .write_go_mod_and_sum(component, version, &upstream)
         .await?;
 
     // The date of the version serves as the build date, and later as that of images, so that builds are reproducible.
@@ -136,9 +136,12 @@ struct BuildModule<'a> {
 }
 
 impl BuildModule<'_> {
-    /// Writes the module's `go.mod` and `go.sum`. joinder carries pinned ones for its default versions. For any other
-    /// version, `go.mod` is generated from that of the `upstream` module, and `go mod tidy` completes both.
-    async fn write_requirements(
+    /// Writes `go.mod` and `go.sum` for the small Go module whose only purpose is to compile this version of a
+    /// component, such as Kubernetes or etcd.
+    ///
+    /// For the default versions, both files are embedded in joinder. For any other version, `go.mod` is generated from
+    /// that of `upstream`, the component's downloaded source, and `go mod tidy` adds the rest.
+    async fn write_go_mod_and_sum(
         &self,
         component: Component,
         version: &Version,

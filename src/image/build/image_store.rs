@@ -68,6 +68,7 @@ impl StoreContainer<'_> {
         self.download_store().await
     }
 
+    /// The specification of a temporary container that runs only containerd, to unpack images into containerd's store.
     fn spec(&self) -> ContainerSpec {
         ContainerSpec {
             name: self.name.clone(),

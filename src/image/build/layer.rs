@@ -60,6 +60,8 @@ pub(super) struct LayerWriter {
 }
 
 impl LayerWriter {
+    /// Creates the tar file of an image layer at `path`. The uncompressed bytes are hashed as they are written, because
+    /// an image's configuration names each layer by that digest.
     pub(super) fn create(path: &Path, packing: Packing) -> io::Result<Self> {
         let file = BufWriter::with_capacity(IO_BUFFER_BYTES, File::create(path)?);
         let output = match packing {

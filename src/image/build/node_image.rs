@@ -45,7 +45,8 @@ const KIND_AND_KINDER_DIRS: [&str; 6] = [
     "kinder/upgrade",
 ];
 
-/// Writes the four layers of a node image from the built stages in `dirs`, and loads the image into the engine.
+/// Writes the four layers of a node image, and loads the image into the engine. `dirs` has the folders with the root file
+/// system and the programs, which are already built.
 ///
 /// One layer is containerd's image store with the images of the control plane. Only containerd can write it, so it runs
 /// in a temporary container. That container and its image are added to `temporary`, for the caller to remove.
@@ -56,37 +57,20 @@ pub(super) async fn assemble_node_image(
     work_dir: &Path,
     temporary: &mut TemporaryObjects,
 ) -> Result<(), ImageError> {
-    let kubeadm = dirs.kubernetes.join("kubeadm");
-    let image_list = list_images(&kubeadm, &plan.kubernetes.tagged(), session.stop).await?;
-    let image_names = PodImageNames::parse(&image_list, &plan.etcd)?;
+    let image_names = ask_kubeadm_for_image_names(session, plan, dirs).await?;
+    // A fixed date makes the build reproducible.
     let created = commit_date(&dirs.kubernetes);
 
     let rootfs_layer = rootfs::finished_layer(&dirs.rootfs)?;
     let files_layer = write_common_files_layer(dirs, work_dir).await?;
 
-    // These two layers are enough for the temporary image that runs containerd.
-    let pid = std::process::id();
-    let store_container = StoreContainer {
-        session,
-        name: format!(
-            "joinder-build-{}-{pid}",
-            &plan.digest[..CONTAINER_NAME_DIGITS]
-        ),
-        image: format!("joinder/build:{}-{pid}", &plan.digest[..IMAGE_TAG_DIGITS]),
-        work_dir,
-    };
-    let containerd_image = ImageArchive {
-        name: store_container.image.clone(),
-        config: ImageConfig {
-            created: created.clone(),
-            labels: temporary_labels(),
-            ..ImageConfig::default()
-        },
-        layers: vec![rootfs_layer.clone(), files_layer.clone()],
-    };
-    temporary.images.push(containerd_image.name.clone());
-    containerd_image.load_into_engine(session, work_dir).await?;
+    // These two layers are enough to run containerd.
+    let store_container = new_store_container(session, &plan.digest, work_dir);
+    let containerd_layers = vec![rootfs_layer.clone(), files_layer.clone()];
+    temporary.images.push(store_container.image.clone());
+    load_container_image(&store_container, containerd_layers, &created).await?;
 
+    // Let containerd unpack the images of the control plane.
     let pod_images = plan_pod_images(dirs, &image_names);
     temporary.containers.push(store_container.name.clone());
     let store_layer = store_container
@@ -99,10 +83,58 @@ pub(super) async fn assemble_node_image(
     let node_image = ImageArchive {
         name: plan.name.clone(),
         config: node_config(plan),
-        // layers that differ between versions come last, so that versions share the others
+        // The layers that differ between versions come last, so that versions share the others.
         layers: vec![rootfs_layer, files_layer, binaries_layer, store_layer],
     };
     node_image.load_into_engine(session, work_dir).await
+}
+
+/// Runs the kubeadm that goes into the node image, to learn under which names it looks for the images of its pods.
+async fn ask_kubeadm_for_image_names(
+    session: Session<'_>,
+    plan: &NodeImagePlan,
+    dirs: &StageDirs,
+) -> Result<PodImageNames, ImageError> {
+    let kubeadm = dirs.kubernetes.join("kubeadm");
+    let image_list = list_images(&kubeadm, &plan.kubernetes.tagged(), session.stop).await?;
+    PodImageNames::parse(&image_list, &plan.etcd)
+}
+
+/// Chooses names for the temporary container that runs containerd, and for its image; neither is created yet. The names
+/// have the start of the node image's `digest` and the id of this process, so that concurrent builds do not collide.
+fn new_store_container<'a>(
+    session: Session<'a>,
+    digest: &str,
+    work_dir: &'a Path,
+) -> StoreContainer<'a> {
+    let pid = std::process::id();
+    StoreContainer {
+        session,
+        name: format!("joinder-build-{}-{pid}", &digest[..CONTAINER_NAME_DIGITS]),
+        image: format!("joinder/build:{}-{pid}", &digest[..IMAGE_TAG_DIGITS]),
+        work_dir,
+    }
+}
+
+/// Makes the temporary image that `container` will run from these layers, and loads it into the engine. `created` is
+/// the creation time that the image gets.
+async fn load_container_image(
+    container: &StoreContainer<'_>,
+    layers: Vec<Layer>,
+    created: &str,
+) -> Result<(), ImageError> {
+    let image = ImageArchive {
+        name: container.image.clone(),
+        config: ImageConfig {
+            created: created.to_owned(),
+            labels: temporary_labels(),
+            ..ImageConfig::default()
+        },
+        layers,
+    };
+    image
+        .load_into_engine(container.session, container.work_dir)
+        .await
 }
 
 fn node_config(plan: &NodeImagePlan) -> ImageConfig {
@@ -127,6 +159,8 @@ async fn write_common_files_layer(dirs: &StageDirs, work_dir: &Path) -> Result<L
     .await
 }
 
+/// Adds the folders that a node needs for its configuration, those that the tools kind and kinder expect, and the
+/// scripts and configuration files that are embedded in joinder's program.
 fn add_embedded_files(layer: &mut LayerWriter) -> io::Result<()> {
     for dir in CONFIG_DIRS {
         layer.add_dir(dir)?;

@@ -24,7 +24,7 @@ use crate::image::version::Version;
 pub(super) const ETCD_IMAGE_PASSWD: &str = "root:x:0:0:root:/root:/sbin/nologin\n";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct NodeImagePlan {
+pub(crate) struct NodeImagePlan {
     /// With its tag.
     pub(super) name: String,
     pub(super) kubernetes: Version,
@@ -38,63 +38,83 @@ pub struct NodeImagePlan {
 }
 
 impl NodeImagePlan {
-    /// Plans a node image with Kubernetes and etcd from these sources: determines the versions, the stages to build (the
-    /// root file system and each group of programs), and the labels. It reads source folders, but creates nothing.
+    /// Decides what goes into a node image that has Kubernetes and etcd from these sources. The plan has a stage for
+    /// each part that is built and cached separately: the root file system, and each group of programs. Source folders
+    /// are read, but nothing is built yet.
     ///
-    /// Without a `name`, it is made of the versions. Without a `debian_mirror`, that of this machine's apt sources is used.
+    /// Without a `name`, it is made of the versions. Without a `debian_mirror`, that of this machine's apt sources is
+    /// used.
     ///
     /// # Errors
-    /// [`ImageError::InvalidVersionOrName`]; [`ImageError::InvalidBinaries`].
-    pub fn new(
+    /// If a version or the name is malformed, or the programs in a source folder cannot be used.
+    pub(crate) fn new(
         kubernetes_source: &BinarySource,
         etcd_source: &BinarySource,
         name: Option<&str>,
         debian_mirror: Option<String>,
     ) -> Result<Self, ImageError> {
-        let crictl = Version::parse("crictl version", CRICTL, CRICTL)?;
-        let containerd = Version::parse("containerd version", CONTAINERD, CONTAINERD)?;
+        let crictl_version = parse_default_version("crictl version", CRICTL)?;
+        let containerd_version = parse_default_version("containerd version", CONTAINERD)?;
         let kubernetes = VersionedStage::for_kubernetes(kubernetes_source)?;
         let etcd = VersionedStage::for_etcd(etcd_source)?;
-        let coredns = coredns_version_for(&kubernetes.version)?;
+        let coredns_version = coredns_version_for(&kubernetes.version)?;
         let debian_mirror = debian_mirror.or_else(find_debian_mirror);
 
         let stages = NodeStages {
             rootfs: Stage::rootfs(debian_mirror.clone().unwrap_or_default()),
             kubernetes: kubernetes.stage,
             etcd: etcd.stage,
-            coredns: Stage::go_modules(Component::CoreDns, &coredns)?,
-            crictl: Stage::go_modules(Component::Crictl, &crictl)?,
-            containerd: Stage::go_modules(Component::Containerd, &containerd)?,
+            coredns: Stage::go_modules(Component::CoreDns, &coredns_version)?,
+            crictl: Stage::go_modules(Component::Crictl, &crictl_version)?,
+            containerd: Stage::go_modules(Component::Containerd, &containerd_version)?,
             pause: Stage::pause(),
         };
 
         let name = match name {
             Some(name) => full_name(name)?,
-            None => format!(
-                "{NODE_REPOSITORY}:v{}-etcd{}",
-                kubernetes.version.in_image_tag(),
-                etcd.version.in_image_tag()
-            ),
+            None => default_node_image_name(&kubernetes.version, &etcd.version),
         };
         let digest = node_image_digest(&stages, &kubernetes.version, &etcd.version);
-        let labels = label::from_pairs([
-            (label::IMAGE, NODE_IMAGE_KIND),
-            (label::KUBERNETES, &kubernetes.version.tagged()),
-            (label::ETCD, &etcd.version.to_string()),
-            (label::PLAN, &digest),
-        ]);
+        let labels = node_image_labels(&kubernetes.version, &etcd.version, &digest);
 
         Ok(Self {
             name,
             kubernetes: kubernetes.version,
             etcd: etcd.version,
-            coredns,
+            coredns: coredns_version,
             stages,
             digest,
             labels,
             debian_mirror,
         })
     }
+}
+
+/// Parses a version that is a constant of joinder. `subject` names it in an error.
+fn parse_default_version(
+    subject: &'static str,
+    version: &'static str,
+) -> Result<Version, ImageError> {
+    let example_in_error = version;
+    Version::parse(subject, version, example_in_error)
+}
+
+fn default_node_image_name(kubernetes: &Version, etcd: &Version) -> String {
+    format!(
+        "{NODE_REPOSITORY}:v{}-etcd{}",
+        kubernetes.in_image_tag(),
+        etcd.in_image_tag()
+    )
+}
+
+/// The labels by which joinder finds a node image that it has built. `digest` is a hash of all that went into it.
+fn node_image_labels(kubernetes: &Version, etcd: &Version, digest: &str) -> Labels {
+    label::from_pairs([
+        (label::IMAGE, NODE_IMAGE_KIND),
+        (label::KUBERNETES, &kubernetes.tagged()),
+        (label::ETCD, &etcd.to_string()),
+        (label::PLAN, digest),
+    ])
 }
 
 /// The version of CoreDNS that this version of kubeadm uses, if known; otherwise the default.
@@ -111,8 +131,9 @@ fn coredns_version_for(kubernetes: &Version) -> Result<Version, ImageError> {
     Version::parse("CoreDNS version", coredns, COREDNS)
 }
 
-/// A hash of everything that goes into a node image. An existing image with the same digest in its label need not be
-/// built again.
+/// Hashes everything that goes into a node image: the versions, the configuration and files that are embedded in
+/// joinder, and the inputs of each build stage. An existing image with the same digest in its label need not be built
+/// again.
 fn node_image_digest(stages: &NodeStages<Stage>, kubernetes: &Version, etcd: &Version) -> String {
     let mut parts = vec![
         NODE_IMAGE_KIND.to_owned(),
@@ -123,6 +144,7 @@ fn node_image_digest(stages: &NodeStages<Stage>, kubernetes: &Version, etcd: &Ve
         etcd.to_string(),
     ];
     for stage in stages.in_order() {
+        // A stage's key is itself a hash of that stage's inputs.
         parts.extend([stage.name.to_owned(), stage.key.clone()]);
     }
     for file in NODE_FILES {
@@ -136,6 +158,8 @@ fn node_image_digest(stages: &NodeStages<Stage>, kubernetes: &Version, etcd: &Ve
 }
 
 impl fmt::Display for NodeImagePlan {
+    /// Shows the user what would be built: the image's name, its build stages, the images that it has preloaded for
+    /// pods, and its labels.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "node image       {} ({})", self.name, host::host_arch())?;
         write_stages(f, &self.stages.in_order())?;
@@ -147,6 +171,7 @@ impl fmt::Display for NodeImagePlan {
         for component in KUBERNETES_COMPONENTS {
             write_component(f, component, &self.kubernetes.tagged())?;
         }
+        // kubeadm's tags for etcd end with the revision `-0`.
         write_component(f, "etcd", &format!("{}-0", self.etcd))?;
         write_component(
             f,
@@ -165,7 +190,7 @@ impl fmt::Display for NodeImagePlan {
 
 /// The plan for an image of etcd without Kubernetes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct EtcdImagePlan {
+pub(crate) struct EtcdImagePlan {
     /// With its tag.
     pub(super) name: String,
     pub(super) stage: Stage,
@@ -179,7 +204,7 @@ impl EtcdImagePlan {
     ///
     /// # Errors
     /// [`ImageError::InvalidVersionOrName`]; [`ImageError::InvalidBinaries`].
-    pub fn new(source: &BinarySource, name: Option<&str>) -> Result<Self, ImageError> {
+    pub(crate) fn new(source: &BinarySource, name: Option<&str>) -> Result<Self, ImageError> {
         let VersionedStage { version, stage } = VersionedStage::for_etcd(source)?;
         let name = match name {
             Some(name) => full_name(name)?,
@@ -192,7 +217,7 @@ impl EtcdImagePlan {
     ///
     /// # Errors
     /// If apt has no such package, or the name is invalid.
-    pub fn from_debian(name: Option<&str>) -> Result<Self, ImageError> {
+    pub(crate) fn from_debian(name: Option<&str>) -> Result<Self, ImageError> {
         let candidate = find_apt_candidate()?;
         let version = &candidate.etcd_version;
         let stage = Stage::debian_etcd(&candidate.package_version);
@@ -203,8 +228,9 @@ impl EtcdImagePlan {
         Ok(Self::from_stage(name, version, stage))
     }
 
-    /// The plan for an image with the programs of etcd that `stage` provides. Its digest is a hash of everything that
-    /// goes into the image.
+    /// Plans the image `name` with this version of etcd. `stage` is the build step that provides etcd's programs.
+    ///
+    /// The image gets a hash of all its inputs as a label, so that it is not built again while they stay the same.
     fn from_stage(name: String, version: &Version, stage: Stage) -> Self {
         let version = version.to_string();
         let digest = cache_key(&[

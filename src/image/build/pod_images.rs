@@ -95,6 +95,8 @@ impl Program {
     }
 }
 
+/// Lists the images that a node has preloaded for its pods, each with the programs that go into it. `dirs` has the
+/// folders with the built programs, and `names` the image names that kubeadm expects.
 pub(super) fn plan_pod_images(dirs: &StageDirs, names: &PodImageNames) -> Vec<PodImage> {
     let mut images = Vec::new();
     for component in KUBERNETES_COMPONENTS {
@@ -122,6 +124,8 @@ impl PodImage {
         }
     }
 
+    /// The image for etcd's static pod. It has those of etcd's programs that exist in `dirs.etcd`: not every source of
+    /// etcd has `etcdutl`.
     fn etcd(dirs: &StageDirs, names: &PodImageNames) -> Self {
         let programs = ETCD_PROGRAMS
             .into_iter()

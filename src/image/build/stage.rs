@@ -19,10 +19,13 @@ use crate::image::version::Version;
 /// Increased when the way changes in which an image of etcd is built.
 pub(super) const ETCD_RECIPE_VERSION: &str = "1";
 const DISPLAYED_KEY_DIGITS: usize = 12;
+// These keep apart the cache keys of stages that get the same programs in different ways.
+const FOLDER_KEY_PREFIX: &str = "dir";
+const GO_MODULES_KEY_PREFIX: &str = "go";
 
 /// The source of the binaries of Kubernetes, etcd or Cluster API.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum BinarySource {
+pub(crate) enum BinarySource {
     /// A version from Go modules, with or without the leading `v`.
     Version(String),
     /// A folder with binaries of one version, built for this machine. For etcd also the path of the `etcd` binary in it.
@@ -45,6 +48,7 @@ impl FromStr for BinarySource {
     }
 }
 
+/// A part of an image that is built and cached separately: the root file system, or a group of programs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Stage {
     pub(super) name: &'static str,
@@ -85,7 +89,8 @@ pub(super) struct VersionedStage {
 }
 
 impl VersionedStage {
-    /// The stage that provides Kubernetes' programs from this source.
+    /// Describes the build step that provides Kubernetes' programs: for a version they are compiled from its Go
+    /// modules, and from a folder they are taken as they are.
     pub(super) fn for_kubernetes(source: &BinarySource) -> Result<Self, ImageError> {
         match source {
             BinarySource::Version(version) => {
@@ -97,8 +102,8 @@ impl VersionedStage {
         }
     }
 
-    /// The stage that provides etcd's programs from this source. A path may name their folder, or the `etcd` binary in
-    /// it.
+    /// Describes the build step that provides etcd's programs: for a version they are compiled from its Go modules, and
+    /// from a folder they are taken as they are. The path may name that folder, or the `etcd` binary in it.
     pub(super) fn for_etcd(source: &BinarySource) -> Result<Self, ImageError> {
         match source {
             BinarySource::Version(version) => {
@@ -119,8 +124,11 @@ impl VersionedStage {
         Ok(Self { version, stage })
     }
 
-    /// Checks the binaries in a user's folder, and returns the stage that uses them as they are. Its cache key is made
-    /// of their hashes, so that an image is built again when they change. An empty path is the current folder.
+    /// Describes a build step that compiles nothing, but takes the programs of `component` from a user's folder.
+    /// `binaries` says which programs must be there; they are checked and asked for their version. An empty path is the
+    /// current folder.
+    ///
+    /// The step's cache key is made of the programs' hashes, so that an image is built again when they change.
     fn from_folder(
         component: Component,
         binaries: &BinarySet,
@@ -134,7 +142,7 @@ impl VersionedStage {
         let checked = binaries.check_folder(folder)?;
 
         let name = component.name();
-        let mut key_parts = vec!["dir", name];
+        let mut key_parts = vec![FOLDER_KEY_PREFIX, name];
         for binary in &checked.binaries {
             key_parts.extend([binary.name, binary.sha256.as_str()]);
         }
@@ -157,7 +165,8 @@ impl VersionedStage {
 }
 
 impl Stage {
-    /// The stage that makes a node's root file system with debootstrap.
+    /// Describes the build step that makes a node's root file system with debootstrap, from this Debian mirror. Its
+    /// result is cached under `key`, a hash of all that affects it.
     pub(super) fn rootfs(mirror: String) -> Self {
         let name = "rootfs";
         let package_count = rootfs::PACKAGES.len();
@@ -171,7 +180,8 @@ impl Stage {
         }
     }
 
-    /// The stage that compiles the program of the pause image.
+    /// Describes the build step that compiles the program of Kubernetes' pause image from Go sources that are embedded
+    /// in joinder. Its result is cached under `key`, a hash of those sources.
     pub(super) fn pause() -> Self {
         let name = "pause";
         let mut key_parts = vec![name, host::host_arch()];
@@ -187,7 +197,8 @@ impl Stage {
         }
     }
 
-    /// The stage that takes etcd's programs from this version of Debian's packages.
+    /// Describes the build step that takes etcd's programs from this version of Debian's packages. Its result is cached
+    /// under `key`, a hash of all that affects it.
     pub(super) fn debian_etcd(package_version: &str) -> Self {
         let name = "etcd-debian";
         Self {
@@ -205,21 +216,22 @@ impl Stage {
         }
     }
 
-    /// The stage that compiles a version of a component from its Go modules.
-    ///
-    /// For its default versions, joinder has a pinned `go.mod` and `go.sum`; for others, they are generated.
+    /// Describes the build step that compiles a version of a component, such as etcd or CoreDNS, from its Go modules. Its
+    /// result is cached under `key`, a hash of all that affects it.
     pub(super) fn go_modules(component: Component, version: &Version) -> Result<Self, ImageError> {
         let name = component.name();
         let tagged_version = version.tagged();
-        let pinned = pinned_module(name, &tagged_version)?;
+        // For the default versions, a `go.mod` and a `go.sum` are embedded in joinder. For others, they are generated.
+        let pinned_files = pinned_module(name, &tagged_version)?;
 
         let module = component.main_module();
-        let sources = if component == Component::Kubernetes {
+        let origin = if component == Component::Kubernetes {
+            // Kubernetes is only compiled if its programs cannot be downloaded.
             "the release server, else from Go modules"
         } else {
             "Go modules"
         };
-        let sums = if pinned.is_some() {
+        let go_sum_note = if pinned_files.is_some() {
             "sums pinned"
         } else {
             "sums from the module proxy"
@@ -227,8 +239,8 @@ impl Stage {
 
         Ok(Self {
             name,
-            key: go_modules_key(component, version, pinned.as_ref()),
-            description: format!("{module} {tagged_version} from {sources}, {sums}"),
+            key: go_modules_key(component, version, pinned_files.as_ref()),
+            description: format!("{module} {tagged_version} from {origin}, {go_sum_note}"),
             output: StageOutput::Cached(Recipe::GoModules(component, version.clone())),
         })
     }
@@ -241,18 +253,23 @@ impl Stage {
     }
 }
 
-/// The cache key for a component that is compiled from Go modules: a hash of everything that affects its programs.
+/// Hashes everything that affects the programs of a component, such as etcd, when this version is compiled from Go
+/// modules. The programs are cached under the result. `pinned` is the `go.mod` and `go.sum` that joinder has embedded
+/// for this version, if it has any.
 fn go_modules_key(component: Component, version: &Version, pinned: Option<&ModuleFiles>) -> String {
-    // The real build date follows from the version, so a placeholder is enough here.
-    let linker_flags = component.linker_flags(version, "DATE");
+    // The real build date follows from the version, so it need not be in the key.
+    const PLACEHOLDER_DATE: &str = "DATE";
+    // A fixed word for the rule that such a build uses the Go that the source's file `.go-version` names.
+    const TOOLCHAIN_RULE: &str = ".go-version";
+
+    let linker_flags = component.linker_flags(version, PLACEHOLDER_DATE);
     let module_files_key = match pinned {
         Some(files) => cache_key(&[&files.go_mod, &files.go_sum]),
-        // The word `.go-version` stands for the rule that a release is compiled with the Go that this file names.
-        None => cache_key(&[GO_MOD_TEMPLATE, ".go-version"]),
+        None => cache_key(&[GO_MOD_TEMPLATE, TOOLCHAIN_RULE]),
     };
 
     cache_key(&[
-        "go",
+        GO_MODULES_KEY_PREFIX,
         component.name(),
         &version.tagged(),
         host::host_arch(),
@@ -291,6 +308,7 @@ pub(super) struct NodeStages<T> {
 }
 
 impl<T> NodeStages<T> {
+    /// The values for all build stages of a node image. The order is fixed, because plans are printed and hashed in it.
     pub(super) fn in_order(&self) -> [&T; 7] {
         [
             &self.rootfs,

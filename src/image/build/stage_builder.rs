@@ -90,6 +90,8 @@ impl StageBuilder<'_> {
         }
     }
 
+    /// Builds each group of programs of a node image, one after the other, unless the cache has it. Returns the folder
+    /// with the programs of each group.
     async fn build_programs(self, stages: &NodeStages<Stage>) -> Result<ProgramDirs, ImageError> {
         Ok(ProgramDirs {
             kubernetes: self.build(&stages.kubernetes).await?,
@@ -101,7 +103,9 @@ impl StageBuilder<'_> {
         })
     }
 
-    /// Builds a stage unless its result exists. Returns the folder with its programs, or with the root file system.
+    /// Returns the folder with the result of one build stage: a group of programs, or the root file system. Programs
+    /// that the user has provided are used where they are. Anything else comes from the cache, and is built first if it
+    /// is missing there.
     pub(super) async fn build(self, stage: &Stage) -> Result<PathBuf, ImageError> {
         let recipe = match &stage.output {
             StageOutput::UserFolder(dir) => return Ok(dir.clone()),
@@ -118,6 +122,7 @@ impl StageBuilder<'_> {
             )
             .await?;
 
+        // Every recipe but that of the root file system puts its programs into the subfolder `bin`.
         match recipe {
             Recipe::Debootstrap { .. } => Ok(stage_dir),
             _ => Ok(stage_dir.join("bin")),
@@ -158,6 +163,7 @@ struct ProgramDirs {
 }
 
 impl ProgramDirs {
+    /// Adds the folder of the root file system to the folders of the programs, which gives all parts of a node image.
     fn with_rootfs(self, rootfs: PathBuf) -> StageDirs {
         StageDirs {
             rootfs,

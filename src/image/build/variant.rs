@@ -9,7 +9,10 @@ use super::cache::{Cache, CacheEntry, WorkDir, cache_key};
 use super::variant_files::VariantFiles;
 use super::variant_request::VariantRequest;
 use crate::engine::{ContainerEngine, label};
-use crate::image::container::dockerfile::{DockerfileBuild, SCRIPT_DIR};
+use crate::image::container::dockerfile::DockerfileBuild;
+use crate::image::container::dockerfile_writer::{
+    CHANGED_FILES_DIR, DockerfileWriter, ScriptCommand, format_label,
+};
 use crate::image::container::temporary::remove_orphans;
 use crate::image::error::{ImageError, PathContext};
 use crate::image::host::requirements::Requirements;
@@ -21,12 +24,13 @@ use crate::sys::stop::Stop;
 
 /// For the programs and images of two releases.
 const REQUIRED_DISK_BYTES: u64 = 2 << 30;
+const LOCK_NAME_PREFIX: &str = "variant";
 
 /// Builds a variant of a node image: the base image with the releases, programs, images and files that the request
 /// names.
 ///
 /// After an error, the name refers to the same image as before, and the error lists what could not be removed.
-pub async fn build_variant(
+pub(crate) async fn build_variant(
     request: &VariantRequest,
     engine: &dyn ContainerEngine,
     cache_dir: &Path,
@@ -39,7 +43,8 @@ pub async fn build_variant(
         on_progress,
     };
     let name = full_name(&request.name)?;
-    let on_wait = |_: &str| session.report("another build makes this image, waiting");
+    let on_wait =
+        |_default_message: &str| session.report("another build makes this image, waiting");
     let work_dir = prepare_work_dir(session, cache_dir, &name, &on_wait).await?;
 
     let result = fetch_and_build(session, request, &name, work_dir.path()).await;
@@ -67,9 +72,10 @@ pub(crate) async fn prepare_work_dir(
     requirements.check(cache.root())?;
     remove_orphans(session.engine).await?;
 
+    // Nothing is cached under this entry. It only gives the lock and the folder a name that is unique to the image.
     let entry = CacheEntry {
-        name: "variant",
-        key: &cache_key(&["variant", image_name]),
+        name: LOCK_NAME_PREFIX,
+        key: &cache_key(&[LOCK_NAME_PREFIX, image_name]),
     };
     let lock = cache.lock(entry, session.stop, on_wait).await?;
     lock.create_work_dir()
@@ -104,30 +110,35 @@ async fn fetch_and_build(
     build.run(name, &dockerfile, archive).await
 }
 
-/// The Dockerfile of a variant. Its stage `files` is the base image plus the new programs. In the stage `work`, the
-/// script `images/variant` imports images and copies the user's paths, and collects what has changed in the folder
-/// `new`. The result is `files` plus that folder, without the script.
+/// Writes the Dockerfile of a variant, which is the node image `base` with `files` added or replaced. `build_label` is
+/// the `KEY="VALUE"` by which the clean-up finds the images of this build.
 fn variant_dockerfile(base: &str, build_label: &str, files: &VariantFiles) -> String {
-    let version_label = match &files.init_version {
-        Some(version) => format!(" {}=\"{version}\"", label::KUBERNETES),
-        None => String::new(),
-    };
-    let copy_files = if files.has_files_for_root() {
-        "COPY files /\n"
-    } else {
-        ""
-    };
+    const PROGRAMS_STAGE: &str = "files";
+    const SCRIPT_STAGE: &str = "work";
 
-    format!(
-        "FROM {base} AS files\n\
-         LABEL {build_label}{version_label}\n\
-         {copy_files}\
-         FROM files AS work\n\
-         COPY work {SCRIPT_DIR}\n\
-         RUN {SCRIPT_DIR}/run new\n\
-         FROM files\n\
-         COPY --from=work {SCRIPT_DIR}/new /\n"
-    )
+    // Add the new programs to the base image.
+    let mut dockerfile = DockerfileWriter::default();
+    dockerfile.begin_stage(PROGRAMS_STAGE, base);
+    match &files.init_version {
+        Some(version) => {
+            let kubernetes_label = format_label(label::KUBERNETES, version);
+            dockerfile.set_labels(&[build_label, &kubernetes_label]);
+        }
+        None => dockerfile.set_labels(&[build_label]),
+    }
+    if files.has_files_for_root() {
+        dockerfile.copy_context_files_to_root();
+    }
+
+    // Let a script import the image archives into containerd's store, and copy the user's files to their places.
+    dockerfile.begin_stage(SCRIPT_STAGE, PROGRAMS_STAGE);
+    dockerfile.copy_helper_script();
+    dockerfile.run_helper_script(ScriptCommand::ApplyChanges);
+
+    // Keep the files that the script has changed, but not the script and its input.
+    dockerfile.begin_final_stage(PROGRAMS_STAGE);
+    dockerfile.copy_from_stage(SCRIPT_STAGE, CHANGED_FILES_DIR, "/");
+    dockerfile.finish()
 }
 
 #[cfg(test)]

@@ -29,12 +29,14 @@ pub(crate) struct VariantFiles {
 }
 
 impl VariantFiles {
-    /// Gets the programs and image archives of the release that nodes start with, and nothing else.
+    /// Gets the programs and image archives of the Kubernetes release that `kubeadm init` will install, as opposed to
+    /// one for a later upgrade. The result has no other files.
     pub(crate) async fn fetch_init_release(
         source: &ReleaseSource,
         fetcher: &Fetcher<'_>,
     ) -> Result<Self, ImageError> {
-        let release = fetcher.fetch_release(source, "init").await?;
+        let subfolder = "init";
+        let release = fetcher.fetch_release(source, subfolder).await?;
         let (image_archives, programs): (FilePaths, FilePaths) = release
             .paths
             .into_iter()
@@ -106,9 +108,10 @@ impl VariantFiles {
         !self.programs.is_empty() || self.upgrade.is_some()
     }
 
-    /// Packs the files for the engine's builder. The archive has two folders: `files` is copied to the image's root as
-    /// it is, and `work` is the input of the script `images/variant`, which imports the images and copies the user's
-    /// paths.
+    /// Packs the files into a Docker build context, which has two folders.
+    ///
+    /// `files` is copied to the image's root as it is. `work` is the input of a helper script that runs during the
+    /// build: it imports the image archives into containerd's store, and copies the user's own files to their places.
     pub(super) fn pack(&self, request: &VariantRequest) -> io::Result<TarBuilder> {
         let mut archive = TarBuilder::default();
         self.add_version_and_programs(&mut archive)?;
@@ -120,7 +123,7 @@ impl VariantFiles {
             archive.add_local_file(&format!("/work/images/{index}"), 0o644, image_archive)?;
         }
         if request.pulls_additional_images {
-            // The script only checks whether this file exists.
+            // This empty file tells the script to also pull the other images that kubeadm needs, such as CoreDNS.
             archive.add_file("/work/additional", 0o644, b"")?;
         }
         add_copied_paths(&mut archive, &request.copied_paths)?;

@@ -13,8 +13,6 @@ use crate::engine::{Tar, TarBuilder, label};
 use crate::image::error::{EngineContext, ImageError, PathContext};
 use crate::image::session::Session;
 
-/// The folder for the script and its files in a build container; a `COPY work` creates it.
-pub(crate) const SCRIPT_DIR: &str = "/variant";
 /// containerd's configuration while it only unpacks images at build time.
 pub(crate) const CONTAINERD_IMPORT_CONFIG: &str = include_str!("../../../images/node/import.toml");
 const SCRIPT: &str = include_str!("../../../images/variant");
@@ -45,42 +43,50 @@ impl<'a> DockerfileBuild<'a> {
 
     /// Lets the engine build the image `name` from a Dockerfile and the `files` that it copies.
     ///
-    /// Afterwards the intermediate images are removed, and after a failure or a soft stop all images of the build. Only
-    /// a hard stop skips this clean-up. Whatever is left is named in the error, or else in a warning.
+    /// Afterwards the intermediate images are removed. After a failure or a soft stop (the first Ctrl-C), all images of
+    /// the build are removed. Only a hard stop (the second Ctrl-C) skips this clean-up. Whatever could not be removed is
+    /// named in the error, or else in a warning.
     pub(crate) async fn run(
         &self,
         name: &str,
         dockerfile: &str,
         files: TarBuilder,
     ) -> Result<(), ImageError> {
-        let stop = self.session.stop;
         let build_context = pack_build_context(files, dockerfile)
             .path_context("pack the build context of", Path::new(name))?;
 
-        let mut build = self.session.engine.build_image(name, build_context);
-        let engine_result = loop {
-            tokio::select! {
-                biased;
-                () = stop.hard.cancelled() => return Err(self.abandoned_error(name)),
-                result = &mut build => break result,
-                // The engine cannot be told to end a build, but the build fails once the container of its step is gone.
-                // After a soft stop this branch is taken once per `KILL_INTERVAL`, until the build has ended.
-                () = self.wait_for_soft_stop_and_kill_interval() => self.kill_running_step().await,
-            }
+        let build = self.session.engine.build_image(name, build_context);
+        let Some(engine_result) = self.await_build(build).await else {
+            return Err(self.hard_stop_error(name));
         };
 
         let has_failed = engine_result.is_err();
-        let outcome = if has_failed && stop.soft.is_cancelled() {
+        let log_or_error = if has_failed && self.session.stop.soft.is_cancelled() {
             Err(stopped_error(name))
         } else {
             engine_result.engine_context("build an image")
         };
 
         let leftovers = self.remove_unneeded_images(has_failed).await;
-        let build_log = outcome.map_err(|error| error.with_leftovers(&leftovers))?;
+        let build_log = log_or_error.map_err(|error| error.with_leftovers(&leftovers))?;
         self.report_warnings(&build_log);
         self.session.warn_about_leftovers(&leftovers);
         Ok(())
+    }
+
+    /// Waits for the result of the engine's `build`. Returns `None` at once after a hard stop (the second Ctrl-C).
+    ///
+    /// The engine cannot be told to end a build, but the build fails once the container of its current step is gone. So
+    /// after a soft stop (the first Ctrl-C), that container is killed again and again until the build has ended.
+    async fn await_build<T>(&self, mut build: impl Future<Output = T> + Unpin) -> Option<T> {
+        loop {
+            tokio::select! {
+                biased;
+                () = self.session.stop.hard.cancelled() => return None,
+                result = &mut build => return Some(result),
+                () = self.wait_for_soft_stop_and_kill_interval() => self.kill_running_step().await,
+            }
+        }
     }
 
     /// Passes on the warnings that the script `images/variant` has printed during the build.
@@ -113,7 +119,7 @@ impl<'a> DockerfileBuild<'a> {
     }
 
     /// The error after a hard stop, which leaves no time for the clean-up.
-    fn abandoned_error(&self, name: &str) -> ImageError {
+    fn hard_stop_error(&self, name: &str) -> ImageError {
         stopped_error(name).with_leftovers(&[self.describe_all_images()])
     }
 

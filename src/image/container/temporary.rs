@@ -31,10 +31,12 @@ pub(crate) async fn remove_orphans(engine: &dyn ContainerEngine) -> Result<(), I
         .engine_context("remove what a killed build left")
 }
 
-/// Removes the containers, volumes and images that a build has created and whose process of joinder has ended.
+/// Removes the containers, volumes and images that builds of images have left behind. Each has a label that names the
+/// joinder process that created it, and is an orphan if that process has ended.
 async fn try_remove_orphans(engine: &dyn ContainerEngine) -> Result<(), EngineError> {
     let filter = [format!("{}={BUILD_ROLE}", label::ROLE)];
 
+    // Each check needs this list: a container that still runs shows that no restart of the machine has ended its process.
     let containers = engine.list_containers(&filter).await?;
     for container in &containers {
         if is_orphan(&container.labels, &containers) {

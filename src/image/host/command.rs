@@ -99,7 +99,9 @@ impl HostCommand {
         })
     }
 
-    /// The command, wrapped in `setpriv` so that it dies with joinder, and in `unshare` if it is isolated.
+    /// Converts the command into a program to run. It is wrapped in `setpriv`, if that is installed, so that it is
+    /// killed when joinder is. An isolated command is also wrapped in `unshare`, so that its mounts and child processes
+    /// end with it.
     fn to_program(&self) -> Program {
         let mut argv = Vec::new();
         if is_installed("setpriv") {
@@ -120,12 +122,14 @@ impl HostCommand {
     }
 
     fn display_command_line(&self) -> String {
-        let argv: Vec<String> = self.argv.iter().map(|arg| shorten(arg)).collect();
+        let argv: Vec<String> = self.argv.iter().map(|arg| shorten_argument(arg)).collect();
         shell::command_line(&argv)
     }
 }
 
-fn shorten(argument: &str) -> String {
+/// Cuts a long argument of a command down to [`MAX_ARGUMENT_CHARS`], so that an error that shows the command stays
+/// readable.
+fn shorten_argument(argument: &str) -> String {
     const ELLIPSIS: &str = "...";
     if argument.chars().count() <= MAX_ARGUMENT_CHARS {
         return argument.to_owned();

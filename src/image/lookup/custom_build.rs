@@ -4,23 +4,24 @@ use super::published::PublishedImages;
 use crate::engine::{Image, label};
 use crate::image::name::without_digest;
 
-/// Whether an image is a user's own build, as opposed to the image of a release. `requested_name` is the name by which
-/// the user has asked for it; `None` if joinder has chosen the image.
+/// Whether an image is a user's own build, as opposed to the image of an official release. `requested_name` is the name
+/// by which the user has asked for it; `None` if joinder has chosen the image.
 ///
 /// This is decided by names alone: the image of a release has the name that joinder or kind gives to it, in any registry.
-pub fn is_custom_build(image: &Image, requested_name: Option<&str>) -> bool {
-    let has_release_tag = image.tags.iter().any(|tag| is_release_name(tag, image));
+pub(crate) fn is_custom_build(image: &Image, requested_name: Option<&str>) -> bool {
+    let is_tagged_as_release = image.tags.iter().any(|tag| is_release_name(tag, image));
 
-    if let Some(name) = requested_name {
-        let is_release = is_published(name) || has_release_tag || is_release_name(name, image);
-        return !is_release;
-    }
+    let is_release = match requested_name {
+        Some(name) => is_published(name) || is_tagged_as_release || is_release_name(name, image),
+        // joinder only chooses among its own images and kind's releases. One of kind's may have no tag, because it was
+        // pulled by its digest.
+        None => is_tagged_as_release || !has_joinder_labels(image),
+    };
+    !is_release
+}
 
-    // If joinder has chosen an image without its own labels, that is one of kind's releases. It need not have a tag,
-    // because it may have been pulled by its digest.
-    let has_joinder_labels =
-        image.labels.contains_key(label::IMAGE) || image.labels.contains_key(label::KUBERNETES);
-    has_joinder_labels && !has_release_tag
+fn has_joinder_labels(image: &Image) -> bool {
+    image.labels.contains_key(label::IMAGE) || image.labels.contains_key(label::KUBERNETES)
 }
 
 fn is_published(name: &str) -> bool {

@@ -24,14 +24,15 @@ pub enum NodeImageChoice {
     ToPull(String),
 }
 
-/// Chooses the node image for a version of Kubernetes. The order of preference is:
+/// Chooses the node image for a version of Kubernetes. `published` lists the images that may be pulled, by default those
+/// of kind with their digests. The order of preference is:
 ///
-/// 1. an image of `joinder build node-image`,
-/// 2. the image in the `published` list, if the engine has it,
-/// 3. an image in the engine that has the name of a published one, but another digest,
-/// 4. the image in the `published` list, which then has to be pulled.
+/// 1. an image that the user has built with `joinder build node-image`,
+/// 2. the published image, if the engine has it,
+/// 3. an image in the engine that has the name of a published one but another digest, as after `docker load`,
+/// 4. the published image, which then has to be pulled.
 ///
-/// `None` means that no image fits, so that one has to be derived from the files of a release.
+/// `None` means that no image has this version.
 pub(crate) async fn choose_node_image(
     engine: &dyn ContainerEngine,
     published: &PublishedImages,
@@ -49,9 +50,9 @@ pub(crate) async fn choose_node_image(
         return Ok(Some(NodeImageChoice::Present(image)));
     }
 
-    for namesake in list_named_like_published(engine, published).await? {
-        if request.accepts(&namesake.kubernetes) {
-            let image = find_image(engine, &namesake.name).await?;
+    for candidate in list_named_like_published(engine, published).await? {
+        if request.accepts(&candidate.kubernetes) {
+            let image = find_image(engine, &candidate.name).await?;
             return Ok(image.map(NodeImageChoice::PresentByName));
         }
     }
@@ -105,6 +106,8 @@ struct Preference {
 }
 
 impl Preference {
+    /// Collects the facts by which an image is ranked among several node images that fit. The fields are compared in
+    /// this order, and the image with the greatest value is used.
     fn of(image: &Image) -> Self {
         Self {
             has_name: !image.tags.is_empty(),

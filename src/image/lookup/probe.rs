@@ -26,18 +26,18 @@ kubeadm config images list --kubernetes-version "$1" 2>/dev/null"#;
 
 /// The versions in a node image.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct NodeVersions {
+pub(crate) struct NodeVersions {
     /// `v1.36.3`.
-    pub kubernetes: String,
+    pub(crate) kubernetes: String,
     /// `None` if kubeadm does not name one for this version of Kubernetes.
-    pub etcd: Option<Version>,
+    pub(crate) etcd: Option<Version>,
 }
 
 /// The versions that a cluster made of this image runs.
 ///
 /// # Errors
 /// [`ImageError::Unusable`] if nodes cannot be made of it.
-pub async fn node_versions(
+pub(crate) async fn node_versions(
     engine: &dyn ContainerEngine,
     image: &Image,
 ) -> Result<NodeVersions, ImageError> {
@@ -83,9 +83,8 @@ pub(crate) async fn probe_versions(
     versions
 }
 
-/// Reads the versions from a container that was created but not yet started. It also checks that the image has all
-/// programs that a node needs: [`PROBE_SCRIPT`] prints `missing PROGRAM` for each one that it lacks, and then kubeadm's
-/// list of images.
+/// Finds out the versions of Kubernetes and etcd in a container of a node image, which was created but not yet started.
+/// Fails if the image lacks a program that a node needs.
 async fn probe_container(
     engine: &dyn ContainerEngine,
     container: &ContainerSpec,
@@ -98,33 +97,44 @@ async fn probe_container(
         .start_container(&container.name)
         .await
         .engine_context(action)?;
+
+    // The script reports missing programs, and then runs `kubeadm config images list` for the version in its `$1`.
     let argv = ["sh", "-c", PROBE_SCRIPT, "sh", &kubernetes];
-    let probe = run_in_container(engine, &container.name, &argv)
+    let script = run_in_container(engine, &container.name, &argv)
         .await
         .engine_context(action)?;
-
-    let missing_programs: Vec<&str> = probe
-        .output
-        .lines()
-        .filter_map(|line| line.strip_prefix("missing "))
-        .collect();
-    if !missing_programs.is_empty() {
-        return Err(ImageError::Unusable {
-            reason: format!(
-                "nodes cannot be made of {}: it has no {}",
-                container.image,
-                missing_programs.join(", no ")
-            ),
-            hint: format!(
-                "put its release into a current image: joinder build node-image-variant --with-init-artifacts {} --image NAME",
-                quoted(&kubernetes)
-            ),
-        });
-    }
+    check_no_program_missing(&script.output, &container.image, &kubernetes)?;
 
     Ok(NodeVersions {
         kubernetes,
-        etcd: etcd_in_image_list(&probe.output),
+        etcd: etcd_in_image_list(&script.output),
+    })
+}
+
+/// Fails if the output of a script that has searched a node image for programs has lines of the form `missing PROGRAM`.
+/// The image's name and its version of Kubernetes are only for the error.
+fn check_no_program_missing(
+    script_output: &str,
+    image: &str,
+    kubernetes: &str,
+) -> Result<(), ImageError> {
+    let missing_programs: Vec<&str> = script_output
+        .lines()
+        .filter_map(|line| line.strip_prefix("missing "))
+        .collect();
+    if missing_programs.is_empty() {
+        return Ok(());
+    }
+
+    Err(ImageError::Unusable {
+        reason: format!(
+            "nodes cannot be made of {image}: it has no {}",
+            missing_programs.join(", no ")
+        ),
+        hint: format!(
+            "put its release into a current image: joinder build node-image-variant --with-init-artifacts {} --image NAME",
+            quoted(kubernetes)
+        ),
     })
 }
 
@@ -153,11 +163,9 @@ async fn read_version_file(
 
     let contents = read_single_file(&tar).path_context("read", Path::new(VERSION_FILE))?;
     let text = String::from_utf8_lossy(&contents);
-    Version::parse(
-        "the version in the image's /kind/version,",
-        text.trim(),
-        "v1.36.4",
-    )
+    let subject_in_error = "the version in the image's /kind/version,";
+    let example_in_error = "v1.36.4";
+    Version::parse(subject_in_error, text.trim(), example_in_error)
 }
 
 #[cfg(test)]

@@ -53,7 +53,6 @@ impl PublishedImages {
     }
 
     /// The images that kind had published when this program was built.
-    #[expect(clippy::missing_panics_doc, reason = "a test parses the built-in list")]
     pub fn built_in() -> Self {
         Self::parse(BUILT_IN_LIST, "images/kindest-node").expect("the built-in list is valid")
     }

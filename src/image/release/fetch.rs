@@ -3,12 +3,12 @@
 use std::fs;
 use std::path::Path;
 
-pub(crate) use super::download::LocalFiles;
-use super::download::{Downloader, RETRY_PAUSES};
 use super::error::ReleaseError;
 use super::from_image::extract_files;
 use super::locate::locate;
 use super::source::{FilePaths, ReleaseSource, RequestedFiles, VERSION_FILE};
+pub(crate) use super::store_verified::LocalFiles;
+use super::store_verified::{FileStore, RETRY_PAUSES};
 use crate::engine::ContainerEngine;
 use crate::image::error::{ImageError, PathContext};
 use crate::image::host::binaries::KUBERNETES_BINARIES;
@@ -21,7 +21,7 @@ use crate::sys::stop::Stop;
 ///
 /// # Errors
 /// [`ImageError::Release`]; files that were already finished stay.
-pub async fn get_artifacts(
+pub(crate) async fn get_artifacts(
     source: &ReleaseSource,
     requested: RequestedFiles,
     dir: &Path,
@@ -46,15 +46,18 @@ pub async fn get_artifacts(
     Ok(())
 }
 
-/// Downloads the programs of a released version into `dir/bin`, which saves compiling them, and checks that they report
-/// that version.
+/// Downloads the programs of a released version of Kubernetes from the release server into `dir/bin`, which saves
+/// compiling them. Then runs them to check that they report that version.
 pub(crate) async fn fetch_programs(
     version: &Version,
     dir: &Path,
     stop: &Stop,
     on_progress: &OnProgress<'_>,
 ) -> Result<(), ImageError> {
-    let source = ReleaseSource::Label(format!("release/{}", version.tagged()));
+    const SUBFOLDER: &str = "bin";
+
+    let path_on_server = format!("release/{}", version.tagged());
+    let source = ReleaseSource::Label(path_on_server);
     let fetcher = Fetcher {
         dir,
         local_files: LocalFiles::Copy,
@@ -63,10 +66,10 @@ pub(crate) async fn fetch_programs(
         on_progress,
     };
     fetcher
-        .fetch_files(&source, RequestedFiles::AllPrograms, "bin")
+        .fetch_files(&source, RequestedFiles::AllPrograms, SUBFOLDER)
         .await?;
 
-    let programs = KUBERNETES_BINARIES.check_folder(&dir.join("bin"))?;
+    let programs = KUBERNETES_BINARIES.check_folder(&dir.join(SUBFOLDER))?;
     if programs.version != *version {
         let error = ReleaseError::ProgramsOfOtherVersion {
             version: programs.version.tagged(),
@@ -128,12 +131,12 @@ impl Fetcher<'_> {
 
         match source {
             ReleaseSource::Image(image) => self.fetch_from_image(image, requested, &dir).await,
-            _ => self.locate_and_download(source, requested, &dir).await,
+            _ => self.locate_and_store(source, requested, &dir).await,
         }
     }
 
     /// Gets the requested files from a server or a local path into `dir`.
-    async fn locate_and_download(
+    async fn locate_and_store(
         &self,
         source: &ReleaseSource,
         requested: RequestedFiles,
@@ -146,21 +149,22 @@ impl Fetcher<'_> {
         };
         let located = result.map_err(|error| ImageError::release(source, error))?;
 
-        let downloader = Downloader {
+        let store = FileStore {
             destination_dir: dir,
             local_files: self.local_files,
             retry_pauses: &RETRY_PAUSES,
             stop: self.stop,
             on_progress: self.on_progress,
         };
-        let paths = downloader.store_all(&located).await?;
+        let paths = store.store_all(&located).await?;
         Ok(FetchedFiles {
             version: located.version.as_ref().map(Version::tagged),
             paths,
         })
     }
 
-    /// Takes the requested files out of a node image into `dir`.
+    /// Takes the requested files out of a node image into `dir`. If the file with the version of Kubernetes is among
+    /// them, that version is returned too.
     async fn fetch_from_image(
         &self,
         image: &str,
@@ -184,7 +188,8 @@ impl Fetcher<'_> {
             }
             None => None,
         };
-        // As with other sources, the version file is only part of the result if the caller wants copies.
+
+        // For other sources, a version file is only stored if the caller asks for copies of all files. Match that here.
         if self.local_files == LocalFiles::UseInPlace {
             paths.remove(VERSION_FILE);
         }

@@ -1,24 +1,26 @@
 //! Takes the files of a release out of a node image.
 
-use std::fmt::Write as _;
 use std::fs::File;
 use std::io::{self, Seek};
 use std::path::Path;
 
-use super::download::temporary_file_next_to;
 use super::source::{FilePaths, NODE_BINARIES, RequestedFiles};
+use super::store_verified::temporary_file_next_to;
 use crate::engine::{ContainerSpec, TarBuilder};
-use crate::image::container::dockerfile::{DockerfileBuild, SCRIPT_DIR};
+use crate::image::container::dockerfile::DockerfileBuild;
+use crate::image::container::dockerfile_writer::{
+    DockerfileWriter, EXPORT_DIR, ScriptCommand, format_label,
+};
 use crate::image::container::temporary::{TemporaryObjects, temporary_labels};
 use crate::image::error::{EngineContext, ImageError, PathContext};
 use crate::image::host::files::run_blocking;
 use crate::image::lookup::local_images::{get_named_image, image_reference};
 use crate::image::session::Session;
 
-/// Takes the requested files out of a node image into `dir`, and returns their paths.
+/// Takes the requested files of Kubernetes out of a node image into `dir`, and returns their paths.
 ///
-/// Image archives first have to be exported from containerd's store. So a temporary image is built in which a script
-/// has collected all files in one folder; that folder is downloaded, and the image is removed.
+/// The images of the control plane first have to be exported from containerd's store in the node image. So a temporary
+/// image is built in which a script has exported all files to one folder, and that folder is downloaded.
 pub(super) async fn extract_files(
     session: Session<'_>,
     image_name: &str,
@@ -26,29 +28,16 @@ pub(super) async fn extract_files(
     dir: &Path,
 ) -> Result<FilePaths, ImageError> {
     session.report(&format!("{image_name}: taking files out of it"));
-    let image = get_named_image(session, image_name).await?;
+    let container = build_export_image(session, image_name, requested).await?;
+    let download_result = download_exported_files(session, &container, image_name, dir).await;
 
-    let build = DockerfileBuild::new(session)?;
-    let temporary_image = format!("joinder/build:{}", build.id);
-    let dockerfile = collecting_dockerfile(image_reference(&image), &build.label(), requested);
-    build
-        .run(&temporary_image, &dockerfile, TarBuilder::default())
-        .await?;
-
-    let container = ContainerSpec {
-        name: format!("joinder-files-{}", build.id),
-        image: temporary_image,
-        labels: temporary_labels(),
-        ..ContainerSpec::default()
-    };
-    let result = read_collected_files(session, &container, image_name, dir).await;
-
+    // Clean up, whether or not the download has succeeded.
     let temporary = TemporaryObjects {
         containers: vec![container.name],
         images: vec![container.image],
     };
     let leftovers = temporary.remove_all(session.engine, session.stop).await;
-    let tar = result.map_err(|error| error.with_leftovers(&leftovers))?;
+    let tar = download_result.map_err(|error| error.with_leftovers(&leftovers))?;
     session.warn_about_leftovers(&leftovers);
 
     let dir = dir.to_owned();
@@ -58,33 +47,56 @@ pub(super) async fn extract_files(
     .await
 }
 
-/// A Dockerfile that runs the script `images/variant` in the image `base`. Its command `take` collects the requested
-/// files in the folder `out`.
-fn collecting_dockerfile(base: &str, build_label: &str, requested: RequestedFiles) -> String {
-    let mut labels = build_label.to_owned();
-    for (key, value) in temporary_labels() {
-        let _ = write!(labels, " {key}=\"{value}\"");
-    }
+/// Builds a temporary image that is the node image `image_name` with the requested files exported to one folder.
+/// Returns the specification of a container of that image, from which the folder can be downloaded.
+async fn build_export_image(
+    session: Session<'_>,
+    image_name: &str,
+    requested: RequestedFiles,
+) -> Result<ContainerSpec, ImageError> {
+    let node_image = get_named_image(session, image_name).await?;
 
-    // `version` and `images` are keywords of the script; any other word is the name of a program.
+    let build = DockerfileBuild::new(session)?;
+    let temporary_image = format!("joinder/build:{}", build.id);
+    let dockerfile = export_dockerfile(image_reference(&node_image), &build.label(), requested);
+    let no_files = TarBuilder::default();
+    build.run(&temporary_image, &dockerfile, no_files).await?;
+
+    Ok(ContainerSpec {
+        name: format!("joinder-files-{}", build.id),
+        image: temporary_image,
+        labels: temporary_labels(),
+        ..ContainerSpec::default()
+    })
+}
+
+/// Writes the Dockerfile of a temporary image: the node image `base`, in which a script has copied the requested files
+/// to [`EXPORT_DIR`]. `build_label` is the `KEY="VALUE"` by which the clean-up finds the images of this build.
+fn export_dockerfile(base: &str, build_label: &str, requested: RequestedFiles) -> String {
+    let mut labels = vec![build_label.to_owned()];
+    for (key, value) in temporary_labels() {
+        labels.push(format_label(&key, &value));
+    }
+    let labels: Vec<&str> = labels.iter().map(String::as_str).collect();
+
+    // The script takes `version` for the version file, `images` for all image archives, and any other word for a program.
     let items = match requested {
         RequestedFiles::All => [&["version", "images"], &NODE_BINARIES[..]].concat(),
         RequestedFiles::Images | RequestedFiles::AnyImages => vec!["images"],
         _ => requested.file_names(),
     };
-    let arguments = items.join(" ");
 
-    format!(
-        "FROM {base}\n\
-         LABEL {labels}\n\
-         COPY work {SCRIPT_DIR}\n\
-         RUN {SCRIPT_DIR}/run take {arguments}\n"
-    )
+    let mut dockerfile = DockerfileWriter::default();
+    dockerfile.begin_final_stage(base);
+    dockerfile.set_labels(&labels);
+    dockerfile.copy_helper_script();
+    dockerfile.run_helper_script(ScriptCommand::ExportFiles(&items));
+    dockerfile.finish()
 }
 
-/// Creates the container without starting it, and downloads the folder in which the script has collected the files.
+/// Creates the container without starting it, and downloads the folder to which files of the node image were exported.
 /// Returns the download as an open tar file, which is an unnamed temporary file in `dir`.
-async fn read_collected_files(
+async fn download_exported_files(
     session: Session<'_>,
     container: &ContainerSpec,
     image_name: &str,
@@ -96,14 +108,13 @@ async fn read_collected_files(
         .await
         .engine_context("open an image")?;
 
-    let collected_dir = format!("{SCRIPT_DIR}/out");
     let mut tar = tempfile::tempfile_in(dir).path_context("write to", dir)?;
     let result = tokio::select! {
         biased;
         () = session.stop.soft.cancelled() => {
             return Err(ImageError::stopped(format!("take files out of {image_name}")));
         }
-        result = engine.download_archive(&container.name, &collected_dir, &mut tar) => result,
+        result = engine.download_archive(&container.name, EXPORT_DIR, &mut tar) => result,
     };
 
     result.engine_context("read files of an image")?;

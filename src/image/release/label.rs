@@ -33,7 +33,7 @@ enum LocalResolution {
 ///
 /// This blocks the thread while the label's file is downloaded, which needs a tokio runtime. A label that contains
 /// its version (`release/v1.36.3`, `v1.36.3`) needs no download.
-pub fn resolve_release_label(label: &str) -> Result<String, ReleaseError> {
+pub(crate) fn resolve_release_label(label: &str) -> Result<String, ReleaseError> {
     let version = match resolve_locally(label)? {
         LocalResolution::Resolved(version) => version,
         LocalResolution::NeedsDownload { url } => {
@@ -73,22 +73,24 @@ pub(crate) async fn newest_release(minor: MinorVersion) -> Result<Version, Image
     Ok(version)
 }
 
-/// Resolves a label as far as that is possible without the network.
+/// Finds the version of Kubernetes that a label stands for, or else the URL from which that version must be downloaded.
 ///
-/// A label is `CHANNEL/NAME`, where the channel is `ci` or `release`. A name that is a version stands for itself, and
-/// needs no channel. Any other name is a file on the release server, or in the local folder that mirrors it.
+/// A label is `CHANNEL/NAME`, where the channel is `ci` or `release`. If the name is a version, as in `release/v1.36.3`
+/// or just `v1.36.3`, that is the result. Any other name, as in `release/stable-1.36`, is a file that contains the
+/// version. It is on the release server, or in a local folder that mirrors that server.
 fn resolve_locally(label: &str) -> Result<LocalResolution, ReleaseError> {
     let (channel, name) = label.split_once('/').unwrap_or(("", label));
-    let has_channel = matches!(channel, "ci" | "release");
+    let is_known_channel = matches!(channel, "ci" | "release");
+    let is_channel_omitted = channel.is_empty();
 
-    if (has_channel || channel.is_empty())
+    if (is_known_channel || is_channel_omitted)
         && let Some(version) = Version::try_parse(name)
     {
         return Ok(LocalResolution::Resolved(version));
     }
 
     let escapes_channel_folder = name.split('/').any(|part| part == "..");
-    if !has_channel || name.is_empty() || escapes_channel_folder {
+    if !is_known_channel || name.is_empty() || escapes_channel_folder {
         return Err(ReleaseError::NotALabel(label.to_owned()));
     }
 

@@ -1,6 +1,5 @@
 //! The files of a Kubernetes release: where they are, and how they are downloaded and checked.
 
-mod download;
 pub(super) mod error;
 pub(super) mod fetch;
 mod from_image;
@@ -9,10 +8,10 @@ pub(super) mod label;
 mod locate;
 pub(super) mod server_layout;
 pub(super) mod source;
+mod store_verified;
 #[cfg(test)]
 mod test_server;
 
-pub use error::ReleaseError;
-pub use fetch::get_artifacts;
-pub use label::resolve_release_label;
-pub use source::{ParseSourceError, ReleaseSource, RequestedFiles};
+pub(crate) use fetch::get_artifacts;
+pub(crate) use label::resolve_release_label;
+pub(crate) use source::{ReleaseSource, RequestedFiles};

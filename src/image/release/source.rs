@@ -32,7 +32,7 @@ pub(crate) fn is_image_archive(name: &str) -> bool {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum RequestedFiles {
+pub(crate) enum RequestedFiles {
     /// Binaries, images and the version.
     All,
     Kubeadm,
@@ -54,8 +54,11 @@ impl RequestedFiles {
             Self::All => [&NODE_BINARIES[..], &IMAGE_ARCHIVES].concat(),
             Self::Kubeadm => vec!["kubeadm"],
             Self::Kubelet => vec!["kubelet"],
+            // kubeadm, kubelet and kubectl.
             Self::Binaries => NODE_BINARIES.to_vec(),
+            // Those three, and also kube-proxy and the programs of the control plane.
             Self::AllPrograms => KUBERNETES_BINARIES.required.to_vec(),
+            // These two differ only for sources that can be listed, where `AnyImages` takes every archive that is there.
             Self::Images | Self::AnyImages => IMAGE_ARCHIVES.to_vec(),
         }
     }
@@ -67,7 +70,7 @@ impl RequestedFiles {
 
 /// The source of Kubernetes' files, with kinder's syntax.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum ReleaseSource {
+pub(crate) enum ReleaseSource {
     /// A label or a version in the release layout: `release/stable-1.36`, `ci/v1.38.0-alpha.0+ab`.
     Label(String),
     /// A folder of an HTTP server, flat.
@@ -104,7 +107,7 @@ impl ReleaseSource {
 
 /// Why a text is not a [`ReleaseSource`].
 #[derive(Clone, Copy, Debug, Error, PartialEq, Eq)]
-pub enum ParseSourceError {
+pub(crate) enum ParseSourceError {
     #[error("name a version, a label, a URL, a folder or a file")]
     Empty,
     #[error("add the name of an image after image:")]

@@ -13,7 +13,7 @@ const MAX_COMMAND_LINE_LENGTH: usize = 120;
 #[derive(Clone, Debug)]
 pub(super) struct Descendants {
     /// The program's process id, which is also its group's.
-    pub(super) leader: Option<i32>,
+    pub(super) leader_pid: Option<i32>,
     /// The value of [`MARK_VARIABLE`]; `None` to use only the group.
     pub(super) mark: Option<String>,
 }
@@ -35,23 +35,24 @@ impl Descendants {
     /// The PIDs of the running descendants that have left the program's process group.
     pub(super) fn find_outside_group(&self) -> Vec<i32> {
         let mut pids = self.find();
-        pids.retain(|pid| process_group(*pid) != self.leader);
+        pids.retain(|pid| process_group(*pid) != self.leader_pid);
         pids
     }
 
     /// Whether this is a running descendant of the program: it is in the program's process group, or has inherited its mark.
     fn includes(&self, pid: i32) -> bool {
-        if Some(pid) == self.leader {
+        if Some(pid) == self.leader_pid {
             return false;
         }
         let Some(group) = process_group(pid) else {
             return false;
         };
-        Some(group) == self.leader || self.is_marked(pid)
+        Some(group) == self.leader_pid || self.has_inherited_mark(pid)
     }
 
-    /// Whether the environment of a process has the random value that the program was given in [`MARK_VARIABLE`].
-    fn is_marked(&self, pid: i32) -> bool {
+    /// Whether the process `pid` descends from the program that is being watched, judging by its environment. That
+    /// program was started with the random value `self.mark` in a variable, which all its descendants inherit.
+    fn has_inherited_mark(&self, pid: i32) -> bool {
         let Some(mark) = &self.mark else {
             return false;
         };
@@ -60,6 +61,7 @@ impl Descendants {
             return false;
         };
 
+        // The file has entries of the form `NAME=VALUE`, which are separated by zero bytes.
         let assignment = format!("{MARK_VARIABLE}={mark}");
         environment
             .split(|byte| *byte == 0)

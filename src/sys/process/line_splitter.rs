@@ -5,37 +5,43 @@ const MAX_LINE_BYTES: usize = 16 * 1024;
 
 /// The lines of one stream. Each is reported with a flag that tells whether the next one continues it.
 #[derive(Debug, Default)]
-pub struct LineSplitter {
+pub(crate) struct LineSplitter {
     unfinished: Vec<u8>,
 }
 
 impl LineSplitter {
-    /// Takes the next chunk of output, and calls `on_line(text, continues)` for each line that it completes, without the newline.
-    /// An overlong line is reported in several pieces, and `continues` is true for all but the last.
-    pub fn feed(&mut self, chunk: &[u8], mut on_line: impl FnMut(String, bool)) {
-        const MAX_BYTES_WITH_NEWLINE: usize = MAX_LINE_BYTES + 1;
-
-        for mut rest_of_line in chunk.split_inclusive(|byte| *byte == b'\n') {
-            while self.unfinished.len() + rest_of_line.len() > MAX_BYTES_WITH_NEWLINE {
-                let free_bytes = MAX_LINE_BYTES.saturating_sub(self.unfinished.len());
-                let (fitting, excess) = rest_of_line.split_at(free_bytes);
-                self.unfinished.extend_from_slice(fitting);
-                rest_of_line = excess;
-
-                let continues = true;
-                on_line(self.take_complete_characters(), continues);
-            }
-
-            self.unfinished.extend_from_slice(rest_of_line);
+    /// Takes the next chunk of a program's output, and calls `on_line(text, continues)` for each line that it completes,
+    /// without the newline. An overlong line is reported in several pieces, and `continues` is true for all but the last.
+    pub(crate) fn feed(&mut self, chunk: &[u8], mut on_line: impl FnMut(String, bool)) {
+        for part_of_line in chunk.split_inclusive(|byte| *byte == b'\n') {
+            self.append_to_line(part_of_line, &mut on_line);
             if self.unfinished.ends_with(b"\n") {
                 self.flush(&mut on_line);
             }
         }
     }
 
+    /// Appends bytes to the buffer with the unfinished line. Whenever that line would become too long, the buffer is filled
+    /// up to the limit and passed to `on_line` as a piece that continues.
+    fn append_to_line(&mut self, mut bytes: &[u8], mut on_line: impl FnMut(String, bool)) {
+        // A line of the greatest allowed length is not split just because of its newline.
+        const MAX_BYTES_WITH_NEWLINE: usize = MAX_LINE_BYTES + 1;
+
+        while self.unfinished.len() + bytes.len() > MAX_BYTES_WITH_NEWLINE {
+            let free_bytes = MAX_LINE_BYTES.saturating_sub(self.unfinished.len());
+            let (fitting, excess) = bytes.split_at(free_bytes);
+            self.unfinished.extend_from_slice(fitting);
+            bytes = excess;
+
+            let continues = true;
+            on_line(self.take_complete_characters(), continues);
+        }
+        self.unfinished.extend_from_slice(bytes);
+    }
+
     /// Reports the buffered bytes, if there are any, as the end of a line, without the line ending. Call it at the end of the
     /// stream.
-    pub fn flush(&mut self, mut on_line: impl FnMut(String, bool)) {
+    pub(crate) fn flush(&mut self, mut on_line: impl FnMut(String, bool)) {
         if self.unfinished.is_empty() {
             return;
         }

@@ -7,9 +7,10 @@ mod process_tree;
 mod program;
 mod run;
 
-pub use line_splitter::LineSplitter;
-pub use program::{Pipe, ProcessExit, ProcessResult, Program};
-pub use run::{run, run_with_background};
+pub(crate) use line_splitter::LineSplitter;
+pub use program::Pipe;
+pub(crate) use program::{ProcessExit, ProcessResult, Program};
+pub(crate) use run::{run, run_with_background};
 
 #[cfg(test)]
 mod tests;

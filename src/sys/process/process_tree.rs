@@ -31,10 +31,7 @@ impl ProcessTree {
     pub(super) fn new(leader: &Child, mark: Option<String>) -> Self {
         let leader_pid = leader.id().and_then(|pid| i32::try_from(pid).ok());
         Self {
-            descendants: Descendants {
-                leader: leader_pid,
-                mark,
-            },
+            descendants: Descendants { leader_pid, mark },
             is_leader_reaped: false,
             kill_on_drop: true,
         }
@@ -124,18 +121,18 @@ impl ProcessTree {
         self.is_leader_reaped && self.descendants.find().is_empty()
     }
 
-    /// Sends a signal to each process of the tree, exactly once: a second SIGTERM would end what a shell's trap has started at the
-    /// first.
+    /// Sends a signal to the program and to each process that it has started. Each gets it exactly once, because a second
+    /// SIGTERM would end the clean-up that a shell's `trap` has begun at the first.
     fn send_signal(&self, signal: Signal) {
-        if let Some(group_id) = self.descendants.leader
-            && !self.is_leader_reaped
-        {
-            let outside_group = self.descendants.find_outside_group();
-            let _ = killpg(Pid::from_raw(group_id), signal);
-            signal_each(&outside_group, signal);
-        } else {
-            // After the leader was reaped, the id of its group may have been reused, so the group is not signalled as a whole.
-            signal_each(&self.descendants.find(), signal);
+        match self.descendants.leader_pid {
+            // The program leads a process group, whose id is its PID.
+            Some(group_id) if !self.is_leader_reaped => {
+                let outside_group = self.descendants.find_outside_group();
+                let _ = killpg(Pid::from_raw(group_id), signal);
+                signal_each(&outside_group, signal);
+            }
+            // After the program was reaped, that id may have been reused, so the group is not signalled as a whole.
+            _ => signal_each(&self.descendants.find(), signal),
         }
     }
 }

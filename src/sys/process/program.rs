@@ -7,16 +7,20 @@ use nix::sys::signal::Signal;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Default)]
-pub struct Program {
+pub(crate) struct Program {
     /// A path, or a name that is searched in `PATH`.
-    pub program: String,
-    pub args: Vec<String>,
+    #[expect(
+        clippy::struct_field_names,
+        reason = "`std::process::Command` calls it so too"
+    )]
+    pub(crate) program: String,
+    pub(crate) args: Vec<String>,
     /// Its working folder; default: that of this process.
-    pub dir: Option<PathBuf>,
+    pub(crate) dir: Option<PathBuf>,
     /// Variables in addition to those of this process.
-    pub env: Vec<(String, String)>,
+    pub(crate) env: Vec<(String, String)>,
     /// Sends both output streams through one pipe, which keeps their order: everything is reported as [`Pipe::Out`].
-    pub merge_streams: bool,
+    pub(crate) merge_streams: bool,
 }
 
 /// Which of its output streams a program wrote to.
@@ -29,7 +33,7 @@ pub enum Pipe {
 
 /// How a program ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum ProcessExit {
+pub(crate) enum ProcessExit {
     /// It exited with this code.
     Exited(i32),
     /// It was killed by a signal that joinder did not send.
@@ -55,12 +59,12 @@ impl fmt::Display for ProcessExit {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ProcessResult {
-    pub exit: ProcessExit,
+pub(crate) struct ProcessResult {
+    pub(crate) exit: ProcessExit,
     /// Processes that it left running, as `4711 (sleep 100)`. They were ended, unless they are allowed in the background.
-    pub leaked: Vec<String>,
+    pub(crate) leaked: Vec<String>,
     /// Processes that could not be ended.
-    pub survivors: Vec<String>,
+    pub(crate) survivors: Vec<String>,
 }
 
 impl ProcessResult {

@@ -35,20 +35,23 @@ enum SpawnError {
 ///
 /// A soft stop sends TERM to everything it started, and KILL after `grace`; a hard stop sends KILL immediately. Processes that it leaves
 /// running are ended in the same way. If the future is dropped, everything is killed.
-pub async fn run(
+pub(crate) async fn run(
     program: &Program,
     grace: Duration,
     stop: &Stop,
     on_line: impl FnMut(Pipe, String, bool),
 ) -> ProcessResult {
-    run_with_background(program, grace, stop, on_line, None).await
+    let no_background_tasks = None;
+    run_with_background(program, grace, stop, on_line, no_background_tasks).await
 }
 
-/// Runs a program until it exits or is stopped, and reports each line of its output to `on_line`.
+/// Runs a program until it exits or is stopped, and reports each line of its output to `on_line`. Processes that have
+/// to be ended get SIGTERM, and SIGKILL after `grace`.
 ///
-/// `background` decides what happens to processes that the program leaves running. With `None`, they are ended, as in [`run`]. With
-/// `Some`, they keep running, and tasks in that set discard their output; a stop then ends only the program's process group.
-pub async fn run_with_background(
+/// `background` decides what happens to processes that the program leaves running. With `None`, they are ended. With
+/// `Some`, they keep running, and tasks in that set discard their output; a stop then ends only the program's process
+/// group.
+pub(crate) async fn run_with_background(
     program: &Program,
     grace: Duration,
     stop: &Stop,
@@ -73,30 +76,33 @@ pub async fn run_with_background(
     let exit = output
         .read_during(wait_for_exit_or_stop(&mut child, stop))
         .await;
-    let mut result = ProcessResult::without_leftovers(exit);
-    if result.exit == ProcessExit::Stopped {
-        result.survivors = output
-            .read_during(tree.shut_down(&mut child, grace, stop))
-            .await;
-    } else {
-        tree.set_leader_reaped();
-        result.leaked = output.read_during(tree.find_leaked()).await;
-    }
+    let was_stopped = exit == ProcessExit::Stopped;
 
-    if !result.leaked.is_empty() {
-        if let Some(tasks) = background {
-            output.discard_in_background(tasks);
-        } else {
-            result.survivors = output
-                .read_during(tree.shut_down(&mut child, grace, stop))
-                .await;
-        }
+    // If the program has exited by itself, look for processes that it has left running.
+    let mut leaked = Vec::new();
+    if !was_stopped {
+        tree.set_leader_reaped();
+        leaked = output.read_during(tree.find_leaked()).await;
+    }
+    let has_leaked = !leaked.is_empty();
+
+    // End what still runs, unless it may stay in the background. Survivors are the processes that even SIGKILL does not end.
+    let mut survivors = Vec::new();
+    if has_leaked && let Some(tasks) = background {
+        output.discard_in_background(tasks);
+    } else if has_leaked || was_stopped {
+        let shutdown = tree.shut_down(&mut child, grace, stop);
+        survivors = output.read_during(shutdown).await;
     }
 
     output.finish().await;
     // Without this, dropping the tree would kill what is left.
     tree.release();
-    result
+    ProcessResult {
+        exit,
+        leaked,
+        survivors,
+    }
 }
 
 /// Waits until the program exits or a stop is requested. After a stop, the program still runs.
@@ -148,14 +154,14 @@ fn merge_output_streams(command: &mut Command) -> io::Result<ChildStdout> {
     ChildStdout::from_std(std::process::ChildStdout::from(OwnedFd::from(reader)))
 }
 
-/// Converts the result of waiting for a process.
+/// Tells from the result of waiting for a process whether it has exited with a code or was killed by a signal.
 fn classify_exit(status: io::Result<ExitStatus>) -> ProcessExit {
     match status {
         Ok(status) => match status.code() {
             Some(code) => ProcessExit::Exited(code),
             None => ProcessExit::Signalled(status.signal().unwrap_or(0)),
         },
-        // something else has reaped the process
+        // Something else has reaped the process. This rare case has no variant of its own, and counts as a failed start.
         Err(error) => {
             ProcessExit::NotStarted(format!("its exit status could not be read: {error}"))
         }

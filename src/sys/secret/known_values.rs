@@ -29,43 +29,51 @@ static KNOWN_SECRETS: LazyLock<Mutex<Spellings>> = LazyLock::new(|| {
 });
 
 /// Masks the value of a variable from now on, if its name says that it is secret.
-pub fn remember_variable(name: &str, value: &str) {
+pub(crate) fn remember_variable(name: &str, value: &str) {
     if is_secret_variable(name) {
         remember(value);
     }
 }
 
 /// Masks a value everywhere from now on, unless it is too short or too common to be a secret.
-pub fn remember(value: &str) {
+pub(crate) fn remember(value: &str) {
     let spellings = spellings(value);
     lock(&KNOWN_SECRETS).extend(spellings);
 }
 
-/// The forms in which a secret can appear in a text: as it is, in base64, escaped for a shell's single quotes or for double quotes,
-/// escaped by a template, and line by line. Empty if the value is too short or too common to be masked.
+/// Lists the forms in which a secret can appear in a text, so that each can be masked. The result is empty if the value
+/// is too short or too common to be masked.
 fn spellings(untrimmed: &str) -> Spellings {
     let value = untrimmed.trim();
     if is_ordinary(value) {
         return Spellings::new();
     }
 
-    let escaped_for_shell = value.replace('\'', r"'\''");
-    let double_quoted = format!("{value:?}");
-    let escaped_for_double_quotes = double_quoted[1..double_quoted.len() - 1].to_owned();
+    let escaped_for_single_quotes = value.replace('\'', r"'\''");
     let mut forms = vec![
         value.to_owned(),
         STANDARD.encode(value),
-        escaped_for_shell,
-        escaped_for_double_quotes,
+        escaped_for_single_quotes,
+        escaped_for_double_quotes(value),
     ];
     forms.extend(escaped_by_templates(value));
+
+    // Of a secret with several lines, a single line may appear alone.
     for line in value.lines().map(str::trim) {
         if is_secret_line(line) {
             forms.push(line.to_owned());
         }
     }
+    order_longest_first(forms)
+}
 
-    // The set is ordered with the longest form first.
+/// The value as Rust's `{:?}` prints it, without the quotes around it.
+fn escaped_for_double_quotes(value: &str) -> String {
+    let quoted = format!("{value:?}");
+    quoted[1..quoted.len() - 1].to_owned()
+}
+
+fn order_longest_first(forms: Vec<String>) -> Spellings {
     forms
         .into_iter()
         .map(|form| (Reverse(form.len()), form))

@@ -15,7 +15,7 @@ use super::replacement::MASK;
 use super::secret_names::is_secret_name;
 
 /// Returns a copy of `data` with its secrets masked. `None` if it has no secret, or if no masked form of it is a valid `T`.
-pub fn mask_data<T: Serialize + DeserializeOwned>(data: &T) -> Option<T> {
+pub(crate) fn mask_data<T: Serialize + DeserializeOwned>(data: &T) -> Option<T> {
     let mut json = serde_json::to_value(data).ok()?;
     let secret_count = mask_all(&mut json);
     if secret_count == 0 {
@@ -28,8 +28,12 @@ pub fn mask_data<T: Serialize + DeserializeOwned>(data: &T) -> Option<T> {
     }
 }
 
-/// Masks the `secret_count` secrets in `data` one after the other, and skips each one whose mask would not be a valid `T`. That
-/// happens if a secret is by chance also part of a date, an address or the name of a variant. `None` if all are skipped.
+/// Returns a copy of `data` in which as many of its `secret_count` secrets are masked as its type allows. `None` if not
+/// one can be.
+///
+/// Masking works on the JSON form, which must then deserialize as a `T` again. That fails if a secret is by chance also
+/// part of a date, an address or the name of an enum variant. So the secrets are added one by one, by their position in
+/// the JSON, and each one that breaks the type is taken out again.
 fn mask_where_type_allows<T: Serialize + DeserializeOwned>(
     data: &T,
     secret_count: usize,
@@ -40,7 +44,7 @@ fn mask_where_type_allows<T: Serialize + DeserializeOwned>(
     for secret_index in 0..secret_count {
         indexes_to_mask.insert(secret_index);
         let mut json = serde_json::to_value(data).ok()?;
-        mask_selected(&mut json, &|index| indexes_to_mask.contains(&index));
+        SecretMasker::new(Selection::Only(&indexes_to_mask)).mask_value(&mut json);
 
         match serde_json::from_value(json) {
             Ok(copy) => last_valid_copy = Some(copy),
@@ -53,7 +57,7 @@ fn mask_where_type_allows<T: Serialize + DeserializeOwned>(
 }
 
 /// A copy without secrets.
-pub fn mask_json(json: &Value) -> Value {
+pub(crate) fn mask_json(json: &Value) -> Value {
     let mut masked = json.clone();
     mask_all(&mut masked);
     masked
@@ -61,74 +65,106 @@ pub fn mask_json(json: &Value) -> Value {
 
 /// Masks all secrets in `json`, and returns how many there were.
 fn mask_all(json: &mut Value) -> usize {
-    mask_selected(json, &|_index| true)
+    let mut masker = SecretMasker::new(Selection::All);
+    masker.mask_value(json);
+    masker.secret_count
 }
 
-/// Numbers the secrets in `json` from 0, masks those whose number `is_selected` accepts, and returns how many secrets there are.
-fn mask_selected(json: &mut Value, is_selected: &dyn Fn(usize) -> bool) -> usize {
-    let mut secret_count = 0;
-    let mut should_mask_next = || {
-        let index = secret_count;
-        secret_count += 1;
-        is_selected(index)
-    };
-
-    mask_value(json, &mut should_mask_next);
-    secret_count
+/// Which secrets of a JSON value are masked.
+#[derive(Clone, Copy)]
+enum Selection<'a> {
+    All,
+    /// Those with these indexes. Secrets are numbered from 0 in the order in which they are found, which is always the same.
+    Only(&'a BTreeSet<usize>),
 }
 
-/// Masks the secrets in a JSON value, at any depth. `should_mask` is called once for each secret that is found, always in the same
-/// order, and decides whether that one is masked.
-fn mask_value(json: &mut Value, should_mask: &mut dyn FnMut() -> bool) {
-    match json {
-        Value::String(text) => {
-            // `mask` returns an owned text only if it has found a secret.
-            if let Cow::Owned(masked) = mask(text)
-                && should_mask()
-            {
-                *text = masked;
+/// Walks through a JSON value, counts its secrets, and masks the selected ones.
+struct SecretMasker<'a> {
+    selection: Selection<'a>,
+    secret_count: usize,
+}
+
+impl<'a> SecretMasker<'a> {
+    fn new(selection: Selection<'a>) -> Self {
+        Self {
+            selection,
+            secret_count: 0,
+        }
+    }
+
+    /// Counts a secret that was just found, and returns whether it is to be masked.
+    fn count_secret_and_decide(&mut self) -> bool {
+        let index = self.secret_count;
+        self.secret_count += 1;
+        match self.selection {
+            Selection::All => true,
+            Selection::Only(indexes) => indexes.contains(&index),
+        }
+    }
+
+    /// Finds the secrets in a JSON value, at any depth. Each one is counted, and is masked if it is among the selected ones.
+    fn mask_value(&mut self, json: &mut Value) {
+        match json {
+            Value::String(text) => {
+                if let Some(masked) = masked_if_secret(text)
+                    && self.count_secret_and_decide()
+                {
+                    *text = masked;
+                }
+            }
+            // YAML reads a password of digits as a number.
+            Value::Number(number) => {
+                let is_known_secret = replace_known(&number.to_string()) == MASK;
+                if is_known_secret && self.count_secret_and_decide() {
+                    *json = MASK.into();
+                }
+            }
+            Value::Array(items) => self.mask_array(items),
+            Value::Object(map) => self.mask_object(map),
+            Value::Null | Value::Bool(_) => {}
+        }
+    }
+
+    /// Masks the selected secrets in a JSON array, which may be a command line: first each item that follows a flag such as
+    /// `--token`, then the secrets within the items.
+    fn mask_array(&mut self, items: &mut [Value]) {
+        for index in find_secret_arguments(items) {
+            if self.count_secret_and_decide() {
+                items[index] = MASK.into();
             }
         }
-        // YAML reads a password of digits as a number
-        Value::Number(number) if replace_known(&number.to_string()) == MASK && should_mask() => {
-            *json = MASK.into();
+
+        for item in items {
+            self.mask_value(item);
         }
-        Value::Array(items) => mask_array(items, should_mask),
-        Value::Object(map) => mask_object(map, should_mask),
-        _ => {}
+    }
+
+    /// Masks the selected secrets in the values of a JSON object, and then those in its keys.
+    fn mask_object(&mut self, map: &mut Map<String, Value>) {
+        for value in map.values_mut() {
+            self.mask_value(value);
+        }
+
+        // A key cannot be changed in place, so its entry is removed and inserted again.
+        let keys_with_secret: Vec<String> = map
+            .keys()
+            .filter(|key| masked_if_secret(key).is_some())
+            .cloned()
+            .collect();
+        for key in keys_with_secret {
+            if self.count_secret_and_decide() {
+                let value = map.remove(&key).unwrap_or_default();
+                map.insert(mask(&key).into_owned(), value);
+            }
+        }
     }
 }
 
-/// Masks the secrets in a JSON array, which may be a command line: first each item that follows a flag such as `--token`, then the
-/// secrets within the items. `should_mask` decides for each secret.
-fn mask_array(items: &mut [Value], should_mask: &mut dyn FnMut() -> bool) {
-    for index in find_secret_arguments(items) {
-        if should_mask() {
-            items[index] = MASK.into();
-        }
-    }
-
-    for item in items {
-        mask_value(item, should_mask);
-    }
-}
-
-/// Masks the secrets in the values of a JSON object, and then those in its keys. `should_mask` decides for each secret.
-fn mask_object(map: &mut Map<String, Value>, should_mask: &mut dyn FnMut() -> bool) {
-    for value in map.values_mut() {
-        mask_value(value, should_mask);
-    }
-
-    let secret_keys: Vec<String> = map
-        .keys()
-        .filter(|key| matches!(mask(key), Cow::Owned(_)))
-        .cloned()
-        .collect();
-    for key in secret_keys {
-        if should_mask() {
-            let value = map.remove(&key).unwrap_or_default();
-            map.insert(mask(&key).into_owned(), value);
-        }
+/// The text with its secrets masked. `None` if it has no secret.
+fn masked_if_secret(text: &str) -> Option<String> {
+    match mask(text) {
+        Cow::Owned(masked) => Some(masked),
+        Cow::Borrowed(_) => None,
     }
 }
 
@@ -152,7 +188,7 @@ fn find_secret_arguments(arguments: &[Value]) -> Vec<usize> {
 }
 
 /// Finds the values that a flag, a key or an assignment in `data` names as secret, and masks them everywhere from now on.
-pub fn remember_from(data: &impl Serialize) {
+pub(crate) fn remember_from(data: &impl Serialize) {
     if let Ok(json) = serde_json::to_value(data) {
         remember_from_json(&json);
     }

@@ -2,6 +2,8 @@
 //!
 //! When in doubt, a text is removed: the mask shows that something was there.
 
+use std::ops::Range;
+
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
@@ -9,7 +11,7 @@ use super::known_values::replace_known;
 use super::mask_text::mask;
 use super::replacement::MASK;
 use super::secret_formats::{
-    PEM_BEGIN, PEM_DASHES, PEM_END, is_base64_char, mask_keys_in_line, mask_words,
+    PEM_BEGIN, PEM_DASHES, PEM_END, is_base64_char, mask_inline_private_keys, mask_tokens_by_format,
 };
 use super::secret_names::SECRET_FIELDS;
 
@@ -41,34 +43,35 @@ impl Redactor {
     }
 
     /// Returns a complete text, of one line or many, with its secrets masked.
-    pub fn apply(&self, text: &str) -> String {
+    pub(crate) fn apply(&self, text: &str) -> String {
         let mut line_redactor = self.lines();
-        let mut redacted_lines: Vec<String> = Vec::new();
+        let mut masked_lines: Vec<String> = Vec::new();
 
         for line in text.split_inclusive('\n') {
             // If the text begins in the middle of a private key, only its `-----END` line reveals that the lines above are secret.
-            let ends_key_without_beginning = line_redactor.block == PemBlock::Outside
+            let ends_key_without_beginning = line_redactor.pem_block == PemBlock::Outside
                 && ends_private_key(line)
                 && !begins_private_key(line);
             if ends_key_without_beginning {
-                mask_trailing_base64_lines(&mut redacted_lines);
+                mask_trailing_base64_lines(&mut masked_lines);
             }
 
-            // `mask` adds the rules for complete texts, such as that for passwords in URLs.
-            let redacted = line_redactor.apply(line);
-            redacted_lines.push(mask(&redacted).into_owned());
+            // The line redactor handles keys that span lines. `mask` then adds further rules, such as that for passwords in URLs.
+            let partly_masked = line_redactor.apply(line);
+            let fully_masked = mask(&partly_masked).into_owned();
+            masked_lines.push(fully_masked);
         }
-        redacted_lines.concat()
+        masked_lines.concat()
     }
 
     /// Returns a redactor for text that arrives line by line.
     pub fn lines(&self) -> LineRedactor<'_> {
         LineRedactor {
             secrets: &self.secrets,
-            block: PemBlock::Outside,
-            held_back: String::new(),
-            is_inside_secret: false,
-            masks_variables: true,
+            pem_block: PemBlock::Outside,
+            held_back_text: String::new(),
+            must_skip_rest_of_secret: false,
+            masks_secret_variables: true,
         }
     }
 
@@ -76,7 +79,7 @@ impl Redactor {
     /// masked later, when the output is published.
     pub fn lines_to_judge(&self) -> LineRedactor<'_> {
         LineRedactor {
-            masks_variables: false,
+            masks_secret_variables: false,
             ..self.lines()
         }
     }
@@ -87,31 +90,34 @@ impl Redactor {
 pub struct LineRedactor<'a> {
     secrets: &'a [String],
     /// Where the last line ended.
-    block: PemBlock,
+    pem_block: PemBlock,
     /// The end of a long line, which may turn out to be part of a secret.
-    held_back: String,
+    held_back_text: String,
     /// Whether the next piece continues a secret that was replaced.
-    is_inside_secret: bool,
+    must_skip_rest_of_secret: bool,
     /// Whether the values of secret variables are replaced too.
-    masks_variables: bool,
+    masks_secret_variables: bool,
 }
 
 impl LineRedactor<'_> {
-    /// Redacts the next piece of a line that arrives in several pieces; `continues` says that another one follows.
+    /// Masks the secrets in the next piece of a very long line, which arrives in several pieces. `continues` says that
+    /// another piece follows.
     ///
-    /// A secret may span two pieces, so the end of an unfinished line is held back, and returned with the next piece.
+    /// A secret may span two pieces. So the end of each piece but the last is held back, and is masked and returned
+    /// together with the next piece.
     pub fn apply_to_piece(&mut self, piece: &str, continues: bool) -> String {
-        let mut text = std::mem::take(&mut self.held_back) + piece;
+        let mut text = std::mem::take(&mut self.held_back_text) + piece;
 
         // The previous piece ended within a secret, for which a mask was returned. Skip the rest of that secret.
-        if self.is_inside_secret {
+        if self.must_skip_rest_of_secret {
             let secret_end = match text.find(ends_value) {
                 Some(position) => position,
+                // The whole piece belongs to the secret.
                 None if continues => return String::new(),
                 None => text.len(),
             };
             text.drain(..secret_end);
-            self.is_inside_secret = false;
+            self.must_skip_rest_of_secret = false;
         }
 
         if continues {
@@ -121,17 +127,30 @@ impl LineRedactor<'_> {
         }
     }
 
-    /// Masks the secrets in the next line of the stream, and keeps its line ending. A line of a private key in PEM is masked
-    /// entirely.
-    pub fn apply(&mut self, line: &str) -> String {
-        let is_key_material = self.block.is_key_material(line);
-        self.block = self.block.after(line);
-        if is_key_material {
+    /// Masks the secrets in the next line of a program's output, and keeps its line ending.
+    ///
+    /// A private key in PEM spans several lines, each of which is masked entirely. For that, `self` remembers whether the
+    /// previous line was within a PEM block.
+    pub(crate) fn apply(&mut self, line: &str) -> String {
+        let is_private_key_line = self.pem_block.is_private_key_line(line);
+        self.pem_block = self.pem_block.after(line);
+        if is_private_key_line {
             return mask_line(line);
         }
 
-        // First the secrets whose values are known.
-        let mut masked = if self.masks_variables {
+        let mut masked = self.mask_known_values(line);
+        masked = mask_inline_private_keys(&masked);
+        masked = mask_tokens_by_format(&masked);
+        for name in SECRET_FIELDS {
+            mask_values_of_field(&mut masked, name);
+        }
+        masked
+    }
+
+    /// Masks the secrets whose values are known beforehand: those that this redactor was created with and, unless that is
+    /// turned off, those that the whole process knows, such as the value of an environment variable `API_TOKEN`.
+    fn mask_known_values(&self, line: &str) -> String {
+        let mut masked = if self.masks_secret_variables {
             replace_known(line).into_owned()
         } else {
             line.to_owned()
@@ -139,44 +158,42 @@ impl LineRedactor<'_> {
         for secret in self.secrets {
             masked = masked.replace(secret, MASK);
         }
-
-        // Then those that are recognised by their format, or by the name before them.
-        masked = mask_keys_in_line(&masked);
-        masked = mask_words(&masked);
-        for name in SECRET_FIELDS {
-            mask_values_of_field(&mut masked, name);
-        }
         masked
     }
 
-    /// Redacts and returns the front part of a line that will continue. The back part is held back for the next piece.
+    /// Masks the secrets in the front part of a line that will continue, and returns that part. The back part may be
+    /// the beginning of a secret, so it is held back until the next piece of the line arrives.
     fn apply_to_unfinished_line(&mut self, text: &str) -> String {
         let Some(cut) = self.find_safe_cut(text) else {
             // Each cut would split a very long secret. Mask the whole text, and have the next piece skip the rest of the secret.
-            self.block = self.block.after(text);
-            self.is_inside_secret = !text.ends_with(ends_value);
+            self.pem_block = self.pem_block.after(text);
+            let has_secret_ended = text.ends_with(ends_value);
+            self.must_skip_rest_of_secret = !has_secret_ended;
             return MASK.to_owned();
         };
 
         let (front, back) = text.split_at(cut);
-        back.clone_into(&mut self.held_back);
+        back.clone_into(&mut self.held_back_text);
         self.apply(front)
     }
 
-    /// Finds a position, at least [`HELD_BACK_BYTES`] before the end of `text` or else at its start, that does not split a secret:
-    /// both sides, redacted separately, give the same result as the whole text. `None` if none of the tried positions does.
+    /// Finds a position near the end of `text` at which it can be cut without splitting a secret. A cut is safe if both
+    /// parts, masked separately, give the same result as the whole text. `None` if no tried position is safe.
     fn find_safe_cut(&self, text: &str) -> Option<usize> {
-        // Redacting changes the state, so all trials use clones.
-        let redacted_whole = self.clone().apply(text);
+        // The cuts are spread evenly between one and two times `HELD_BACK_BYTES` before the end.
+        const BYTES_BETWEEN_CUTS: usize = HELD_BACK_BYTES / CUT_ATTEMPTS;
+
+        // Masking changes the state of a redactor, so all trials use clones.
+        let masked_whole = self.clone().apply(text);
 
         for attempt in 0..CUT_ATTEMPTS {
-            let back_length = HELD_BACK_BYTES + attempt * HELD_BACK_BYTES / CUT_ATTEMPTS;
-            let cut = text.floor_char_boundary(text.len().saturating_sub(back_length));
+            let distance_from_end = HELD_BACK_BYTES + attempt * BYTES_BETWEEN_CUTS;
+            let cut = text.floor_char_boundary(text.len().saturating_sub(distance_from_end));
             let (front, back) = text.split_at(cut);
 
             let mut trial = self.clone();
-            let redacted_parts = trial.apply(front) + &trial.apply(back);
-            if redacted_parts == redacted_whole {
+            let masked_in_parts = trial.apply(front) + &trial.apply(back);
+            if masked_in_parts == masked_whole {
                 return Some(cut);
             }
         }
@@ -193,20 +210,17 @@ enum PemBlock {
 }
 
 impl PemBlock {
-    /// The kind of PEM block that the text is in after `line`, given that it was in `self` before that line.
+    /// Tracks whether a text that is read line by line is within a PEM block, and of which kind. `self` is the state before
+    /// `line`, and the result is the state after it.
     fn after(self, line: &str) -> Self {
-        let last_end_marker = line.rfind(PEM_END);
-        if let Some(last_begin_marker) = line.rfind(PEM_BEGIN)
-            && last_end_marker.is_none_or(|end_marker| end_marker < last_begin_marker)
-        {
-            // The line opens a block and does not close it.
-            return if begins_private_key(&line[last_begin_marker..]) {
+        if let Some(block) = find_unclosed_pem_block(line) {
+            return if begins_private_key(block) {
                 Self::PrivateKey
             } else {
                 Self::Other
             };
         }
-        if last_end_marker.is_some() {
+        if line.contains(PEM_END) {
             return Self::Outside;
         }
 
@@ -218,18 +232,32 @@ impl PemBlock {
         self
     }
 
-    /// Whether a line that begins in this kind of PEM block is part of a private key, and so has to be masked entirely.
-    fn is_key_material(self, line: &str) -> bool {
+    /// Whether `line` is part of a private key in PEM, and so has to be masked entirely. `self` says in which kind of
+    /// PEM block the previous line has ended, if in any.
+    fn is_private_key_line(self, line: &str) -> bool {
         let trimmed = line.trim();
         match self {
             // A log puts a prefix before each line, so only the last word is checked.
             Self::PrivateKey => {
                 ends_private_key(line) || is_base64(last_word(trimmed)) || is_pem_header(trimmed)
             }
-            // This may be from a key whose `-----BEGIN` is missing, or be kubeadm's certificate key, which has 64 digits too.
+            // A line of exactly 64 base64 characters may be from a key whose `-----BEGIN` is missing. kubeadm's certificate
+            // key, which is secret too, has the same form.
             Self::Outside => trimmed.len() == PEM_WIDTH && is_base64(trimmed),
+            // Certificates and public keys are not secret.
             Self::Other => false,
         }
+    }
+}
+
+/// If a line opens a PEM block and does not close it, returns the line from that block's `-----BEGIN` on.
+fn find_unclosed_pem_block(line: &str) -> Option<&str> {
+    let last_begin = line.rfind(PEM_BEGIN)?;
+    let last_block = &line[last_begin..];
+    if last_block.contains(PEM_END) {
+        None
+    } else {
+        Some(last_block)
     }
 }
 
@@ -295,21 +323,27 @@ fn mask_values_of_field(line: &mut String, name: &str) {
         search_start = name_end;
 
         let is_end_of_longer_word = line[..name_start].ends_with(char::is_alphanumeric);
-        let separator_length = line[name_end..]
-            .find(|c| !separates_name_and_value(c))
-            .unwrap_or(0);
-        if is_end_of_longer_word || separator_length == 0 {
-            continue;
-        }
-
-        let value_start = name_end + separator_length;
-        let value_length = line[value_start..]
-            .find(ends_value)
-            .unwrap_or(line.len() - value_start);
-        if value_length >= MIN_VALUE_LENGTH {
-            line.replace_range(value_start..value_start + value_length, MASK);
+        if !is_end_of_longer_word
+            && let Some(value) = find_field_value(line, name_end)
+            && value.len() >= MIN_VALUE_LENGTH
+        {
+            line.replace_range(value, MASK);
         }
     }
+}
+
+/// The position in `line` of the value of a field whose name ends at `name_end`. `None` if no separator, such as `=` or
+/// `: `, follows the name.
+fn find_field_value(line: &str, name_end: usize) -> Option<Range<usize>> {
+    let after_name = &line[name_end..];
+    if !after_name.starts_with(separates_name_and_value) {
+        return None;
+    }
+
+    let from_value = after_name.trim_start_matches(separates_name_and_value);
+    let start = line.len() - from_value.len();
+    let length = from_value.find(ends_value).unwrap_or(from_value.len());
+    Some(start..start + length)
 }
 
 fn separates_name_and_value(c: char) -> bool {

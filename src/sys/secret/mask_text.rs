@@ -8,24 +8,28 @@ use super::ordinary_values::MIN_LENGTH;
 use super::secret_formats::{mask_private_keys, mask_secret_words};
 use crate::sys::terminal::without_colours;
 
-/// The text without secrets. It is borrowed if it has none.
-pub fn mask(text: &str) -> Cow<'_, str> {
+/// Replaces each secret in a text with a mask. The result is `Cow::Owned` if a secret was found, and `Cow::Borrowed`
+/// otherwise.
+pub(crate) fn mask(text: &str) -> Cow<'_, str> {
     if text.len() < MIN_LENGTH {
         return Cow::Borrowed(text);
     }
-    let masked = mask_as_written(text);
+    let masked = apply_masking_rules(text);
 
-    // Colours can hide a secret from the search, and are removed when the text is shown.
-    if masked.contains('\x1b')
-        && let Cow::Owned(uncoloured) = mask_as_written(&without_colours(&masked))
-    {
-        return Cow::Owned(uncoloured);
+    // A terminal's colour codes can split a secret and so hide it from the search, but they are removed when the text is
+    // shown. So search again without them.
+    let has_escape_codes = masked.contains('\x1b');
+    if has_escape_codes {
+        let uncoloured = without_colours(&masked);
+        if let Cow::Owned(masked_again) = apply_masking_rules(&uncoloured) {
+            return Cow::Owned(masked_again);
+        }
     }
     masked
 }
 
 /// Applies all rules to a text, without removing its colours first. The result is borrowed if the text has no secret.
-fn mask_as_written(text: &str) -> Cow<'_, str> {
+fn apply_masking_rules(text: &str) -> Cow<'_, str> {
     let mut masked = replace_known(text);
     for rule in [mask_private_keys, mask_secret_words, mask_named_values] {
         if let Some(changed) = rule(&masked) {

@@ -48,15 +48,20 @@ pub(super) fn find_named_values(text: &str) -> Vec<Range<usize>> {
         let name = &text[name_start..name_end];
         search_start = name_end;
 
-        // The range is relative to `after_name`.
-        if let Some(range) =
-            find_url_password(after_name).or_else(|| find_secret_value(name, after_name))
-        {
-            secret_ranges.push(name_end + range.start..name_end + range.end);
-            search_start = name_end + range.end;
+        let in_after_name =
+            find_url_password(after_name).or_else(|| find_secret_value(name, after_name));
+        if let Some(range) = in_after_name {
+            let in_text = shift_range(range, name_end);
+            search_start = in_text.end;
+            secret_ranges.push(in_text);
         }
     }
     secret_ranges
+}
+
+/// Converts a range within a slice that begins at `offset` of a text into a range within that text.
+fn shift_range(range: Range<usize>, offset: usize) -> Range<usize> {
+    offset + range.start..offset + range.end
 }
 
 fn is_name_char(c: char) -> bool {
@@ -77,15 +82,18 @@ fn may_have_named_value(text: &str) -> bool {
     text.contains('@') || NAME_HINTS.iter().any(|hint| lower_case.contains(hint))
 }
 
-/// The position of the password in a text that begins with `://user:password@host`. `None` for any other text, and if the password
-/// is only a placeholder such as `$PASSWORD`.
+/// Finds the position of the password in the part of a URL that follows its scheme: `://user:password@host`.
+///
+/// Returns `None` as soon as a part of that form is missing, and also if the password is only a placeholder such as `$PASSWORD`.
 fn find_url_password(after_scheme: &str) -> Option<Range<usize>> {
-    let authority = after_scheme
-        .strip_prefix("://")?
-        .split(|c: char| c == '/' || c.is_whitespace() || QUOTES.contains(&c))
-        .next()?;
-    let (user_info, _host) = authority.rsplit_once('@')?;
-    let (user, password) = user_info.split_once(':')?;
+    let after_slashes = after_scheme.strip_prefix("://")?;
+    let authority_end = after_slashes
+        .find(ends_url_authority)
+        .unwrap_or(after_slashes.len());
+    let authority = &after_slashes[..authority_end];
+
+    let (user_and_password, _host) = authority.rsplit_once('@')?;
+    let (user, password) = user_and_password.split_once(':')?;
     if password.is_empty() || is_placeholder(password) {
         return None;
     }
@@ -94,32 +102,42 @@ fn find_url_password(after_scheme: &str) -> Option<Range<usize>> {
     Some(start..start + password.len())
 }
 
-/// If `name` is the name of a secret, returns the position of its value in `after_name`, the text that follows the name. `None` if
-/// there is no value, or if it is a placeholder or too ordinary to be a secret.
+fn ends_url_authority(c: char) -> bool {
+    c == '/' || c.is_whitespace() || QUOTES.contains(&c)
+}
+
+/// If `name` is the name of a secret, returns the position of its value in `after_name`, the text that follows the name.
+///
+/// Returns `None` if no separator and value follow, or if the value is a placeholder or too ordinary to be a secret.
 fn find_secret_value(name: &str, after_name: &str) -> Option<Range<usize>> {
-    if !is_secret_name(name) && !name.eq_ignore_ascii_case("bearer") {
+    // A token follows this word in HTTP's header `Authorization`.
+    let is_bearer = name.eq_ignore_ascii_case("bearer");
+    if !is_secret_name(name) && !is_bearer {
         return None;
     }
 
+    // Skip the closing quote of a name in JSON, which may be escaped.
     let after_quote = after_name.trim_start_matches(['"', '\'', '\\']);
     let is_name_quoted = after_quote.len() < after_name.len();
+
     let (separator, after_separator) = split_separator(after_quote)?;
-    let value_range = delimit_value(after_separator)?;
+    let value_range = find_leading_value(after_separator)?;
     let value = &after_separator[value_range.clone()];
 
     // A colon or a blank also occurs in ordinary sentences, so these need more evidence than `=`.
+    let is_name_flag = name.starts_with('-');
     let is_secret = match separator {
         Separator::Equals => true,
         Separator::Colon => is_in_capitals(name) || is_name_quoted || looks_random(value),
-        Separator::Blank if name.starts_with('-') => is_secret_after_flag(value),
+        Separator::Blank if is_name_flag => is_secret_after_flag(value),
         Separator::Blank => is_secret_in_sentence(value),
     };
     if !is_secret || is_placeholder(value) || is_ordinary(value) {
         return None;
     }
 
-    let offset = after_name.len() - after_separator.len();
-    Some(offset + value_range.start..offset + value_range.end)
+    let skipped_length = after_name.len() - after_separator.len();
+    Some(shift_range(value_range, skipped_length))
 }
 
 /// Whether the word after a flag such as `--token` is its value, and not another flag or the next word of a sentence.
@@ -158,24 +176,27 @@ fn split_separator(text: &str) -> Option<(Separator, &str)> {
     }
 }
 
-/// The position of the value at the beginning of a text, without its quotes, which may be escaped with backslashes. `None` if the
-/// text begins with a closing quote.
-fn delimit_value(text: &str) -> Option<Range<usize>> {
+/// Finds the position of the value with which `text` begins, where `text` is what follows `NAME=` or `name: `. If the value
+/// is in quotes, which may be escaped with backslashes, they are not part of the result. `None` if there is no value.
+fn find_leading_value(text: &str) -> Option<Range<usize>> {
     let after_backslashes = text.trim_start_matches('\\');
-    if !after_backslashes.starts_with(QUOTES) {
+    let first_char = after_backslashes.chars().next();
+    let Some(quote) = first_char.filter(|c| QUOTES.contains(c)) else {
         let end = text.find(ends_unquoted_value).unwrap_or(text.len());
         return Some(0..end);
-    }
+    };
 
-    let quote = after_backslashes.chars().next()?;
-    let start = text.len() - after_backslashes.len() + quote.len_utf8();
-    let up_to_closing_quote = text[start..].split([quote, '\n']).next()?;
-    let value = up_to_closing_quote.trim_end_matches('\\');
+    // The value ends at the closing quote, or else with its line.
+    let after_quote = &after_backslashes[quote.len_utf8()..];
+    let length = after_quote.find([quote, '\n']).unwrap_or(after_quote.len());
+    let value = after_quote[..length].trim_end_matches('\\');
 
     // In `'TOKEN=' x`, the quote after the name closes a word, and opens no value.
     if value.starts_with(char::is_whitespace) {
         return None;
     }
+
+    let start = text.len() - after_quote.len();
     Some(start..start + value.len())
 }
 

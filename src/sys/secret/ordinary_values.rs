@@ -40,18 +40,24 @@ fn is_common_word(word: &str) -> bool {
 
 /// Whether a value looks like the path of a file.
 fn is_path(value: &str) -> bool {
-    // A secret in base64 may begin with a slash too. It has capitals, so a value with capitals must exist as a file.
-    let is_absolute = value.starts_with('/')
-        && (!value.contains(char::is_uppercase) || Path::new(value).exists());
-    let is_relative = ["./", "../", "~/"]
+    let is_relative_path = ["./", "../", "~/"]
         .iter()
         .any(|start| value.starts_with(start));
+    let has_file_extension = FILE_EXTENSIONS
+        .iter()
+        .any(|extension| value.ends_with(extension));
 
-    is_absolute
-        || is_relative
-        || FILE_EXTENSIONS
-            .iter()
-            .any(|extension| value.ends_with(extension))
+    is_absolute_path(value) || is_relative_path || has_file_extension
+}
+
+/// Whether a value is an absolute path, and not a secret in base64 that happens to begin with a slash. Such a secret has
+/// capitals, so a value with capitals only counts as a path if the file exists.
+fn is_absolute_path(value: &str) -> bool {
+    if !value.starts_with('/') {
+        return false;
+    }
+    let may_be_base64 = value.contains(char::is_uppercase);
+    !may_be_base64 || Path::new(value).exists()
 }
 
 #[cfg(test)]

@@ -34,7 +34,7 @@ pub(super) fn mask_private_keys(text: &str) -> Option<String> {
 
     let masked = if text.contains(PEM_END) {
         // Everything between `-----BEGIN` and `-----END` is masked, also across lines.
-        mask_keys_in_line(text)
+        mask_inline_private_keys(text)
     } else {
         // The text probably only mentions the first line of a key, so later lines are kept unless they are base64.
         text.split_inclusive('\n')
@@ -52,7 +52,7 @@ fn mask_line_of_unfinished_key(line: &str) -> String {
     if is_body {
         line.replace(body, MASK)
     } else {
-        mask_keys_in_line(line)
+        mask_inline_private_keys(line)
     }
 }
 
@@ -65,13 +65,13 @@ pub(super) fn mask_secret_words(text: &str) -> Option<String> {
         return None;
     }
 
-    let masked = mask_words(text);
+    let masked = mask_tokens_by_format(text);
     if masked == text { None } else { Some(masked) }
 }
 
 /// Masks what stands between the `-----BEGIN` and `-----END` markers of each private key in a line, as in JSON and quoted strings.
 /// If the end marker is missing, the rest of the line is masked. Other PEM blocks stay.
-pub(super) fn mask_keys_in_line(line: &str) -> String {
+pub(super) fn mask_inline_private_keys(line: &str) -> String {
     let mut masked = String::new();
     let mut rest = line;
 
@@ -100,7 +100,7 @@ fn find_pem_body(text: &str) -> Option<usize> {
 }
 
 /// Masks the words that are recognised as secrets by their format alone: bootstrap tokens, JSON web tokens, private keys in base64.
-pub(super) fn mask_words(line: &str) -> String {
+pub(super) fn mask_tokens_by_format(line: &str) -> String {
     let mut masked = String::with_capacity(line.len());
     for word_and_separator in line.split_inclusive(ends_word) {
         let word = word_and_separator.trim_end_matches(ends_word);
@@ -140,8 +140,11 @@ fn find_secret_in_word(word: &str, follows_backslash: bool) -> Option<Range<usiz
     }
 
     // In `\nabcdef.0123456789abcdef`, the `n` belongs to the escape sequence, and would make the token's id seem too long.
-    if follows_backslash && let Some(after_escape) = word.strip_prefix(['n', 'r', 't']) {
-        let start = 1 + find_bootstrap_token(after_escape)?;
+    if follows_backslash
+        && let Some(after_escape) = word.strip_prefix(['n', 'r', 't'])
+        && let Some(offset) = find_bootstrap_token(after_escape)
+    {
+        let start = "n".len() + offset;
         return Some(start..start + BOOTSTRAP_TOKEN_LENGTH);
     }
     None
@@ -172,14 +175,17 @@ fn count_token_chars(chars: impl Iterator<Item = char>) -> usize {
 
 /// Whether a PEM block that was encoded in base64 again, as in a kubeconfig, holds a private key. Only its first line is decoded.
 fn is_encoded_private_key(base64: &str) -> bool {
-    let length = base64
+    // base64 can only be decoded in whole groups of characters.
+    const GROUP_LENGTH: usize = 4;
+
+    let available_length = base64
         .chars()
         .take_while(|c| is_base64_char(*c))
         .take(PEM_LABEL_BASE64_LENGTH)
         .count();
-    // base64 is decoded in groups of four characters
+    let whole_groups_length = available_length - available_length % GROUP_LENGTH;
     let decoded = STANDARD_NO_PAD
-        .decode(&base64[..length / 4 * 4])
+        .decode(&base64[..whole_groups_length])
         .unwrap_or_default();
     let first_line = String::from_utf8_lossy(&decoded);
 

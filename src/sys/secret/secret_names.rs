@@ -26,7 +26,7 @@ const SECRET_KEY_KINDS: [&str; 9] = [
     "ssh",
 ];
 /// A name that ends with one of these only describes a secret: `TOKEN_FILE`.
-const DESCRIPTIONS: [&str; 12] = [
+const METADATA_WORDS: [&str; 12] = [
     "file", "path", "dir", "url", "name", "id", "ttl", "type", "mode", "hash", "digest", "sha256",
 ];
 /// A quick test skips texts that contain none of these in lower case. A new name in the lists above must contain one too.
@@ -69,18 +69,22 @@ pub(super) fn is_secret_variable(name: &str) -> bool {
     };
     let previous_word = earlier_words.last().map(String::as_str);
 
-    let only_describes_secret = DESCRIPTIONS.contains(&last_word.as_str());
+    let only_describes_secret = METADATA_WORDS.contains(&last_word.as_str());
     let is_harmless_key =
         last_word == "key" && matches!(previous_word, Some("public" | "pub" | "cache"));
     if only_describes_secret || is_harmless_key {
         return false;
     }
 
-    let has_secret_suffix =
+    // `MYSQL_PWD`. Such a short word says nothing if it is the whole name.
+    let ends_with_short_hint =
         previous_word.is_some() && SECRET_SUFFIXES.contains(&last_word.as_str());
-    has_secret_suffix
-        || words.iter().any(|word| has_secret_ending(word))
-        || ends_with_secret(&words)
+    // `PGPASSWORD`, `TOKEN_FOR_CI`.
+    let mentions_secret = words.iter().any(|word| has_secret_ending(word));
+    // `CLIENT_KEY_DATA`.
+    let ends_with_secret_phrase = ends_with_secret(&words);
+
+    ends_with_short_hint || mentions_secret || ends_with_secret_phrase
 }
 
 /// Whether a flag, a key or a word in a text is the name of a secret. In capitals, it is taken for a variable.

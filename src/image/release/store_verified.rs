@@ -57,7 +57,8 @@ impl fmt::Display for Verification {
     }
 }
 
-pub(super) struct Downloader<'a> {
+/// Puts files into one folder.
+pub(super) struct FileStore<'a> {
     pub(super) destination_dir: &'a Path,
     pub(super) local_files: LocalFiles,
     pub(super) retry_pauses: &'a [Duration],
@@ -65,7 +66,7 @@ pub(super) struct Downloader<'a> {
     pub(super) on_progress: &'a OnProgress<'a>,
 }
 
-impl Downloader<'_> {
+impl FileStore<'_> {
     /// Downloads or copies each of the located files, and returns the paths at which they are now.
     ///
     /// If the release's version is known, it is written to a file next to them, unless local files are only used in
@@ -147,15 +148,9 @@ impl Downloader<'_> {
             // The digest is not used then, so any algorithm will do.
             None => Algorithm::Sha256,
         };
-        let mut retries = self.retries();
-        let digest = loop {
-            // Discard what an earlier attempt has written.
-            truncate(file.as_file_mut()).map_err(file_error(destination))?;
-            match download_and_hash(url, &mut file, algorithm).await {
-                Ok(digest) => break digest,
-                Err(error) => retries.pause_or_give_up(error, url).await?,
-            }
-        };
+        let digest = self
+            .download_with_retries(url, &mut file, algorithm, destination)
+            .await?;
 
         let verification = match checksum {
             Some(checksum) => {
@@ -166,6 +161,26 @@ impl Downloader<'_> {
         };
         move_into_place(file, destination).map_err(file_error(destination))?;
         Ok(verification)
+    }
+
+    /// Downloads a URL into `file`, and starts over after transient errors. Returns the digest of the contents, in
+    /// hexadecimal. `destination` is the file's later path, and is only used in errors.
+    async fn download_with_retries(
+        &self,
+        url: &str,
+        file: &mut NamedTempFile,
+        algorithm: Algorithm,
+        destination: &Path,
+    ) -> Result<String, ReleaseError> {
+        let mut retries = self.retries();
+        loop {
+            // Discard what an earlier attempt has written.
+            truncate(file.as_file_mut()).map_err(file_error(destination))?;
+            match download_and_hash(url, file, algorithm).await {
+                Ok(digest) => return Ok(digest),
+                Err(error) => retries.pause_or_give_up(error, url).await?,
+            }
+        }
     }
 
     /// Downloads the checksum that is published next to a file, as `FILE.sha256` or `FILE.sha512`. `None` if the server
@@ -208,27 +223,31 @@ struct Retries<'a> {
 }
 
 impl Retries<'_> {
-    /// Handles the `error` of a failed attempt. If it is transient and a retry is left, this waits and returns `Ok`, so
-    /// that the caller tries again. Otherwise it returns the error.
+    /// Decides what follows a failed download of `url`. If the `error` is transient and a retry is left, this waits and
+    /// returns `Ok`, which tells the caller to try again. Otherwise it returns the error.
     async fn pause_or_give_up(&mut self, error: HttpError, url: &str) -> Result<(), ReleaseError> {
-        if error.is_transient()
-            && let Some(&duration) = self.remaining_pauses.next()
-        {
-            // A stop cuts the pause short. It needs no error here, because it also cancels the whole download.
-            let _ = pause("the next try", duration, &self.stop.soft).await;
-            return Ok(());
+        if !error.is_transient() {
+            return Err(download_error(error, url));
         }
-
-        let hint = if error.is_connection_problem() {
-            mirror_hint(url)
-        } else {
-            String::new()
+        // There is one pause for each retry.
+        let Some(&duration) = self.remaining_pauses.next() else {
+            return Err(download_error(error, url));
         };
-        Err(ReleaseError::FileDownload {
-            source: error,
-            hint,
-        })
+
+        // A request to stop cuts the pause short. That needs no error here, because it also cancels the whole download.
+        let _ = pause("the next try", duration, &self.stop.soft).await;
+        Ok(())
     }
+}
+
+/// The error for a download that has finally failed. If the server could not be reached, it suggests using a mirror.
+fn download_error(source: HttpError, url: &str) -> ReleaseError {
+    let hint = if source.is_connection_problem() {
+        mirror_hint(url)
+    } else {
+        String::new()
+    };
+    ReleaseError::FileDownload { source, hint }
 }
 
 /// Downloads a URL into `file`, and returns the digest of what was written, in hexadecimal.
@@ -356,14 +375,14 @@ mod tests {
         located.add(name, location);
         let messages = Mutex::new(Vec::new());
 
-        let downloader = Downloader {
+        let store = FileStore {
             destination_dir: dir,
             local_files,
             retry_pauses: &[Duration::ZERO; 3],
             stop: &Stop::new(),
             on_progress: &|line| messages.lock().unwrap().push(line.to_owned()),
         };
-        downloader.store_all(&located).await?;
+        store.store_all(&located).await?;
 
         Ok(messages.lock().unwrap().clone())
     }
