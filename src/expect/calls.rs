@@ -136,22 +136,17 @@ impl CallCount {
     }
 
     /// Counts kubeadm's calls to etcd during the task that have this method and the expected
-    /// answer, and compares their number with the bounds. Inconclusive if the proxy has recorded no
-    /// calls at all, or could not keep all of them.
+    /// answer, and compares their number with the bounds. A proxy between the two records the
+    /// calls. The result is inconclusive if it has recorded no calls, or could not keep all of them.
     fn conclude(&self, context: &JudgeContext<'_>) -> Conclusion {
-        let proxy_log = &context.state.faults;
-        let calls_in_task: Vec<_> = proxy_log
-            .recent_calls
-            .iter()
-            .filter(|(_, call)| context.window.contains(call.ended))
-            .collect();
-        if calls_in_task.is_empty() {
+        let calls = calls_in_task(context);
+        if calls.is_empty() {
             return Conclusion::inconclusive("no calls from kubeadm to etcd were recorded");
         }
 
         let mut count_by_answer: BTreeMap<&str, usize> = BTreeMap::new();
         let mut matching_events = Vec::new();
-        for (event_number, call) in calls_in_task {
+        for (event_number, call) in calls {
             if call.method != self.method {
                 continue;
             }
@@ -162,18 +157,13 @@ impl CallCount {
             }
         }
 
-        let has_dropped_calls = proxy_log
-            .calls_dropped_until
-            .is_some_and(|last_dropped| last_dropped >= context.window.start);
-        let conclusion = if has_dropped_calls {
+        let conclusion = if were_calls_dropped(context) {
             Conclusion::inconclusive("there were too many calls to record")
         } else {
-            let count = matching_events.len();
+            let matching_count = matching_events.len();
             let answers = describe_answers(&count_by_answer);
-            Conclusion::pass_if(
-                self.count.contains(count),
-                format!("{count}; {} {answers}", self.method),
-            )
+            let actual = format!("{matching_count}; {} {answers}", self.method);
+            Conclusion::pass_if(self.count.contains(matching_count), actual)
         };
 
         matching_events.truncate(MAX_EVIDENCE);
@@ -189,6 +179,20 @@ impl CallCount {
             Some(part_of_error) => answer.contains(part_of_error),
         }
     }
+}
+
+/// Returns kubeadm's calls to etcd that ended during the task, each with the number of its event.
+fn calls_in_task<'a>(context: &JudgeContext<'a>) -> Vec<&'a (u64, EtcdCall)> {
+    let recorded_calls = context.state.faults.recent_calls.iter();
+    recorded_calls
+        .filter(|(_, call)| context.window.contains(call.ended))
+        .collect()
+}
+
+/// Whether some of the task's calls to etcd were dropped, because only the most recent are kept.
+fn were_calls_dropped(context: &JudgeContext<'_>) -> bool {
+    let dropped_until = context.state.faults.calls_dropped_until;
+    dropped_until.is_some_and(|last_dropped| last_dropped >= context.window.start)
 }
 
 /// Returns `ok` if the call has succeeded, and otherwise etcd's error message.

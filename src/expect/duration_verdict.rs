@@ -34,12 +34,13 @@ pub(super) fn judge_duration(
     took: DurationRange,
     machine: Machine,
 ) -> Verdict {
-    let lower_bound = bounds.equals.or(bounds.min).map(|bound| bound.0);
-    // `--patience` multiplies all time limits, for slow machines.
-    let upper_bound = bounds
-        .equals
-        .or(bounds.max)
-        .map(|bound| state.scale_timeout(bound.0));
+    // A workflow can require an exact duration (`equals`), which is then both bounds.
+    let configured_min = bounds.equals.or(bounds.min);
+    let configured_max = bounds.equals.or(bounds.max);
+
+    let lower_bound = configured_min.map(|DurationSpec(min)| min);
+    // The upper bound is multiplied by `--patience`, the user's factor for a slow machine.
+    let upper_bound = configured_max.map(|DurationSpec(max)| state.extend_for_slow_machine(max));
     let was_quiet = machine == Machine::Quiet;
 
     let is_too_short = lower_bound.is_some_and(|bound| took.max < bound);

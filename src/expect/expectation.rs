@@ -57,27 +57,28 @@ pub(crate) trait Expectation {
 }
 
 /// Creates [`Expectations`](super::Expectations) from the table: the key in a workflow, its variant of
-/// `ExpectationKey`, the file, and the type in it.
+/// `ExpectationKey`, the module, which also names the field, and the type in that module.
 macro_rules! expectations {
-    ($($key:literal $variant:ident => $file:ident::$type:ident,)*) => {
+    ($($key:literal $variant:ident => $field:ident::$type:ident,)*) => {
         /// What a task expects of the cluster after its step.
         #[derive(Clone, Debug, Default, PartialEq, serde::Deserialize, schemars::JsonSchema)]
         #[serde(deny_unknown_fields)]
         pub struct Expectations {
-            $(#[serde(rename = $key)] pub $file: Option<$file::$type>,)*
+            $(#[serde(rename = $key)] pub $field: Option<$field::$type>,)*
         }
 
         impl Expectations {
             /// The keys of all expectations.
             pub const KEYS: &[&str] = &[$($key),*];
 
-            /// Returns the expectations that the task has, each with its key in workflows.
+            /// Returns the expectations that the task has, each with its key in workflows. Each
+            /// kind of expectation is an optional field, and the macro repeats the `if` for each.
             pub(crate) fn by_key(
                 &self,
             ) -> impl Iterator<Item = ($crate::event::ExpectationKey, &dyn Expectation)> {
                 let mut expectations: Vec<($crate::event::ExpectationKey, &dyn Expectation)> = Vec::new();
                 $(
-                    if let Some(expectation) = &self.$file {
+                    if let Some(expectation) = &self.$field {
                         expectations.push(($crate::event::ExpectationKey::$variant, expectation));
                     }
                 )*
@@ -95,9 +96,11 @@ macro_rules! expectations {
                     .collect()
             }
 
-            /// Judges all of the task's expectations that apply to the running versions. The result
-            /// also says what the task's failed joins have left in etcd, and which of them were
-            /// expected to fail.
+            /// Judges all of the task's expectations that apply to the running versions of
+            /// Kubernetes and etcd. The result has their verdicts (`judgements`), and the failed
+            /// ones again as single items (`failures`) that can be compared with known bugs. It
+            /// also says what failed joins have left in etcd's member list (`residues`), and which
+            /// of them were expected to fail.
             pub fn assess(&self, context: &JudgeContext<'_>) -> Assessment {
                 let mut assessment = Assessment {
                     residues: context.residues(),
@@ -109,7 +112,8 @@ macro_rules! expectations {
                 }
 
                 for (key, expectation) in self.by_key() {
-                    if context.reason_to_skip(expectation.when()).is_some() {
+                    let required_versions = expectation.when();
+                    if context.reason_to_skip(required_versions).is_some() {
                         continue;
                     }
 

@@ -28,15 +28,17 @@ enum ReadError {
 /// answers, and publishes the result as evidence. Does nothing if another expectation of the task
 /// has already done so.
 pub(super) async fn gather(context: &GatherContext<'_>) {
-    if context.read_current(|current| find_result(current).is_some()) {
+    let is_already_read = context.read_current(|current| find_result(current).is_some());
+    if is_already_read {
         return;
     }
 
     let result = context
-        .query_any_member(async |node| read_through(node, context).await)
+        .query_any_member(async |node| read_test_keys(node, context).await)
         .await;
 
-    // The reads of the overwritten keys are checked for stale values, like any client's read.
+    // Some test keys (`registers`) are overwritten again and again. Their reads are published like
+    // those of any test client, so that they are checked for stale values too.
     if let Ok(final_read) = &result {
         for call in &final_read.registers {
             context
@@ -52,7 +54,7 @@ pub(super) async fn gather(context: &GatherContext<'_>) {
 
 /// Asks the agent in this node to read all keys of joinder's test clients from the node's etcd
 /// member.
-async fn read_through(node: &Node, context: &GatherContext<'_>) -> Result<FinalRead, ReadError> {
+async fn read_test_keys(node: &Node, context: &GatherContext<'_>) -> Result<FinalRead, ReadError> {
     let call = Call::FinalRead {
         etcd: LoadSettings::etcd_access(node),
         prefix: LoadSettings::key_prefix(&context.case.run_id),

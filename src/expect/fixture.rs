@@ -90,20 +90,23 @@ pub(super) fn record_fsync_time(state: &mut ClusterState, time: Stamp, seconds: 
     state.measurements.record_metrics("cp-1", time, &metrics);
 }
 
-/// Calls `read` with the context of a task that took this time, in a cluster named `joinder`.
+/// Calls `read` with the context in which a task's expectations are judged. The task ran during
+/// `task_time`, in the default cluster, whose name is `joinder`.
 pub(super) fn with_context<T>(
     state: &ClusterState,
-    task: TimeRange,
+    task_time: TimeRange,
     evidence: &[Evidence],
     read: impl FnOnce(&JudgeContext<'_>) -> T,
 ) -> T {
-    let topology = Topology::from_spec(&ClusterSpec::default(), None).expect("a cluster");
+    let no_name_override = None;
+    let topology =
+        Topology::from_spec(&ClusterSpec::default(), no_name_override).expect("a cluster");
     read(&JudgeContext {
         state,
         topology: &topology,
         versions: RunningVersions::default(),
-        window: task,
-        step_ended: task.end,
+        window: task_time,
+        step_ended: task_time.end,
         evidence,
     })
 }

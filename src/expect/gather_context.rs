@@ -26,6 +26,8 @@ pub(super) const READY_TIMEOUT: Duration = Duration::from_mins(2);
 const SPANS_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long one member may need to answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
+/// After a failed step, the cluster will not reach the expected state, so waits are cut to this.
+const MAX_WAIT_AFTER_FAILED_STEP: Duration = ANSWER_TIMEOUT;
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Why a query to etcd has no answer.
@@ -50,6 +52,12 @@ pub(super) enum ReadinessError {
 fn join_errors(errors: &[impl Display]) -> String {
     let texts: Vec<String> = errors.iter().map(ToString::to_string).collect();
     texts.join("; ")
+}
+
+/// The last sample of a wait, and how long the wait had lasted when it was taken.
+pub(super) struct TimedSample<T> {
+    pub(super) value: T,
+    pub(super) waited: Duration,
 }
 
 /// Gathers the evidence for a task's expectations, after its step has ended.
@@ -126,7 +134,7 @@ impl<'a> GatherContext<'a> {
     ) -> T {
         // After a failed step, the cluster will not reach the expected state, so do not wait long.
         let limit = if self.step_failed {
-            timeout.min(ANSWER_TIMEOUT)
+            timeout.min(MAX_WAIT_AFTER_FAILED_STEP)
         } else {
             timeout
         };
@@ -138,11 +146,33 @@ impl<'a> GatherContext<'a> {
 
         let last_sample = sample_until(&options, sample, &is_done).await;
 
+        // The soft stop is the user's first Ctrl-C.
         if self.stop.soft.is_cancelled() && !is_done(&last_sample) {
             self.was_interrupted.set(true);
         }
         self.last_wait_ended.set(Stamp::now());
         last_sample
+    }
+
+    /// Calls `sample` repeatedly, like [`Self::sample_until`]. Returns the last sample, and how long
+    /// it took from the start of the wait until that sample was complete.
+    pub(super) async fn timed_sample_until<T>(
+        &self,
+        timeout: Duration,
+        mut sample: impl AsyncFnMut() -> T,
+        is_done: impl Fn(&T) -> bool,
+    ) -> TimedSample<T> {
+        let began = Stamp::now();
+        self.sample_until(
+            timeout,
+            async || {
+                let value = sample().await;
+                let waited = Stamp::now().since(began);
+                TimedSample { value, waited }
+            },
+            |timed| is_done(&timed.value),
+        )
+        .await
     }
 
     /// Waits until the state that the events have built meets the condition, or the time is up.
@@ -164,7 +194,7 @@ impl<'a> GatherContext<'a> {
     pub(crate) fn read_current<T>(&self, read: impl FnOnce(&JudgeContext<'_>) -> T) -> T {
         self.case
             .events
-            .read_state(|state| self.read_with_window_end(&state.cluster, Stamp::now(), read))
+            .read_state(|state| self.with_judge_context(&state.cluster, Stamp::now(), read))
     }
 
     /// Ends the gathering of evidence, and calls `judge` with the state that the events have built
@@ -185,30 +215,35 @@ impl<'a> GatherContext<'a> {
             self.publish_members().await;
         }
 
-        // Record where the task's time ends, so that a replay judges the same events.
-        let window_end = self.last_wait_ended.get();
-        let end_of_window = Event::Evidence {
-            task_index: self.task_index,
-            evidence: Evidence::Window {
-                only_for: None,
-                end: window_end,
-            },
-        };
-        // Judge a copy of the state: some verdicts take seconds, and would block all events.
-        let state = self
-            .case
-            .events
-            .publish_and_read(end_of_window, |state| state.cluster.clone());
-
-        Some(self.read_with_window_end(&state, window_end, judge))
+        let task_end = self.last_wait_ended.get();
+        let final_state = self.publish_task_end_and_copy_state(task_end);
+        Some(self.with_judge_context(&final_state, task_end, judge))
     }
 
-    /// Calls `read` with a context for judging this state, in which the task lasts from the start
-    /// of its step until `window_end`.
-    fn read_with_window_end<T>(
+    /// Records where the time that the task's expectations cover ends, so that a replay of the
+    /// record judges the same events. Returns the state right after that event. It is a copy,
+    /// because some verdicts take seconds, and no event can be published while the state is read.
+    fn publish_task_end_and_copy_state(&self, task_end: Stamp) -> ClusterState {
+        let for_all_expectations = None;
+        let event = Event::Evidence {
+            task_index: self.task_index,
+            evidence: Evidence::Window {
+                only_for: for_all_expectations,
+                end: task_end,
+            },
+        };
+        self.case
+            .events
+            .publish_and_read(event, |state| state.cluster.clone())
+    }
+
+    /// Builds the context in which expectations are judged, and calls `read` with it. The context
+    /// has this state, the evidence gathered so far, and the time that the expectations cover
+    /// (`window`), which is from the start of the task's step until `task_end`.
+    fn with_judge_context<T>(
         &self,
         state: &ClusterState,
-        window_end: Stamp,
+        task_end: Stamp,
         read: impl FnOnce(&JudgeContext<'_>) -> T,
     ) -> T {
         read(&JudgeContext {
@@ -218,7 +253,7 @@ impl<'a> GatherContext<'a> {
                 kubernetes: self.case.kubernetes_version(),
                 etcd: self.case.images.etcd.as_deref(),
             },
-            window: TimeRange::new(self.step_began, window_end),
+            window: TimeRange::new(self.step_began, task_end),
             step_ended: self.step_ended,
             evidence: &self.evidence.borrow(),
         })

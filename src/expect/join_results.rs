@@ -18,7 +18,7 @@ pub(super) const NO_JOIN_ENDED: &str = "no end of a kubeadm join was recorded";
 pub(super) type JoinsByNode<'a> = BTreeMap<&'a str, Vec<&'a KubeadmRun>>;
 
 /// What each failed join has left in etcd's member list, by node, or why that is unknown.
-pub type Residues = BTreeMap<String, Result<Residue, UnknownResidue>>;
+pub(crate) type Residues = BTreeMap<String, Result<Residue, UnknownResidue>>;
 
 /// Why it is unknown what a failed join has left in etcd's member list.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -165,7 +165,7 @@ pub(super) fn judge_residue(residues: &Residues, node: &str, expected: Residue) 
 }
 
 /// Returns one sentence for each failed join: what it has left in etcd, and how to repair that.
-pub fn describe_residues(residues: &Residues) -> impl Iterator<Item = String> {
+pub(crate) fn describe_residues(residues: &Residues) -> impl Iterator<Item = String> {
     residues.iter().map(|(node, residue)| match residue {
         Ok(residue) => format!(
             "kubeadm failed on {node} and left {}",
@@ -181,14 +181,14 @@ pub fn describe_residues(residues: &Residues) -> impl Iterator<Item = String> {
 fn describe_with_repair(residue: Residue) -> &'static str {
     match residue {
         Residue::None => "nothing in etcd",
-        // `kubeadm reset` alone removes no member here (1.36.3): it finds its configuration
-        // through the Node object, which does not exist yet.
+        // In kubeadm 1.36.3, `kubeadm reset` alone removes no member here: it finds its
+        // configuration through the Node object, which does not exist yet.
         Residue::UnnamedLearner => {
             "an unnamed learner: remove it with `etcdctl member remove`, or reset that node and \
              join it again from the same address; until then no other node can join"
         }
-        // `kubeadm reset` alone deletes the learner's data (1.36.3), but etcd would still promote
-        // the learner, because the leader remembers its old progress.
+        // In kubeadm 1.36.3, `kubeadm reset` alone deletes the learner's data, but etcd would
+        // still promote the learner, because the leader remembers its old progress.
         Residue::NamedLearner => {
             "a named learner: run `etcdctl member remove`, and `kubeadm reset` there, as the step \
              `repair` does; until then no other node can join"

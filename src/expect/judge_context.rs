@@ -78,9 +78,11 @@ impl<'a> JudgeContext<'a> {
         }
     }
 
-    /// Returns the context in which the expectation with this key is judged. It is the same as this
-    /// one, except in records from older versions of joinder, where an expectation may have its own
-    /// end of the task's time.
+    /// Returns the context in which the expectation with this key is judged.
+    ///
+    /// Usually all expectations of a task cover the same time (`window`), and this changes nothing.
+    /// But a record from an older version of joinder can have an `Evidence::Window` that gives one
+    /// expectation its own end of that time, which then replaces the common one.
     pub(super) fn for_expectation(mut self, key: ExpectationKey) -> Self {
         let own_end = self.last_evidence(|evidence| match evidence {
             Evidence::Window {

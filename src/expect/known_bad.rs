@@ -75,14 +75,14 @@ pub enum Affected {
     /// They have the bug.
     Yes,
     /// One is the user's own: the run shows whether it has the bug.
-    Perhaps,
+    CustomBuild,
     /// They do not have it.
     No,
 }
 
 /// A task that has failed.
 #[derive(Clone, Copy, Debug)]
-pub struct FailedTask<'a> {
+pub(crate) struct FailedTask<'a> {
     pub name: &'a str,
     /// All that went wrong in it.
     pub failures: &'a [Failure],
@@ -93,7 +93,7 @@ pub struct FailedTask<'a> {
 
 /// How far the entries of `knownBad` explain a failed task.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Explanation {
+pub(crate) struct Explanation {
     /// `Known` if they excuse every failure, `Inconclusive` if that depends on a residue that could not be read, else `Fail`.
     pub verdict: Verdict,
     /// The verdicts on the entries.
@@ -125,11 +125,13 @@ impl BugMatch {
 }
 
 impl FailurePattern {
-    /// Whether this failure of a task is the known bug that the pattern describes: in the same
-    /// task, with the same error, and leaving the same member (`residue`) in etcd, if the pattern
-    /// names one. The answer is `Unknown` if the member list could not be read.
+    /// Whether this failure of a task is the known bug that the pattern describes. It must be in
+    /// the task that the pattern names, and have its error. If the pattern says what the failed join
+    /// leaves in etcd's member list (`residue`), that must match too. The answer is `Unknown` if the
+    /// member list could not be read.
     fn match_failure(&self, failure: &Failure, task: &FailedTask<'_>) -> BugMatch {
-        if task.name != self.step || !self.matches_error(failure, task) {
+        let expected_task_name = &self.step;
+        if task.name != expected_task_name || !self.matches_error(failure, task) {
             return BugMatch::No;
         }
 
@@ -141,9 +143,11 @@ impl FailurePattern {
         }
     }
 
-    /// Whether the failure's text contains the pattern's `error`. A pattern without an `error`
-    /// matches any failure of the task's step. If the step has passed, it matches the failure of
-    /// the task's only expectation instead.
+    /// Whether the failure has the error that this pattern of a known bug describes.
+    ///
+    /// If the pattern has an `error`, the failure's text must contain it. Otherwise the pattern
+    /// stands for the obvious failure of the task: that of its step (the action, such as a join), or,
+    /// if the step has passed and the task has only one expectation, that of the expectation.
     fn matches_error(&self, failure: &Failure, task: &FailedTask<'_>) -> bool {
         if let Some(error) = &self.error
             && !error.trim().is_empty()
@@ -189,10 +193,10 @@ impl FailurePattern {
     }
 
     /// Describes what is expected of the task. A release with the bug is expected to fail in this
-    /// way. The user's own build (`Affected::Perhaps`) is expected not to.
+    /// way. The user's own build is expected not to.
     fn describe(&self, affected: Affected) -> String {
         let mut text = match affected {
-            Affected::Perhaps => format!("task {:?} does not fail", self.step),
+            Affected::CustomBuild => format!("task {:?} does not fail", self.step),
             Affected::Yes | Affected::No => format!("task {:?} fails", self.step),
         };
 
@@ -239,35 +243,53 @@ impl KnownBad {
     pub fn affects(&self, builds: &Builds) -> Affected {
         let kubeadm = builds.kubeadm.is_affected_version(&self.kubeadm);
         let etcd = builds.etcd.is_affected_version(&self.etcd);
-        // `No` overrules `Perhaps`, which overrules `Yes`.
+        // `No` overrules `CustomBuild`, which overrules `Yes`.
         kubeadm.max(etcd)
     }
 
     /// Returns the verdict on this known bug if the task in which it should show has not failed;
-    /// `None` if the bug is about other versions.
-    ///
-    /// For a release that should have the bug (`Affected::Yes`), a pass is a failure, unless the
-    /// entry has `strict: false`. For the user's own build (`Affected::Perhaps`), it is the desired
-    /// result. `is_conclusive` is false if the task itself was inconclusive.
+    /// `None` if the bug is about other versions. `is_conclusive` is false if the task itself was
+    /// inconclusive.
     pub fn judge_pass(&self, builds: &Builds, is_conclusive: bool) -> Option<Judgement> {
         let affected = self.affects(builds);
-        let conclusion = match affected {
-            Affected::No => return None,
-            _ if !is_conclusive => Conclusion::inconclusive(
+        if affected == Affected::No {
+            return None;
+        }
+
+        let conclusion = if !is_conclusive {
+            Conclusion::inconclusive(
                 "the task is inconclusive, so it does not show whether the bug is there",
-            ),
-            Affected::Perhaps if self.strict => {
-                Conclusion::pass("no sign of the bug: this build does not have it")
-            }
-            Affected::Perhaps => Conclusion::pass(
-                "no sign of the bug: this build does not have it, or it did not show this time",
-            ),
-            Affected::Yes if self.strict => Conclusion::fail(
-                "it passed, so this version does not have it; remove the entry, or these versions from it",
-            ),
-            Affected::Yes => Conclusion::pass("it passed, which `strict: false` allows"),
+            )
+        } else if affected == Affected::CustomBuild {
+            self.judge_pass_of_custom_build()
+        } else {
+            self.judge_pass_of_affected_release()
         };
         Some(self.judgement(affected, conclusion))
+    }
+
+    /// Judges a task that has passed with the user's own build, which is the desired result. It only
+    /// proves that the bug is gone if the bug shows in every run (`strict`).
+    fn judge_pass_of_custom_build(&self) -> Conclusion {
+        if self.strict {
+            Conclusion::pass("no sign of the bug: this build does not have it")
+        } else {
+            Conclusion::pass(
+                "no sign of the bug: this build does not have it, or it did not show this time",
+            )
+        }
+    }
+
+    /// Judges a task that has passed with a release that is listed as having this bug. If the bug
+    /// should show in every run (`strict`), the list is wrong, which is a failure.
+    fn judge_pass_of_affected_release(&self) -> Conclusion {
+        if self.strict {
+            Conclusion::fail(
+                "it passed, so this version does not have it; remove the entry, or these versions from it",
+            )
+        } else {
+            Conclusion::pass("it passed, which `strict: false` allows")
+        }
     }
 
     fn judgement(&self, affected: Affected, conclusion: Conclusion) -> Judgement {
@@ -281,7 +303,7 @@ impl KnownBad {
 impl Build {
     /// Whether this build is one of the versions that have a known bug. `affected_versions` has one
     /// constraint for each minor version, such as `1.34`. If it is empty, all builds have the bug.
-    /// The version of the user's own build says nothing, so the answer for it is `Perhaps`.
+    /// The version of the user's own build says nothing, so the answer for it is `CustomBuild`.
     fn is_affected_version(
         &self,
         affected_versions: &BTreeMap<String, VersionConstraint>,
@@ -291,7 +313,7 @@ impl Build {
         }
 
         match self {
-            Self::Custom => Affected::Perhaps,
+            Self::Custom => Affected::CustomBuild,
             Self::Unknown => Affected::No,
             Self::Release(version) => match affected_versions.get(&minor_version(version)) {
                 Some(constraint) if constraint.matches(version) => Affected::Yes,
@@ -313,29 +335,23 @@ impl FailedTask<'_> {
     ///
     /// The task is a known failure only if each of its failures matches a bug that the running
     /// releases are known to have. Nothing is excused in the user's own build.
-    pub fn explain(&self, entries: &[KnownBad], builds: &Builds) -> Explanation {
-        let certain_bugs: Vec<&KnownBad> = entries
+    pub(crate) fn explain(&self, entries: &[KnownBad], builds: &Builds) -> Explanation {
+        let bugs_of_releases: Vec<&KnownBad> = entries
             .iter()
             .filter(|entry| entry.affects(builds) == Affected::Yes)
             .collect();
-
-        // The failure that matches worst decides about the task.
-        let worst_match = self
-            .failures
-            .iter()
-            .map(|failure| self.best_match(&certain_bugs, failure))
-            .max();
-        let verdict = worst_match.unwrap_or(BugMatch::No).verdict();
-        let unexcused: Vec<&Failure> = self
-            .failures
-            .iter()
-            .filter(|failure| self.best_match(&certain_bugs, failure) == BugMatch::No)
-            .collect();
+        let task_verdict = self.verdict_given(&bugs_of_releases);
+        let unexcused = self.failures_unrelated_to(&bugs_of_releases);
 
         let mut judgements = Vec::new();
         for entry in entries {
             let affected = entry.affects(builds);
-            if let Some(conclusion) = self.judge_entry(entry, affected, verdict, &unexcused) {
+            let conclusion = match affected {
+                Affected::Yes => self.judge_bug_of_release(entry, task_verdict, &unexcused),
+                Affected::CustomBuild => self.judge_bug_in_custom_build(entry),
+                Affected::No => None,
+            };
+            if let Some(conclusion) = conclusion {
                 judgements.push(entry.judgement(affected, conclusion));
             }
         }
@@ -344,9 +360,30 @@ impl FailedTask<'_> {
         }
 
         Explanation {
-            verdict,
+            verdict: task_verdict,
             judgements,
         }
+    }
+
+    /// Returns the verdict on this failed task, given that the running releases have these known
+    /// bugs. Each failure is compared with the bug that fits it best, and the failure that is
+    /// explained least well decides.
+    fn verdict_given(&self, bugs: &[&KnownBad]) -> Verdict {
+        // Matches are ordered from `Yes` to `No`, so the greatest is the worst.
+        let worst_match = self
+            .failures
+            .iter()
+            .map(|failure| self.best_match(bugs, failure))
+            .max();
+        worst_match.unwrap_or(BugMatch::No).verdict()
+    }
+
+    /// Returns the task's failures that certainly match no bug among these.
+    fn failures_unrelated_to(&self, bugs: &[&KnownBad]) -> Vec<&Failure> {
+        self.failures
+            .iter()
+            .filter(|failure| self.best_match(bugs, failure) == BugMatch::No)
+            .collect()
     }
 
     /// Whether any of these known bugs accounts for the failure: the best of their matches. `Yes`
@@ -358,44 +395,50 @@ impl FailedTask<'_> {
         results.min().unwrap_or(BugMatch::No)
     }
 
-    /// Judges one known bug against this failed task. Returns `None` if there is nothing to say:
-    /// the bug is about other builds, or it did not show and other bugs explain the task.
+    /// Judges whether this failed task shows a bug (`entry`) that the running release is known to
+    /// have. Returns `None` if it does not, but other known bugs explain the task.
     ///
-    /// `affected` says whether the running builds have the bug, `task_verdict` is the result of all
-    /// known bugs together, and `unexcused` has the failures that none of them explains.
-    fn judge_entry(
+    /// `task_verdict` is the verdict on the task with all known bugs taken into account, and
+    /// `unexcused` has the failures that no known bug explains.
+    fn judge_bug_of_release(
         &self,
         entry: &KnownBad,
-        affected: Affected,
         task_verdict: Verdict,
         unexcused: &[&Failure],
     ) -> Option<Conclusion> {
-        let failures = self.describe_failures(entry);
-        let shows_bug = entry.fails.match_task(self);
+        let failures_text = self.describe_failures(entry);
 
-        let conclusion = match (affected, shows_bug) {
-            // The user's own build is tested for not having the bug.
-            (Affected::Perhaps, BugMatch::Yes) => {
-                Conclusion::fail(format!("this build has the bug: {failures}"))
-            }
-            (Affected::Yes, BugMatch::Yes) if unexcused.is_empty() => Conclusion::new(
+        match entry.fails.match_task(self) {
+            BugMatch::Yes if unexcused.is_empty() => Some(Conclusion::new(
                 Verdict::KnownFailure,
-                format!("this version has the bug: {failures}"),
-            ),
-            (Affected::Yes, BugMatch::Yes) => Conclusion::fail(describe_unexcused(unexcused)),
-            (Affected::Yes, BugMatch::Unknown) => Conclusion::inconclusive(failures),
+                format!("this version has the bug: {failures_text}"),
+            )),
+            BugMatch::Yes => Some(Conclusion::fail(describe_unexcused(unexcused))),
+            BugMatch::Unknown => Some(Conclusion::inconclusive(failures_text)),
             // The task has failed, but in another way than the bug predicts.
-            (Affected::Yes, BugMatch::No) if task_verdict == Verdict::Fail => {
-                Conclusion::fail(failures + self.hint_for_unspecific_entry(entry))
+            BugMatch::No if task_verdict == Verdict::Fail => {
+                let hint = self.hint_for_unspecific_entry(entry);
+                Some(Conclusion::fail(failures_text + hint))
             }
-            _ => return None,
-        };
-        Some(conclusion)
+            BugMatch::No => None,
+        }
     }
 
-    /// If the user's own build (`Affected::Perhaps`) shows known bugs in this task, returns a
-    /// failed verdict that lists the failures that those bugs do not explain. Returns `None` if it
-    /// shows no known bug, or if nothing else has failed.
+    /// Returns a failure if this task shows that the user's own build of kubeadm or etcd has a known
+    /// bug (`entry`), and otherwise `None`. Such a build is tested for not having the bug.
+    fn judge_bug_in_custom_build(&self, entry: &KnownBad) -> Option<Conclusion> {
+        if entry.fails.match_task(self) != BugMatch::Yes {
+            return None;
+        }
+        let failures_text = self.describe_failures(entry);
+        Some(Conclusion::fail(format!(
+            "this build has the bug: {failures_text}"
+        )))
+    }
+
+    /// If the user's own build of kubeadm or etcd shows some of the known bugs (`entries`) in this
+    /// task, returns a failed verdict that lists the failures that those bugs do not explain.
+    /// Returns `None` if it shows no known bug, or if nothing else has failed.
     fn judge_other_failures_of_custom_build(
         &self,
         entries: &[KnownBad],
@@ -403,7 +446,7 @@ impl FailedTask<'_> {
     ) -> Option<Judgement> {
         let shown_bugs: Vec<&KnownBad> = entries
             .iter()
-            .filter(|entry| entry.affects(builds) == Affected::Perhaps)
+            .filter(|entry| entry.affects(builds) == Affected::CustomBuild)
             .filter(|entry| entry.fails.match_task(self) == BugMatch::Yes)
             .collect();
         let unexplained: Vec<&Failure> = self
@@ -487,7 +530,7 @@ fn join_texts<'a>(failures: impl IntoIterator<Item = &'a Failure>) -> String {
 mod tests {
     use super::*;
     use crate::event::{ExpectationKey, NotCollected};
-    use crate::expect::UnknownResidue;
+    use crate::expect::join_results::UnknownResidue;
 
     const BUG: &str = "etcd: can only promote a learner";
 
@@ -552,7 +595,7 @@ mod tests {
             assert_eq!(entry("").affects(&release(version)), affected, "{version}");
         }
         assert_eq!(entry("").affects(&Builds::default()), Affected::No);
-        assert_eq!(entry("").affects(&custom_build()), Affected::Perhaps);
+        assert_eq!(entry("").affects(&custom_build()), Affected::CustomBuild);
     }
 
     #[test]

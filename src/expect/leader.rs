@@ -43,6 +43,14 @@ struct Leadership {
     leader: MemberId,
 }
 
+/// What one voter has said about the leader.
+struct LeadershipReport {
+    voter: MemberId,
+    time: Stamp,
+    leadership: Leadership,
+    event_number: u64,
+}
+
 #[async_trait(?Send)]
 impl Expectation for Leader {
     fn when(&self) -> Option<&When> {
@@ -105,47 +113,64 @@ impl Leader {
         Conclusion::new(verdict, actual).with_evidence(leaderships.into_values().collect())
     }
 
-    /// Returns each pair of leader and term that voters have reported in the covered time, with the
-    /// number of an event that shows it.
-    ///
-    /// With `over: step`, only the reports of members count that were voters before the step,
-    /// because a new member may report old terms.
+    /// Returns each pair of leader and term that etcd's voters have reported in the time that this
+    /// expectation covers, with the number of an event that shows it.
     fn reported_leaderships(&self, context: &JudgeContext<'_>) -> BTreeMap<Leadership, u64> {
         let range = context.covered_range(self.over);
-        let step_start = observed_start_of_step(context);
 
-        let mut leaderships = BTreeMap::new();
-        let mut last_report_before_range = BTreeMap::new();
-        for report in &context.state.leader_reports {
-            let Some(leader) = report.leader else {
-                continue;
-            };
-            let must_be_voter_by = match self.over {
-                TimeScope::Step => step_start,
-                TimeScope::Run => report.time,
-            };
-            let is_from_voter = became_voter_by(context.state, report.reporter, must_be_voter_by);
-            if !is_from_voter || report.time > range.end {
+        let mut event_by_leadership = BTreeMap::new();
+        let mut last_earlier_report_by_voter = BTreeMap::new();
+        for report in self.reports_of_voters(context) {
+            if report.time > range.end {
                 continue;
             }
-
-            let leadership = Leadership {
-                term: report.term,
-                leader,
-            };
-            if report.time < range.start {
-                last_report_before_range.insert(report.reporter, (leadership, report.seq));
+            if report.time >= range.start {
+                event_by_leadership
+                    .entry(report.leadership)
+                    .or_insert(report.event_number);
             } else {
-                leaderships.entry(leadership).or_insert(report.seq);
+                last_earlier_report_by_voter.insert(report.voter, report);
             }
         }
 
         // Only changes are recorded, so a voter's last report before the range is still valid at
         // its start.
-        for (leadership, seq) in last_report_before_range.into_values() {
-            leaderships.entry(leadership).or_insert(seq);
+        for report in last_earlier_report_by_voter.into_values() {
+            event_by_leadership
+                .entry(report.leadership)
+                .or_insert(report.event_number);
         }
-        leaderships
+        event_by_leadership
+    }
+
+    /// Returns all reports of the run in which a voter of etcd has named a leader.
+    ///
+    /// If the expectation only covers the task's step, the member must have been a voter before that
+    /// step, because a new member may report old terms.
+    fn reports_of_voters(&self, context: &JudgeContext<'_>) -> Vec<LeadershipReport> {
+        let step_start = observed_start_of_step(context);
+
+        let mut reports = Vec::new();
+        for report in &context.state.leader_reports {
+            let must_be_voter_by = match self.over {
+                TimeScope::Step => step_start,
+                TimeScope::Run => report.time,
+            };
+            if let Some(leader) = report.leader
+                && became_voter_by(context.state, report.reporter, must_be_voter_by)
+            {
+                reports.push(LeadershipReport {
+                    voter: report.reporter,
+                    time: report.time,
+                    leadership: Leadership {
+                        term: report.term,
+                        leader,
+                    },
+                    event_number: report.seq,
+                });
+            }
+        }
+        reports
     }
 }
 

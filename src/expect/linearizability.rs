@@ -38,6 +38,9 @@ pub(super) enum RegisterState {
 }
 
 impl RegisterState {
+    /// The key does not exist.
+    pub(super) const ABSENT: Self = Self::Holds(None);
+
     /// Returns what the register holds after this call. Returns `None` if the call is impossible
     /// now, because it is a read that has returned another value than the register holds.
     fn after(self, call: Call) -> Option<Self> {
@@ -59,24 +62,26 @@ pub(super) enum OrderSearch {
 }
 
 /// Whether the calls to one key are linearizable in this particular order, which is given as
-/// indexes into `calls`. They are if each read returns the last written value, and no call comes
-/// after one that only began when it had already ended.
+/// indexes into `calls`. `initial` is what the key holds before them.
+///
+/// Two things must hold: each read returns the last written value, and the order respects real
+/// time, so a call that ended before another one began also comes before it.
 pub(super) fn is_valid_order(calls: &[Call], order: &[usize], initial: RegisterState) -> bool {
     let mut state = initial;
-    let mut latest_start = 0;
+    let mut latest_start_so_far = 0;
 
     for &index in order {
         let call = calls[index];
-        let contradicts_real_time = call.latest_effect_time() < latest_start;
-        if contradicts_real_time {
+        if call.ended.is_some_and(|ended| ended < latest_start_so_far) {
             return false;
         }
-        latest_start = latest_start.max(call.began);
+        latest_start_so_far = latest_start_so_far.max(call.began);
 
-        match state.after(call) {
-            Some(next_state) => state = next_state,
-            None => return false,
-        }
+        let Some(next_state) = state.after(call) else {
+            // The call is a read of another value than the key holds.
+            return false;
+        };
+        state = next_state;
     }
     true
 }
@@ -88,78 +93,93 @@ pub(super) fn search_order(calls: &[Call], initial: RegisterState) -> OrderSearc
 
 /// Starts sort first, so that a call that starts when another one ends overlaps with it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum EdgeKind {
+enum BoundaryKind {
     Start,
     End,
 }
 
 /// The start or the end of a call.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct Edge {
+struct Boundary {
     time: u64,
-    kind: EdgeKind,
+    kind: BoundaryKind,
     call_index: usize,
 }
 
-/// Where the two edges of a call are in an [`EdgeList`].
+/// Returns the start and the end of each call, sorted by time. A call that never ended gets an end
+/// after all others.
+fn sorted_boundaries(calls: &[Call]) -> Vec<Boundary> {
+    let mut boundaries = Vec::new();
+    for (call_index, call) in calls.iter().enumerate() {
+        boundaries.push(Boundary {
+            time: call.began,
+            kind: BoundaryKind::Start,
+            call_index,
+        });
+        boundaries.push(Boundary {
+            time: call.latest_effect_time(),
+            kind: BoundaryKind::End,
+            call_index,
+        });
+    }
+    boundaries.sort_unstable();
+    boundaries
+}
+
+/// Where the two boundaries of a call are in a [`BoundaryList`].
 #[derive(Clone, Copy, Default)]
-struct EdgePositions {
+struct BoundaryPositions {
     start: usize,
     end: usize,
 }
 
-/// The edges of the calls that are not ordered yet, by time, as a doubly linked list.
+/// The boundaries of the calls that are not ordered yet, by time, as a doubly linked list.
 ///
-/// Position 0 is the head, positions 1 to `edges.len()` are the edges, and the one after them is the tail.
-struct EdgeList {
-    edges: Vec<Edge>,
+/// Position 0 is the head, positions 1 to `boundaries.len()` are the boundaries, and the one after them is the tail.
+struct BoundaryList {
+    boundaries: Vec<Boundary>,
     next: Vec<usize>,
     previous: Vec<usize>,
-    positions_by_call: Vec<EdgePositions>,
+    positions_by_call: Vec<BoundaryPositions>,
 }
 
-impl EdgeList {
-    /// Builds the doubly linked list of the starts and ends (edges) of all calls, sorted by time.
-    /// The links are positions: 0 is the head, 1 to `edges.len()` are the edges, and the tail
-    /// follows.
+impl BoundaryList {
+    /// Builds the list of the starts and ends of all calls, sorted by time.
+    ///
+    /// It is a doubly linked list whose links are positions: `next[p]` and `previous[p]` are the
+    /// neighbours of position `p`. Position 0 is an empty head, the boundaries follow from 1 on, and
+    /// an empty tail comes last. The head is its own predecessor, and the tail its own successor.
     fn new(calls: &[Call]) -> Self {
-        let mut edges = Vec::new();
-        for (index, call) in calls.iter().enumerate() {
-            edges.push(Edge {
-                time: call.began,
-                kind: EdgeKind::Start,
-                call_index: index,
-            });
-            edges.push(Edge {
-                time: call.latest_effect_time(),
-                kind: EdgeKind::End,
-                call_index: index,
-            });
-        }
-        edges.sort_unstable();
+        let boundaries = sorted_boundaries(calls);
 
-        let mut positions_by_call = vec![EdgePositions::default(); calls.len()];
-        for (position, edge) in (1..).zip(&edges) {
-            match edge.kind {
-                EdgeKind::Start => positions_by_call[edge.call_index].start = position,
-                EdgeKind::End => positions_by_call[edge.call_index].end = position,
+        let mut positions_by_call = vec![BoundaryPositions::default(); calls.len()];
+        for (index, boundary) in boundaries.iter().enumerate() {
+            let positions = &mut positions_by_call[boundary.call_index];
+            match boundary.kind {
+                BoundaryKind::Start => positions.start = index + 1,
+                BoundaryKind::End => positions.end = index + 1,
             }
         }
 
-        let tail = edges.len() + 1;
+        let tail = boundaries.len() + 1;
+        let mut next = Vec::new();
+        let mut previous = Vec::new();
+        for position in 0..=tail {
+            next.push(tail.min(position + 1));
+            previous.push(position.saturating_sub(1));
+        }
+
         Self {
-            edges,
-            next: (0..=tail).map(|position| tail.min(position + 1)).collect(),
-            previous: (0..=tail)
-                .map(|position| position.saturating_sub(1))
-                .collect(),
+            boundaries,
+            next,
+            previous,
             positions_by_call,
         }
     }
 
-    /// Returns the edge at this position of the list; `None` at the tail. Positions count from 1.
-    fn get(&self, position: usize) -> Option<Edge> {
-        self.edges.get(position - 1).copied()
+    /// Returns the boundary at this position of the list; `None` at the tail. Positions count from 1.
+    fn get(&self, position: usize) -> Option<Boundary> {
+        self.boundaries.get(position - 1).copied()
     }
 
     fn first_position(&self) -> usize {
@@ -173,7 +193,7 @@ impl EdgeList {
     /// Unlinks the start and the end of a call from the list. The two keep their own links, so that
     /// [`Self::restore`] can put them back.
     fn remove(&mut self, call_index: usize) {
-        let EdgePositions { start, end } = self.positions_by_call[call_index];
+        let BoundaryPositions { start, end } = self.positions_by_call[call_index];
         for position in [start, end] {
             let previous = self.previous[position];
             let next = self.next[position];
@@ -185,7 +205,7 @@ impl EdgeList {
     /// Links the start and the end of a call into the list again. Calls must be restored in the
     /// reverse order of their removal, because their own links are used.
     fn restore(&mut self, call_index: usize) {
-        let EdgePositions { start, end } = self.positions_by_call[call_index];
+        let BoundaryPositions { start, end } = self.positions_by_call[call_index];
         for position in [end, start] {
             let previous = self.previous[position];
             let next = self.next[position];
@@ -218,10 +238,19 @@ struct PlacedCall {
     state_before: RegisterState,
 }
 
+/// A point at which an order could not be continued.
+#[derive(Default)]
+struct DeadEnd {
+    /// How many calls were in the order.
+    placed_count: usize,
+    /// The call that had to come next, and could not.
+    call_index: usize,
+}
+
 /// Builds an order call by call, and backtracks when it reaches the end of a call that is not in it.
 struct Searcher<'a> {
     calls: &'a [Call],
-    remaining_edges: EdgeList,
+    unplaced: BoundaryList,
     order: Vec<PlacedCall>,
     /// The calls in `order`.
     placed_calls: CallSet,
@@ -237,7 +266,7 @@ impl<'a> Searcher<'a> {
     fn new(calls: &'a [Call], initial: RegisterState) -> Self {
         Self {
             calls,
-            remaining_edges: EdgeList::new(calls),
+            unplaced: BoundaryList::new(calls),
             order: Vec::new(),
             placed_calls: CallSet::with_capacity(calls.len()),
             state: initial,
@@ -247,57 +276,61 @@ impl<'a> Searcher<'a> {
 
     /// Searches for an order in which the calls to one key are linearizable, by backtracking.
     ///
-    /// It walks through the starts and ends (edges) of the calls that are not placed yet, by time.
-    /// A call that has started is a candidate for the next place in the order. Reaching the end of
-    /// an unplaced call means that no candidate has worked, so the last choice is undone.
+    /// It walks by time through the starts and ends of the calls that are not placed in the order
+    /// yet. A call that has started is a candidate for the next place. Reaching the end of an
+    /// unplaced call is a dead end, because no call that starts later may come before it. Then the
+    /// last choice is undone, and the walk continues with the candidate after it.
     fn run(mut self) -> OrderSearch {
-        // For the report: the call at which the longest attempt has failed.
-        let mut longest_attempt = 0;
-        let mut blocking_call_index = 0;
-        let mut position = self.remaining_edges.first_position();
+        // If no order exists, the user is told the call at which the longest attempt has failed.
+        let mut deepest_dead_end = DeadEnd::default();
+        let mut position = self.unplaced.first_position();
 
         for _ in 0..MAX_SEARCH_STEPS {
-            let Some(edge) = self.remaining_edges.get(position) else {
+            let Some(Boundary {
+                kind, call_index, ..
+            }) = self.unplaced.get(position)
+            else {
                 return OrderSearch::Found;
             };
 
-            match edge.kind {
-                EdgeKind::Start => {
-                    position = if self.try_place(edge.call_index) {
-                        self.remaining_edges.first_position()
-                    } else {
-                        self.remaining_edges
-                            .position_after_start_of(edge.call_index)
-                    };
-                    if self.visited.len() > MAX_VISITED_STATES {
-                        return OrderSearch::TooLarge;
-                    }
+            if kind == BoundaryKind::Start {
+                position = if self.try_place(call_index) {
+                    self.unplaced.first_position()
+                } else {
+                    self.unplaced.position_after_start_of(call_index)
+                };
+                if self.visited.len() > MAX_VISITED_STATES {
+                    return OrderSearch::TooLarge;
                 }
-                // Calls that never ended sort last and need not take effect. All others are placed.
-                EdgeKind::End if self.calls[edge.call_index].ended.is_none() => {
-                    return OrderSearch::Found;
-                }
-                EdgeKind::End => {
-                    if self.order.len() >= longest_attempt {
-                        longest_attempt = self.order.len();
-                        blocking_call_index = edge.call_index;
-                    }
-
-                    let Some(undone_call_index) = self.undo_last() else {
-                        return OrderSearch::Stuck(blocking_call_index);
-                    };
-                    position = self
-                        .remaining_edges
-                        .position_after_start_of(undone_call_index);
-                }
+                continue;
             }
+
+            // Calls that never ended sort last and need not take effect. All others are placed.
+            if self.calls[call_index].ended.is_none() {
+                return OrderSearch::Found;
+            }
+
+            let placed_count = self.order.len();
+            if placed_count >= deepest_dead_end.placed_count {
+                deepest_dead_end = DeadEnd {
+                    placed_count,
+                    call_index,
+                };
+            }
+            let Some(undone_call_index) = self.undo_last() else {
+                return OrderSearch::Stuck(deepest_dead_end.call_index);
+            };
+            position = self.unplaced.position_after_start_of(undone_call_index);
         }
         OrderSearch::TooLarge
     }
 
-    /// Tries to make the call with this index the next one in the order that is being built, and
-    /// returns whether it did. It does not if the call is a read of another value than the register
-    /// holds, or if the search has already tried the same set of calls with the same result.
+    /// Tries to append the call with this index to the linearizable order that is being built, and
+    /// returns whether it did.
+    ///
+    /// It does not if the call is a read of another value than the key holds (`state`). Nor does it
+    /// if another order of the same calls has already left the same value in the key (`visited`),
+    /// because that order could not be completed either.
     fn try_place(&mut self, call_index: usize) -> bool {
         let Some(next_state) = self.state.after(self.calls[call_index]) else {
             return false;
@@ -315,7 +348,7 @@ impl<'a> Searcher<'a> {
             state_before: self.state,
         });
         self.state = next_state;
-        self.remaining_edges.remove(call_index);
+        self.unplaced.remove(call_index);
         true
     }
 
@@ -328,7 +361,7 @@ impl<'a> Searcher<'a> {
         } = self.order.pop()?;
         self.state = state_before;
         self.placed_calls.remove(call_index);
-        self.remaining_edges.restore(call_index);
+        self.unplaced.restore(call_index);
         Some(call_index)
     }
 }
@@ -356,7 +389,7 @@ mod tests {
     }
 
     fn search_from_empty(calls: &[Call]) -> OrderSearch {
-        search_order(calls, RegisterState::Holds(None))
+        search_order(calls, RegisterState::ABSENT)
     }
 
     #[test]
@@ -398,18 +431,14 @@ mod tests {
     #[test]
     fn a_given_order_is_checked_for_values_and_times() {
         let calls = [write(1, 0, 9), write(2, 0, 9), read(1, 10, 11)];
-        assert!(is_valid_order(
-            &calls,
-            &[1, 0, 2],
-            RegisterState::Holds(None)
-        ));
+        assert!(is_valid_order(&calls, &[1, 0, 2], RegisterState::ABSENT));
         assert!(
-            !is_valid_order(&calls, &[0, 1, 2], RegisterState::Holds(None)),
+            !is_valid_order(&calls, &[0, 1, 2], RegisterState::ABSENT),
             "it reads what was overwritten"
         );
         let apart = [write(1, 0, 1), write(2, 2, 3), read(1, 4, 5)];
         assert!(
-            !is_valid_order(&apart, &[1, 0, 2], RegisterState::Holds(None)),
+            !is_valid_order(&apart, &[1, 0, 2], RegisterState::ABSENT),
             "the first had ended"
         );
     }
@@ -508,7 +537,7 @@ mod tests {
                 .collect();
 
             let has_order =
-                has_order_by_brute_force(&calls, &mut Vec::new(), RegisterState::Holds(None));
+                has_order_by_brute_force(&calls, &mut Vec::new(), RegisterState::ABSENT);
             assert_eq!(
                 search_from_empty(&calls) == OrderSearch::Found,
                 has_order,

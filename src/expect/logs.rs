@@ -9,7 +9,7 @@ use futures_util::future::join_all;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use self::search::{Search, SearchResult};
+use self::search::{Search, SearchError, SearchResult};
 use super::{
     CheckContext, Component, Conclusion, Expectation, FailedPart, Failure, GatherContext,
     JudgeContext,
@@ -194,15 +194,7 @@ impl LogPatterns {
     fn judge_each_text(&self, component: Component, evidence: &[Evidence]) -> Vec<Conclusion> {
         let mut conclusions = Vec::new();
         for (index, text) in self.texts().enumerate() {
-            // A text can occur twice, because a record replaces different secrets with the same
-            // mask. The searches were made in the order of the texts, so skip those of later
-            // copies.
-            let later_duplicates = self
-                .texts()
-                .skip(index + 1)
-                .filter(|later| *later == text)
-                .count();
-            let matches = LogMatches::from_evidence(evidence, component, text, later_duplicates);
+            let matches = self.find_search(index, text, component, evidence);
 
             let is_required = index < self.some.len();
             let verdict = if is_required {
@@ -214,17 +206,40 @@ impl LogPatterns {
         }
         conclusions
     }
+
+    /// Finds among a task's evidence the result of searching a component's logs for `text`, which is
+    /// at this index among the required and forbidden texts.
+    ///
+    /// The same text can be listed twice, because a record replaces different secrets with the same
+    /// mask. The searches were made in the order of the list, so the last copy of a text has the
+    /// newest result, the copy before it the second newest, and so on.
+    fn find_search(
+        &self,
+        index: usize,
+        text: &str,
+        component: Component,
+        evidence: &[Evidence],
+    ) -> LogMatches {
+        let later_texts = self.texts().skip(index + 1);
+        let later_copies = later_texts.filter(|later| *later == text).count();
+
+        let newest_first = LogMatches::recorded_searches(evidence, component, text);
+        let Some(newest) = newest_first.first() else {
+            return LogMatches::not_searched("nobody searched");
+        };
+        newest_first.get(later_copies).unwrap_or(newest).clone()
+    }
 }
 
 /// Where a text is in the logs of one component.
 #[derive(Clone, Debug, Default)]
 struct LogMatches {
     /// The nodes whose log contains it.
-    nodes: Vec<String>,
+    matching_nodes: Vec<String>,
     /// The logs that could not be read, each with the reason.
     unreadable: Vec<String>,
     /// There was no log to search.
-    never_ran: bool,
+    component_never_ran: bool,
 }
 
 impl LogMatches {
@@ -235,28 +250,49 @@ impl LogMatches {
         }
     }
 
+    /// Combines the results of searching a component's log for a text in each node, which are given
+    /// with the names of the nodes.
+    fn from_node_results(results: Vec<(String, Result<SearchResult, SearchError>)>) -> Self {
+        let component_never_ran = results
+            .iter()
+            .all(|(_, result)| matches!(result, Ok(SearchResult::NeverRan)));
+
+        let mut matching_nodes = Vec::new();
+        let mut unreadable = Vec::new();
+        for (node, result) in results {
+            match result {
+                Ok(SearchResult::Found) => matching_nodes.push(node),
+                Ok(SearchResult::NotFound | SearchResult::NeverRan) => {}
+                Err(error) => unreadable.push(format!("{node}: {error}")),
+            }
+        }
+
+        Self {
+            matching_nodes,
+            unreadable,
+            component_never_ran,
+        }
+    }
+
     /// Converts the result of searching for `text` in a component's logs to the evidence that is
     /// recorded.
     fn into_evidence(self, component: Component, text: &str) -> Evidence {
         Evidence::Log {
             component: component.to_string(),
             text: text.to_owned(),
-            nodes: self.nodes,
+            nodes: self.matching_nodes,
             unreadable: self.unreadable,
-            never_ran: self.never_ran,
+            never_ran: self.component_never_ran,
         }
     }
 
-    /// Finds the result of a search for this text in this component's logs among a task's evidence.
-    ///
-    /// If the text was searched for several times, the newest `searches_to_skip` results are passed
-    /// over. If there are not that many, the newest is used.
-    fn from_evidence(
+    /// Returns the results of all searches for this text in this component's logs that are among a
+    /// task's evidence, the newest first.
+    fn recorded_searches(
         evidence: &[Evidence],
         searched_component: Component,
         searched_text: &str,
-        searches_to_skip: usize,
-    ) -> Self {
+    ) -> Vec<Self> {
         let mut newest_first = Vec::new();
         for item in evidence.iter().rev() {
             if let Evidence::Log {
@@ -270,23 +306,19 @@ impl LogMatches {
                 && text == searched_text
             {
                 newest_first.push(Self {
-                    nodes: nodes.clone(),
+                    matching_nodes: nodes.clone(),
                     unreadable: unreadable.clone(),
-                    never_ran: *never_ran,
+                    component_never_ran: *never_ran,
                 });
             }
         }
-
-        match newest_first.get(searches_to_skip).or(newest_first.first()) {
-            Some(search) => search.clone(),
-            None => Self::not_searched("nobody searched"),
-        }
+        newest_first
     }
 
     /// The verdict on a text that must be in some log. Its absence is only a failure if all logs
     /// could be read.
     fn judge_required(&self) -> Verdict {
-        if !self.nodes.is_empty() {
+        if !self.matching_nodes.is_empty() {
             Verdict::Pass
         } else if self.unreadable.is_empty() {
             Verdict::Fail
@@ -298,9 +330,9 @@ impl LogMatches {
     /// The verdict on a text that must be in no log. Its absence is only a pass if all logs could
     /// be read.
     fn judge_forbidden(&self) -> Verdict {
-        if self.never_ran {
+        if self.component_never_ran {
             Verdict::NotApplicable
-        } else if !self.nodes.is_empty() {
+        } else if !self.matching_nodes.is_empty() {
             Verdict::Fail
         } else if self.unreadable.is_empty() {
             Verdict::Pass
@@ -311,14 +343,14 @@ impl LogMatches {
 
     /// Says on which nodes the text was found, and which logs could not be read.
     fn describe(&self, component: Component, text: &str) -> String {
-        let place = if self.nodes.is_empty() {
+        let place = if self.matching_nodes.is_empty() {
             "no node".to_owned()
         } else {
-            self.nodes.join(" ")
+            self.matching_nodes.join(" ")
         };
         let remark = if !self.unreadable.is_empty() {
             format!(", not read: {}", self.unreadable.join("; "))
-        } else if self.never_ran {
+        } else if self.component_never_ran {
             format!(", because no {component} has run")
         } else {
             String::new()
@@ -327,44 +359,46 @@ impl LogMatches {
     }
 }
 
-/// Searches what kubeadm has printed on each node since the start of the task. A node without a
-/// match counts as unreadable if some of its lines were dropped, or if it has none.
+/// Searches what kubeadm has printed on each node since the start of the task.
 fn search_kubeadm(context: &JudgeContext<'_>, text: &str) -> LogMatches {
-    let task_start = context.window.start;
-    let mut matches = LogMatches {
-        never_ran: true,
-        ..LogMatches::default()
-    };
-
+    let mut results = Vec::new();
     for (name, node) in &context.state.nodes {
-        if !has_run_kubeadm_since(node, task_start) {
-            continue;
-        }
-        matches.never_ran = false;
-
-        let lines: Vec<&String> = node
-            .kubeadm_lines
-            .iter()
-            .filter(|(time, _)| *time >= task_start)
-            .map(|(_, line)| line)
-            .collect();
-        if lines.iter().any(|line| line.contains(text)) {
-            matches.nodes.push(name.clone());
-        } else if node
-            .lines_dropped_until
-            .is_some_and(|dropped| dropped >= task_start)
-        {
-            matches.unreadable.push(format!(
-                "{name}: only its last {} lines were kept",
-                lines.len()
-            ));
-        } else if lines.is_empty() {
-            matches
-                .unreadable
-                .push(format!("{name}: no output was recorded"));
-        }
+        let result = search_kubeadm_on(node, context.window.start, text);
+        results.push((name.clone(), result));
     }
-    matches
+    LogMatches::from_node_results(results)
+}
+
+/// Searches the recorded lines that kubeadm has printed on this node since a time. If the text is
+/// not found and lines are missing, the result is an error, because it may have been in those.
+fn search_kubeadm_on(
+    node: &NodeState,
+    since: Stamp,
+    text: &str,
+) -> Result<SearchResult, SearchError> {
+    if !has_run_kubeadm_since(node, since) {
+        return Ok(SearchResult::NeverRan);
+    }
+
+    let lines: Vec<&String> = node
+        .kubeadm_lines
+        .iter()
+        .filter(|(time, _)| *time >= since)
+        .map(|(_, line)| line)
+        .collect();
+    let were_lines_dropped = node
+        .lines_dropped_until
+        .is_some_and(|last_dropped| last_dropped >= since);
+
+    if lines.iter().any(|line| line.contains(text)) {
+        Ok(SearchResult::Found)
+    } else if were_lines_dropped {
+        Err(SearchError::LinesDropped { kept: lines.len() })
+    } else if lines.is_empty() {
+        Err(SearchError::NoOutput)
+    } else {
+        Ok(SearchResult::NotFound)
+    }
 }
 
 fn has_run_kubeadm_since(node: &NodeState, since: Stamp) -> bool {
@@ -385,6 +419,7 @@ async fn search_nodes(context: &GatherContext<'_>, component: Component, text: &
         let measures = &current.state.measurements;
         measures.nodes_running_before(component.as_str(), context.step_began, MEASURED_WITHIN)
     });
+    // Every node has a kubelet, but only those with an etcd member have the other components.
     let nodes = cluster
         .nodes
         .iter()
@@ -398,22 +433,7 @@ async fn search_nodes(context: &GatherContext<'_>, component: Component, text: &
         };
         (node.name.clone(), search.run_in(node).await)
     });
-
-    let mut matches = LogMatches {
-        never_ran: true,
-        ..LogMatches::default()
-    };
-    for (node, result) in join_all(searches).await {
-        if !matches!(result, Ok(SearchResult::NeverRan)) {
-            matches.never_ran = false;
-        }
-        match result {
-            Ok(SearchResult::Found) => matches.nodes.push(node),
-            Ok(SearchResult::NotFound | SearchResult::NeverRan) => {}
-            Err(error) => matches.unreadable.push(format!("{node}: {error}")),
-        }
-    }
-    matches
+    LogMatches::from_node_results(join_all(searches).await)
 }
 
 #[cfg(test)]
@@ -426,9 +446,9 @@ mod tests {
 
     fn search_of_etcd(text: &str, nodes: &[&str], unreadable: &[&str]) -> Evidence {
         let matches = LogMatches {
-            nodes: strings(nodes),
+            matching_nodes: strings(nodes),
             unreadable: strings(unreadable),
-            never_ran: false,
+            component_never_ran: false,
         };
         matches.into_evidence(Component::Etcd, text)
     }

@@ -89,7 +89,7 @@ impl LostWrites {
             .lost
             .iter()
             .take(MAX_EVIDENCE)
-            .map(|write| write.seq)
+            .map(|write| write.event_number)
             .collect();
         Conclusion::new(verdict, actual).with_evidence(evidence)
     }
@@ -97,7 +97,7 @@ impl LostWrites {
 
 struct LostWrite {
     description: String,
-    seq: u64,
+    event_number: u64,
 }
 
 /// What has become of the acknowledged writes.
@@ -134,7 +134,7 @@ impl WriteTally {
                 } else {
                     self.lost.push(LostWrite {
                         description: format!("{prefix}{}", write.number),
-                        seq: write.seq,
+                        event_number: write.seq,
                     });
                 }
             }
@@ -147,8 +147,9 @@ impl WriteTally {
     fn count_registers(&mut self, history: &ClientHistory, final_read: &FinalRead) {
         for (key, register) in &history.registers {
             let Some(read) = final_read.registers.iter().find(|read| read.key == *key) else {
-                // Keys written through the API server are not read back. Any other should be.
-                if write_ids::is_register(key) {
+                // Keys written through the API server are not read back, so they are not missed.
+                let is_written_directly_to_etcd = write_ids::is_register(key);
+                if is_written_directly_to_etcd {
                     self.unread_registers.push(key.clone());
                 }
                 continue;
@@ -160,12 +161,16 @@ impl WriteTally {
                 continue;
             }
 
-            let anomaly =
-                RegisterWrites::new(history, key, register).check_read(read.value, read.began);
-            if let Some(ReadAnomaly::MissedWrite { value, seq }) = anomaly {
+            let writes = RegisterWrites::new(history, key, register);
+            let anomaly = writes.check_read(read.value, read.began);
+            if let Some(ReadAnomaly::MissedWrite {
+                value,
+                event_number,
+            }) = anomaly
+            {
                 self.lost.push(LostWrite {
                     description: format!("{value} in {key}"),
-                    seq,
+                    event_number,
                 });
             }
         }

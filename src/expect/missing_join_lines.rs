@@ -11,7 +11,7 @@ use crate::sys::clock::Stamp;
 use crate::sys::time_range::TimeRange;
 
 /// kubeadm retries twice a second, so a node that waits this long for an occupied learner slot has been refused.
-const CERTAIN_WAIT: Duration = Duration::from_secs(1);
+const MIN_OVERLAP_FOR_REFUSAL: Duration = Duration::from_secs(1);
 
 /// What kubeadm's output lacks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,9 +57,9 @@ pub(super) fn find_missing_line(
 
     for run in runs {
         // The span `SlotWait` begins when etcd refuses the member because of another learner.
-        if !has_line_for(run, SpanKind::SlotWait)
-            && (run.add_was_refused || had_to_wait_for_other_learner(state, node, run))
-        {
+        let has_refusal_line = has_line_for(run, SpanKind::SlotWait);
+        let was_refused = run.add_was_refused || had_to_wait_for_other_learner(state, node, run);
+        if was_refused && !has_refusal_line {
             return Some(MissingLine::Refusal);
         }
     }
@@ -81,25 +81,32 @@ fn required_spans(state: &ClusterState, node: &str, runs: &[&KubeadmRun]) -> Vec
 
     let has_joined = last_run.passed();
     let is_control_plane = state.nodes.get(node).is_some_and(|node| node.has_member);
-    let was_prepared = runs.iter().any(|run| has_line_for(run, SpanKind::Prepare));
-    let has_new_member =
-        has_joined && member_reached(state, node, MemberMilestone::Announced, first_run.began);
+    let reached_prepare = runs.iter().any(|run| has_line_for(run, SpanKind::Prepare));
+    // A member is "announced" once it is in the member list, and "started" once it has a name.
+    let member_was_added = member_reached(state, node, MemberMilestone::Announced, first_run.began);
     let member_has_started = member_reached(state, node, MemberMilestone::Started, first_run.began);
+    let has_joined_with_member = has_joined && member_was_added;
 
-    let is_required_by_span = [
-        (SpanKind::Discovery, has_joined || was_prepared),
-        (SpanKind::Preflight, has_joined || was_prepared),
-        (SpanKind::Prepare, has_joined),
-        (SpanKind::EtcdStart, has_new_member || member_has_started),
-        (SpanKind::EtcdPublish, has_new_member),
-        (SpanKind::KubeletCertificate, has_joined),
-        (SpanKind::ReadinessFloor, has_joined && is_control_plane),
-    ];
-    is_required_by_span
-        .into_iter()
-        .filter(|(_, is_required)| *is_required)
-        .map(|(span, _)| span)
-        .collect()
+    let mut spans = Vec::new();
+    if has_joined || reached_prepare {
+        spans.extend([SpanKind::Discovery, SpanKind::Preflight]);
+    }
+    if has_joined {
+        spans.push(SpanKind::Prepare);
+    }
+    if has_joined_with_member || member_has_started {
+        spans.push(SpanKind::EtcdStart);
+    }
+    if has_joined_with_member {
+        spans.push(SpanKind::EtcdPublish);
+    }
+    if has_joined {
+        spans.push(SpanKind::KubeletCertificate);
+    }
+    if has_joined && is_control_plane {
+        spans.push(SpanKind::WaitForNodeReady);
+    }
+    spans
 }
 
 /// Whether an etcd member of this node was observed to reach the milestone at the time `since` or
@@ -118,9 +125,9 @@ fn member_reached(
         .any(|observation| observation.time >= since)
 }
 
-/// Whether etcd must have refused this command's member for a while. etcd allows one learner at a
-/// time, so that is the case if another node's member was in the way while the command tried to add
-/// its own.
+/// Whether etcd must have refused for a while to add the member of this `kubeadm join` (`run`).
+/// etcd allows one learner at a time. So that is the case if the time in which kubeadm tried to add
+/// its member overlaps long enough with a time in which another node's member blocked new ones.
 fn had_to_wait_for_other_learner(state: &ClusterState, node: &str, run: &KubeadmRun) -> bool {
     let Some(adding) = time_spent_adding(run) else {
         return false;
@@ -131,29 +138,40 @@ fn had_to_wait_for_other_learner(state: &ClusterState, node: &str, run: &Kubeadm
         .values()
         .filter(|member| !member.is_on_node(node))
         .filter_map(|member| time_blocking_new_members(member, adding.end))
-        .any(|occupied| overlap(occupied, adding) >= CERTAIN_WAIT)
+        .any(|blocking| overlap(blocking, adding) >= MIN_OVERLAP_FOR_REFUSAL)
 }
 
 /// Returns the time in which this `kubeadm join` may have been trying to add its etcd member;
 /// `None` if its output shows neither an attempt nor a success.
 fn time_spent_adding(run: &KubeadmRun) -> Option<TimeRange> {
-    // The span `EtcdStart` begins when kubeadm prints that it has added the member.
-    let member_added = run.span_marks.get(&SpanKind::EtcdStart).copied();
+    // kubeadm's output is divided into spans (timed sections). `EtcdStart` begins with the line
+    // that says that the member was added, and `Prepare` is the section before any attempt.
+    let added_at = start_of_span(run, SpanKind::EtcdStart);
 
-    if let Some(first_attempt) = run.first_add_attempt {
-        let end = member_added.or(run.ended).unwrap_or(first_attempt);
-        return Some(TimeRange::new(first_attempt, end));
+    match (run.first_add_attempt, added_at) {
+        (Some(first_attempt), Some(added_at)) => Some(TimeRange::new(first_attempt, added_at)),
+        (Some(first_attempt), None) => {
+            let gave_up_at = run.ended.unwrap_or(first_attempt);
+            Some(TimeRange::new(first_attempt, gave_up_at))
+        }
+        (None, Some(added_at)) => {
+            let earliest_attempt = start_of_span(run, SpanKind::Prepare).unwrap_or(run.began);
+            Some(TimeRange::new(earliest_attempt, added_at))
+        }
+        (None, None) => None,
     }
-
-    // No attempt was printed, so the first may have been as early as the span `Prepare`.
-    let prepare_began = run.span_marks.get(&SpanKind::Prepare).copied();
-    let start = prepare_began.unwrap_or(run.began);
-    Some(TimeRange::new(start, member_added?))
 }
 
-/// Returns the time in which etcd refused to add any other member because of this one: while it was
-/// a learner, and until the connections to it were 5 s old. If it is still a learner, the time ends
-/// at `now`. Returns `None` if it never was a learner.
+/// Returns when this kubeadm command printed the line that begins the span.
+fn start_of_span(run: &KubeadmRun, span: SpanKind) -> Option<Stamp> {
+    run.span_marks.get(&span).copied()
+}
+
+/// Returns the time in which etcd refused to add any other member because of this one. Returns
+/// `None` if it was never observed as a new learner (`Announced`).
+///
+/// etcd refuses while there is a learner, and also until it has been connected to each voter for
+/// [`MIN_CONNECTION_AGE`]. If the member is still a learner, the time ends at `now`.
 fn time_blocking_new_members(member: &MemberHistory, now: Stamp) -> Option<TimeRange> {
     let announced = member.observation_of(MemberMilestone::Announced)?;
 
@@ -161,7 +179,8 @@ fn time_blocking_new_members(member: &MemberHistory, now: Stamp) -> Option<TimeR
         let started = member
             .observation_of(MemberMilestone::Started)
             .unwrap_or(promoted);
-        promoted.time.max(started.time.after(MIN_CONNECTION_AGE))
+        let connected_long_enough = started.time.after(MIN_CONNECTION_AGE);
+        promoted.time.max(connected_long_enough)
     } else if let Some(removed) = member.observation_of(MemberMilestone::Removed) {
         removed.time
     } else {

@@ -35,12 +35,13 @@ mod time;
 mod write_gap;
 
 pub(crate) use check_context::{CheckContext, StepKind};
-pub use failure::{Assessment, FailedPart, Failure};
+pub(crate) use failure::{Assessment, FailedPart, Failure};
 pub(crate) use gather_context::GatherContext;
-pub use join_results::{Residues, UnknownResidue, describe_residues};
-pub use joins::Joins;
+pub(crate) use join_results::{Residues, describe_residues};
+pub(crate) use joins::Joins;
 pub use judge_context::{JudgeContext, RunningVersions};
-pub use known_bad::{Affected, Build, Builds, FailedTask, KnownBad};
+pub(crate) use known_bad::FailedTask;
+pub use known_bad::{Affected, Build, Builds, KnownBad};
 pub use members::Members;
 pub use nodes::NodesReady;
 

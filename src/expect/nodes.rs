@@ -6,9 +6,10 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
+use super::gather_context::TimedSample;
 use super::{CheckContext, Conclusion, Expectation, GatherContext, JudgeContext, READY_TIMEOUT};
 use crate::event::{Evidence, ExpectationKey, Judgement, NodeReadiness, NotCollected, Operation};
-use crate::sys::clock::{Stamp, human_duration};
+use crate::sys::clock::human_duration;
 use crate::workflow::{Bounds, DurationSpec, When};
 
 /// How many Node objects are Ready.
@@ -82,15 +83,14 @@ impl Expectation for NodesReady {
     /// Asks the API servers until the expected number of nodes is Ready or the time is up.
     /// Publishes the last answer as evidence and, on success, how long the wait took.
     async fn gather(&self, context: &GatherContext<'_>) {
-        let began = Stamp::now();
-        let (answer, waited) = context
-            .sample_until(
+        let TimedSample {
+            value: answer,
+            waited,
+        } = context
+            .timed_sample_until(
                 self.timeout(),
-                async || {
-                    let answer = context.query_readiness().await;
-                    (answer, Stamp::now().since(began))
-                },
-                |(answer, _)| answer.as_ref().is_ok_and(|nodes| self.is_met_by(nodes)),
+                async || context.query_readiness().await,
+                |answer| answer.as_ref().is_ok_and(|nodes| self.is_met_by(nodes)),
             )
             .await;
 

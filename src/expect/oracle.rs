@@ -68,6 +68,20 @@ pub(super) fn check(context: &mut CheckContext<'_, '_>) {
         return;
     };
 
+    check_join_settings(join, context);
+    check_faults(context);
+
+    if let Some(nodes) = &join.nodes
+        && context.selects_only_workers(nodes)
+    {
+        context
+            .report("the oracle only predicts joins of control planes, but only workers join here");
+    }
+}
+
+/// Reports each setting of the `join` step for which the oracle, which predicts how joins end, has
+/// no rules.
+fn check_join_settings(join: &Join, context: &mut CheckContext<'_, '_>) {
     let unsupported_settings = [
         ("order: staged", join.order == Order::Staged),
         ("inFlight", join.in_flight.is_some()),
@@ -81,7 +95,12 @@ pub(super) fn check(context: &mut CheckContext<'_, '_>) {
             ));
         }
     }
+}
 
+/// Reports faults that may begin during the joins: those of this task, and those of earlier tasks
+/// that wait for a trigger. The oracle predicts how joins end from the state before them, so it
+/// cannot take such faults into account.
+fn check_faults(context: &mut CheckContext<'_, '_>) {
     if !context.faults.is_empty() {
         context.report_with_help(
             "the oracle cannot predict the effect of the task's faults",
@@ -100,13 +119,6 @@ pub(super) fn check(context: &mut CheckContext<'_, '_>) {
         );
         context.report_with_help(mistake, "start the fault without `on`, or `heal` it before");
     }
-
-    if let Some(nodes) = &join.nodes
-        && context.selects_only_workers(nodes)
-    {
-        context
-            .report("the oracle only predicts joins of control planes, but only workers join here");
-    }
 }
 
 /// Whether the fault is started by something that happens, such as a line of kubeadm's output, and
@@ -115,9 +127,11 @@ fn waits_for_trigger(fault: &Fault) -> bool {
     !matches!(fault.on.cause, None | Some(TriggerCause::After(_)))
 }
 
-/// Predicts how the step's joins will end, and tells the user. Returns as evidence the state of the
-/// cluster that the prediction follows from, so that it can be repeated from a record, or why there
-/// is no prediction.
+/// Predicts how the step's joins will end, and tells the user.
+///
+/// Returns the inputs of the prediction as evidence: the joining nodes, and the state of the
+/// cluster before the joins. With those, it can be computed again from the record of the run. If
+/// nothing can be predicted, the evidence has the reason instead.
 pub(super) async fn prepare(join: &Join, case: &CaseContext) -> Evidence {
     match predict_joins(join, case).await {
         Ok(prediction) => {
@@ -235,14 +249,14 @@ fn kubeadm_timeouts(cluster: &Cluster) -> JoinTimeouts {
 /// prediction is computed again from the state that was recorded before the step. Inconclusive if
 /// nothing could be predicted.
 pub(super) fn judge(context: &JudgeContext<'_>) -> Judgement {
-    let recorded_state = context.last_evidence(|evidence| match evidence {
+    let recorded_inputs = context.last_evidence(|evidence| match evidence {
         Evidence::Prediction {
             nodes,
             preconditions,
         } => Some((nodes, preconditions)),
         _ => None,
     });
-    let (nodes, preconditions) = match recorded_state {
+    let (nodes, preconditions) = match recorded_inputs {
         Some((nodes, Ok(preconditions))) => (nodes, preconditions),
         Some((_, Err(reason))) => return judgement_without_prediction(reason),
         None => return judgement_without_prediction("it was not asked"),
@@ -250,7 +264,8 @@ pub(super) fn judge(context: &JudgeContext<'_>) -> Judgement {
 
     match predict(nodes.clone(), preconditions.clone()) {
         Ok(prediction) => {
-            let expected = format!("{DESCRIPTION} of {}: {prediction}", prediction.before);
+            let state_before = &prediction.before;
+            let expected = format!("{DESCRIPTION} of {state_before}: {prediction}");
             compare_with_prediction(&prediction, context)
                 .into_judgement(ExpectationKey::Joins, expected)
         }
@@ -335,21 +350,24 @@ fn judge_predicted_nodes(
 /// Judges the failed joins of nodes that the prediction is not about, such as workers. Their
 /// failure is only acceptable if etcd has no quorum.
 fn judge_other_nodes(prediction: &Prediction, joins: &JoinsByNode<'_>) -> Vec<Conclusion> {
-    // A predicted failure always says what it leaves in the member list, unless there is no quorum.
-    let lacks_quorum = prediction
-        .failure
-        .as_ref()
-        .is_some_and(|failure| failure.residue.is_none());
+    let may_fail = predicts_no_quorum(prediction);
 
     let mut conclusions = Vec::new();
     for (node, runs) in joins {
         let is_predicted = prediction.nodes.iter().any(|predicted| predicted == node);
         if !is_predicted && let Some(failed_run) = first_failed(runs) {
             let error = failed_run.failure().unwrap_or_default();
-            conclusions.push(Conclusion::pass_if(lacks_quorum, error).with_subject(node));
+            conclusions.push(Conclusion::pass_if(may_fail, error).with_subject(node));
         }
     }
     conclusions
+}
+
+/// Whether the prediction is that joins fail because etcd has no quorum. Only such a failure does
+/// not say what it leaves in the member list (`residue`), because the list cannot be read then.
+fn predicts_no_quorum(prediction: &Prediction) -> bool {
+    let failure = prediction.failure.as_ref();
+    failure.is_some_and(|failure| failure.residue.is_none())
 }
 
 /// Judges whether one node's join commands (`runs`) have ended as predicted: with success or with
@@ -359,20 +377,21 @@ fn judge_join(prediction: &Prediction, runs: &[&KubeadmRun], was_busy: bool) -> 
     let took: Duration = runs.iter().map(|run| run.duration).sum();
 
     let Some(failed_run) = first_failed(runs) else {
-        let expected_time = DurationRange::new(prediction.took.min, prediction.took.max);
-        return judge_time("joined", took, expected_time, was_busy);
+        let time_until_success = DurationRange::new(prediction.took.min, prediction.took.max);
+        return judge_time("joined", took, time_until_success, was_busy);
     };
     if is_result_unrecorded(failed_run) {
         return Conclusion::inconclusive("its result was not recorded");
     }
 
     let error = failed_run.failure().unwrap_or_default();
-    match &prediction.failure {
-        Some(predicted) if predicted.texts.iter().any(|text| error.contains(text)) => {
-            let expected_time = DurationRange::new(predicted.took.min, predicted.took.max);
-            judge_time(&error, took, expected_time, was_busy)
-        }
-        _ => Conclusion::fail(format!("{error}, in {}", human_duration(took))),
+    if let Some(predicted) = &prediction.failure
+        && predicted.texts.iter().any(|text| error.contains(text))
+    {
+        let time_until_failure = DurationRange::new(predicted.took.min, predicted.took.max);
+        judge_time(&error, took, time_until_failure, was_busy)
+    } else {
+        Conclusion::fail(format!("{error}, in {}", human_duration(took)))
     }
 }
 

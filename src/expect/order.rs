@@ -34,13 +34,13 @@ const MILESTONES: [(&str, Milestone); 12] = [
     ("started", Milestone::Member(MemberMilestone::Started)),
     (
         "peer-active",
-        Milestone::Member(MemberMilestone::PeerActive),
+        Milestone::Member(MemberMilestone::ConnectedToVoters),
     ),
     ("caught-up", Milestone::Member(MemberMilestone::CaughtUp)),
     ("promoted", Milestone::Member(MemberMilestone::Promoted)),
     (
         "gate-passed",
-        Milestone::Member(MemberMilestone::GatePassed),
+        Milestone::Member(MemberMilestone::ConnectionsOldEnough),
     ),
     ("removed", Milestone::Member(MemberMilestone::Removed)),
     (
@@ -255,8 +255,9 @@ fn observations_of_members(
         .collect()
 }
 
-/// Returns each time at which this node reached the milestone, with how much earlier that may
-/// really have happened.
+/// Returns each time at which this node was observed to reach the milestone, such as becoming
+/// Ready. Each comes with how much earlier that may really have happened (`uncertainty`), and with
+/// the number of the event that shows it (`seq`).
 fn observations_of_node(
     context: &JudgeContext<'_>,
     node: &str,
@@ -308,16 +309,17 @@ fn earliest_mono(observation: Observation) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::event::MemberId;
-    use crate::expect::fixture::{assert_judgement, at_ms, between_ms, judge_first};
-    use crate::state::{ClusterState, MemberHistory, ReachedMilestone};
+    use crate::event::{Event, MemberId, Notice};
+    use crate::expect::fixture::{apply_event, assert_judgement, at_ms, between_ms, judge_first};
+    use crate::state::{ClusterState, MemberHistory};
 
-    fn ready_at(ms: u64, seq: u64) -> ReachedMilestone {
-        ReachedMilestone {
-            milestone: NodeMilestone::Ready,
-            time: at_ms(ms),
-            seq,
-        }
+    fn record_cp3_ready(state: &mut ClusterState, ms: u64, seq: u64) {
+        let event = Event::Noticed {
+            node: "joinder-control-plane-3".into(),
+            observed_at: at_ms(ms),
+            notice: Notice::NodeReady,
+        };
+        apply_event(state, seq, at_ms(ms), event);
     }
 
     /// An observation of something that may have happened up to 100 ms earlier.
@@ -347,12 +349,9 @@ mod tests {
         }
 
         let mut state = ClusterState::default();
+        record_cp3_ready(&mut state, 1, 1);
+        record_cp3_ready(&mut state, 19_000, 9);
         state.members = [(MemberId(2), second), (MemberId(3), third)].into();
-        let node = state
-            .nodes
-            .entry("joinder-control-plane-3".into())
-            .or_default();
-        node.milestones = vec![ready_at(1, 1), ready_at(19_000, 9)];
 
         let moments = ["cp2 promoted", "cp3 announced", "cp3 ready"]
             .map(|text| text.parse().expect("a moment"));

@@ -8,6 +8,7 @@ use serde::Deserialize;
 use thiserror::Error;
 
 use super::duration_verdict::{Machine, judge_duration};
+use super::gather_context::TimedSample;
 use super::{CheckContext, Conclusion, Expectation, GatherContext, JudgeContext};
 use crate::agent::AgentError;
 use crate::cluster::ApiError;
@@ -15,7 +16,7 @@ use crate::cluster::deployment::{APPLY_SCRIPT, REMOVE_SCRIPT};
 use crate::cluster::node::path;
 use crate::event::{Evidence, ExpectationKey, Judgement, NotCollected};
 use crate::step::StepError;
-use crate::sys::clock::{Stamp, human_duration};
+use crate::sys::clock::human_duration;
 use crate::sys::time_range::DurationRange;
 use crate::workflow::{Bounds, DurationSpec, When};
 
@@ -78,33 +79,38 @@ impl Progress {
                 self.judge_time(context, waited, actual)
             }
             Err(error) => {
-                // Judge it as having taken longer than the timeout, which `--patience` extends.
-                // That is a failure, or inconclusive on a busy machine.
-                let timeout = context.state.scale_timeout(self.timeout());
-                let just_too_long = timeout + Duration::from_millis(1);
                 let actual = format!("not available after {}: {error}", human_duration(waited));
-                self.judge_time(context, waited.max(just_too_long), actual)
+                // It counts as too slow even if the wait was cut short. That is a failure, or
+                // inconclusive on a busy machine.
+                let took = waited.max(self.just_over_timeout(context));
+                self.judge_time(context, took, actual)
             }
         }
     }
 
-    /// Compares the time that the Deployment took with the timeout. Too long a time is only
-    /// inconclusive if the machine was busy (`noise`). `actual` is the text of the verdict.
+    /// Returns a time that just exceeds the timeout, after that was multiplied by `--patience`.
+    fn just_over_timeout(&self, context: &JudgeContext<'_>) -> Duration {
+        context.state.extend_for_slow_machine(self.timeout()) + Duration::from_millis(1)
+    }
+
+    /// Passes if the test Deployment `took` no longer than the timeout to become available. A longer
+    /// time fails, unless there are signs of an overloaded machine, such as a slow disk: then it is
+    /// inconclusive. `actual` tells the user what happened.
     fn judge_time(&self, context: &JudgeContext<'_>, took: Duration, actual: String) -> Conclusion {
         let bounds = Bounds {
             equals: None,
             min: None,
             max: Some(DurationSpec(self.timeout())),
         };
-        let noise = context.noise();
+        let overload = context.noise();
 
         let verdict = judge_duration(
             context.state,
             &bounds,
             DurationRange::exactly(took),
-            Machine::from_noise(noise.as_ref()),
+            Machine::from_noise(overload.as_ref()),
         );
-        Conclusion::new(verdict, actual).mention_busy_machine(noise.as_ref())
+        Conclusion::new(verdict, actual).mention_busy_machine(overload.as_ref())
     }
 }
 
@@ -140,17 +146,15 @@ impl Expectation for Progress {
         // A new name for each task, because an existing Deployment would be available immediately.
         let deployment = format!("progress-{}", context.task_index);
 
-        let began = Stamp::now();
-        let (result, waited) = context
-            .sample_until(
+        let create_and_wait = [APPLY_SCRIPT, WAIT_UNTIL_AVAILABLE];
+        let TimedSample {
+            value: result,
+            waited,
+        } = context
+            .timed_sample_until(
                 self.timeout(),
-                async || {
-                    let result =
-                        run_scripts(context, &[APPLY_SCRIPT, WAIT_UNTIL_AVAILABLE], &deployment)
-                            .await;
-                    (result, Stamp::now().since(began))
-                },
-                |(result, _)| result.is_ok(),
+                async || run_scripts(context, &create_and_wait, &deployment).await,
+                Result::is_ok,
             )
             .await;
 

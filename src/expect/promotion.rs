@@ -81,11 +81,23 @@ impl Promotion {
                 .with_evidence(vec![start.seq]);
         };
 
-        // The member list is sampled, so the duration is only known as a range. Missed samples
-        // already widen that range, so only a slow disk counts as a busy machine here.
+        self.judge_time_between(start, promoted, context, noise)
+    }
+
+    /// Compares the time from a learner's `start` until it was `promoted` with the bounds. The
+    /// member list is sampled, so that time is only known as a range. `noise` has the signs that
+    /// the machine was overloaded, if it was.
+    fn judge_time_between(
+        &self,
+        start: Observation,
+        promoted: Observation,
+        context: &JudgeContext<'_>,
+        noise: Option<&Noise>,
+    ) -> Conclusion {
         let possible_range = possible_duration(start, promoted);
-        let had_slow_disk = noise.is_some_and(|noise| noise.slow_disk);
-        let machine = if had_slow_disk {
+
+        // Missed samples already widen the range, so only a slow disk counts as a busy machine.
+        let machine = if noise.is_some_and(|noise| noise.slow_disk) {
             Machine::Busy
         } else {
             Machine::Quiet

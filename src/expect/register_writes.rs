@@ -12,7 +12,7 @@ pub(super) enum ReadAnomaly {
     /// It returned an older value, or none, although this write had been acknowledged.
     MissedWrite {
         value: u64,
-        seq: u64,
+        event_number: u64,
     },
     NeverWritten,
 }
@@ -42,31 +42,16 @@ impl<'a> RegisterWrites<'a> {
         key: &'a str,
         register: &'a RegisterHistory,
     ) -> Self {
-        let mut by_value = BTreeMap::new();
-        let mut newest_over_time = Vec::new();
-        for write in register
+        let writes: Vec<&RegisterCall> = register
             .calls
             .iter()
             .filter(|call| call.kind == CallKind::Write)
-        {
+            .collect();
+
+        let mut by_value = BTreeMap::new();
+        for &write in &writes {
             if let Some(value) = write.value {
                 by_value.insert(value, write);
-            }
-            if let Some(ended) = write.ended {
-                newest_over_time.push(NewestWrite {
-                    until: ended,
-                    write,
-                });
-            }
-        }
-
-        // Each entry is to hold the write that started last among those acknowledged so far. That
-        // is the previous entry's write if a slow write was acknowledged after a later one.
-        newest_over_time.sort_by_key(|newest| newest.until);
-        for index in 1..newest_over_time.len() {
-            let previous = newest_over_time[index - 1].write;
-            if previous.began > newest_over_time[index].write.began {
-                newest_over_time[index].write = previous;
             }
         }
 
@@ -74,7 +59,7 @@ impl<'a> RegisterWrites<'a> {
             history,
             key,
             by_value,
-            newest_over_time,
+            newest_over_time: newest_write_over_time(&writes),
             has_dropped_calls: register.dropped_until.is_some(),
         }
     }
@@ -93,28 +78,27 @@ impl<'a> RegisterWrites<'a> {
         };
 
         let Some(write_of_value) = self.by_value.get(&value) else {
-            // The write may have been dropped from the history, or its client may have been lost
-            // before it could report it.
-            let may_be_unrecorded = self.has_dropped_calls
-                || self
-                    .history
-                    .earliest_unreported_write(self.key, value)
-                    .is_some();
-            return if may_be_unrecorded {
-                None
-            } else {
-                Some(ReadAnomaly::NeverWritten)
-            };
+            if self.may_have_unrecorded_write(value) {
+                return None;
+            }
+            return Some(ReadAnomaly::NeverWritten);
         };
 
+        // Of two writes that overlap in time, either may have taken effect last.
         if let Some(newest_write) = newest_write
-            && write_of_value
-                .ended
-                .is_some_and(|ended| ended < newest_write.began)
+            && let Some(value_acknowledged_at) = write_of_value.ended
+            && value_acknowledged_at < newest_write.began
         {
             return Some(ReadAnomaly::missed(newest_write));
         }
         None
+    }
+
+    /// Whether this value may have been written although the history has no such write: old calls
+    /// were dropped, or a client was stopped before it could report the write.
+    fn may_have_unrecorded_write(&self, value: u64) -> bool {
+        let unreported_write = self.history.earliest_unreported_write(self.key, value);
+        self.has_dropped_calls || unreported_write.is_some()
     }
 
     /// Of the writes that were acknowledged before this time, the one that started last.
@@ -128,11 +112,37 @@ impl<'a> RegisterWrites<'a> {
     }
 }
 
+/// Returns an entry for each time at which one of these writes to a key was acknowledged, in the
+/// order of those times. Each has the write that started last among all acknowledged until then.
+/// That is not always the one just acknowledged: a slow write can be overtaken by a later one.
+fn newest_write_over_time<'a>(writes: &[&'a RegisterCall]) -> Vec<NewestWrite<'a>> {
+    let mut acknowledgements = Vec::new();
+    for &write in writes {
+        if let Some(acknowledged_at) = write.ended {
+            acknowledgements.push((acknowledged_at, write));
+        }
+    }
+    acknowledgements.sort_by_key(|(acknowledged_at, _)| *acknowledged_at);
+
+    let mut entries: Vec<NewestWrite<'a>> = Vec::new();
+    for (acknowledged_at, write) in acknowledgements {
+        let started_last = match entries.last() {
+            Some(previous) if previous.write.began > write.began => previous.write,
+            _ => write,
+        };
+        entries.push(NewestWrite {
+            until: acknowledged_at,
+            write: started_last,
+        });
+    }
+    entries
+}
+
 impl ReadAnomaly {
     fn missed(write: &RegisterCall) -> Self {
         Self::MissedWrite {
             value: write.value.unwrap_or(0),
-            seq: write.seq,
+            event_number: write.seq,
         }
     }
 }

@@ -142,30 +142,19 @@ impl Expectation for Resources {
 }
 
 impl Amounts {
-    /// Returns the measures for which the workflow gives bounds, each with its bounds. Some are
-    /// sizes and some are durations, so they are returned as trait objects.
+    /// Returns the measures for which the workflow gives bounds, each with its bounds. Some bounds
+    /// are sizes and some are durations, so they are returned as trait objects.
     fn by_measure(&self) -> impl Iterator<Item = (Measure, &dyn AnyAmount)> {
-        let measures = [
-            (Measure::Rss, self.rss.as_ref().map(as_any_amount)),
-            (
-                Measure::WorkingSet,
-                self.working_set.as_ref().map(as_any_amount),
-            ),
-            (Measure::PeakMemory, self.peak.as_ref().map(as_any_amount)),
-            (Measure::Cpu, self.cpu_seconds.as_ref().map(as_any_amount)),
-            (
-                Measure::PeerBytes,
-                self.peer_bytes.as_ref().map(as_any_amount),
-            ),
-            (Measure::DbSize, self.db_size.as_ref().map(as_any_amount)),
-            (
-                Measure::FsyncP99,
-                self.fsync_p99.as_ref().map(as_any_amount),
-            ),
+        let entries = [
+            entry_if_given(Measure::Rss, self.rss.as_ref()),
+            entry_if_given(Measure::WorkingSet, self.working_set.as_ref()),
+            entry_if_given(Measure::PeakMemory, self.peak.as_ref()),
+            entry_if_given(Measure::Cpu, self.cpu_seconds.as_ref()),
+            entry_if_given(Measure::PeerBytes, self.peer_bytes.as_ref()),
+            entry_if_given(Measure::DbSize, self.db_size.as_ref()),
+            entry_if_given(Measure::FsyncP99, self.fsync_p99.as_ref()),
         ];
-        measures
-            .into_iter()
-            .filter_map(|(measure, amount)| Some((measure, amount?)))
+        entries.into_iter().flatten()
     }
 
     /// Reports mistakes in the bounds for one component: none at all, invalid ones, a ratio for a
@@ -181,11 +170,13 @@ impl Amounts {
 
         for (measure, amount) in self.by_measure() {
             let key = key_of(measure);
-            let mut at_measure = context.at_key(key);
-            amount.check(&mut at_measure);
+            let mut measure_context = context.at_key(key);
+            amount.check(&mut measure_context);
 
+            // `ratioTo` compares with the value before the task. A counter, such as CPU time, is
+            // only the increase during the task.
             if amount.is_relative() && measure.is_counter() {
-                at_measure.at_key("ratioTo").report(format!(
+                measure_context.at_key("ratioTo").report(format!(
                     "`{key}` is counted during the task, so there is no earlier value"
                 ));
             }
@@ -195,7 +186,7 @@ impl Amounts {
                 Measure::PeerBytes | Measure::DbSize | Measure::FsyncP99
             );
             if is_etcd_metric && component != Component::Etcd {
-                at_measure.report(format!("only etcd has `{key}`"));
+                measure_context.report(format!("only etcd has `{key}`"));
             }
         }
     }
@@ -209,8 +200,13 @@ impl Amounts {
     }
 }
 
-fn as_any_amount<T: Unit>(amount: &Amount<T>) -> &dyn AnyAmount {
-    amount
+/// Pairs a measure with its bounds as a trait object, if the workflow gives any.
+fn entry_if_given<T: Unit>(
+    measure: Measure,
+    bounds: Option<&Amount<T>>,
+) -> Option<(Measure, &dyn AnyAmount)> {
+    let bounds: &dyn AnyAmount = bounds?;
+    Some((measure, bounds))
 }
 
 /// The key of a measure in workflows.

@@ -162,33 +162,30 @@ impl<'a> ReadAudit<'a> {
     /// began.
     fn check_revisions(&mut self) {
         // Calls that go directly to etcd and calls through the API server are checked separately,
-        // because their revisions cannot be compared.
+        // because their revisions cannot be compared. The key shows which way a call went.
         let (direct, through_api): (Vec<_>, Vec<_>) = answers_with_revision(self.history)
             .into_iter()
-            .partition(|answer| write_ids::is_register(answer.key));
+            .partition(RevisionAnswer::is_directly_from_etcd);
 
         self.check_revisions_among(&direct);
         self.check_revisions_among(&through_api);
     }
 
-    /// Records an anomaly for each read whose revision is lower than that of a call that had ended
-    /// before the read began. `answers` must be sorted by their end times.
+    /// Records an anomaly for each read whose etcd revision is lower than that of a call that had
+    /// ended before the read began, unless that read already has one. `answers` must be sorted by
+    /// their end times.
     fn check_revisions_among(&mut self, answers: &[RevisionAnswer<'_>]) {
-        // Item `i` is the call with the highest revision among the answers up to `i`.
-        let highest_so_far = highest_revision_so_far(answers);
+        let highest_revisions = HighestRevisions::new(answers);
 
-        for &RevisionAnswer { key, call, .. } in answers {
-            if !self.is_read_in_range(call) {
-                continue;
-            }
-
-            let ended_before_count = answers.partition_point(|answer| answer.ended < call.began);
-            if let Some(highest_before) = highest_so_far[..ended_before_count].last()
-                && highest_before.revision > call.revision
+        for answer in answers {
+            let read = answer.call;
+            if self.is_read_in_range(read)
+                && let Some(earlier_call) = highest_revisions.call_before(read.began)
+                && earlier_call.revision > read.revision
             {
                 self.anomalies
-                    .entry(call.seq)
-                    .or_insert_with(|| Anomaly::older_revision(key, call, highest_before));
+                    .entry(read.seq)
+                    .or_insert_with(|| Anomaly::older_revision(answer.key, read, earlier_call));
             }
         }
     }
@@ -222,14 +219,7 @@ impl<'a> ReadAudit<'a> {
             .map(to_linearizability_call)
             .chain(unreported_writes)
             .collect();
-
-        // The key is only known to be absent at first if no earlier call is left out.
-        let covers_entire_run = register.dropped_until.is_none() && self.range.start.mono == 0;
-        let initial_state = if covers_entire_run {
-            RegisterState::Holds(None)
-        } else {
-            RegisterState::Unknown
-        };
+        let initial_state = self.initial_state(register);
 
         // Usually the order of etcd's revisions is a valid one, which saves the search.
         if !has_unreported_writes
@@ -250,16 +240,33 @@ impl<'a> ReadAudit<'a> {
             )),
             OrderSearch::Stuck(call_index) => {
                 // A stale read that another check has found must not count twice.
-                let key_has_anomaly = register
-                    .calls
-                    .iter()
-                    .any(|call| self.anomalies.contains_key(&call.seq));
-                if !key_has_anomaly && let Some(call) = recorded_calls.get(call_index) {
-                    self.anomalies
-                        .insert(call.seq, Anomaly::no_order(key, call, all_calls.len()));
+                if !self.has_anomaly(register)
+                    && let Some(call) = recorded_calls.get(call_index)
+                {
+                    let anomaly = Anomaly::no_order(key, call, all_calls.len());
+                    self.anomalies.insert(call.seq, anomaly);
                 }
             }
         }
+    }
+
+    /// Returns what a test key holds at the start of the checked time range. It is only known not
+    /// to exist if the range begins with the run, and no old calls to the key were dropped.
+    fn initial_state(&self, register: &RegisterHistory) -> RegisterState {
+        // A range that covers the whole run starts at zero on the monotonic clock.
+        let begins_with_run = self.range.start.mono == 0;
+        if begins_with_run && register.dropped_until.is_none() {
+            RegisterState::ABSENT
+        } else {
+            RegisterState::Unknown
+        }
+    }
+
+    fn has_anomaly(&self, register: &RegisterHistory) -> bool {
+        register
+            .calls
+            .iter()
+            .any(|call| self.anomalies.contains_key(&call.seq))
     }
 
     /// Returns the calls to one key that overlap with the time range. A write without an end, whose
@@ -279,9 +286,10 @@ impl<'a> ReadAudit<'a> {
         calls
     }
 
-    /// Reconstructs the writes to a key that are missing in its history because their client was
-    /// lost, but whose values one of `calls` has read. Each begins at the earliest possible time,
-    /// and has no end.
+    /// Reconstructs the writes to a test key that are missing in its history (`register`), although
+    /// one of `calls` has read their values. That happens when a test client is stopped while a
+    /// write is in flight. Each such write is taken to begin at the earliest possible time, and has
+    /// no end, because it may have taken effect at any later time.
     fn unreported_writes(
         &self,
         key: &str,
@@ -341,13 +349,16 @@ impl Anomaly {
     /// Describes a read that has returned an overwritten value, or one that was never written.
     fn wrong_value(key: &str, read: &RegisterCall, kind: &ReadAnomaly) -> Self {
         match *kind {
-            ReadAnomaly::MissedWrite { value, seq } => Self {
+            ReadAnomaly::MissedWrite {
+                value,
+                event_number,
+            } => Self {
                 description: format!(
                     "{} {} from {key} though {value} was written before",
                     read.client,
                     describe_call(read)
                 ),
-                evidence: vec![seq, read.seq],
+                evidence: vec![event_number, read.seq],
             },
             ReadAnomaly::NeverWritten => Self {
                 description: format!(
@@ -400,6 +411,13 @@ struct RevisionAnswer<'a> {
     ended: Stamp,
 }
 
+impl RevisionAnswer<'_> {
+    /// Whether the call went to etcd itself, and not through the API server.
+    fn is_directly_from_etcd(&self) -> bool {
+        write_ids::is_register(self.key)
+    }
+}
+
 /// Returns the calls to all test keys that have ended and reported a revision, sorted by their end
 /// times. A call without a revision has the value 0.
 fn answers_with_revision(history: &ClientHistory) -> Vec<RevisionAnswer<'_>> {
@@ -417,20 +435,35 @@ fn answers_with_revision(history: &ClientHistory) -> Vec<RevisionAnswer<'_>> {
     answers
 }
 
-/// Returns a running maximum: item `i` is the call with the highest revision among the answers up
-/// to and including `i`. Of calls with the same revision, the one with the later event wins.
-fn highest_revision_so_far<'a>(answers: &[RevisionAnswer<'a>]) -> Vec<&'a RegisterCall> {
-    let mut newest_so_far: Vec<&RegisterCall> = Vec::new();
-    for &RevisionAnswer { call, .. } in answers {
-        let newest = match newest_so_far.last() {
-            Some(&earlier) if (earlier.revision, earlier.seq) > (call.revision, call.seq) => {
-                earlier
+/// For each time at which a call ended, the call with the highest revision until then.
+struct HighestRevisions<'a> {
+    /// Sorted by time.
+    by_end_time: Vec<(Stamp, &'a RegisterCall)>,
+}
+
+impl<'a> HighestRevisions<'a> {
+    /// Notes, for the end time of each answer, the call with the highest etcd revision among all
+    /// answers until then. Of calls with the same revision, the one with the higher event number
+    /// (`seq`) counts. `answers` must be sorted by their end times.
+    fn new(answers: &[RevisionAnswer<'a>]) -> Self {
+        let mut by_end_time: Vec<(Stamp, &RegisterCall)> = Vec::new();
+        for &RevisionAnswer { call, ended, .. } in answers {
+            let mut highest = call;
+            if let Some(&(_, previous)) = by_end_time.last()
+                && (previous.revision, previous.seq) > (call.revision, call.seq)
+            {
+                highest = previous;
             }
-            _ => call,
-        };
-        newest_so_far.push(newest);
+            by_end_time.push((ended, highest));
+        }
+        Self { by_end_time }
     }
-    newest_so_far
+
+    /// Of the calls that ended before this time, returns the one with the highest revision.
+    fn call_before(&self, time: Stamp) -> Option<&'a RegisterCall> {
+        let count = self.by_end_time.partition_point(|(ended, _)| *ended < time);
+        self.by_end_time[..count].last().map(|(_, call)| *call)
+    }
 }
 
 fn values_read_by(calls: &[&RegisterCall]) -> BTreeSet<u64> {

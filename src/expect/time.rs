@@ -196,9 +196,11 @@ impl TimeJudge<'_> {
         Conclusion::combine(parts, ", ").mention_busy_machine(self.noise.as_ref())
     }
 
-    /// Judges the time that one node's join commands (`runs`) have spent in spans (timed sections)
-    /// of one kind. The spans are found by lines of kubeadm's output, so the result is inconclusive
-    /// if such a line is missing.
+    /// Compares with the bounds how long one node's `kubeadm join` commands (`runs`) have spent in
+    /// spans (timed sections, such as the preflight checks) of one kind.
+    ///
+    /// A span begins with a certain line of kubeadm's output. If such a line is missing, the times of
+    /// all spans are unreliable, so the result is inconclusive.
     fn judge_join(
         &self,
         node: &str,
@@ -211,7 +213,8 @@ impl TimeJudge<'_> {
         };
 
         // The time of the whole join does not depend on kubeadm's lines.
-        if kind != SpanKind::Join
+        let is_whole_join = kind == SpanKind::Join;
+        if !is_whole_join
             && let Some(missing_line) = find_missing_line(self.context.state, node, runs)
         {
             return Conclusion::inconclusive(format!("{node}: {missing_line}"));

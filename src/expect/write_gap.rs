@@ -55,9 +55,9 @@ impl WriteGap {
     fn bounds_by_kind(&self) -> Vec<(GapKind, Bounds<DurationSpec>)> {
         let kinds = [
             (GapKind::Ordinary, self.ordinary_bounds()),
-            (GapKind::OneToTwo, self.one_to_two),
-            (GapKind::WhileDown, self.while_down),
-            (GapKind::ThroughApi, self.through_api),
+            (GapKind::AtSecondVoterPromotion, self.one_to_two),
+            (GapKind::WithoutQuorum, self.while_down),
+            (GapKind::ThroughApiServer, self.through_api),
         ];
         kinds
             .into_iter()
@@ -111,9 +111,9 @@ impl Expectation for WriteGap {
         for (kind, bounds) in self.bounds_by_kind() {
             parts.push(match kind {
                 GapKind::Ordinary => bounds.to_string(),
-                GapKind::OneToTwo => format!("from one voter to two {bounds}"),
-                GapKind::WhileDown => format!("without quorum {bounds}"),
-                GapKind::ThroughApi => format!("through the API server {bounds}"),
+                GapKind::AtSecondVoterPromotion => format!("from one voter to two {bounds}"),
+                GapKind::WithoutQuorum => format!("without quorum {bounds}"),
+                GapKind::ThroughApiServer => format!("through the API server {bounds}"),
             });
         }
         format!("{}{}", parts.join(", "), self.over.description_suffix())
@@ -122,17 +122,17 @@ impl Expectation for WriteGap {
     /// Returns one verdict for each kind of gap between acknowledged writes that has bounds.
     fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {
         let range = context.covered_range(self.over);
-        let has_one_to_two_bounds = self.one_to_two.is_some();
-        let gap_judge = GapJudge::new(context.state, range, has_one_to_two_bounds);
+        let has_bounds_for_second_voter = self.one_to_two.is_some();
+        let gap_judge = GapJudge::new(context.state, range, has_bounds_for_second_voter);
 
         let key = ExpectationKey::WriteGap;
         let mut judgements = Vec::new();
         for (kind, bounds) in self.bounds_by_kind() {
             let name = match kind {
                 GapKind::Ordinary => CheckId::from(key),
-                GapKind::OneToTwo => CheckId::expectation_of(key, "oneToTwo"),
-                GapKind::WhileDown => CheckId::expectation_of(key, "whileDown"),
-                GapKind::ThroughApi => CheckId::expectation_of(key, "throughApi"),
+                GapKind::AtSecondVoterPromotion => CheckId::expectation_of(key, "oneToTwo"),
+                GapKind::WithoutQuorum => CheckId::expectation_of(key, "whileDown"),
+                GapKind::ThroughApiServer => CheckId::expectation_of(key, "throughApi"),
             };
             let conclusion = gap_judge.judge(kind, bounds);
             judgements.push(conclusion.into_judgement(name, bounds.to_string()));

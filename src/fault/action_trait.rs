@@ -75,7 +75,7 @@ macro_rules! faults {
                 }
             }
 
-            pub(in crate::fault) fn inner(&self) -> &dyn super::action_trait::FaultAction {
+            pub(in crate::fault) fn implementation(&self) -> &dyn super::action_trait::FaultAction {
                 match self {
                     $(Self::$kind(action) => action,)*
                 }

@@ -20,7 +20,7 @@ use crate::cluster::{Cluster, member_list};
 use crate::event::{CheckId, Judgement, Verdict};
 use crate::state::Bus;
 use crate::sys::wait::timeout;
-use crate::workflow::Selector;
+use crate::workflow::{DurationSpec, Selector};
 
 /// For all faults of a task, including the restart of killed nodes.
 const HEAL_TIMEOUT: Duration = Duration::from_mins(4);
@@ -92,7 +92,7 @@ impl FaultManager {
     /// Arms the faults of a task before its step starts: each gets a background task that waits for its trigger, injects it, and heals it.
     ///
     /// Faults that concern kubeadm's calls to etcd need a proxy in the control planes. With `watch_calls`, proxies are started even if no
-    /// fault needs them, to record those calls. `hard_stop` gives up the healing.
+    /// fault needs them, to record those calls. `hard_stop`, the second Ctrl-C, gives up the healing.
     ///
     /// # Errors
     /// If a selector selects nothing, or a proxy does not start; then no fault is active.
@@ -105,24 +105,14 @@ impl FaultManager {
         events: &Bus,
         hard_stop: &CancellationToken,
     ) -> Result<ArmedFaults, ArmError> {
-        let (verdict_sender, verdicts) = mpsc::unbounded_channel();
-        let run_end = CancellationToken::new();
-        let mut armed = ArmedFaults {
-            context: SharedContext::new(
-                task_index,
-                cluster.clone(),
-                events.clone(),
-                hard_stop.clone(),
-            ),
-            all_proxies: self.proxies.clone(),
-            proxies: BTreeMap::new(),
-            lifecycles: JoinSet::new(),
-            fault_count: faults.len(),
-            verdicts,
-            step_end: run_end.child_token(),
-            run_end,
-            lasts_until_run_end: faults.iter().any(|fault| fault.until == Until::RunEnd),
-        };
+        let context = SharedContext::new(
+            task_index,
+            cluster.clone(),
+            events.clone(),
+            hard_stop.clone(),
+        );
+        let (verdict_sender, verdict_receiver) = mpsc::unbounded_channel();
+        let mut armed = ArmedFaults::new(context, self.proxies.clone(), faults, verdict_receiver);
 
         if !faults.is_empty() {
             armed.report_health("before").await;
@@ -154,6 +144,12 @@ impl FaultManager {
             task_name: task_name.to_owned(),
         };
         self.lasting.lock().await.push(fault);
+    }
+
+    /// Keeps the faults of a step until [`Self::heal_remaining`] is called at the end of the run.
+    async fn keep_until_run_end(&self, armed: ArmedFaults) {
+        let faults = LastingFaults::UntilRunEnd(armed);
+        self.lasting.lock().await.push(faults);
     }
 
     /// Heals the fault with this ID that an earlier `fault` task has left active, and returns its verdict. Returns `None` if there is no such
@@ -202,6 +198,31 @@ impl FaultManager {
 }
 
 impl ArmedFaults {
+    /// Creates the state for the faults of one task, with nothing started yet. `all_proxies` has the proxies between kubeadm and etcd that
+    /// all tasks share, and `verdicts` will receive one verdict from each fault.
+    fn new(
+        context: SharedContext,
+        all_proxies: Proxies,
+        faults: &[Fault],
+        verdicts: mpsc::UnboundedReceiver<Judgement>,
+    ) -> Self {
+        // the end of the run also ends the step
+        let run_end = CancellationToken::new();
+        let step_end = run_end.child_token();
+
+        Self {
+            context,
+            all_proxies,
+            proxies: BTreeMap::new(),
+            lifecycles: JoinSet::new(),
+            fault_count: faults.len(),
+            verdicts,
+            step_end,
+            run_end,
+            lasts_until_run_end: faults.iter().any(|fault| fault.until == Until::RunEnd),
+        }
+    }
+
     /// Sets up the trigger of each fault. With `watch_calls`, also starts a proxy on every control plane, to record kubeadm's calls to etcd.
     async fn prepare_faults(
         &mut self,
@@ -221,37 +242,16 @@ impl ArmedFaults {
         Ok(lifecycles)
     }
 
-    /// Sets up what triggers a fault, before the step starts, so that nothing is missed: a delay, a rule in the proxies between kubeadm and
-    /// etcd, or a subscription to events. Returns the fault, ready to wait for that trigger.
+    /// Sets up the trigger of a fault before the step starts, so that nothing is missed. Returns the fault's life cycle, which waits for that
+    /// trigger once it is run.
     async fn prepare_fault(
         &mut self,
         fault: &Fault,
         verdict_sender: &mpsc::UnboundedSender<Judgement>,
     ) -> Result<Lifecycle, ArmError> {
         let context = self.context.for_fault(&fault.id);
-        // `None` stands for all nodes
-        let trigger_nodes = select_trigger_nodes(&context, fault.on.node.as_ref()).await?;
-        let called_nodes = select_trigger_nodes(&context, fault.on.endpoint.as_ref()).await?;
-
         let (call_sender, disturbed_calls) = mpsc::unbounded_channel();
-        let mut proxies = Vec::new();
-        let trigger = match &fault.on.cause {
-            None => PendingTrigger::Delay(Duration::ZERO),
-            Some(TriggerCause::After(delay)) => PendingTrigger::Delay(delay.0),
-            Some(TriggerCause::Call(method)) => {
-                let rule = proxy_rule(fault, &context, *method, &called_nodes.unwrap_or_default());
-                proxies = self.start_proxies(trigger_nodes.as_deref()).await?;
-                add_rule_to_proxies(&proxies, &rule, &call_sender).await?;
-                PendingTrigger::Call
-            }
-            Some(cause @ (TriggerCause::Event(_) | TriggerCause::Phase(_))) => {
-                let names = trigger_nodes.as_deref().map(node_names);
-                PendingTrigger::Event {
-                    queue: self.context.events.subscribe(),
-                    counter: EventCounter::new(cause.clone(), names, fault.on.occurrence()),
-                }
-            }
-        };
+        let (trigger, proxies) = self.prepare_trigger(fault, &context, &call_sender).await?;
 
         Ok(Lifecycle {
             fault: fault.clone(),
@@ -263,6 +263,41 @@ impl ArmedFaults {
             run_end: self.run_end.clone(),
             verdict_sender: verdict_sender.clone(),
         })
+    }
+
+    /// Sets up what a fault's `on` waits for: a delay, a subscription to events, or a call of kubeadm to etcd.
+    ///
+    /// For a call, the proxies between kubeadm and etcd get a rule, and report each matching call to `call_sender`. Those proxies are
+    /// returned with the trigger; for other triggers, the list is empty.
+    async fn prepare_trigger(
+        &mut self,
+        fault: &Fault,
+        context: &FaultContext,
+        call_sender: &mpsc::UnboundedSender<Occurrence>,
+    ) -> Result<(PendingTrigger, Vec<Arc<Proxy>>), ArmError> {
+        // the nodes on which the trigger must occur, and those whose etcd must be called; `None` stands for all nodes
+        let trigger_nodes = select_trigger_nodes(context, fault.on.node.as_ref()).await?;
+        let called_nodes = select_trigger_nodes(context, fault.on.endpoint.as_ref()).await?;
+
+        let mut proxies = Vec::new();
+        let trigger = match &fault.on.cause {
+            None => PendingTrigger::Delay(Duration::ZERO),
+            Some(TriggerCause::After(DurationSpec(delay))) => PendingTrigger::Delay(*delay),
+            Some(TriggerCause::Call(method)) => {
+                let rule = proxy_rule(fault, context, *method, &called_nodes.unwrap_or_default());
+                proxies = self.start_proxies(trigger_nodes.as_deref()).await?;
+                add_rule_to_proxies(&proxies, &rule, call_sender).await?;
+                PendingTrigger::Call
+            }
+            Some(cause @ (TriggerCause::Event(_) | TriggerCause::Phase(_))) => {
+                let names = trigger_nodes.as_deref().map(node_names);
+                PendingTrigger::Event {
+                    queue: self.context.events.subscribe(),
+                    counter: EventCounter::new(cause.clone(), names, fault.on.occurrence()),
+                }
+            }
+        };
+        Ok((trigger, proxies))
     }
 
     /// Makes sure that this task has a proxy between kubeadm and etcd on each control plane among `nodes`, or on all control planes for
@@ -342,11 +377,7 @@ impl ArmedFaults {
         judgements.sort_by_cached_key(|judgement| judgement.name.to_string());
 
         if self.lasts_until_run_end {
-            manager
-                .lasting
-                .lock()
-                .await
-                .push(LastingFaults::UntilRunEnd(self));
+            manager.keep_until_run_end(self).await;
             return judgements;
         }
 
@@ -469,21 +500,22 @@ async fn select_trigger_nodes(
 }
 
 /// The rule that tells the proxies what to do with kubeadm's calls of `method`, for a fault that such a call triggers. It applies to calls
-/// to the etcd members on `called_nodes`, or to any member if that is empty.
+/// to the etcd members on `called_nodes`, or to any member if that is empty. It begins with the `nth` such call, and affects `times` calls.
 fn proxy_rule(
     fault: &Fault,
     context: &FaultContext,
     method: EtcdMethod,
     called_nodes: &[Arc<Node>],
 ) -> CallFault {
-    // For a fault that does something else than disturb the call, the proxy holds the call until that fault is injected.
-    let hold = CallDisturbance {
-        action: CallAction::Hold {
-            stage: fault.on.at.unwrap_or(CallStage::Request),
-        },
+    // Some faults disturb the call itself. For any other, the proxy holds that one call until the fault is injected, either before etcd
+    // sees the request or after it has answered.
+    let stage = fault.on.at.unwrap_or(CallStage::Request);
+    let hold_one_call = CallDisturbance {
+        action: CallAction::Hold { stage },
         times: 1,
     };
-    let disturbance = fault.action.inner().call_disturbance().unwrap_or(hold);
+    let own_disturbance = fault.action.implementation().call_disturbance();
+    let disturbance = own_disturbance.unwrap_or(hold_one_call);
 
     CallFault {
         key: context.key(),

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use super::workflow_keys::Trigger;
-use super::{EtcdMethod, Fault, TriggerCause, Until};
+use super::{EtcdMethod, Fault, Target, TriggerCause, Until};
 use crate::cluster::node::Role;
 use crate::cluster::{EmptySelection, NumberedNode, Topology, check_selector};
 use crate::workflow::{DurationSpec, Findings, KeyPath, Selector};
@@ -181,7 +181,7 @@ impl FaultChecker<'_> {
             findings.report(path, "`node` and `nth` have no effect with `after`");
         }
 
-        let disturbs_calls = fault.action.inner().call_disturbance().is_some();
+        let disturbs_calls = fault.action.implementation().call_disturbance().is_some();
         if disturbs_calls && (!is_call || trigger.at.is_some()) {
             let message = format!(
                 "`{}` is triggered by a `call`, without `at`",
@@ -199,7 +199,7 @@ impl FaultChecker<'_> {
         do_path: &KeyPath,
         findings: &mut Findings<'_>,
     ) {
-        let action = fault.action.inner();
+        let action = fault.action.implementation();
         if self.topology.is_etcd_only() && !action.works_without_shell() {
             let help = "use `pause` with `what: node`, or a task with `member: {stop: …}`";
             findings.report_with_help(
@@ -239,39 +239,77 @@ impl FaultChecker<'_> {
         action.check(&context, findings);
     }
 
-    /// Explains why this trigger cannot occur during a step in which kubeadm does what `activity` says. Returns `None` if it may occur.
+    /// Explains why a fault's trigger cannot occur during a step. Returns `None` if it may occur. `step_key` names the step, such as `join`,
+    /// and `activity` says what kubeadm does in it.
     fn reason_never_triggered(
         &self,
         trigger: &Trigger,
         step_key: &str,
         activity: &StepActivity,
     ) -> Option<String> {
-        let Some(cause) = &trigger.cause else {
-            return Some("`on` has no call, event, phase or after".into());
-        };
-        let selector = trigger.node.as_ref();
-        let is_on_workers = self.selects_only_workers(selector)
-            || self.selects_only_workers(trigger.endpoint.as_ref());
+        match &trigger.cause {
+            None => Some("`on` has no call, event, phase or after".into()),
+            Some(TriggerCause::After(_)) => None,
+            Some(TriggerCause::Event(_)) => self.reason_no_member(trigger),
+            Some(TriggerCause::Call(method)) => {
+                self.reason_never_called(*method, trigger, step_key, activity)
+            }
+            Some(TriggerCause::Phase(_)) => self.reason_no_phase(trigger, step_key, activity),
+        }
+    }
 
-        match cause {
-            TriggerCause::Call(method) if !activity.calls.contains(method) => Some(format!(
+    /// Explains why a trigger that needs an etcd member cannot occur, if it is limited to workers.
+    fn reason_no_member(&self, trigger: &Trigger) -> Option<String> {
+        let is_on_workers = self.selects_only_workers(trigger.node.as_ref())
+            || self.selects_only_workers(trigger.endpoint.as_ref());
+        is_on_workers.then(|| "workers have no etcd member".into())
+    }
+
+    /// Explains why kubeadm will not call this method of etcd on the trigger's nodes during a step. Returns `None` if it may. `step_key` names
+    /// the step, and `activity` says what kubeadm does in it.
+    fn reason_never_called(
+        &self,
+        method: EtcdMethod,
+        trigger: &Trigger,
+        step_key: &str,
+        activity: &StepActivity,
+    ) -> Option<String> {
+        if !activity.calls.contains(&method) {
+            return Some(format!(
                 "kubeadm does not call {} in `{step_key}`",
                 method.as_str()
-            )),
-            TriggerCause::Call(_) | TriggerCause::Event(_) if is_on_workers => {
-                Some("workers have no etcd member".into())
-            }
-            TriggerCause::Call(_) if self.never_calls_etcd_on(selector, activity) => Some(format!(
-                "no kubeadm that calls etcd runs on these nodes in this `{step_key}`"
-            )),
-            TriggerCause::Phase(_) if !activity.phases => Some(format!(
-                "phases of kubeadm are not reported during `{step_key}`"
-            )),
-            TriggerCause::Phase(_) if self.never_runs_kubeadm_on(selector, activity) => Some(
-                format!("kubeadm does not run on these nodes in this `{step_key}`"),
-            ),
-            _ => None,
+            ));
         }
+        if let Some(reason) = self.reason_no_member(trigger) {
+            return Some(reason);
+        }
+        if self.never_calls_etcd_on(trigger.node.as_ref(), activity) {
+            return Some(format!(
+                "no kubeadm that calls etcd runs on these nodes in this `{step_key}`"
+            ));
+        }
+        None
+    }
+
+    /// Explains why no phase of kubeadm will be reported on the trigger's nodes during a step. Returns `None` if one may be. `step_key` names
+    /// the step, and `activity` says what kubeadm does in it.
+    fn reason_no_phase(
+        &self,
+        trigger: &Trigger,
+        step_key: &str,
+        activity: &StepActivity,
+    ) -> Option<String> {
+        if !activity.phases {
+            return Some(format!(
+                "phases of kubeadm are not reported during `{step_key}`"
+            ));
+        }
+        if self.never_runs_kubeadm_on(trigger.node.as_ref(), activity) {
+            return Some(format!(
+                "kubeadm does not run on these nodes in this `{step_key}`"
+            ));
+        }
+        None
     }
 
     /// Whether it is certain that kubeadm calls etcd on none of the selected nodes during the step. It only does so on control planes.
@@ -307,16 +345,18 @@ impl FaultChecker<'_> {
         self.topology.select(selector?).certain_nodes()
     }
 
-    /// Whether one of two faults would hide the effect of the other: both disturb the same occurrence of the same call to etcd, or both
-    /// affect the same thing at the same time.
+    /// Whether one of two faults would hide the effect of the other.
+    ///
+    /// A fault can disturb a range of kubeadm's calls to etcd, such as the second to fourth `MemberAdd`. Two such faults conflict if they are
+    /// about the same calls and their ranges overlap. Any others conflict if they affect the same thing at the same time.
     fn hide_each_other(&self, a: &Fault, b: &Fault) -> bool {
-        match (disturbed_occurrences(a), disturbed_occurrences(b)) {
-            (Some(calls_a), Some(calls_b)) => {
-                let occurrences_overlap =
-                    calls_a.start < calls_b.end && calls_b.start < calls_a.end;
-                occurrences_overlap && self.wait_for_same_calls(&a.on, &b.on)
-            }
-            _ => self.affect_same_target(a, b),
+        if let Some(range_a) = disturbed_occurrences(a)
+            && let Some(range_b) = disturbed_occurrences(b)
+        {
+            let ranges_overlap = range_a.start < range_b.end && range_b.start < range_a.end;
+            ranges_overlap && self.wait_for_same_calls(&a.on, &b.on)
+        } else {
+            self.affect_same_target(a, b)
         }
     }
 
@@ -331,22 +371,25 @@ impl FaultChecker<'_> {
     /// That is the case if they have the same trigger, or if both effects last until they are healed and neither fault is certain to end
     /// before the other begins.
     fn affect_same_target(&self, a: &Fault, b: &Fault) -> bool {
+        // `on` is a fault's trigger. One without a cause waits for nothing, so it does not count as a shared trigger.
         let have_same_trigger = a.on == b.on && a.on.cause.is_some();
         let are_consecutive = ends_before(a, b) || ends_before(b, a);
 
-        for target_a in a.action.inner().targets() {
-            for target_b in b.action.inner().targets() {
+        for target_a in a.action.implementation().targets() {
+            for target_b in b.action.implementation().targets() {
                 let are_both_lasting = target_a.lasts_until_healed && target_b.lasts_until_healed;
                 let are_simultaneous = have_same_trigger || (are_both_lasting && !are_consecutive);
-                if are_simultaneous
-                    && target_a.shares_resource_with(&target_b)
-                    && self.selectors_overlap(&target_a.nodes, &target_b.nodes)
-                {
+                if are_simultaneous && self.targets_overlap(&target_a, &target_b) {
                     return true;
                 }
             }
         }
         false
+    }
+
+    /// Whether two targets are the same process, file or network link on at least one common node.
+    fn targets_overlap(&self, a: &Target, b: &Target) -> bool {
+        a.shares_resource_with(b) && self.selectors_overlap(&a.nodes, &b.nodes)
     }
 
     /// A missing selector stands for all nodes.
@@ -376,7 +419,7 @@ fn check_id(id: &str, path: &KeyPath, findings: &mut Findings<'_>) {
 
 /// Reports an `until` that has no effect because the fault has nothing to undo, or that would end the fault at once.
 fn check_until(fault: &Fault, path: &KeyPath, findings: &mut Findings<'_>) {
-    if fault.until != Until::StepEnd && !fault.action.inner().needs_healing() {
+    if fault.until != Until::StepEnd && !fault.action.implementation().needs_healing() {
         findings.report_with_help(
             path,
             "this has no effect: nothing is undone when the fault ends",
@@ -390,7 +433,7 @@ fn check_until(fault: &Fault, path: &KeyPath, findings: &mut Findings<'_>) {
 
 /// Which occurrences of its call a fault disturbs, counted from 1; `None` if it does not disturb calls.
 fn disturbed_occurrences(fault: &Fault) -> Option<Range<u32>> {
-    let disturbance = fault.action.inner().call_disturbance()?;
+    let disturbance = fault.action.implementation().call_disturbance()?;
     let first = fault.on.occurrence();
     Some(first..first.saturating_add(disturbance.times))
 }

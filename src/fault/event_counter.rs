@@ -133,12 +133,13 @@ impl EventCounter {
         }
     }
 
-    /// Remembers the current leader, and returns an event if it is another member than at the last call. The first leader that is observed
-    /// is no change.
+    /// Remembers etcd's current leader, and returns an event if it is another member than at the last call. Returns `None` if it is the same,
+    /// if no leader is known, or if it is the first leader that is observed.
     fn detect_leader_change(&mut self, cluster: &ClusterState) -> Option<MatchingEvent> {
         let leader = latest_leader(cluster)?;
-        let previous_leader = self.last_leader.replace(leader)?;
-        if leader == previous_leader {
+        let previous_leader = self.last_leader.replace(leader);
+        let has_changed = previous_leader.is_some_and(|previous| previous != leader);
+        if !has_changed {
             return None;
         }
 

@@ -102,7 +102,12 @@ impl Lifecycle {
             return;
         };
 
-        let is_injected_by_proxies = self.fault.action.inner().call_disturbance().is_some();
+        let is_injected_by_proxies = self
+            .fault
+            .action
+            .implementation()
+            .call_disturbance()
+            .is_some();
         if is_injected_by_proxies {
             self.follow_disturbed_calls(occurrence).await;
         } else {
@@ -127,8 +132,11 @@ impl Lifecycle {
         self.send_verdict(Verdict::Fail, outcome, proxy_errors.as_ref());
     }
 
-    /// Follows a fault that the proxies inject themselves, by disturbing kubeadm's calls to etcd, from the first such call to the fault's
-    /// end. Each disturbed call is a proof that the fault took effect, so the verdict is a pass unless the healing fails.
+    /// Follows a fault that disturbs kubeadm's calls to etcd, from the first such call to the fault's end. The proxies between kubeadm and
+    /// etcd inject it themselves, so this only collects their reports, and removes their rules at the end, which heals the fault.
+    ///
+    /// Each disturbed call is a proof that the fault took effect, so the verdict is a pass unless the healing fails. It is sent after the
+    /// healing, or at the end of the step if the fault lasts longer than that.
     async fn follow_disturbed_calls(&mut self, first_call: Occurrence) {
         self.report_first_disturbed_call(&first_call);
 
@@ -182,7 +190,13 @@ impl Lifecycle {
     async fn inject_prove_and_heal(&self, trigger: &Occurrence) {
         let calling_node = trigger.calling_node.as_deref();
         let began = Stamp::now();
-        let injection = self.fault.action.inner().inject(&self.context).await;
+        // on success, this is a guard that can prove and undo the fault
+        let injection = self
+            .fault
+            .action
+            .implementation()
+            .inject(&self.context)
+            .await;
         // If a call to etcd has triggered the fault, a proxy has held it until now. Removing the rule lets it continue.
         let proxy_errors = self.remove_proxy_rules().await.err();
 
@@ -195,7 +209,22 @@ impl Lifecycle {
         };
         self.report_injection(guard.as_ref(), trigger, began);
 
-        let (verdict, outcome) = match self.prove_during_step(guard.as_ref(), calling_node).await {
+        let proof = self.prove_during_step(guard.as_ref(), calling_node).await;
+        self.heal_and_send_verdict(guard.as_ref(), proof, proxy_errors)
+            .await;
+    }
+
+    /// Heals an injected fault through its `guard`, and sends its verdict: a pass with a `proof` that it took effect, and inconclusive without
+    /// one. A fault that lasts until the end of the run gets its verdict first, and is healed then.
+    ///
+    /// `proxy_errors` are from removing the fault's rules from the proxies between kubeadm and etcd. They count as a failed healing.
+    async fn heal_and_send_verdict(
+        &self,
+        guard: &dyn Guard,
+        proof: Option<String>,
+        proxy_errors: Option<NodeErrors>,
+    ) {
+        let (verdict, outcome) = match proof {
             Some(proof) => (Verdict::Pass, proof),
             None => (
                 Verdict::Inconclusive,
@@ -259,7 +288,7 @@ impl Lifecycle {
     /// network.
     fn report_injection(&self, guard: &dyn Guard, trigger: &Occurrence, began: Stamp) {
         let outage = guard.outage();
-        let targets = self.fault.action.inner().targets();
+        let targets = self.fault.action.implementation().targets();
         let status = FaultStatus::Triggered {
             trigger: trigger.description.clone(),
             began,

@@ -33,7 +33,8 @@ use scripts::{ScriptFailure, Scripts};
 use target::Target;
 use workflow_keys::Until;
 
-pub use armed::{ArmedFaults, FaultManager, FinalHealing, TaskVerdict};
+pub use armed::FaultManager;
+pub(crate) use armed::{ArmedFaults, TaskVerdict};
 pub(crate) use checker::{FaultChecker, StepActivity};
-pub use fault_errors::ArmError;
-pub use workflow_keys::{EtcdMethod, Fault, TriggerCause};
+pub(crate) use fault_errors::ArmError;
+pub(crate) use workflow_keys::{EtcdMethod, Fault, TriggerCause};

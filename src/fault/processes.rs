@@ -100,11 +100,11 @@ impl ProcessList {
 pub(super) struct SignalledProcesses {
     component: Component,
     signal: Signal,
-    receivers: Vec<Receivers>,
+    by_node: Vec<NodeProcesses>,
 }
 
 /// The processes on one node that received the signal; at least one.
-struct Receivers {
+struct NodeProcesses {
     node: Arc<Node>,
     pids: Vec<String>,
 }
@@ -119,8 +119,8 @@ impl SignalledProcesses {
         component: Component,
         nodes: &[Arc<Node>],
     ) -> Result<Self, InjectError> {
-        let receivers = signal_once_running(nodes, component, signal.name).await?;
-        if receivers.is_empty() {
+        let signalled = signal_when_running(nodes, component, signal.name).await?;
+        if signalled.is_empty() {
             return Err(InjectError::NoProcess {
                 process: component.as_str(),
                 nodes: node_names(nodes),
@@ -130,16 +130,16 @@ impl SignalledProcesses {
         Ok(Self {
             component,
             signal,
-            receivers,
+            by_node: signalled,
         })
     }
 
     /// Describes the effect of the signal on each node that received it. Returns `None` if any of them does not show it yet.
     async fn describe_effects(&self) -> Option<String> {
         let effects = join_all(
-            self.receivers
+            self.by_node
                 .iter()
-                .map(|receivers| self.describe_effect_on(receivers)),
+                .map(|processes| self.describe_effect_on(processes)),
         )
         .await;
         let effects_on_all_nodes: Vec<String> = effects.into_iter().collect::<Option<_>>()?;
@@ -148,8 +148,8 @@ impl SignalledProcesses {
 
     /// Lists the component's processes on one node again, and describes what the signal has done to those that received it. Returns `None`
     /// if that does not show yet, or the node does not answer.
-    async fn describe_effect_on(&self, receivers: &Receivers) -> Option<String> {
-        let Receivers { node, pids } = receivers;
+    async fn describe_effect_on(&self, signalled: &NodeProcesses) -> Option<String> {
+        let NodeProcesses { node, pids } = signalled;
         let running = list_processes(node, self.component).await.ok()?;
         let effect = (self.signal.describe_effect)(pids, &running)?;
 
@@ -164,13 +164,14 @@ impl SignalledProcesses {
 
 #[async_trait]
 impl Guard for SignalledProcesses {
-    /// Only a signal to etcd takes members down. They stay down until the healing if the signal has to be undone, as SIGSTOP does.
+    /// Returns the nodes whose etcd members cannot serve because of this signal. The list is empty unless the signal went to etcd. If it has to
+    /// be undone, as SIGSTOP does, they stay down until the fault is healed; after any other signal they come back by themselves.
     fn outage(&self) -> Outage {
         let nodes = match self.component {
             Component::Etcd => self
-                .receivers
+                .by_node
                 .iter()
-                .map(|receivers| receivers.node.name.clone())
+                .map(|processes| processes.node.name.clone())
                 .collect(),
             _ => Vec::new(),
         };
@@ -200,9 +201,9 @@ impl Guard for SignalledProcesses {
         };
 
         let requests = self
-            .receivers
+            .by_node
             .iter()
-            .map(|receivers| list_and_signal(&receivers.node, self.component, Some(signal)));
+            .map(|processes| list_and_signal(&processes.node, self.component, Some(signal)));
         join_results(requests).await?;
         Ok(())
     }
@@ -212,19 +213,20 @@ impl Guard for SignalledProcesses {
 ///
 /// If no node has such a process, systemd or the kubelet may be restarting it, so this tries again for up to [`RESTART_TIMEOUT`]. The
 /// result is empty if it does not appear.
-async fn signal_once_running(
+async fn signal_when_running(
     nodes: &[Arc<Node>],
     component: Component,
     signal: &str,
-) -> Result<Vec<Receivers>, NodeErrors> {
+) -> Result<Vec<NodeProcesses>, NodeErrors> {
     // nothing restarts kubeadm
     let may_be_restarting = component != Component::Kubeadm;
     let wait_options = WaitOptions::without_stop(RESTART_TIMEOUT, POLL_INTERVAL);
 
     let wait_result = wait(component.as_str(), &wait_options, || async {
         match signal_on_nodes(nodes, component, signal).await {
-            Ok(receivers) if receivers.is_empty() && may_be_restarting => {
-                Attempt::NotYet(String::new())
+            Ok(signalled) if signalled.is_empty() && may_be_restarting => {
+                let no_explanation = String::new();
+                Attempt::NotYet(no_explanation)
             }
             signal_result => Attempt::Done(signal_result),
         }
@@ -243,23 +245,23 @@ async fn signal_on_nodes(
     nodes: &[Arc<Node>],
     component: Component,
     signal: &str,
-) -> Result<Vec<Receivers>, NodeErrors> {
+) -> Result<Vec<NodeProcesses>, NodeErrors> {
     let requests = nodes
         .iter()
         .map(|node| list_and_signal(node, component, Some(signal)));
     let process_lists = join_results(requests).await?;
 
-    let mut receivers = Vec::new();
+    let mut signalled = Vec::new();
     for (node, processes) in nodes.iter().zip(process_lists) {
         let pids = processes.pids();
         if !pids.is_empty() {
-            receivers.push(Receivers {
+            signalled.push(NodeProcesses {
                 node: node.clone(),
                 pids,
             });
         }
     }
-    Ok(receivers)
+    Ok(signalled)
 }
 
 async fn list_processes(node: &Node, component: Component) -> Result<ProcessList, AgentError> {

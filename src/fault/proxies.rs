@@ -47,7 +47,7 @@ struct SharedProxy {
     users: usize,
     proxy: Arc<Proxy>,
     /// Follows the proxy's replies, until this is dropped.
-    _follower: JoinSet<()>,
+    _background_task: JoinSet<()>,
 }
 
 /// Where disturbed calls are reported, by the key of their rule.
@@ -116,16 +116,9 @@ impl SharedProxy {
     /// Lets the node's agent start a proxy between kubeadm and etcd, with one user. A background task publishes what the proxy reports,
     /// and records how it ends.
     async fn start(node: &Arc<Node>, events: &Bus) -> Result<Self, AgentError> {
-        let mut replies = node.agent().call(Call::Proxy);
-        // the agent's first reply says that the proxy is ready
-        let Ok(first_reply) = timeout(START_OR_STOP_TIMEOUT, replies.next()).await else {
-            return Err(AgentError::TimedOut {
-                node: node.name.clone(),
-                limit: START_OR_STOP_TIMEOUT,
-            });
-        };
-        first_reply?;
+        let replies = start_in_agent(node).await?;
 
+        // `None` until the proxy has ended
         let (end_sender, end_result) = watch::channel(None);
         let proxy = Arc::new(Proxy {
             node: node.clone(),
@@ -141,8 +134,9 @@ impl SharedProxy {
             published_notes: Vec::new(),
         };
         let stop = proxy.stop.clone();
-        let mut follower = JoinSet::new();
-        follower.spawn(async move {
+        // a `JoinSet` aborts its task when it is dropped
+        let mut background_task = JoinSet::new();
+        background_task.spawn(async move {
             let result = reporter.follow(replies, &stop).await;
             end_sender.send_replace(Some(result));
         });
@@ -150,8 +144,24 @@ impl SharedProxy {
         Ok(Self {
             users: 1,
             proxy,
-            _follower: follower,
+            _background_task: background_task,
         })
+    }
+}
+
+/// Asks the node's agent to start a proxy between kubeadm and etcd, and waits for the first reply, which says that the proxy is ready.
+/// Returns the stream of the further replies, in which the proxy reports kubeadm's calls.
+async fn start_in_agent(node: &Node) -> Result<Replies, AgentError> {
+    let mut replies = node.agent().call(Call::Proxy);
+    let first_reply = timeout(START_OR_STOP_TIMEOUT, replies.next()).await;
+
+    match first_reply {
+        Ok(Ok(_ready)) => Ok(replies),
+        Ok(Err(error)) => Err(error),
+        Err(_elapsed) => Err(AgentError::TimedOut {
+            node: node.name.clone(),
+            limit: START_OR_STOP_TIMEOUT,
+        }),
     }
 }
 

@@ -32,7 +32,7 @@ pub struct Fault {
 impl Fault {
     /// What it does and when, in one line.
     pub fn describe(&self) -> String {
-        let action = self.action.inner().describe();
+        let action = self.action.implementation().describe();
         let trigger = self.on.describe();
         let until = match self.until {
             Until::StepEnd => String::new(),

@@ -47,6 +47,10 @@ pub(super) enum SearchError {
     TimedOut,
     #[error("its log is empty")]
     Empty,
+    #[error("only its last {kept} lines were kept")]
+    LinesDropped { kept: usize },
+    #[error("no output was recorded")]
+    NoOutput,
     /// The script has said why in its last line.
     #[error("{last_line}")]
     Unreadable { last_line: String },

@@ -149,39 +149,12 @@ impl<T: Unit> AnyAmount for Amount<T> {
         self.ratio_to.is_some()
     }
 
-    /// Reports mistakes in the bounds for one measure. They must be amounts or, with `ratioTo`,
-    /// percentages, and some value must be able to meet them.
+    /// Reports mistakes in a workflow's bounds for one measure, such as memory. They must be
+    /// absolute amounts or, with `ratioTo`, percentages of the value before the task.
     fn check(&self, context: &mut CheckContext<'_, '_>) {
-        let limits = [self.equals, self.min, self.max];
-        let has_percentage = limits
-            .iter()
-            .any(|limit| matches!(limit, Some(Limit::Relative(_))));
-        let has_absolute = limits
-            .iter()
-            .any(|limit| matches!(limit, Some(Limit::Absolute(_))));
-
         match self.ratio_to {
-            None if has_percentage => context.report_with_help(
-                "a percentage needs another amount",
-                "add `ratioTo: before`, or write an amount",
-            ),
-            None => {
-                if let Some(mistake) = self.absolute_bounds().invalid_reason() {
-                    context.report(mistake);
-                }
-            }
-            Some(_) if has_absolute => context.report_with_help(
-                "with `ratioTo` bounds are percentages",
-                "write them as in `max: 150%`",
-            ),
-            Some(RatioTo::Before) if self.over == TimeScope::Run => context
-                .at_key("over")
-                .report("there is no value before the run"),
-            Some(RatioTo::Before) => {
-                if let Some(mistake) = self.relative_bounds().invalid_reason() {
-                    context.report(mistake);
-                }
-            }
+            None => self.check_absolute_bounds(context),
+            Some(RatioTo::Before) => self.check_relative_bounds(context),
         }
     }
 
@@ -222,7 +195,8 @@ impl<T: Unit> AnyAmount for Amount<T> {
             range: context.covered_range(self.over),
             needs_earlier_values: self.is_relative(),
         };
-        let measurements = Measurements::collect(&query, self.of);
+        let node_scope = self.of;
+        let measurements = Measurements::collect(&query, node_scope);
 
         let mut parts: Vec<Conclusion> = measurements
             .values
@@ -242,12 +216,51 @@ impl<T: Unit> AnyAmount for Amount<T> {
         } else if measurements.values.is_empty() {
             Conclusion::inconclusive("nothing was measured")
         } else {
+            // There are values, but no earlier ones of which they could be a percentage.
             Conclusion::inconclusive("nothing was measured before the step")
         }
     }
 }
 
 impl<T: Comparable> Amount<T> {
+    /// Checks bounds without `ratioTo`: they must not be percentages, and some value must be able
+    /// to meet them.
+    fn check_absolute_bounds(&self, context: &mut CheckContext<'_, '_>) {
+        let has_percentage = [self.equals, self.min, self.max]
+            .iter()
+            .any(|limit| matches!(limit, Some(Limit::Relative(_))));
+
+        if has_percentage {
+            context.report_with_help(
+                "a percentage needs another amount",
+                "add `ratioTo: before`, or write an amount",
+            );
+        } else if let Some(mistake) = self.absolute_bounds().invalid_reason() {
+            context.report(mistake);
+        }
+    }
+
+    /// Checks bounds with `ratioTo: before`: they must be percentages, there must be a time before
+    /// the one that they cover (`over`), and some value must be able to meet them.
+    fn check_relative_bounds(&self, context: &mut CheckContext<'_, '_>) {
+        let has_absolute = [self.equals, self.min, self.max]
+            .iter()
+            .any(|limit| matches!(limit, Some(Limit::Absolute(_))));
+
+        if has_absolute {
+            context.report_with_help(
+                "with `ratioTo` bounds are percentages",
+                "write them as in `max: 150%`",
+            );
+        } else if self.over == TimeScope::Run {
+            context
+                .at_key("over")
+                .report("there is no value before the run");
+        } else if let Some(mistake) = self.relative_bounds().invalid_reason() {
+            context.report(mistake);
+        }
+    }
+
     fn absolute_bounds(&self) -> Bounds<T> {
         Bounds {
             equals: self.equals.and_then(Limit::absolute),
@@ -272,6 +285,7 @@ impl<T: Comparable> Amount<T> {
         T: Unit,
     {
         let amount = T::from_measurement(value);
+        // If measurements are missing, the true value may be higher, so only a maximum can fail.
         let may_be_higher = measurements.is_incomplete(node);
 
         if !self.is_relative() {
@@ -279,7 +293,7 @@ impl<T: Comparable> Amount<T> {
             return Some(Conclusion::pass_if(holds, format!("{node} {amount}")));
         }
 
-        let earlier_value = measurements.earlier_value(node)?;
+        let earlier_value = measurements.base_for_percentage(node)?;
         let earlier_amount = T::from_measurement(earlier_value);
         let percent = percentage(value, earlier_value);
 
@@ -316,9 +330,10 @@ struct Measurements {
 }
 
 impl Measurements {
-    /// Collects the values that the query asks for, the last values before its time range, and the
-    /// nodes that lack values. Depending on `scope`, they are kept by node, summed up, or reduced
-    /// to the node of etcd's leader.
+    /// Collects one measure of one component, such as etcd's memory, by node: the values in the
+    /// query's time range, the last values before that range, and the reasons why nodes lack values.
+    /// Depending on `scope`, they stay separate, are summed up, or are reduced to the node of etcd's
+    /// leader.
     fn collect(query: &MeasurementQuery<'_>, scope: NodeScope) -> Self {
         let MeasurementQuery {
             state,
@@ -361,20 +376,22 @@ impl Measurements {
         }
     }
 
-    /// Returns the last value before the task, to which a percentage refers. Returns `None` if
-    /// it is missing or zero, or if a sum would lack the earlier value of some node.
-    fn earlier_value(&self, node: &str) -> Option<u64> {
-        let lacks_earlier_value = self
+    /// Returns the last value of this node before the task, which counts as 100 %. Returns `None` if
+    /// it is missing or zero. If the values are summed up over all nodes, it also returns `None` if
+    /// any node lacks its earlier value, because the sum would be too low.
+    fn base_for_percentage(&self, node: &str) -> Option<u64> {
+        let any_node_lacks_earlier_value = self
             .unmeasured
             .values()
             .any(|reason| *reason == Unmeasured::NoEarlierValue);
-        if self.scope == NodeScope::Sum && lacks_earlier_value {
+        if self.scope == NodeScope::Sum && any_node_lacks_earlier_value {
             return None;
         }
-        self.earlier_values
-            .get(node)
-            .copied()
-            .filter(|value| *value > 0)
+
+        match self.earlier_values.get(node) {
+            None | Some(0) => None,
+            Some(value) => Some(*value),
+        }
     }
 }
 

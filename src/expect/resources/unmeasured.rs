@@ -18,7 +18,7 @@ const TIME_TO_FIRST_MEASUREMENT: Duration = Duration::from_secs(2);
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Unmeasured {
     /// joinder lost its connection to the node, for this reason.
-    Lost(String),
+    ConnectionLost(String),
     /// etcd has no metric with this name.
     NoMetric(&'static str),
     /// The component runs, but there is no value.
@@ -30,7 +30,7 @@ pub(super) enum Unmeasured {
 impl fmt::Display for Unmeasured {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Lost(reason) => write!(f, "was not measured until the end: {reason}"),
+            Self::ConnectionLost(reason) => write!(f, "was not measured until the end: {reason}"),
             Self::NoMetric(name) => write!(
                 f,
                 "was not measured: its etcd does not report the metric {name}"
@@ -86,14 +86,15 @@ impl MeasurementQuery<'_> {
             return None;
         }
         if let Some(reason) = self.state.lost_reason(name) {
-            return Some(Unmeasured::Lost(reason.to_owned()));
+            return Some(Unmeasured::ConnectionLost(reason.to_owned()));
         }
         if !self.has_value(name, self.component, self.measure) {
             return Some(Unmeasured::NoValue);
         }
 
-        if self.needs_earlier_values && !self.has_earlier_value(name) && self.ran_before(name, node)
-        {
+        // Bounds in percent need a value from before the task, if the component ran then.
+        let should_have_earlier_value = self.needs_earlier_values && self.ran_before(name, node);
+        if should_have_earlier_value && !self.has_earlier_value(name) {
             return Some(Unmeasured::NoEarlierValue);
         }
         None
@@ -102,31 +103,46 @@ impl MeasurementQuery<'_> {
     /// Whether the component should be running on this node, as far as the events show, so that
     /// there should be measurements of it.
     fn is_expected_to_run(&self, name: &str, node: &NodeState) -> bool {
-        // joinder monitors all control planes. Of another node, a measurement or a lost connection
-        // shows that it was monitored.
-        let is_monitored = node.has_member
-            || self.state.lost_reason(name).is_some()
-            || self.was_ever_measured(name, Component::Node);
-
         match self.component {
-            Component::Node => is_monitored,
+            Component::Node => self.is_monitored(name, node),
             Component::Etcd => {
+                // etcd runs if it has answered joinder's last request for its status.
                 let last_sample = self.state.last_sample(name);
                 last_sample.is_some_and(|sample| sample.status.is_some())
             }
-            // Only control planes have an API server.
-            Component::KubeApiserver if !node.has_member => false,
-            Component::KubeApiserver | Component::Kubelet | Component::Kubeadm => {
-                if self.has_value(name, self.component, Measure::Cpu) {
-                    return true;
-                }
-
-                // The process has ended if it was measured earlier, and now only its node is.
-                let has_ended = self.was_ever_measured(name, self.component)
-                    && self.has_value(name, Component::Node, Measure::Cpu);
-                is_monitored && joined_at(node).is_some() && !has_ended
-            }
+            // Only control planes, which are the nodes with an etcd member, have an API server.
+            Component::KubeApiserver => node.has_member && self.is_process_expected(name, node),
+            Component::Kubelet | Component::Kubeadm => self.is_process_expected(name, node),
         }
+    }
+
+    /// Whether joinder measures this node. It does on all control planes. Of another node, a
+    /// measurement or a lost connection shows that it did.
+    fn is_monitored(&self, name: &str, node: &NodeState) -> bool {
+        node.has_member
+            || self.state.lost_reason(name).is_some()
+            || self.was_ever_measured(name, Component::Node)
+    }
+
+    /// Whether the process of the query's component should be running on this node. It should if it
+    /// was measured in the query's time range, or if the node has joined the cluster and nothing
+    /// shows that the process has ended.
+    fn is_process_expected(&self, name: &str, node: &NodeState) -> bool {
+        if self.was_measured_in_range(name, self.component) {
+            return true;
+        }
+
+        // The process has ended if it was measured earlier, and now only its node is.
+        let has_ended = self.was_ever_measured(name, self.component)
+            && self.was_measured_in_range(name, Component::Node);
+        let has_joined = joined_at(node).is_some();
+        self.is_monitored(name, node) && has_joined && !has_ended
+    }
+
+    /// Whether the component was measured on this node within the query's time range. Every
+    /// measurement includes the CPU time.
+    fn was_measured_in_range(&self, name: &str, component: Component) -> bool {
+        self.has_value(name, component, Measure::Cpu)
     }
 
     fn was_ever_measured(&self, name: &str, component: Component) -> bool {
@@ -165,20 +181,22 @@ impl MeasurementQuery<'_> {
         running_since.is_some_and(|since| since.after(TIME_TO_FIRST_MEASUREMENT) < self.range.start)
     }
 
-    /// If the measure comes from a metric of etcd that this node's member does not report, returns
-    /// the name of that metric. A size or a byte counter that is missing reads as zero.
+    /// If the query's measure comes from a Prometheus metric that this node's etcd does not report,
+    /// returns the name of that metric. Returns `None` if it is reported, and also if that is unknown
+    /// because no metrics were read, or etcd had stopped before the query's time range.
     fn missing_metric(&self, name: &str, node: &NodeState) -> Option<&'static str> {
         if self.component != Component::Etcd {
             return None;
         }
-        let (read_at, metrics) = node.metrics.as_ref()?;
+        let (metrics_read_at, metrics) = node.metrics.as_ref()?;
 
         let has_stopped_earlier =
-            *read_at < self.range.start && !self.is_expected_to_run(name, node);
+            *metrics_read_at < self.range.start && !self.is_expected_to_run(name, node);
         if has_stopped_earlier {
             return None;
         }
 
+        // A size or a byte counter that etcd does not report is recorded as zero.
         match self.measure {
             Measure::DbSize if metrics.db_size == 0 => Some(metric::DB_SIZE),
             Measure::FsyncP99 if metrics.fsync_p99.is_none() => Some(metric::FSYNC),

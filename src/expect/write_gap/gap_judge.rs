@@ -21,11 +21,11 @@ const MAX_TIME_WITHOUT_WRITE: Duration = Duration::from_secs(3);
 pub(super) enum GapKind {
     Ordinary,
     /// Near the promotion of the second voter.
-    OneToTwo,
+    AtSecondVoterPromotion,
     /// While the workflow has taken the quorum away.
-    WhileDown,
+    WithoutQuorum,
     /// Between writes through the API server.
-    ThroughApi,
+    ThroughApiServer,
 }
 
 /// Judges the gaps in one time range.
@@ -35,95 +35,101 @@ pub(super) struct GapJudge<'a> {
     second_voter_promotions: Vec<Observation>,
     outages: Vec<TimeRange>,
     /// Without separate bounds, gaps near the promotion of the second voter are ordinary ones.
-    has_one_to_two_bounds: bool,
+    has_bounds_for_second_voter: bool,
     etcd_gaps: Result<Vec<Gap>, NoWrites>,
 }
 
 impl<'a> GapJudge<'a> {
     /// Finds, within this time range, the gaps between acknowledged writes to etcd and what may
     /// explain them: the promotion of a second voter, and outages that the workflow has caused.
-    /// `has_one_to_two_bounds` says whether gaps near that promotion are judged separately.
+    /// `has_bounds_for_second_voter` says whether gaps near that promotion are judged separately.
     pub(super) fn new(
         state: &'a ClusterState,
         range: TimeRange,
-        has_one_to_two_bounds: bool,
+        has_bounds_for_second_voter: bool,
     ) -> Self {
         Self {
             state,
             range,
             second_voter_promotions: second_voter_promotions(state, range),
             outages: planned_outages(state, range),
-            has_one_to_two_bounds,
+            has_bounds_for_second_voter,
             etcd_gaps: find_gaps(state.client_history.etcd_writes.iter(), range),
         }
     }
 
-    /// Judges the gaps of one kind against their bounds. If the machine was busy, in the whole time
-    /// range or during the gap that would fail, the text says so and a long gap is only
-    /// inconclusive.
+    /// Compares the longest gap of one kind between acknowledged writes with the bounds.
+    ///
+    /// On an overloaded machine, a gap that is too long is only inconclusive, and the text says why.
+    /// Signs of overload (`Noise`), such as a slow disk or missed samples, count if they show in the
+    /// time range as a whole, or during the very gap that would fail.
     pub(super) fn judge(&self, kind: GapKind, bounds: Bounds<DurationSpec>) -> Conclusion {
-        // "Noise" is a sign of a busy machine, such as a slow disk or missed samples.
-        let noise_in_range = self.state.measurements.noise(self.range);
+        let overload_in_range = self.state.measurements.noise(self.range);
 
         let gaps = match self.gaps_of_kind(kind) {
             Ok(gaps) => gaps,
             Err(no_writes) => {
                 let conclusion = Conclusion::inconclusive(no_writes.to_string());
-                return conclusion.mention_busy_machine(noise_in_range.as_ref());
+                return conclusion.mention_busy_machine(overload_in_range.as_ref());
             }
         };
 
-        let noise = noise_in_range.or_else(|| self.noise_during_failing_gap(&gaps, bounds));
-        let machine = Machine::from_noise(noise.as_ref());
+        let overload =
+            overload_in_range.or_else(|| self.overload_during_failing_gap(&gaps, bounds));
+        let machine = Machine::from_noise(overload.as_ref());
         self.judge_gaps(kind, &gaps, bounds, machine)
-            .mention_busy_machine(noise.as_ref())
+            .mention_busy_machine(overload.as_ref())
     }
 
-    /// Returns the gaps between acknowledged writes that are of this kind. A gap that reaches into
-    /// an outage, in which the workflow had taken the quorum away, is split: that part is of the
-    /// kind `WhileDown`, and the rest of another.
+    /// Returns the gaps between acknowledged writes that are of this kind.
+    ///
+    /// Writes through the API server have their own gaps. A gap between direct writes to etcd is
+    /// first cut into the parts during which the workflow had taken the quorum away (outages), and
+    /// the other parts. Each part then counts as a gap.
     fn gaps_of_kind(&self, kind: GapKind) -> Result<Vec<Gap>, NoWrites> {
-        if kind == GapKind::ThroughApi {
+        if kind == GapKind::ThroughApiServer {
             return find_gaps(self.state.client_history.api_writes.iter(), self.range);
         }
-        let etcd_gaps = self.etcd_gaps.as_ref().map_err(|no_writes| *no_writes)?;
+        let etcd_gaps = match &self.etcd_gaps {
+            Ok(gaps) => gaps,
+            Err(no_writes) => return Err(*no_writes),
+        };
 
         let mut gaps = Vec::new();
         for gap in etcd_gaps {
             let parts = gap.split_at_outages(&self.outages);
-            if kind == GapKind::WhileDown {
+            if kind == GapKind::WithoutQuorum {
                 gaps.extend(parts.during_outages);
-                continue;
-            }
-
-            for part in parts.outside_outages {
-                if self.kind_outside_outages(&part) == kind {
-                    gaps.push(part);
-                }
+            } else {
+                let parts_with_quorum = parts.outside_outages.into_iter();
+                gaps.extend(
+                    parts_with_quorum.filter(|part| self.kind_outside_outages(part) == kind),
+                );
             }
         }
         Ok(gaps)
     }
 
-    /// Classifies a gap during which there should have been a quorum. It is `OneToTwo` if it is
-    /// near the promotion of the second voter, and the workflow has separate bounds for that.
+    /// Classifies a gap between acknowledged writes during which there should have been a quorum. A
+    /// gap near the promotion of the second voter is only special if the workflow has separate bounds
+    /// for that.
     fn kind_outside_outages(&self, gap: &Gap) -> GapKind {
         let is_near_second_voter = self
             .second_voter_promotions
             .iter()
             .any(|promotion| is_near_promotion(gap.range, promotion));
 
-        if self.has_one_to_two_bounds && is_near_second_voter {
-            GapKind::OneToTwo
+        if self.has_bounds_for_second_voter && is_near_second_voter {
+            GapKind::AtSecondVoterPromotion
         } else {
             GapKind::Ordinary
         }
     }
 
-    /// If the longest gap would fail the bounds, checks whether samples were missed during that
-    /// very gap, which shows that the machine was busy, and returns that finding. Otherwise returns
-    /// `None`.
-    fn noise_during_failing_gap(
+    /// Looks for an excuse for the longest gap between acknowledged writes, if it would fail the
+    /// bounds on a quiet machine. If joinder missed its own samples of etcd during that very gap,
+    /// the machine was overloaded, and this returns that finding. Otherwise it returns `None`.
+    fn overload_during_failing_gap(
         &self,
         gaps: &[Gap],
         bounds: Bounds<DurationSpec>,
@@ -134,7 +140,7 @@ impl<'a> GapJudge<'a> {
         if verdict == Verdict::Fail {
             self.state
                 .measurements
-                .missed_samples_noise(longest_gap.range)
+                .detect_busy_machine(longest_gap.range)
         } else {
             None
         }
@@ -152,14 +158,14 @@ impl<'a> GapJudge<'a> {
     ) -> Conclusion {
         let history = &self.state.client_history;
         match kind {
-            GapKind::OneToTwo if self.second_voter_promotions.is_empty() => {
+            GapKind::AtSecondVoterPromotion if self.second_voter_promotions.is_empty() => {
                 Conclusion::inconclusive("no promotion of a second voter was seen")
             }
-            GapKind::WhileDown if self.outages.is_empty() => self.judge_no_outage(bounds),
+            GapKind::WithoutQuorum if self.outages.is_empty() => self.judge_no_outage(bounds),
             GapKind::Ordinary if self.were_clients_idle(history.etcd_writes.iter()) => {
                 no_writes_in_range()
             }
-            GapKind::ThroughApi if self.were_clients_idle(history.api_writes.iter()) => {
+            GapKind::ThroughApiServer if self.were_clients_idle(history.api_writes.iter()) => {
                 no_writes_in_range()
             }
             _ => self.judge_longest_gap(kind, gaps, bounds, machine),
@@ -194,9 +200,9 @@ impl<'a> GapJudge<'a> {
 
     /// Compares the longest gap between acknowledged writes with the bounds.
     ///
-    /// Each gap has a minimum, in which clients certainly tried to write, and a maximum, from one
-    /// acknowledgement to the next. So the longest gap lies between the largest minimum and the
-    /// largest maximum, which may belong to different gaps.
+    /// The length of a gap is only known as a range: at least the time in which clients certainly
+    /// tried to write, and at most the time from one acknowledgement to the next. So the longest gap
+    /// lies between the largest minimum and the largest maximum, which may belong to different gaps.
     fn judge_longest_gap(
         &self,
         kind: GapKind,
@@ -204,10 +210,10 @@ impl<'a> GapJudge<'a> {
         bounds: Bounds<DurationSpec>,
         machine: Machine,
     ) -> Conclusion {
-        let longest_possible = gaps.iter().max_by_key(|gap| gap.max_duration());
-        let longest_certain = gaps.iter().max_by_key(|gap| gap.min_duration);
-        let (Some(longest_possible), Some(longest_certain)) = (longest_possible, longest_certain)
-        else {
+        let Some(longest_certain) = gaps.iter().max_by_key(|gap| gap.min_duration) else {
+            return no_writes_in_range();
+        };
+        let Some(longest_possible) = gaps.iter().max_by_key(|gap| gap.max_duration()) else {
             return no_writes_in_range();
         };
 
@@ -218,6 +224,7 @@ impl<'a> GapJudge<'a> {
         let duration = DurationRange::new(longest_certain.min_duration, max_duration);
         let verdict = judge_duration(self.state, &bounds, duration, machine);
 
+        // The user is shown the gap that proves the failure, or else the one that came closest.
         let decisive_gap = if verdict == Verdict::Fail {
             longest_certain
         } else {
@@ -246,7 +253,7 @@ impl<'a> GapJudge<'a> {
             self.state.format_time(gap.range.end)
         );
 
-        if kind == GapKind::ThroughApi {
+        if kind == GapKind::ThroughApiServer {
             return text;
         }
         format!(

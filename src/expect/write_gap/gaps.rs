@@ -12,9 +12,9 @@ use crate::state::WriteAttempt;
 use crate::sys::clock::Stamp;
 use crate::sys::time_range::{DurationRange, TimeRange};
 
-/// The longest normal pause between two writes is this, plus [`PAUSE_FACTOR`] times the mean pause. Nothing was tried during longer ones.
-const BASE_PAUSE: Duration = Duration::from_millis(500);
-const PAUSE_FACTOR: u32 = 5;
+/// The longest normal pause between two writes is this, plus [`MAX_PAUSE_TO_MEAN_RATIO`] times the mean pause. Nothing was tried during longer ones.
+const PAUSE_TOLERANCE: Duration = Duration::from_millis(500);
+const MAX_PAUSE_TO_MEAN_RATIO: u32 = 5;
 
 /// A time without an acknowledged write.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -109,27 +109,15 @@ pub(super) fn find_gaps<'a>(
         return Err(NoWrites::AtAll);
     };
 
-    let mut gap_ends: Vec<Boundary> = writes
-        .filter(|write| write.acknowledged && write.ended <= range.end)
-        .map(|write| Boundary {
-            time: write.ended,
-            event_number: Some(write.seq),
-        })
-        .collect();
-    gap_ends.sort_unstable();
-    gap_ends.push(Boundary {
-        time: range.end,
-        event_number: None,
-    });
-
     let mut gaps = Vec::new();
     let mut gap_start = Boundary {
         time: range.start.max(*first_attempt),
         event_number: None,
     };
-    for gap_end in gap_ends {
+    for gap_end in possible_gap_ends(writes, range.end) {
         if gap_end.time <= gap_start.time {
-            // This acknowledgement ends no gap, but is the evidence for the next one's start.
+            // This acknowledgement is too early to end a gap. Its event is kept as the evidence
+            // for the start of the next one.
             gap_start.event_number = gap_end.event_number;
             continue;
         }
@@ -150,6 +138,28 @@ pub(super) fn find_gaps<'a>(
     Ok(gaps)
 }
 
+/// Returns the moments at which a time without acknowledged writes can end, in their order: each
+/// acknowledgement until `range_end`, and then `range_end` itself.
+fn possible_gap_ends<'a>(
+    writes: impl Iterator<Item = &'a WriteAttempt>,
+    range_end: Stamp,
+) -> Vec<Boundary> {
+    let mut gap_ends: Vec<Boundary> = writes
+        .filter(|write| write.acknowledged && write.ended <= range_end)
+        .map(|write| Boundary {
+            time: write.ended,
+            event_number: Some(write.seq),
+        })
+        .collect();
+    gap_ends.sort_unstable();
+
+    gap_ends.push(Boundary {
+        time: range_end,
+        event_number: None,
+    });
+    gap_ends
+}
+
 /// When the clients tried to write.
 struct Attempts {
     /// In order, up to the end of the covered time.
@@ -167,30 +177,37 @@ impl Attempts {
             .collect();
         starts.sort_unstable();
 
-        let max_normal_pause = BASE_PAUSE + mean_pause(&starts, range) * PAUSE_FACTOR;
+        // A pause is still normal at a few times the mean, plus a fixed tolerance.
+        let max_normal_pause =
+            mean_pause(&starts, range) * MAX_PAUSE_TO_MEAN_RATIO + PAUSE_TOLERANCE;
         Self {
             starts,
             max_normal_pause,
         }
     }
 
-    /// Returns for how much of a gap the clients were certainly trying to write: from the first
-    /// attempt in the gap until its end. Unusually long pauses between attempts are subtracted,
-    /// because then the machine itself was blocked, and not etcd.
+    /// Returns for how much of a gap between acknowledged writes the test clients were certainly
+    /// trying to write: from their first attempt in the gap until its end.
+    ///
+    /// The clients keep starting new writes while etcd does not answer them. An unusually long
+    /// pause between attempts therefore means that the machine stalled, and not etcd, so it is
+    /// subtracted.
     fn time_spent_trying(&self, gap: TimeRange) -> Duration {
         let starts = times_within(&self.starts, gap);
-        let (Some(first), Some(last)) = (starts.first(), starts.last()) else {
+        let Some(first_attempt) = starts.first() else {
             return Duration::ZERO;
         };
+        let last_attempt = starts.last().unwrap_or(first_attempt);
 
         let pauses = starts.windows(2).map(|pair| pair[1].since(pair[0]));
-        let blocked: Duration = pauses.filter(|pause| *pause > self.max_normal_pause).sum();
-        let blocked_at_end = gap.end.since(*last).saturating_sub(self.max_normal_pause);
+        let long_pauses: Duration = pauses.filter(|pause| *pause > self.max_normal_pause).sum();
+        let final_pause = gap.end.since(*last_attempt);
+        let excess_of_final_pause = final_pause.saturating_sub(self.max_normal_pause);
 
         gap.end
-            .since(*first)
-            .saturating_sub(blocked)
-            .saturating_sub(blocked_at_end)
+            .since(*first_attempt)
+            .saturating_sub(long_pauses)
+            .saturating_sub(excess_of_final_pause)
     }
 }
 

@@ -1,9 +1,12 @@
 //! `partition`: `nft` rules in the nodes drop and count packets. joinder samples members from inside their nodes, so sampling continues.
 
+use std::sync::Arc;
+
 use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
+use crate::cluster::node::Node;
 use crate::fault::fault_context::node_names;
 use crate::fault::{
     CheckContext, FaultAction, FaultContext, Guard, InjectError, Outage, ScriptFailure, Scripts,
@@ -71,27 +74,43 @@ impl FaultAction for Partition {
 
     /// Adds nft rules to each node of `from` that drop the packets to the nodes of `to`.
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
-        let mut from = context.select_nodes(&self.from).await?;
-        let to = context.select_nodes(&self.to).await?;
+        let sources = context.select_nodes(&self.from).await?;
+        let destinations = context.select_nodes(&self.to).await?;
+        let outage = outage_of_smaller_side(&sources, &destinations);
 
-        // the etcd members on the smaller side count as down, since the other side keeps any quorum
-        let smaller_side = if from.len() <= to.len() { &from } else { &to };
-        let outage = Outage {
-            nodes: node_names(smaller_side),
-            lasts_until_healed: true,
-        };
-
-        // a node is never cut off from itself, so it only needs rules if `to` has another node
-        from.retain(|node| to.iter().any(|peer| peer.name != node.name));
-        if from.is_empty() {
+        // a node is never cut off from itself, so it only needs rules if another node is a destination
+        let nodes_with_rules: Vec<Arc<Node>> = sources
+            .into_iter()
+            .filter(|source| destinations.iter().any(|other| other.name != source.name))
+            .collect();
+        if nodes_with_rules.is_empty() {
             return Err(InjectError::PartitionOfOneNode);
         }
 
-        let addresses: Vec<String> = to.iter().map(|node| node.address.to_string()).collect();
+        let addresses: Vec<String> = destinations
+            .iter()
+            .map(|node| node.address.to_string())
+            .collect();
         let rules = nft_rules(&addresses.join(", "), self.one_way);
         let table_name = context.name_in_nodes();
-        let guard = SCRIPTS.inject_on(from, vec![table_name, rules]).await?;
+        let guard = SCRIPTS
+            .inject_on(nodes_with_rules, vec![table_name, rules])
+            .await?;
         Ok(Box::new(guard.with_outage(outage)))
+    }
+}
+
+/// Returns which etcd members count as down during a partition between these two sides: those on the smaller one, because the larger one
+/// keeps any quorum. Of two equal sides, the first counts.
+fn outage_of_smaller_side(first: &[Arc<Node>], second: &[Arc<Node>]) -> Outage {
+    let smaller_side = if first.len() <= second.len() {
+        first
+    } else {
+        second
+    };
+    Outage {
+        nodes: node_names(smaller_side),
+        lasts_until_healed: true,
     }
 }
 
