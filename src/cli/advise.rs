@@ -48,8 +48,8 @@ fn exit_code(answer: Answer) -> Exit {
     }
 }
 
-/// Samples etcd until the advice is a clear yes or no, or the time is up, and returns the last advice. Returns `None` if a signal
-/// has ended it first.
+/// Samples etcd in the cluster `name` to find out whether another control plane can join now. Repeats that until the answer is a
+/// clear yes or no, or the time is up, and returns the last advice. Returns `None` if a signal has ended it first.
 async fn sample_until_clear(name: &str, signals: &Signals) -> anyhow::Result<Option<Advice>> {
     let engine = signals.connect_engine().await?;
     let cluster = attach_cluster(&engine.runtime, name).await?;
@@ -59,6 +59,7 @@ async fn sample_until_clear(name: &str, signals: &Signals) -> anyhow::Result<Opt
         )));
     }
 
+    // Control planes whose containers do not run cannot be sampled, but they matter for the advice.
     let mut absent_control_planes = cluster.absent.clone();
     absent_control_planes.retain(|node| node.role == Role::ControlPlane);
     let observer = Observer::start(&cluster.nodes, &Bus::new());
@@ -73,7 +74,9 @@ async fn sample_until_clear(name: &str, signals: &Signals) -> anyhow::Result<Opt
         if advice.answer != Answer::CannotTell || Instant::now() >= deadline {
             return Ok(Some(advice));
         }
-        if pause("the next look", SAMPLE_INTERVAL, stop).await.is_err() {
+        let waits_for = "the next look";
+        let was_interrupted = pause(waits_for, SAMPLE_INTERVAL, stop).await.is_err();
+        if was_interrupted {
             return Ok(None);
         }
     }

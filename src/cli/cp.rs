@@ -113,7 +113,8 @@ pub(super) async fn copy(cluster_name: &str, from: &str, to: &str) -> CommandRes
     Ok(signals.apply_to_exit(Exit::Passed))
 }
 
-/// Finds the nodes or the container that the transfer names, and copies. A signal ends the copy at once.
+/// Does the work of `joinder cp`: finds the nodes or the container that the transfer names, and copies to or from them. The first
+/// signal, which cancels `stop.soft`, ends the copy at once.
 async fn select_and_copy(
     cluster_name: &str,
     transfer: &Transfer<'_>,

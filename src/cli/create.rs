@@ -15,7 +15,7 @@ use super::{
     CommandResult, Exit, Failure, InvokedAs, Signals, doctor, dry_run, kinder, kubeconfig, stderr,
     stdout,
 };
-use crate::cluster::{self, KinderOptions, Topology};
+use crate::cluster::{self, ClusterImages, KinderOptions, Topology};
 use crate::engine::ContainerEngine;
 use crate::engine::label::Lifetime;
 use crate::expect::{Expectations, NodesReady};
@@ -25,7 +25,8 @@ use crate::invariant::Invariants;
 use crate::plan::{Plan, Step, Task};
 use crate::report::{ArtifactsWriter, Reporter};
 use crate::runner::{
-    self, CasePaths, CaseStart, ContextBuilder, Recording, RunFolder, ScheduledCase,
+    self, CasePaths, CaseResult, CaseStart, ConnectedEngine, ContextBuilder, InconclusivePolicy,
+    NodeOptions, Recording, RunFolder, ScheduledCase,
 };
 use crate::state::Bus;
 use crate::step::{Create, Init, Join, Order};
@@ -169,7 +170,12 @@ pub(super) async fn create_cluster(args: CreateArgs, invoked_as: InvokedAs) -> C
     }
 
     let signals = Signals::listen();
-    signals.apply_to_result(execute(&args, plan, invoked_as, &signals).await)
+    let prepared = Creation::prepare(&args, plan, invoked_as, &signals).await;
+    let result = match prepared {
+        Ok(creation) => creation.run().await,
+        Err(failure) => Err(failure),
+    };
+    signals.apply_to_result(result)
 }
 
 /// Turns the flags into a plan, as if they were a workflow that creates the cluster.
@@ -270,76 +276,148 @@ fn ready_task(node_count: usize) -> Task {
     }
 }
 
-/// Runs the plan as a case of a workflow is run, with events and artifacts, but keeps the cluster if all tasks succeed.
-async fn execute(
-    args: &CreateArgs,
-    mut plan: Plan,
+/// The creation of one cluster. It runs like the only case of a workflow, and so has the same events and artifacts.
+struct Creation<'a> {
+    args: &'a CreateArgs,
     invoked_as: InvokedAs,
-    signals: &Signals,
-) -> CommandResult {
-    let stop = &signals.stop;
-    let engine = signals.connect_engine().await?;
-    let run_id = random::word(RUN_ID_LENGTH)?;
-    let seed = random::seed()?;
-    if args.external_etcd {
-        let image = provide_external_etcd(args, &plan, engine.runtime.as_ref(), stop).await?;
-        plan.topology.kinder.external_etcd_image = Some(image);
+    signals: &'a Signals,
+    node_options: NodeOptions,
+    events: Bus,
+    case: ScheduledCase,
+    run_id: String,
+    engine: ConnectedEngine,
+}
+
+impl<'a> Creation<'a> {
+    /// Prepares to create the planned cluster: connects to the container engine and, with `--external-etcd`, gets etcd's image. No
+    /// container is created yet.
+    async fn prepare(
+        args: &'a CreateArgs,
+        mut plan: Plan,
+        invoked_as: InvokedAs,
+        signals: &'a Signals,
+    ) -> Result<Self, Failure> {
+        let engine = signals.connect_engine().await?;
+        let run_id = random::word(RUN_ID_LENGTH)?;
+        let seed = random::seed()?;
+        if args.external_etcd {
+            let image =
+                provide_external_etcd(args, &plan, engine.runtime.as_ref(), &signals.stop).await?;
+            plan.topology.kinder.external_etcd_image = Some(image);
+        }
+
+        Ok(Self {
+            args,
+            invoked_as,
+            signals,
+            node_options: args.nodes.options(),
+            events: Bus::new(),
+            case: ScheduledCase::single(plan, seed),
+            run_id,
+            engine,
+        })
     }
-    let case = ScheduledCase::single(plan, seed);
-    let name = &case.plan.topology.name;
 
-    // Called as `kinder`, the command writes no artifacts, and keeps the kubeconfig where kinder does.
-    let folder = match invoked_as {
-        InvokedAs::Joinder => Some(RunFolder::choose(args.artifacts.as_deref(), &run_id)),
-        InvokedAs::Kinder => None,
-    };
-    let paths = match &folder {
-        Some(folder) => CasePaths::in_folder(folder.path()),
-        None => CasePaths {
-            logs: None,
-            kubeconfig: kinder::kubeconfig_file(name),
-        },
-    };
+    /// Gets the images, creates the cluster while its progress is shown and recorded, and returns the exit code. If the cluster is
+    /// complete, adds it to the user's kubeconfig, and prints how to use it.
+    async fn run(&self) -> CommandResult {
+        let folder = self.artifacts_folder();
+        let paths = self.log_and_kubeconfig_paths(folder.as_ref());
+        let mut context = self
+            .context_builder()
+            .build(&self.case, paths.clone())
+            .await?;
+        let artifacts = match &folder {
+            Some(folder) => Some(create_artifacts(folder)?),
+            None => None,
+        };
 
-    let events = Bus::new();
-    let node_options = args.nodes.options();
-    let builder = ContextBuilder {
-        run_id: &run_id,
-        nodes: &node_options,
-        lifetime: Lifetime::UntilDeleted,
-        engine: &engine,
-        events: &events,
-        stop,
-        frontend: &CliFrontend,
-    };
-    let mut context = builder.build(&case, paths.clone()).await?;
-    let artifacts = folder.as_ref().map(create_artifacts).transpose()?;
+        let started = Stamp::now();
+        let recording = self.start_recording(artifacts, &context.images);
+        self.context_builder().warn_of_low_capacity(&context);
 
-    let started = Stamp::now();
-    let reporter = Reporter::new(artifacts, args.verbose);
-    let recording = Recording::start(reporter, &events, &run_id, Some(&engine.info));
-    let case_start = CaseStart {
-        case: &case,
-        vars: &[],
-        images: &context.images,
-        nodes: &node_options,
-        repeat_command: String::new(),
-    };
-    events.publish(case_start.into_event());
-    builder.warn_of_low_capacity(&context);
+        let plan = &self.case.plan;
+        let retain = self.args.nodes.retain;
+        let result =
+            runner::run_and_keep_on_success(plan, &mut context, &self.signals.stop, retain).await;
+        let exit = self.exit_code(&result.case);
+        recording
+            .finish(exit.code(), Stamp::now().since(started))
+            .await;
 
-    let result =
-        runner::run_and_keep_on_success(&case.plan, &mut context, stop, args.nodes.retain).await;
-    let exit_without_signal = Exit::of_case(&result.case, None);
-    let exit = signals.apply_to_exit(exit_without_signal);
-    recording
-        .finish(exit.code(), Stamp::now().since(started))
-        .await;
-
-    if result.is_complete {
-        hand_over_cluster(args, name, paths.kubeconfig.as_deref(), invoked_as).await;
+        if result.is_complete {
+            let kubeconfig = paths.kubeconfig.as_deref();
+            hand_over_cluster(self.args, &plan.topology.name, kubeconfig, self.invoked_as).await;
+        }
+        Ok(exit)
     }
-    Ok(exit)
+
+    /// The folder for the events, logs and reports; `None` if the program is called as `kinder`, which writes no such files.
+    fn artifacts_folder(&self) -> Option<RunFolder> {
+        match self.invoked_as {
+            InvokedAs::Joinder => Some(RunFolder::choose(
+                self.args.artifacts.as_deref(),
+                &self.run_id,
+            )),
+            InvokedAs::Kinder => None,
+        }
+    }
+
+    /// Where the nodes' logs and the cluster's own kubeconfig are written. Without a folder for artifacts, no logs are saved, and
+    /// the kubeconfig goes where kinder keeps it.
+    fn log_and_kubeconfig_paths(&self, folder: Option<&RunFolder>) -> CasePaths {
+        match folder {
+            Some(folder) => CasePaths::in_folder(folder.path()),
+            None => CasePaths {
+                logs: None,
+                kubeconfig: kinder::kubeconfig_file(&self.case.plan.topology.name),
+            },
+        }
+    }
+
+    /// The builder of the context in which the tasks run. The containers outlive this process, until the user deletes them.
+    fn context_builder(&self) -> ContextBuilder<'_> {
+        ContextBuilder {
+            run_id: &self.run_id,
+            nodes: &self.node_options,
+            lifetime: Lifetime::UntilDeleted,
+            engine: &self.engine,
+            events: &self.events,
+            stop: &self.signals.stop,
+            frontend: &CliFrontend,
+        }
+    }
+
+    /// Starts to show the events and to write them to `artifacts`, and publishes the start of the run and of its only case.
+    fn start_recording(
+        &self,
+        artifacts: Option<ArtifactsWriter>,
+        images: &ClusterImages,
+    ) -> Recording {
+        let reporter = Reporter::new(artifacts, self.args.verbose);
+        let recording = Recording::start(
+            reporter,
+            &self.events,
+            &self.run_id,
+            Some(&self.engine.info),
+        );
+
+        // There is no workflow file, and so there are no variables and no command that runs it again.
+        let case_start = CaseStart {
+            case: &self.case,
+            vars: &[],
+            images,
+            nodes: &self.node_options,
+            repeat_command: String::new(),
+        };
+        self.events.publish(case_start.into_event());
+        recording
+    }
+
+    fn exit_code(&self, result: &CaseResult) -> Exit {
+        let exit_without_signal = result.conclusion(InconclusivePolicy::Report).into();
+        self.signals.apply_to_exit(exit_without_signal)
+    }
 }
 
 /// Checks the machine, finds, pulls or builds the image for the external etcd, and returns the image's name.

@@ -19,6 +19,9 @@ use crate::report::sanitize_for_output;
 use crate::sys::secret;
 use crate::sys::wait::set_patience_factor;
 
+/// The threads of the async runtime. joinder mostly waits for other programs, which need the cores more.
+const WORKER_THREADS: usize = 2;
+
 /// logrus' names.
 const LOG_LEVELS: [&str; 8] = [
     "panic", "fatal", "error", "warn", "warning", "info", "debug", "trace",
@@ -46,7 +49,7 @@ fn run_to_completion(cli: Cli, invoked_as: InvokedAs) -> CommandResult {
         check_log_level(level);
     }
     let runtime = tokio::runtime::Builder::new_multi_thread()
-        .worker_threads(2)
+        .worker_threads(WORKER_THREADS)
         .enable_all()
         .build()
         .context("cannot start")
@@ -115,7 +118,7 @@ async fn dispatch(command: Command, invoked_as: InvokedAs) -> CommandResult {
             rounds,
             compare,
         } => match dir {
-            // Without a run's folder, clap has required `--rounds`.
+            // Without a run's folder, clap has required `--rounds`, which names files with the results of repeated cases.
             None => report::print_ledger_table(&rounds),
             Some(dir) if issue => report::print_issue(&dir),
             Some(dir) => report::rebuild_report(&dir, compare.as_deref()),
@@ -144,11 +147,11 @@ async fn dispatch(command: Command, invoked_as: InvokedAs) -> CommandResult {
         Command::Man { dir } => help::write_man_pages(&dir),
         Command::Agent {
             idle,
-            balance,
+            balance: load_balancer_port,
             patience,
         } => {
             set_patience_factor(patience);
-            run_agent(idle, balance).await
+            run_agent(idle, load_balancer_port).await
         }
     }
 }

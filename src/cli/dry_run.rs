@@ -88,8 +88,8 @@ fn write_cluster(plan: &Plan, nodes: &NodeOptions, text: &mut String) {
     }
 }
 
-/// One line with the planned versions of Kubernetes and etcd, the image, and kubeadm's discovery mode. The image of `--image`
-/// (`image_flag`) replaces the workflow's image and its version of Kubernetes.
+/// One line with the planned versions of Kubernetes and etcd, the image, and kubeadm's discovery mode. `image_flag` is the value of
+/// `--image`, which replaces the workflow's image.
 fn describe_versions(plan: &Plan, image_flag: Option<&str>) -> String {
     let spec = &plan.cluster;
     let image = match image_flag.or(spec.image.as_deref()) {
@@ -105,13 +105,7 @@ fn describe_versions(plan: &Plan, image_flag: Option<&str>) -> String {
         return format!("only etcd {version}{image}");
     }
 
-    let kubernetes = match spec.kubernetes.as_deref() {
-        Some(version) if image_flag.is_none() => version,
-        None if image_flag.is_none() && spec.image.is_none() => {
-            default_versions::kubernetes_minor()
-        }
-        _ => "of the image",
-    };
+    let kubernetes = describe_kubernetes_version(plan, image_flag);
     let etcd = match &spec.etcd.version {
         Some(version) => format!(", etcd {version}"),
         None => String::new(),
@@ -121,6 +115,22 @@ fn describe_versions(plan: &Plan, image_flag: Option<&str>) -> String {
         Discovery::Token => "token",
     };
     format!("Kubernetes {kubernetes}{etcd}{image}, discovery by {discovery}")
+}
+
+/// The words after "Kubernetes" in a dry run: the planned version, or "of the image" if an image decides it. The image of `--image`
+/// (`image_flag`) overrides the workflow's version, but the workflow's own image does not.
+fn describe_kubernetes_version<'a>(plan: &'a Plan, image_flag: Option<&str>) -> &'a str {
+    const DECIDED_BY_IMAGE: &str = "of the image";
+
+    if image_flag.is_some() {
+        DECIDED_BY_IMAGE
+    } else if let Some(version) = &plan.cluster.kubernetes {
+        version
+    } else if plan.cluster.image.is_some() {
+        DECIDED_BY_IMAGE
+    } else {
+        default_versions::kubernetes_minor()
+    }
 }
 
 fn container_names(topology: &Topology) -> String {

@@ -19,6 +19,9 @@ use crate::engine::timeouts::{QUERY_TIMEOUT, call_with_timeout};
 use crate::engine::{ContainerEngine, Exec, ExecOutputStream, OutputChunk};
 use crate::sys::stop::Stop;
 
+/// Stands in for the exit code of a command if the engine does not report a valid one.
+const UNKNOWN_EXIT_CODE: u8 = 1;
+
 /// Makes the terminal pass every key on, such as Ctrl-C, until this is dropped.
 struct RawMode {
     original_settings: Termios,
@@ -114,5 +117,7 @@ pub(super) async fn forward_output(
     }
 
     let code = runtime.exec_exit_code(exec_id).await?;
-    Ok(code.and_then(|code| u8::try_from(code).ok()).unwrap_or(1))
+    Ok(code
+        .and_then(|code| u8::try_from(code).ok())
+        .unwrap_or(UNKNOWN_EXIT_CODE))
 }

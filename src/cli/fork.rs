@@ -99,11 +99,7 @@ fn create_private_folder(dir: &Path) -> std::io::Result<tempfile::TempDir> {
 /// Runs `joinder fork`: starts a cluster from the files that `joinder save` has written, and adds it to the user's kubeconfig. A
 /// fork that does not become ready is removed again.
 pub(super) async fn fork(args: &ForkArgs, invoked_as: InvokedAs) -> CommandResult {
-    let saved = SavedCluster::read(&args.dir).map_err(|error| {
-        Exit::BadFile.because(anyhow!(
-            "{error}\nhint: `joinder save DIR` writes a folder to fork"
-        ))
-    })?;
+    let saved = read_saved_cluster(&args.dir)?;
 
     let started = Stamp::now();
     let signals = Signals::listen();
@@ -115,6 +111,7 @@ pub(super) async fn fork(args: &ForkArgs, invoked_as: InvokedAs) -> CommandResul
         "starting a fork of cluster {}, Kubernetes {}, saved at {:.0}",
         saved.name, saved.kubernetes, saved.time
     ));
+    // The ID becomes a label of all containers, by which they are found if they must be removed.
     let run_id = format!("fork-{}", random::word(RUN_ID_LENGTH)?);
     let options = CreateOptions {
         topology: &topology,
@@ -130,11 +127,7 @@ pub(super) async fn fork(args: &ForkArgs, invoked_as: InvokedAs) -> CommandResul
         events: &Bus::new(),
         stop: &signals.stop,
     };
-    let result = start_fork(&saved, &options).await;
-    if result.is_err() {
-        remove_failed_fork(runtime.as_ref(), &run_id, &signals.stop).await;
-    }
-    let api_ready_at = signals.apply_to_result(result)?;
+    let api_ready_at = signals.apply_to_result(start_or_remove_fork(&saved, &options).await)?;
 
     stderr::print(&format!(
         "the fork is ready after {}; its API answered after {}",
@@ -142,6 +135,26 @@ pub(super) async fn fork(args: &ForkArgs, invoked_as: InvokedAs) -> CommandResul
         human_duration(api_ready_at.since(started))
     ));
     export_kubeconfig(&saved.name, args.kubeconfig.as_deref(), invoked_as).await
+}
+
+fn read_saved_cluster(dir: &Path) -> Result<SavedCluster, Failure> {
+    SavedCluster::read(dir).map_err(|error| {
+        Exit::BadFile.because(anyhow!(
+            "{error}\nhint: `joinder save DIR` writes a folder to fork"
+        ))
+    })
+}
+
+/// Starts a cluster from saved files, and returns the time at which its API first answered. If that fails, removes its containers.
+async fn start_or_remove_fork(
+    saved: &SavedCluster,
+    options: &CreateOptions<'_>,
+) -> anyhow::Result<Stamp> {
+    let result = start_fork(saved, options).await;
+    if result.is_err() {
+        remove_failed_fork(options.engine.as_ref(), options.run_id, options.stop).await;
+    }
+    result
 }
 
 /// Creates the fork's containers, and waits until the cluster is ready. Returns the time at which an API server first answered.

@@ -38,6 +38,7 @@ pub(super) fn grammar(invoked_as: InvokedAs) -> Command {
     built.build();
     let commands = list_commands_by_group(&built);
 
+    // Only `{commands}` is filled in here. The doubled braces become placeholders that clap fills in.
     grammar.help_template(format!(
         "{{about}}{{after-help}}\n\n{{usage-heading}} {{usage}}\n\n{commands}Options:\n{{options}}"
     ))

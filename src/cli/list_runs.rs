@@ -105,14 +105,16 @@ fn read_run_folder(folder: &Path, name: String) -> anyhow::Result<Option<Recorde
     Ok(Some(run))
 }
 
-/// Describes a run by its events file. Only the first lines and the last one are read, because the file can be very large.
+/// Reads a run's ID, start time, first workflow and exit code from its events file, which has one JSON object per line. Only the
+/// first lines and the last one are read, because the file can be very large.
 fn read_run(events: &Path, name: String) -> io::Result<RecordedRun> {
     let mut run = RecordedRun {
         name,
         ..RecordedRun::default()
     };
 
-    let mut head = input::open(events)?.take(MAX_LINES_BEFORE_FIRST_CASE * MAX_LINE_BYTES);
+    let max_head_bytes = MAX_LINES_BEFORE_FIRST_CASE * MAX_LINE_BYTES;
+    let mut head = input::open(events)?.take(max_head_bytes);
     for _ in 0..MAX_LINES_BEFORE_FIRST_CASE {
         let mut line = Vec::new();
         head.read_until(b'\n', &mut line)?;
@@ -123,6 +125,7 @@ fn read_run(events: &Path, name: String) -> io::Result<RecordedRun> {
 
         if event["type"] == "run-started" {
             run.id = string_field(&event, "run");
+            // `wall` is the event's time by the wall clock.
             run.began = string_field(&event, "wall");
         } else if event["type"] == "case-started" {
             run.workflow = string_field(&event, "file");

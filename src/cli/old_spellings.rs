@@ -22,27 +22,30 @@ const MIGRATE: &str = "migrate";
 const COMPARE: &str = "compare";
 const CLUSTER_NAME: &str = "cluster_name";
 
-/// Lets command lines of earlier releases keep working. `current` is the result of parsing `words` by today's grammar. It is
-/// returned if it is valid; otherwise `words` are parsed again with the old spellings.
+/// Lets command lines of earlier releases keep working. `todays_result` is the result of parsing `words` by today's grammar. If
+/// that has failed, `words` are parsed again with the old names of commands and flags.
+///
+/// Two old forms are handled even if they are valid today, because they would mean something else: `get artifacts FOLDER`, and a
+/// version as the value of `build node-image --etcd`.
 pub(super) fn fall_back(
-    current: Result<Cli, clap::Error>,
+    todays_result: Result<Cli, clap::Error>,
     words: &[OsString],
     invoked_as: InvokedAs,
 ) -> Result<Cli, clap::Error> {
-    if current.as_ref().is_err_and(is_help_or_version) {
-        return current;
+    if todays_result.as_ref().is_err_and(is_help_or_version) {
+        return todays_result;
     }
 
     // `get artifacts` is the old name of `get runs`, but today, and always in kinder, it downloads a release. It keeps its old
     // meaning if it is invalid in the new one, or names a folder of runs.
     if !invoked_as.is_kinder()
         && let Some(get_runs) = parse_as_get_runs(words)
-        && (current.is_err() || names_folder_of_runs(&get_runs))
+        && (todays_result.is_err() || names_folder_of_runs(&get_runs))
     {
         return Ok(get_runs);
     }
 
-    let mut cli = match current {
+    let mut cli = match todays_result {
         Ok(cli) => cli,
         Err(_) => parse_old(words, invoked_as)?,
     };
@@ -119,9 +122,14 @@ fn accept_wide(arg: Arg) -> Arg {
         .iter()
         .filter_map(ValueEnum::to_possible_value)
         .map(add_wide_alias);
-    let parser = PossibleValuesParser::new(values)
-        .map(|name| OutputFormat::from_str(&name, false).unwrap_or(OutputFormat::Table));
+    let parser = PossibleValuesParser::new(values).map(|name| parse_output_format(&name));
     arg.value_parser(parser)
+}
+
+/// The format with this name, which clap has checked already. The only one that `OutputFormat` does not know is `wide`.
+fn parse_output_format(name: &str) -> OutputFormat {
+    let ignore_case = false;
+    OutputFormat::from_str(name, ignore_case).unwrap_or(OutputFormat::Table)
 }
 
 fn add_wide_alias(value: PossibleValue) -> PossibleValue {
@@ -151,7 +159,7 @@ fn add_version_flag(command: clap::Command) -> clap::Command {
         .mut_subcommands(add_version_flag)
 }
 
-/// Parses a command line by today's grammar together with the old spellings.
+/// Parses a command line by today's grammar, extended by the hidden commands and flags that earlier releases had.
 fn parse_old(words: &[OsString], invoked_as: InvokedAs) -> Result<Cli, clap::Error> {
     let mut grammar = add_old_spellings(help::grammar(invoked_as));
     // `--version` only prints the version if it is the last word: `create cluster --version v1.36` must fail, not silently do nothing.
@@ -163,7 +171,12 @@ fn parse_old(words: &[OsString], invoked_as: InvokedAs) -> Result<Cli, clap::Err
     }
 
     let matches = parse_matches(grammar, words)?;
-    // The hidden command and flags are not part of `Cli`'s derived parser, so they are read from the matches by hand.
+    cli_from_old_matches(&matches)
+}
+
+/// Builds the parsed command line from clap's matches. The command `migrate` and the flags of earlier releases are not part of
+/// `Cli`'s derived parser, so they are read by hand.
+fn cli_from_old_matches(matches: &ArgMatches) -> Result<Cli, clap::Error> {
     if let Some(migrate) = matches.subcommand_matches(MIGRATE) {
         let command = Command::Migrate(MigrateArgs::from_arg_matches(migrate)?);
         return Ok(Cli {
@@ -172,7 +185,7 @@ fn parse_old(words: &[OsString], invoked_as: InvokedAs) -> Result<Cli, clap::Err
         });
     }
 
-    let mut cli = Cli::from_arg_matches(&matches)?;
+    let mut cli = Cli::from_arg_matches(matches)?;
     if let Some((_, arguments)) = matches.subcommand() {
         apply_old_arguments(&mut cli.command, arguments);
     }
@@ -226,6 +239,7 @@ fn translate_old_etcd_flag(args: &mut NodeImageArgs) {
         return;
     }
     let Some(text) = path.to_str() else { return };
+    // Parsing cannot fail: any text is either a path or a version.
     let Ok(source) = text.parse::<BinarySource>();
 
     match source {

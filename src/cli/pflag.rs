@@ -49,8 +49,10 @@ fn move_action_before_flags(grammar: &Command, mut words: Vec<OsString>) -> Vec<
     };
 
     let after_do = do_index + 1;
-    let is_action = |word: &OsString| do_command.find_subcommand(word).is_some();
-    if let Some(offset) = words[after_do..].iter().position(is_action) {
+    let action_offset = words[after_do..]
+        .iter()
+        .position(|word| do_command.find_subcommand(word).is_some());
+    if let Some(offset) = action_offset {
         let action = words.remove(after_do + offset);
         words.insert(after_do, action);
     }

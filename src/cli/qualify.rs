@@ -96,6 +96,10 @@ impl QualifyArgs {
         self.image.is_some() || self.against_image.is_some()
     }
 
+    fn list_format(&self) -> OutputFormat {
+        self.output.unwrap_or_else(OutputFormat::default_for_stdout)
+    }
+
     fn folder(&self, new_version: &Version) -> ComparisonFolder {
         if let Some(path) = &self.artifacts {
             return ComparisonFolder::new(path.clone());
@@ -115,13 +119,13 @@ pub(super) async fn qualify(args: &QualifyArgs) -> CommandResult {
     if let Some(partition) = args.partition {
         tests = partition.select(tests);
     }
-    let versions = match args.versions() {
-        Some(versions) if !args.list => versions,
-        _ => {
-            let format = args.output.unwrap_or_else(OutputFormat::default_for_stdout);
-            return list_tests(&tests, format);
-        }
+    // clap requires the two versions, except with `--list`.
+    let Some(versions) = args.versions() else {
+        return list_tests(&tests, args.list_format());
     };
+    if args.list {
+        return list_tests(&tests, args.list_format());
+    }
 
     let mut comparison = new_comparison(args, versions, tests)?;
     if !args.merge.is_empty() {
@@ -129,6 +133,7 @@ pub(super) async fn qualify(args: &QualifyArgs) -> CommandResult {
     }
 
     let folder = args.folder(versions.new);
+    // Earlier calls may have stored results in the folder, which need not be repeated.
     let warnings = folder.read_rounds(&mut comparison)?;
     if args.dry_run {
         stderr::warn_each(&warnings);
@@ -186,7 +191,8 @@ fn print_merged_page(args: &QualifyArgs, mut comparison: Comparison) -> CommandR
     Ok(exit_code(page.finding, args.inconclusive, if_incomplete))
 }
 
-/// Runs the tests that have no result in `folder` yet, until the time budget is used up, and writes the page with all results.
+/// Continues a comparison of two versions of Kubernetes: runs the tests that have no result in `folder` yet, until the time budget
+/// is used up. Then writes the page with all results, and returns the exit code for what they show.
 async fn run_missing_tests(
     args: &QualifyArgs,
     mut comparison: Comparison,
@@ -194,7 +200,7 @@ async fn run_missing_tests(
 ) -> CommandResult {
     let signals = Signals::listen();
     // An image that the user names may have been rebuilt since the stored results, so it is looked at even if no test is missing.
-    let needs_images = next_round(&comparison, &[]).is_some() || args.names_an_image();
+    let needs_images = has_missing_rounds(&comparison) || args.names_an_image();
     let images = if needs_images {
         Some(provide_images(&mut comparison, &signals).await?)
     } else {
@@ -288,8 +294,10 @@ fn describe_candidate(comparison: &Comparison, side: Side) -> String {
     }
 }
 
+/// Says which test would run next, and with which of the two compared versions.
 fn describe_next_round(comparison: &Comparison) -> String {
-    let Some(round) = next_round(comparison, &[]) else {
+    let excluded_rounds = [];
+    let Some(round) = next_round(comparison, &excluded_rounds) else {
         return "nothing is left to run".to_owned();
     };
     let test = comparison.test(round.test_index);
@@ -300,18 +308,27 @@ fn describe_next_round(comparison: &Comparison) -> String {
     )
 }
 
-/// The exit code for the result of a comparison. An incomplete or unknown result counts as what `--inconclusive` says. Without
-/// that flag, one in which only some tests are missing gives `if_incomplete`.
-fn exit_code(finding: Finding, inconclusive: Option<CountAs>, if_incomplete: Exit) -> Exit {
-    let default = match finding {
-        Finding::Worse => return Exit::Failed,
-        Finding::NoNewProblem => return Exit::Passed,
-        Finding::Incomplete => if_incomplete,
-        Finding::Unknown => Exit::Inconclusive,
-    };
-    match inconclusive {
-        Some(CountAs::Fail) => Exit::Failed,
-        Some(CountAs::Pass) => Exit::Passed,
-        None => default,
+/// Whether some test still has to run with one of the two versions.
+fn has_missing_rounds(comparison: &Comparison) -> bool {
+    let excluded_rounds = [];
+    next_round(comparison, &excluded_rounds).is_some()
+}
+
+/// The exit code for what a comparison of two versions has found. If it has no clear result, the user can say with `--inconclusive`
+/// (`inconclusive_flag`) whether that counts as passed or failed. `if_incomplete` is the code without that flag if the only problem
+/// is that some tests have not run.
+fn exit_code(finding: Finding, inconclusive_flag: Option<CountAs>, if_incomplete: Exit) -> Exit {
+    match finding {
+        Finding::Worse => Exit::Failed,
+        Finding::NoNewProblem => Exit::Passed,
+        Finding::Incomplete => inconclusive_flag.map_or(if_incomplete, exit_code_of_choice),
+        Finding::Unknown => inconclusive_flag.map_or(Exit::Inconclusive, exit_code_of_choice),
+    }
+}
+
+fn exit_code_of_choice(choice: CountAs) -> Exit {
+    match choice {
+        CountAs::Fail => Exit::Failed,
+        CountAs::Pass => Exit::Passed,
     }
 }

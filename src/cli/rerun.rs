@@ -13,10 +13,11 @@ use crate::sys::secret::{MASK, mask};
 use crate::text::make_printable;
 use crate::workflow::{CaseFilter, find_example};
 
-/// The cases of the run in `dir` that failed or were inconclusive, with their seeds, planned again from their files.
+/// For `--rerun-failed`: reads which cases of the earlier run in `dir` failed or were inconclusive, and plans them again from their
+/// workflow files, with their seeds. `plan_options` are those of this command line.
 pub(super) fn plan_failed_cases(
     dir: &Path,
-    request: &PlanOptions,
+    plan_options: &PlanOptions,
     args: &RunArgs,
 ) -> Result<Vec<SeededCase>, Failure> {
     let FailedCases {
@@ -34,16 +35,21 @@ pub(super) fn plan_failed_cases(
 
     let mut cases = Vec::new();
     for (index, case) in failed_cases.iter().enumerate() {
-        // Secrets in matrix values were masked in the record, so different cases can look the same. The first of them plans them all.
-        let is_planned = has_masked_matrix_value(case)
-            && failed_cases[..index]
-                .iter()
-                .any(|earlier| looks_the_same(earlier, case));
-        if !is_planned {
-            cases.extend(plan_again(case, dir, request)?);
+        let earlier_cases = &failed_cases[..index];
+        if !is_planned_with_earlier_case(case, earlier_cases) {
+            cases.extend(plan_again(case, dir, plan_options)?);
         }
     }
     Ok(cases)
+}
+
+/// Whether planning one of `earlier_cases` has planned this case too. That happens if they only differ in a secret matrix value:
+/// the record has a mask in its place, so planning one of them gives all cases that fit.
+fn is_planned_with_earlier_case(case: &FailedCase, earlier_cases: &[FailedCase]) -> bool {
+    has_masked_matrix_value(case)
+        && earlier_cases
+            .iter()
+            .any(|earlier| looks_the_same(earlier, case))
 }
 
 /// Warns if the earlier run's command had flags that change the nodes, such as `--image`, and this command lacks them.
@@ -84,7 +90,7 @@ fn looks_the_same(case: &FailedCase, other: &FailedCase) -> bool {
 fn plan_again(
     case: &FailedCase,
     dir: &Path,
-    request: &PlanOptions,
+    plan_options: &PlanOptions,
 ) -> Result<Vec<SeededCase>, Failure> {
     if case.file.is_empty() {
         return Err(cannot_plan(case, dir, "it did not come from a file"));
@@ -98,12 +104,12 @@ fn plan_again(
         ));
     }
 
-    let case_request = PlanOptions {
-        vars: merge_variables(case, dir, &request.vars)?,
+    let case_options = PlanOptions {
+        vars: merge_variables(case, dir, &plan_options.vars)?,
         cases: filter_by_unmasked_values(case),
-        ..request.clone()
+        ..plan_options.clone()
     };
-    let files = load_workflows(&[path.to_owned()], &case_request)?;
+    let files = load_workflows(&[path.to_owned()], &case_options)?;
 
     let plans = files.into_iter().flat_map(|file| file.contents.plans);
     let cases: Vec<SeededCase> = plans

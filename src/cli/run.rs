@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf, absolute};
+use std::time::Duration;
 
 use anyhow::anyhow;
 
@@ -14,10 +15,11 @@ use super::{
     stderr, stdout,
 };
 use crate::plan::{ArtifactsLocation, Language, Plan, PlanOptions};
+use crate::report::ArtifactsError;
 use crate::runner::{
-    ConnectedEngine, FolderLayout, InconclusivePolicy, LATEST_LINK, NodeOptions, RoundOptions, Run,
-    RunFolder, RunOptions, RunSummary, ScheduledCase, SeededCase, base_plan_options,
-    check_replaced_programs, schedule_rounds,
+    ConnectedEngine, EndedRun, FolderLayout, InconclusivePolicy, LATEST_LINK, NodeOptions,
+    RoundOptions, Run, RunFolder, RunOptions, RunSummary, ScheduledCase, SeededCase,
+    base_plan_options, check_replaced_programs, schedule_rounds,
 };
 use crate::state::Bus;
 use crate::sys::clock::Stamp;
@@ -154,20 +156,22 @@ fn explain_empty_selection(args: &RunArgs) -> String {
     format!("partition {partition} contains no cases; nothing to run")
 }
 
-/// Prints the plans. `test workflow` prints a workflow in kinder's language (version 1) as kinder does; all else has joinder's
-/// format. Fails if a real run would refuse the programs in `nodes`.
-fn print_dry_run(plans: &[&Plan], nodes: &NodeOptions, style: OutputStyle) -> CommandResult {
+/// Prints the plans for `--dry-run`. Fails if a real run would refuse the programs that `node_options` put into the nodes.
+///
+/// A workflow in kinder's language is printed as kinder does it if the output has kinder's style. All else has joinder's format.
+fn print_dry_run(plans: &[&Plan], node_options: &NodeOptions, style: OutputStyle) -> CommandResult {
     let mut text = String::new();
     for plan in plans {
-        if plan.language == Language::V2 {
-            check_replaced_programs(plan, nodes)?;
+        let is_kinder_workflow = plan.language != Language::V2;
+        if !is_kinder_workflow {
+            check_replaced_programs(plan, node_options)?;
         }
 
-        if style == OutputStyle::Kinder && plan.language != Language::V2 {
+        if is_kinder_workflow && style == OutputStyle::Kinder {
             plan.warnings().for_each(stderr::warn);
             text += &workflow_output::describe_plan(plan);
         } else {
-            text += &make_printable(&dry_run::describe_plan(plan, nodes));
+            text += &make_printable(&dry_run::describe_plan(plan, node_options));
         }
     }
     stdout::print_text(&text)
@@ -183,66 +187,86 @@ struct RunCommand<'a> {
 }
 
 impl RunCommand<'_> {
-    /// Runs the scheduled cases, finishes their artifacts, prints hints at what to do next, and returns the exit code.
+    /// Runs the scheduled cases, completes their reports, prints hints at what to do next, and returns the exit code.
     async fn execute(&self, schedule: Vec<ScheduledCase>) -> CommandResult {
         let started = Stamp::now();
         let engine = self.connect_if_needed(&schedule).await?;
+        // Each run leaves a link to its folder, so without that link the user is probably new.
         let is_first_run = !Path::new(LATEST_LINK).exists();
         let cluster_names = cluster_names(&schedule);
 
         let events = Bus::new();
-        let kinder_console = match self.style {
-            OutputStyle::Kinder => Some(KinderConsole::start(&events)),
-            OutputStyle::Joinder => None,
-        };
-        let run = Run {
-            id: &self.run_id,
-            options: &self.options,
-            engine: engine.as_ref(),
-            events: &events,
-            stop: &self.signals.stop,
-            frontend: &CliFrontend,
-            repeat_command: &|case| self.repeat_command(case),
-        };
-        let finished_run = run.execute(schedule).await?;
+        let kinder_console = self.start_kinder_console(&events);
+        let ended_run = self.run_cases(schedule, engine.as_ref(), &events).await?;
 
-        // A case that could not be set up, for example for lack of an image, ends the run, but the artifacts are still finished.
-        let setup_failure = finished_run.setup_error.map(Failure::from);
-        let exit = self.exit_code(finished_run.summary, setup_failure.as_ref());
-        let took = Stamp::now().since(started);
-        if self.args.verbose
-            && let Some(usage) = ProcessUsage::current()
-        {
-            events.note(format!("joinder itself used {}", usage.describe(took)));
-        }
-        let artifacts_error = finished_run.recording.finish(exit.code(), took).await;
+        // A case that could not be set up, for example for lack of an image, ends the run, but the reports are still completed.
+        let setup_failure = ended_run.setup_error.map(Failure::from);
+        let exit = self.exit_code(ended_run.summary, setup_failure.as_ref());
+        let duration = Stamp::now().since(started);
+        self.report_own_resource_use(&events, duration);
+        let artifacts_error = ended_run.recording.finish(exit.code(), duration).await;
         if let Some(console) = kinder_console {
             let has_complete_record = artifacts_error.is_none();
-            console.finish(took, has_complete_record).await;
+            console.finish(duration, has_complete_record).await;
         }
-
-        if let Some(ledger) = &finished_run.ledger {
-            print_ledger_hint(ledger);
-        }
-        if self.options.retain && !self.signals.is_aborted() {
-            print_retain_hints(&cluster_names);
-        }
+        self.print_hints(ended_run.ledger.as_deref(), &cluster_names);
 
         if let Some(failure) = setup_failure {
             return Err(failure);
         }
         if exit == Exit::Passed {
-            // A pass cannot be verified if its record is incomplete.
-            if let Some(reason) = artifacts_error {
-                return Err(
-                    Exit::BadEnvironment.because(anyhow!("the artifacts are incomplete: {reason}"))
-                );
-            }
-            if is_first_run && !finished_run.summary.has_inconclusive_case {
+            check_artifacts_are_complete(artifacts_error)?;
+            if is_first_run && !ended_run.summary.has_inconclusive_case {
                 print_first_steps();
             }
         }
         Ok(exit)
+    }
+
+    /// Starts to print the events as kinder would; `None` if the output has joinder's own style.
+    fn start_kinder_console(&self, events: &Bus) -> Option<KinderConsole> {
+        match self.style {
+            OutputStyle::Kinder => Some(KinderConsole::start(events)),
+            OutputStyle::Joinder => None,
+        }
+    }
+
+    /// Hands the scheduled cases to the runner. `engine` is `None` if no case needs the container engine.
+    async fn run_cases(
+        &self,
+        schedule: Vec<ScheduledCase>,
+        engine: Option<&ConnectedEngine>,
+        events: &Bus,
+    ) -> Result<EndedRun, Failure> {
+        let run = Run {
+            id: &self.run_id,
+            options: &self.options,
+            engine,
+            events,
+            stop: &self.signals.stop,
+            frontend: &CliFrontend,
+            repeat_command: &|case| self.repeat_command(case),
+        };
+        Ok(run.execute(schedule).await?)
+    }
+
+    /// With `--verbose`, tells how much of the machine joinder's own process has used in a run of this `duration`.
+    fn report_own_resource_use(&self, events: &Bus, duration: Duration) {
+        if self.args.verbose
+            && let Some(usage) = ProcessUsage::current()
+        {
+            events.note(format!("joinder itself used {}", usage.describe(duration)));
+        }
+    }
+
+    /// Tells the user what the run has left: the file with the results of repeated cases (`ledger`), and clusters that were kept.
+    fn print_hints(&self, ledger: Option<&Path>, cluster_names: &BTreeSet<String>) {
+        if let Some(ledger) = ledger {
+            print_ledger_hint(ledger);
+        }
+        if self.options.retain && !self.signals.is_aborted() {
+            print_retain_hints(cluster_names);
+        }
     }
 
     /// Connects to the container engine, unless all workflows are in kinder's language (version 1). Those only run commands,
@@ -314,6 +338,16 @@ fn kinder_repeat_command(args: &RunArgs, plan: &Plan) -> String {
         command += &quoted(&folder.display().to_string());
     }
     InvokedAs::detect().adapt_text(&command)
+}
+
+/// Fails if writing the run's events or reports has failed, because a pass cannot be verified without them.
+fn check_artifacts_are_complete(write_error: Option<ArtifactsError>) -> Result<(), Failure> {
+    match write_error {
+        Some(reason) => {
+            Err(Exit::BadEnvironment.because(anyhow!("the artifacts are incomplete: {reason}")))
+        }
+        None => Ok(()),
+    }
 }
 
 /// The clusters that these cases create.

@@ -35,9 +35,11 @@ pub(super) fn select_container_without_agent(
     }
 }
 
-/// Resolves a selector from the command line: a list, separated by commas, of the words of workflows (`secondaries`, `cp2`,
-/// `leader`), kinder's words (`@cp*`, `@w1`), and names of nodes. Returns the selected nodes that run, and those that do not.
-/// Fails if it selects nothing.
+/// Finds the nodes that a selector from the command line means: those that run, and those that do not (`absent`). Fails if it
+/// selects nothing.
+///
+/// A selector is a list of terms, separated by commas: names of nodes, words of workflows (`secondaries`, `cp2`, `leader`), or
+/// kinder's words (`@cp*`, `@w1`).
 pub(super) async fn select_nodes(
     cluster: &Cluster,
     selector: &str,
@@ -47,15 +49,7 @@ pub(super) async fn select_nodes(
         first_index: first_member_index(cluster),
     };
     // Only etcd can say which nodes `leader`, `followers` and `learner` are. All other terms are matched by name and role.
-    let etcd_terms = matcher
-        .terms
-        .iter()
-        .filter(|term| term.depends_on_etcd())
-        .cloned()
-        .collect();
-    let allow_empty = true;
-    let selected_by_etcd =
-        cluster::select_nodes(cluster, &Selector(etcd_terms), allow_empty).await?;
+    let selected_by_etcd = select_by_etcd_role(cluster, &matcher.terms).await?;
 
     let mut running = cluster.nodes.clone();
     running.retain(|node| {
@@ -68,18 +62,36 @@ pub(super) async fn select_nodes(
     absent.retain(|node| matcher.matches(&node.name, node.role, node.index));
 
     if running.is_empty() && absent.is_empty() {
-        let names: Vec<&str> = cluster
-            .nodes
-            .iter()
-            .map(|node| node.name.as_str())
-            .collect();
-        bail!(EnvironmentError(format!(
-            "no running node {selector:?} in cluster {:?}; there are: {}",
-            cluster.name,
-            names.join(" ")
-        )));
+        bail!(nothing_selected_error(cluster, selector));
     }
     Ok(SelectedNodes { running, absent })
+}
+
+/// Asks etcd which nodes the terms `leader`, `followers` and `learner` mean now. Other terms are ignored.
+async fn select_by_etcd_role(
+    cluster: &Cluster,
+    terms: &[SelectorTerm],
+) -> anyhow::Result<Vec<Arc<Node>>> {
+    let etcd_terms = terms
+        .iter()
+        .filter(|term| term.depends_on_etcd())
+        .cloned()
+        .collect();
+    let allow_empty = true;
+    Ok(cluster::select_nodes(cluster, &Selector(etcd_terms), allow_empty).await?)
+}
+
+fn nothing_selected_error(cluster: &Cluster, selector: &str) -> EnvironmentError {
+    let names: Vec<&str> = cluster
+        .nodes
+        .iter()
+        .map(|node| node.name.as_str())
+        .collect();
+    EnvironmentError(format!(
+        "no running node {selector:?} in cluster {:?}; there are: {}",
+        cluster.name,
+        names.join(" ")
+    ))
 }
 
 /// Selects as far as that is possible without asking etcd.

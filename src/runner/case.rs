@@ -23,7 +23,8 @@ use crate::sys::stop::Stop;
 const LOG_EXPORT_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Runs the tasks of a case in order, removes the cluster unless `retain`, and decides whether the
-/// case has passed. Every task is reported exactly once, also if it is skipped.
+/// case has passed. Meanwhile the invariants, which must hold at every moment, are checked against
+/// each event. `stop` is requested by a signal such as Ctrl-C.
 pub async fn run_case(
     plan: &Plan,
     context: &mut CaseContext,
@@ -34,7 +35,8 @@ pub async fn run_case(
         known_bad: &plan.known_bad,
         facts: RefCell::default(),
     };
-    // The tasks get their own stop, so that a violated invariant can end them but not the cleanup.
+    // The tasks get their own stop token, so that a violated invariant can end them but not the
+    // cleanup.
     let tasks_stop = stop.child();
     let invariants = InvariantMonitor::start(plan, &context.events, stop, &tasks_stop);
     context.inspects_nodes = plan.invariants.need_inspections();
@@ -42,33 +44,14 @@ pub async fn run_case(
         context.events.warn(warning.clone());
     }
 
-    // After a failure, only tasks with `force: true` still run.
-    let mut first_failure: Option<String> = None;
-    let mut has_nodes = false;
-    for task in &plan.tasks {
-        // Faults can only be healed and judged while their nodes exist.
-        if matches!(task.step, Step::Delete(_)) {
-            heal_lasting_faults(context, stop, &case).await;
-        }
-
-        let skip_reason =
-            reason_to_skip(task, context, &tasks_stop, retain, first_failure.as_deref());
-        let result = match skip_reason {
-            Some(reason) => task::skip_task(task, context, &reason),
-            // Boxed, because the steps' futures are nested almost as deeply as the compiler allows.
-            None => Box::pin(task::run_task(task, context, &tasks_stop, &case)).await,
-        };
-        has_nodes = has_nodes_after(task, &result.outcome, has_nodes);
-
-        if first_failure.is_none()
-            && let Some(failure) = describe_failure(task, &result, &invariants)
-        {
-            first_failure = Some(failure);
-            save_diagnostics(context, stop).await;
-        }
-        // Record a Ctrl-C now: if a later task fails because of it, the case counts as stopped.
-        case.facts.borrow_mut().record_signal_if_any(stop);
-    }
+    let sequence = TaskSequence {
+        case: &case,
+        invariants: &invariants,
+        run_stop: stop,
+        tasks_stop: &tasks_stop,
+        retain,
+    };
+    let has_nodes = sequence.run(&plan.tasks, context).await;
     heal_lasting_faults(context, stop, &case).await;
 
     let mut facts = case.facts.into_inner();
@@ -83,6 +66,68 @@ pub async fn run_case(
     facts.record_signal_if_any(stop);
 
     publish_final_verdicts(decide_case(plan, &facts), &context.events)
+}
+
+/// What is needed to run the top-level tasks of a case one after the other.
+struct TaskSequence<'a> {
+    case: &'a RunningCase<'a>,
+    invariants: &'a InvariantMonitor,
+    /// Requested by a signal.
+    run_stop: &'a Stop,
+    /// Requested by a signal, or by a violated invariant.
+    tasks_stop: &'a Stop,
+    /// Whether the user wants to keep the cluster.
+    retain: bool,
+}
+
+impl TaskSequence<'_> {
+    /// Runs or skips each task in order. After the first failure, the nodes' logs are saved, and
+    /// only tasks with `force: true` still run.
+    ///
+    /// Returns whether the cluster's nodes may still exist afterwards.
+    async fn run(&self, tasks: &[Task], context: &mut CaseContext) -> bool {
+        let mut first_failure: Option<String> = None;
+        let mut has_nodes = false;
+        for task in tasks {
+            // Faults can only be healed and judged while their nodes exist.
+            if matches!(task.step, Step::Delete(_)) {
+                heal_lasting_faults(context, self.run_stop, self.case).await;
+            }
+
+            let result = self
+                .run_or_skip(task, context, first_failure.as_deref())
+                .await;
+            has_nodes = has_nodes_after(task, &result.outcome, has_nodes);
+
+            if first_failure.is_none()
+                && let Some(failure) = describe_failure(task, &result, self.invariants)
+            {
+                first_failure = Some(failure);
+                save_diagnostics(context, self.run_stop).await;
+            }
+            // Record a Ctrl-C now: if a later task fails because of it, the case counts as stopped.
+            self.case
+                .facts
+                .borrow_mut()
+                .record_signal_if_any(self.run_stop);
+        }
+        has_nodes
+    }
+
+    /// Runs a task, or reports it as skipped if there is a reason for that, such as the failure of
+    /// an earlier task.
+    async fn run_or_skip(
+        &self,
+        task: &Task,
+        context: &mut CaseContext,
+        earlier_failure: Option<&str>,
+    ) -> TaskResult {
+        match reason_to_skip(task, context, self.tasks_stop, self.retain, earlier_failure) {
+            Some(reason) => task::skip_task(task, context, &reason),
+            // Boxed, because the steps' futures are nested almost as deeply as the compiler allows.
+            None => Box::pin(task::run_task(task, context, self.tasks_stop, self.case)).await,
+        }
+    }
 }
 
 /// Like [`run_case`], but removes the cluster in spite of `retain` if the run was aborted. An abort
@@ -107,10 +152,11 @@ pub(crate) struct CreationResult {
     pub(crate) is_complete: bool,
 }
 
-/// Runs a case whose purpose is to create a cluster, and keeps that cluster on success.
+/// Runs the tasks of `joinder create cluster`, and keeps the cluster if none of them has failed or
+/// was interrupted.
 ///
-/// An incomplete cluster is removed unless `retain`. If the run was aborted because the environment
-/// is unusable, it is removed in any case.
+/// An incomplete cluster is removed, unless the user wants to inspect it (`retain`). If the run was
+/// aborted because the environment is unusable, it is removed even then.
 pub(crate) async fn run_and_keep_on_success(
     plan: &Plan,
     context: &mut CaseContext,
@@ -121,7 +167,8 @@ pub(crate) async fn run_and_keep_on_success(
     let mut result = run_case(plan, context, stop, retain_until_result_is_known).await;
 
     let is_complete = result.first_failure.is_none() && !stop.soft.is_cancelled();
-    if !is_complete && (!retain || is_aborted(stop)) {
+    let keeps_cluster = is_complete || (retain && !is_aborted(stop));
+    if !keeps_cluster {
         result.has_leftovers = clean_up(context, stop).await.is_err();
     }
     CreationResult {
@@ -177,8 +224,9 @@ fn describe_failure(
     if result.fails_case || result.has_known_failure {
         return Some(format!("task {:?} failed", task.name));
     }
-    let invariant = invariants.fatal_violation()?;
-    Some(format!("{invariant} does not hold"))
+    invariants
+        .fatal_violation()
+        .map(|invariant| format!("{invariant} does not hold"))
 }
 
 /// Heals the faults that `fault` steps have injected and no `heal` step has removed. Then publishes

@@ -29,6 +29,10 @@ impl CaseFacts {
             self.tasks_before_signal.get_or_insert(self.tasks.len());
         }
     }
+
+    pub(super) fn has_seen_signal(&self) -> bool {
+        self.tasks_before_signal.is_some()
+    }
 }
 
 /// The verdict on a fault that a `fault` step has injected and no `heal` step has removed.

@@ -88,6 +88,17 @@ pub(super) struct TaskDecision {
     pub(super) known_bugs: Vec<Judgement>,
 }
 
+impl TaskDecision {
+    fn without_failure(outcome: Outcome) -> Self {
+        Self {
+            outcome,
+            failure: TaskFailure::None,
+            inconclusive: false,
+            known_bugs: Vec::new(),
+        }
+    }
+}
+
 /// Whether a task has failed, after `ignoreError`, `joins` and `knownBad`.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum TaskFailure {
@@ -111,33 +122,29 @@ pub(super) fn decide_case<'plan>(plan: &'plan Plan, facts: &CaseFacts) -> Decisi
         .map(|verdict| excuse_known_violation(verdict, &tasks))
         .collect();
 
-    let failure_outside_tasks = first_failure_outside_tasks(plan, facts);
-    let stopped =
-        failure_outside_tasks.is_none() && signal_came_before_any_failed_task(plan, facts, &tasks);
+    // The case counts as stopped if a signal came before anything had failed.
+    let failed_fault_or_invariant = first_failed_fault_or_invariant(plan, facts);
+    let stopped = failed_fault_or_invariant.is_none()
+        && signal_came_before_any_failed_task(plan, facts, &tasks);
 
-    let mut first_failure = first_failed_task(plan, &tasks).or(failure_outside_tasks);
+    let mut first_failure = first_failed_task(plan, &tasks).or(failed_fault_or_invariant);
     // After a signal such as Ctrl-C, the invariants that are judged at the end of the case do not
     // fail it, because the signal may have caused their violation.
-    let got_signal = facts.tasks_before_signal.is_some();
-    if first_failure.is_none() && !got_signal {
+    if first_failure.is_none() && !facts.has_seen_signal() {
         first_failure = first_failed_invariant(&invariants);
     }
 
+    // Only a case that ran to its end without any failure shows that a known bug did not occur.
     let mut absent_bugs = Vec::new();
-    let ran_to_its_end =
-        first_failure.is_none() && !stopped && !tasks.iter().any(DecidedTask::has_known_failure);
-    if ran_to_its_end {
+    let has_hit_known_bug = tasks.iter().any(DecidedTask::has_known_failure);
+    if first_failure.is_none() && !stopped && !has_hit_known_bug {
         absent_bugs = judge_absent_bugs(&plan.known_bad, &tasks);
         first_failure = first_unexpected_pass(&absent_bugs);
     }
 
-    let inconclusive = tasks.iter().any(|task| task.decision.inconclusive)
-        || any_inconclusive(facts.lasting_faults.iter().map(|fault| &fault.judgement))
-        || any_inconclusive(invariants.iter().map(|verdict| &verdict.judgement));
-
     let result = CaseResult {
         first_failure,
-        inconclusive,
+        inconclusive: is_case_inconclusive(&tasks, facts, &invariants),
         has_leftovers: facts.has_leftovers,
         stopped,
     };
@@ -148,58 +155,85 @@ pub(super) fn decide_case<'plan>(plan: &'plan Plan, facts: &CaseFacts) -> Decisi
     }
 }
 
+/// Whether the evidence was insufficient for any verdict of the case: on a task, on a fault that
+/// outlived its task, or on an invariant.
+fn is_case_inconclusive(
+    tasks: &[DecidedTask<'_, '_>],
+    facts: &CaseFacts,
+    invariants: &[InvariantVerdict],
+) -> bool {
+    tasks.iter().any(|task| task.decision.inconclusive)
+        || any_inconclusive(facts.lasting_faults.iter().map(|fault| &fault.judgement))
+        || any_inconclusive(invariants.iter().map(|verdict| &verdict.judgement))
+}
+
 /// Decides what one task means for its case: it has no failure, fails as one of the workflow's
 /// known bugs (`known_bad`) describes, or fails the case.
 ///
-/// `ignoreError` covers every failure here, also a timeout or a command that did not start. In
-/// kinder it covers only a non-zero exit code.
+/// With the workflow key `ignoreError`, no failure of the task counts, not even a timeout.
 pub(super) fn decide_task(task: &Task, facts: &TaskFacts, known_bad: &[KnownBad]) -> TaskDecision {
-    let mut decision = TaskDecision {
-        outcome: facts.step.outcome.clone(),
-        failure: TaskFailure::None,
-        inconclusive: false,
-        known_bugs: Vec::new(),
-    };
+    // The assessment holds the verdicts on the task's expectations. A stop prevents them.
     let was_stopped_before_judging = facts.assessment.is_none();
     if was_stopped_before_judging && depends_on_verdicts(task, facts, known_bad) {
-        decision.outcome = Outcome::Stopped;
-        return decision;
+        return TaskDecision::without_failure(Outcome::Stopped);
     }
     if task.ignore_error {
-        return decision;
+        return TaskDecision::without_failure(facts.step.outcome.clone());
     }
 
     let assessment = facts.assessment.clone().unwrap_or_default();
-    decision.inconclusive = any_inconclusive(facts.judgements());
     let failures = unexpected_failures(facts, &assessment);
-    if failures.is_empty() {
-        return decision;
-    }
-
-    let failed_task = FailedTask {
-        name: &task.name,
-        failures: &failures,
-        residues: &assessment.residues,
-        expectation_count: task.expect.by_key().count(),
+    let mut decision = if failures.is_empty() {
+        TaskDecision::without_failure(facts.step.outcome.clone())
+    } else {
+        decide_failed_task(task, facts, &failures, assessment, known_bad)
     };
-    // The verdict of the explanation is `Fail` unless a known bug may account for the failures.
-    let explanation = failed_task.explain(known_bad, &facts.builds);
-    decision.inconclusive |= explanation.verdict == Verdict::Inconclusive;
-    decision.known_bugs = explanation.judgements;
-    decision.failure = match explanation.verdict {
-        Verdict::Fail => TaskFailure::FailsCase,
-        _ => TaskFailure::Known {
-            nodes: affected_nodes(&failures, assessment.kubeadm_nodes),
-        },
-    };
+    decision.inconclusive |= any_inconclusive(facts.judgements());
     decision
 }
 
-/// Whether the task's result is open until its expectations and faults are judged. A step that
-/// passed may still miss its expectations, and a step that failed may have been meant to fail.
+/// Decides a task that has `failures`, by comparing them with the bugs that the workflow lists as
+/// known (`known_bad`). The task fails its case unless such bugs explain all failures, or may do
+/// so.
+fn decide_failed_task(
+    task: &Task,
+    facts: &TaskFacts,
+    failures: &[Failure],
+    assessment: Assessment,
+    known_bad: &[KnownBad],
+) -> TaskDecision {
+    let failed_task = FailedTask {
+        name: &task.name,
+        failures,
+        residues: &assessment.residues,
+        expectation_count: task.expect.by_key().count(),
+    };
+    let explanation = failed_task.explain(known_bad, &facts.builds);
+
+    let is_unexplained = explanation.verdict == Verdict::Fail;
+    let failure = if is_unexplained {
+        TaskFailure::FailsCase
+    } else {
+        TaskFailure::Known {
+            nodes: affected_nodes(failures, assessment.kubeadm_nodes),
+        }
+    };
+    TaskDecision {
+        outcome: facts.step.outcome.clone(),
+        failure,
+        inconclusive: explanation.verdict == Verdict::Inconclusive,
+        known_bugs: explanation.judgements,
+    }
+}
+
+/// Whether the outcome of the task's step alone does not tell if the task has passed.
+///
+/// A step that passed may still miss an expectation, or have a fault that did not work. A step that
+/// failed may have been meant to: by a known bug of the running versions, or because the workflow
+/// expects joins to fail.
 fn depends_on_verdicts(task: &Task, facts: &TaskFacts, known_bad: &[KnownBad]) -> bool {
-    let has_step_failed = facts.step.outcome.reason().is_some();
-    if !has_step_failed {
+    let failure_reason = facts.step.outcome.reason();
+    if failure_reason.is_none() {
         return !task.expect.is_empty() || !facts.fault_verdicts.is_empty();
     }
 
@@ -212,25 +246,13 @@ fn depends_on_verdicts(task: &Task, facts: &TaskFacts, known_bad: &[KnownBad]) -
 /// Lists the failures of a task's step, expectations and faults, except the failed joins that the
 /// workflow expects.
 fn unexpected_failures(facts: &TaskFacts, assessment: &Assessment) -> Vec<Failure> {
-    let mut failures = Vec::new();
-    for failure in facts.step.failures.iter().map(Failure::from_step) {
-        let was_expected = failure
-            .node
-            .as_ref()
-            .is_some_and(|node| assessment.failed_as_expected.contains(node));
-        if !was_expected {
-            failures.push(failure);
-        }
-    }
+    let mut failures: Vec<Failure> = facts.step.failures.iter().map(Failure::from_step).collect();
+    failures.retain(|failure| !is_on_one_of(failure, &assessment.failed_as_expected));
 
     // The expectation `joins` also reports each failed join. Skip those that the step has reported.
-    let failed_nodes = nodes_named_by(&failures);
+    let reported_nodes = nodes_named_by(&failures);
     for failure in &assessment.failures {
-        let is_repeated = failure
-            .node
-            .as_ref()
-            .is_some_and(|node| failed_nodes.contains(node));
-        if !is_repeated {
+        if !is_on_one_of(failure, &reported_nodes) {
             failures.push(failure.clone());
         }
     }
@@ -243,6 +265,13 @@ fn unexpected_failures(facts: &TaskFacts, assessment: &Assessment) -> Vec<Failur
         ));
     }
     failures
+}
+
+fn is_on_one_of(failure: &Failure, nodes: &BTreeSet<String>) -> bool {
+    failure
+        .node
+        .as_ref()
+        .is_some_and(|node| nodes.contains(node))
 }
 
 fn nodes_named_by(failures: &[Failure]) -> BTreeSet<String> {
@@ -330,9 +359,13 @@ fn signal_came_before_any_failed_task(
     first_failed_task(plan, tasks_before_signal).is_none()
 }
 
-/// Names what has failed the case apart from its tasks' own results: the task that injected a fault
-/// that was judged as failed later, else the first invariant that was violated while the tasks ran.
-fn first_failure_outside_tasks(plan: &Plan, facts: &CaseFacts) -> Option<String> {
+/// Finds a failure that is not part of any task's result, and returns the name under which it is
+/// reported.
+///
+/// A fault that outlives its task is judged later; if it fails, the name is that of the task that
+/// injected it. Otherwise it is the name of the first invariant that was violated while the tasks
+/// ran.
+fn first_failed_fault_or_invariant(plan: &Plan, facts: &CaseFacts) -> Option<String> {
     let failed_fault = facts
         .lasting_faults
         .iter()

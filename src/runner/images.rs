@@ -28,6 +28,7 @@ pub(super) async fn provide_images(
     check_kubeadm_can_start_etcd(plan, options, provider).await?;
     let mut images = provide_initial_image(plan, options, provider).await?;
 
+    // Some nodes may run another version of Kubernetes than the cluster (version skew).
     for version in skewed_kubernetes_versions(plan) {
         let etcd_version = None;
         let image = provider.node_image(Some(version), etcd_version).await?;
@@ -35,6 +36,7 @@ pub(super) async fn provide_images(
             .skewed_node_images
             .insert(version.to_owned(), image_reference(&image).to_owned());
     }
+    // Steps may start etcd members of other versions.
     for version in step_images::etcd_versions(plan) {
         let image = provider.etcd_image(Some(version)).await?;
         images
@@ -48,6 +50,7 @@ pub(super) async fn provide_images(
         provider,
     )
     .await?;
+    // Cluster API's controllers run in a separate management cluster.
     if let Some(version) = step_images::cluster_api_version(plan) {
         let image = local_images::find_cluster_api_image(provider.engine, version).await?;
         images.management = Some(Box::new(inspect_node_image(&image, provider).await?));
@@ -111,8 +114,11 @@ pub(crate) async fn describe_node_image(
     Ok(describe_image(image, Some(name), &contents))
 }
 
-/// Refuses a workflow whose kubeadm cannot start its version of etcd, before an image is pulled or
-/// built for them. The versions in an image that the user names are not known yet, so it passes.
+/// Refuses a workflow that asks for a version of etcd which its version of kubeadm cannot start,
+/// before an image is pulled or built for the two.
+///
+/// Nothing is checked if the cluster has no kubeadm, uses kubeadm's default etcd, or starts from an
+/// image that the user names, whose versions are not known yet.
 async fn check_kubeadm_can_start_etcd(
     plan: &Plan,
     options: &NodeOptions,
@@ -131,6 +137,7 @@ async fn check_kubeadm_can_start_etcd(
         None => provider.default_kubernetes().await?,
     };
 
+    // A request such as `v1.36` can mean several releases; the oldest of them is checked.
     VersionRules::for_version(&kubernetes.oldest_release())
         .and_then(|rules| rules.check_can_start_etcd(&etcd.to_string()))
         .map_err(|reason| SetupError::UnsupportedImage {
@@ -156,12 +163,16 @@ async fn provide_initial_image(
         inspect_node_image(&image, provider).await?
     };
     images.is_custom_build = is_custom_build(&image, name);
-    // If the image is not built for one etcd version, its nodes pull the workflow's version.
-    let has_fixed_etcd = image.labels.contains_key(label::ETCD);
-    if !has_fixed_etcd && plan.cluster.etcd.version.is_some() {
-        images.etcd.clone_from(&plan.cluster.etcd.version);
+
+    // An image that was built for one version of etcd says so in a label. The nodes of any other
+    // image pull the version that the workflow asks for.
+    let is_built_for_one_etcd = image.labels.contains_key(label::ETCD);
+    if !is_built_for_one_etcd && let Some(version) = &plan.cluster.etcd.version {
+        images.etcd = Some(version.clone());
     }
-    images.used = Some(describe_image(&image, name, &images));
+
+    let description_for_record = describe_image(&image, name, &images);
+    images.used = Some(description_for_record);
     Ok(images)
 }
 
@@ -230,56 +241,82 @@ fn describe_image(
     }
 }
 
-/// Gets the node image for each upgrade that will run, and adds it to `images`.
+/// Gets the node image for each upgrade of Kubernetes that the plan will run, and adds it to
+/// `images`.
 ///
-/// `final_image_name` is the value of `--upgrade-image`. It is used for every upgrade that has the
-/// same target as the last one, because a workflow may upgrade its nodes in several tasks.
+/// `upgrade_image_flag` is the image that the user has named with `--upgrade-image`. It is used for
+/// every upgrade to the same versions as the last one, because a workflow may upgrade its nodes in
+/// several tasks.
 async fn add_upgrade_images(
     plan: &Plan,
-    final_image_name: Option<&str>,
+    upgrade_image_flag: Option<&str>,
     images: &mut ClusterImages,
     provider: &ImageProvider<'_>,
 ) -> Result<(), SetupError> {
     let upgrades = step_images::upgrades(plan);
-    let final_target = upgrades.last().map(|upgrade| upgrade.target);
+    let last_target = upgrades.last().map(|upgrade| upgrade.target);
     // The versions that the cluster will run when it gets to the next upgrade.
-    let mut running = images.clone();
+    let mut versions_before = images.clone();
 
-    for PlannedUpgrade { task, target } in upgrades {
-        if will_be_skipped(task, &running) {
+    for upgrade in &upgrades {
+        if will_be_skipped(upgrade.task, &versions_before) {
             continue;
         }
-        let running_kubernetes = running.kubernetes.as_deref().unwrap_or_default();
-        if let Err(reason) = target.check_reachable_from(running_kubernetes) {
-            return Err(SetupError::UnsupportedUpgrade {
-                task: task.name.clone(),
-                reason,
-            });
-        }
+        check_upgrade_is_possible(upgrade, &versions_before)?;
 
-        let requested_name = if final_target == Some(target) {
-            final_image_name
+        let requested_name = if last_target == Some(upgrade.target) {
+            upgrade_image_flag
         } else {
             None
         };
-        let image = find_upgrade_image(target, requested_name, provider)
-            .await
-            .map_err(|source| SetupError::MissingUpgradeImage {
-                task: task.name.clone(),
-                source: Box::new(source),
-            })?;
-        let upgraded = inspect_node_image(&image, provider).await?;
-
-        let description = describe_image(&image, requested_name, &upgraded);
-        if requested_name.is_some() {
-            check_upgrade_image(&description, target, &task.name)?;
-            images.is_custom_build |= description.custom_id.is_some();
-        }
-        images.last_upgrade = Some(description);
-        images.upgrades.insert(target.key(), upgraded.clone());
-        running = upgraded;
+        versions_before = add_upgrade_image(upgrade, requested_name, images, provider).await?;
     }
     Ok(())
+}
+
+/// Checks that a cluster with `versions_before` can be upgraded to the target in one step.
+fn check_upgrade_is_possible(
+    upgrade: &PlannedUpgrade<'_>,
+    versions_before: &ClusterImages,
+) -> Result<(), SetupError> {
+    let kubernetes = versions_before.kubernetes.as_deref().unwrap_or_default();
+    upgrade
+        .target
+        .check_reachable_from(kubernetes)
+        .map_err(|reason| SetupError::UnsupportedUpgrade {
+            task: upgrade.task.name.clone(),
+            reason,
+        })
+}
+
+/// Gets the node image for one upgrade, adds it to `images`, and returns the versions that it
+/// contains. If the user has named the image (`requested_name`), fails unless those are the
+/// upgrade's target.
+async fn add_upgrade_image(
+    upgrade: &PlannedUpgrade<'_>,
+    requested_name: Option<&str>,
+    images: &mut ClusterImages,
+    provider: &ImageProvider<'_>,
+) -> Result<ClusterImages, SetupError> {
+    let image = find_upgrade_image(upgrade.target, requested_name, provider)
+        .await
+        .map_err(|source| SetupError::MissingUpgradeImage {
+            task: upgrade.task.name.clone(),
+            source: Box::new(source),
+        })?;
+    let contents = inspect_node_image(&image, provider).await?;
+
+    let description = describe_image(&image, requested_name, &contents);
+    if requested_name.is_some() {
+        check_upgrade_image(&description, upgrade.target, &upgrade.task.name)?;
+        // Only the user's own builds are described with an ID.
+        images.is_custom_build |= description.custom_id.is_some();
+    }
+    images.last_upgrade = Some(description);
+    images
+        .upgrades
+        .insert(upgrade.target.key(), contents.clone());
+    Ok(contents)
 }
 
 /// Whether the task's `when` condition excludes a cluster that runs these versions.

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use tokio_util::sync::CancellationToken;
 
 use super::case_facts::CaseFacts;
-use crate::event::{Event, EventRecord, INVARIANTS_TASK, Judgement};
+use crate::event::{CheckId, Event, EventRecord, INVARIANTS_TASK, Judgement};
 use crate::invariant::{InvariantChecker, InvariantVerdict};
 use crate::plan::Plan;
 use crate::state::{Bus, RunState};
@@ -34,11 +34,11 @@ struct MonitorState {
     /// The invariants that still hold; `None` once the case has ended.
     checker: Option<InvariantChecker>,
     /// Cancelled by a signal. A violation after that is reported, but may be caused by the signal.
-    signal: CancellationToken,
+    signal_token: CancellationToken,
     /// Ends the case's tasks, except those with `force: true`; `None` without `failFast`.
-    stop_tasks: Option<CancellationToken>,
+    fail_fast_token: Option<CancellationToken>,
     /// Does the workflow list known failures?
-    has_known_failures: bool,
+    lists_known_bugs: bool,
     /// The first invariant that was reported as violated before any signal.
     first_violation: Option<String>,
     /// The invariant whose violation has stopped the tasks.
@@ -48,19 +48,22 @@ struct MonitorState {
 }
 
 impl InvariantMonitor {
-    /// Starts to check the plan's invariants against every event. If the workflow has `failFast`, a
-    /// violation cancels `tasks_stop`. `run_stop` is only read, to notice a signal.
+    /// Starts to check the plan's invariants, the conditions that must hold at every moment,
+    /// against each event on the bus.
+    ///
+    /// If the workflow has `failFast`, a violation ends the running tasks through `tasks_stop`.
+    /// `run_stop` is only read, to notice a signal such as Ctrl-C.
     pub(super) fn start(plan: &Plan, events: &Bus, run_stop: &Stop, tasks_stop: &Stop) -> Self {
-        let stop_tasks = if plan.invariants.fail_fast {
+        let fail_fast_token = if plan.invariants.fail_fast {
             Some(tasks_stop.soft.clone())
         } else {
             None
         };
         let shared = Arc::new(Mutex::new(MonitorState {
             checker: Some(InvariantChecker::new(&plan.invariants, plan.case_setup())),
-            signal: run_stop.soft.clone(),
-            stop_tasks,
-            has_known_failures: !plan.known_bad.is_empty(),
+            signal_token: run_stop.soft.clone(),
+            fail_fast_token,
+            lists_known_bugs: !plan.known_bad.is_empty(),
             first_violation: None,
             fatal_violation: None,
             postponed: Vec::new(),
@@ -108,6 +111,7 @@ impl MonitorState {
     /// Checks the invariants against one event, and returns the events that report new violations.
     /// Returns `None` once the case has ended, which makes the bus drop this callback.
     fn apply(&mut self, entry: &EventRecord, state: &RunState) -> Option<Vec<Event>> {
+        // The checker is taken away when the case ends.
         let checker = self.checker.as_mut()?;
         let violations = checker.apply(entry, &state.cluster);
 
@@ -115,7 +119,7 @@ impl MonitorState {
         for violation in violations {
             // Whether a known bug explains a violation can only be decided at the end of the case.
             let may_be_known_bug =
-                self.has_known_failures && violation.invariant.info().excused_by_known_join_failure;
+                self.lists_known_bugs && violation.invariant.info().excused_by_known_join_failure;
             if may_be_known_bug {
                 self.postponed.push(violation);
             } else {
@@ -126,23 +130,32 @@ impl MonitorState {
         Some(events)
     }
 
-    /// Remembers the first violation of the case, and stops the tasks if the workflow has
-    /// `failFast` and the invariant is one that ends them.
+    /// Remembers the first violation of the case. If the workflow has `failFast` and the invariant
+    /// is one after whose violation the case cannot go on, also ends the running tasks.
     fn record_violation(&mut self, violation: &InvariantVerdict) {
         let name = &violation.judgement.name;
         // A violation after a signal such as Ctrl-C may be caused by it, and must not fail the
         // case.
-        if !self.signal.is_cancelled() {
+        let has_seen_signal = self.signal_token.is_cancelled();
+        if !has_seen_signal {
             self.first_violation.get_or_insert_with(|| name.to_string());
         }
 
-        if let Some(stop_tasks) = &self.stop_tasks
-            && !stop_tasks.is_cancelled()
-            && violation.invariant.info().ends_tasks
+        if violation.invariant.info().ends_tasks {
+            self.end_tasks_if_fail_fast(name);
+        }
+    }
+
+    /// With `failFast`, ends the case's tasks because this invariant is violated, unless they have
+    /// been told to end already.
+    fn end_tasks_if_fail_fast(&mut self, invariant: &CheckId) {
+        if let Some(token) = &self.fail_fast_token
+            && !token.is_cancelled()
         {
             // Store the name before cancelling, so that skipped tasks can give it as their reason.
-            self.fatal_violation.get_or_insert_with(|| name.to_string());
-            stop_tasks.cancel();
+            self.fatal_violation
+                .get_or_insert_with(|| invariant.to_string());
+            token.cancel();
         }
     }
 }

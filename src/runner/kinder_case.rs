@@ -112,7 +112,8 @@ impl KinderCase<'_> {
         }
     }
 
-    /// Runs a task's command, and reports its start and its result.
+    /// Runs the command of a task in a kinder workflow, and reports its start and its result. A
+    /// failure is remembered, so that the following tasks are skipped.
     async fn run_task(&mut self, task: &Task) {
         publish_task_start(task, self.events);
         let started = Instant::now();
@@ -127,7 +128,7 @@ impl KinderCase<'_> {
         // That must not also cancel the tasks with `force: true`, which clean up after it.
         let was_killed_by_user = !task.force && self.stop.hard.is_cancelled();
         if was_killed_by_user {
-            self.keep_forced_tasks_until_next_signal();
+            self.let_forced_tasks_run_until_third_signal();
         }
 
         let result = TaskResult {
@@ -143,7 +144,7 @@ impl KinderCase<'_> {
 
     /// Lets tasks with `force: true` run although the second Ctrl-C (`stop.hard`) has come. Only a
     /// third one (`stop.after_hard`) ends them.
-    fn keep_forced_tasks_until_next_signal(&mut self) {
+    fn let_forced_tasks_run_until_third_signal(&mut self) {
         self.forced_tasks_stop = Stop {
             soft: self.stop.after_hard.child_token(),
             hard: self.stop.after_hard.clone(),
@@ -197,51 +198,74 @@ impl KinderCase<'_> {
     /// process gets SIGTERM, and after a grace period SIGKILL.
     async fn run_command(&mut self, task: &Task, command: &TaskCommand) -> Outcome {
         let events = self.events;
-        let program_stop = if task.force {
-            self.forced_tasks_stop.child()
-        } else {
-            self.stop.child()
-        };
+        let timeout = task.timeout.0;
+        let program_stop = self.stop_for(task).child();
         let redactor = Redactor::default();
-        let mut redacted_lines = redactor.lines();
+        let mut line_redactor = redactor.lines();
 
-        let publish_line = |_pipe, line: String, continues| {
-            let line = redacted_lines.apply_to_piece(&line, continues);
-            events.publish(Event::Output {
-                task_index: task.index,
-                node: String::new(),
-                is_stderr: false,
-                line,
-            });
-        };
+        // Processes that the command leaves in the background keep running, and `output_readers`
+        // drains their output.
         let running = process::run_with_background(
             &command.program,
             GRACE_PERIOD,
             &program_stop,
-            publish_line,
+            |_pipe, piece, line_continues| {
+                let text = line_redactor.apply_to_piece(&piece, line_continues);
+                events.publish(output_event(task, text));
+            },
             Some(&mut self.output_readers),
         );
-        tokio::pin!(running);
+        let ended = stop_at_timeout(running, timeout, &program_stop).await;
 
-        let mut timed_out = false;
-        let result = tokio::select! {
-            biased;
-            result = &mut running => result,
-            () = sleep(task.timeout.0) => {
-                timed_out = true;
-                program_stop.soft.cancel();
-                running.await
-            }
-        };
-
-        warn_of_remaining_processes(&command.name, &result, &redactor, events);
-        if timed_out {
-            Outcome::TimedOut {
-                timeout: task.timeout.0,
-            }
+        warn_of_remaining_processes(&command.name, &ended.result, &redactor, events);
+        if ended.timed_out {
+            Outcome::TimedOut { timeout }
         } else {
-            outcome_of_exit(result.exit)
+            outcome_of_exit(ended.result.exit)
         }
+    }
+
+    /// The stop that the task obeys: one with `force: true` outlasts the first Ctrl-C.
+    fn stop_for(&self, task: &Task) -> &Stop {
+        if task.force {
+            &self.forced_tasks_stop
+        } else {
+            self.stop
+        }
+    }
+}
+
+struct EndedProgram {
+    result: ProcessResult,
+    timed_out: bool,
+}
+
+/// Waits for a running program. If it has not ended after `timeout`, asks it to end through
+/// `program_stop`, and waits until it has.
+async fn stop_at_timeout(
+    running: impl Future<Output = ProcessResult>,
+    timeout: Duration,
+    program_stop: &Stop,
+) -> EndedProgram {
+    tokio::pin!(running);
+    tokio::select! {
+        biased;
+        result = &mut running => EndedProgram { result, timed_out: false },
+        () = sleep(timeout) => {
+            program_stop.soft.cancel();
+            EndedProgram { result: running.await, timed_out: true }
+        }
+    }
+}
+
+/// The event for a line of a task's output. The command runs on this machine, so the event names no
+/// node, and its two output streams are merged into one.
+fn output_event(task: &Task, line: String) -> Event {
+    Event::Output {
+        task_index: task.index,
+        node: String::new(),
+        is_stderr: false,
+        line,
     }
 }
 
@@ -279,24 +303,27 @@ fn find_in_path(program: &str) -> Result<PathBuf, StartError> {
     }
 }
 
-/// Warns of the child processes that are still running after a task's program has ended.
+/// Warns of the child processes that are still running after a task's program has ended. `redactor`
+/// removes secrets from their command lines.
 fn warn_of_remaining_processes(
     program: &str,
     result: &ProcessResult,
     redactor: &Redactor,
     events: &Bus,
 ) {
-    for (problem, processes) in [
-        ("leaves processes running", &result.leaked),
-        ("LEFT processes that could not be ended", &result.survivors),
-    ] {
-        if !processes.is_empty() {
-            let processes = processes.join(", ");
-            events.warn(format!(
-                "{program} {problem}: {}",
-                redactor.apply(&processes)
-            ));
-        }
+    if !result.leaked.is_empty() {
+        let processes = result.leaked.join(", ");
+        events.warn(format!(
+            "{program} leaves processes running: {}",
+            redactor.apply(&processes)
+        ));
+    }
+    if !result.survivors.is_empty() {
+        let processes = result.survivors.join(", ");
+        events.warn(format!(
+            "{program} LEFT processes that could not be ended: {}",
+            redactor.apply(&processes)
+        ));
     }
 }
 

@@ -39,7 +39,7 @@ pub(crate) use load_workflows::{
 };
 pub(crate) use options::{FolderLayout, NodeOptions, RoundOptions, RunOptions};
 pub(crate) use recording::{CaseStart, Recording};
-pub(crate) use run::{Run, RunError, RunSummary};
+pub(crate) use run::{EndedRun, Run, RunError, RunSummary};
 pub(crate) use run_folder::{ARTIFACTS_ROOT, LATEST_LINK, RunFolder};
 pub(crate) use schedule::{ScheduledCase, SeededCase, TooManyRounds, schedule_rounds};
 pub(crate) use setup_error::SetupError;

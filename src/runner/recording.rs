@@ -10,6 +10,7 @@ use super::schedule::ScheduledCase;
 use crate::cluster::ClusterImages;
 use crate::engine::EngineInfo;
 use crate::event::{self, CasePlan, Event};
+use crate::plan::Plan;
 use crate::report::{ArtifactsError, ArtifactsResult, Reporter};
 use crate::state::Bus;
 use crate::sys::wait::patience_factor;
@@ -52,12 +53,9 @@ impl Recording {
         });
         self.events.close();
 
-        // The set has only one task, the reporter.
-        let reporter_result = self.reporter.join_all().await.pop()?;
-        match reporter_result {
-            Some(Err(error)) => Some(error),
-            Some(Ok(_)) | None => None,
-        }
+        // The set has only one task, the reporter. It returns `None` if it writes no artifacts.
+        let artifacts_result = self.reporter.join_all().await.pop().flatten();
+        artifacts_result.and_then(Result::err)
     }
 }
 
@@ -84,9 +82,6 @@ impl CaseStart<'_> {
             repeat_command,
         } = self;
         let plan = &case.plan;
-        let replaced_programs = nodes
-            .replaced_programs()
-            .map(|(name, _path)| name.to_owned());
 
         Event::CaseStarted {
             index: case.number,
@@ -106,18 +101,30 @@ impl CaseStart<'_> {
             image: images.node.clone(),
             kubernetes: images.kubernetes.clone().unwrap_or_default(),
             etcd: images.etcd.clone().unwrap_or_default(),
-            plan: CasePlan {
-                cluster: plan.topology.name.clone(),
-                max_learners: plan.topology.max_learners(),
-                patience: patience_factor(),
-                replaced_programs: replaced_programs.collect(),
-                has_custom_image: images.is_custom_build,
-                node_image: images.used.clone().map(Box::new),
-                upgrade_image: images.last_upgrade.clone().map(Box::new),
-                requires_evidence: true,
-                workflow: plan.workflow.clone(),
-            },
+            plan: plan_for_record(plan, images, nodes),
         }
+    }
+}
+
+/// What a run's record stores about a case's plan, so that the case can later be judged again
+/// without its workflow file and its command line.
+fn plan_for_record(plan: &Plan, images: &ClusterImages, nodes: &NodeOptions) -> CasePlan {
+    let replaced_programs = nodes
+        .replaced_programs()
+        .map(|(name, _path)| name.to_owned());
+
+    CasePlan {
+        cluster: plan.topology.name.clone(),
+        max_learners: plan.topology.max_learners(),
+        // `--patience` multiplies all time limits by this factor.
+        patience: patience_factor(),
+        replaced_programs: replaced_programs.collect(),
+        has_custom_image: images.is_custom_build,
+        node_image: images.used.clone().map(Box::new),
+        upgrade_image: images.last_upgrade.clone().map(Box::new),
+        // This is false only in records of old releases, which collected less evidence.
+        requires_evidence: true,
+        workflow: plan.workflow.clone(),
     }
 }
 

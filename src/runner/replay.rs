@@ -36,8 +36,9 @@ impl Replay {
         }
     }
 
-    /// Takes the next event of the record. If the event is a verdict or the result of a case, and
-    /// this version of joinder comes to another one, returns a sentence about the difference.
+    /// Takes the next event of a recorded run, which is being judged again. If the event is a
+    /// verdict or the result of a case, and this version of joinder comes to another one, returns a
+    /// sentence about the difference.
     ///
     /// Verdicts on faults are taken as they were recorded, because their proofs were read in the
     /// nodes.
@@ -53,27 +54,31 @@ impl Replay {
         } = &entry.event
         {
             self.case = None;
-            let plan = match plan_again(recorded_plan, Path::new(file)) {
-                Ok(Some(plan)) => plan,
+            match plan_again(recorded_plan, Path::new(file)) {
+                Ok(Some(plan)) => {
+                    let case = ReplayedCase::new(
+                        case_name,
+                        plan,
+                        recorded_plan,
+                        etcd,
+                        self.compares_wording,
+                    );
+                    self.case = Some(case);
+                }
                 // Without a workflow, the case has nothing to judge.
-                Ok(None) => return None,
+                Ok(None) => {}
                 Err(problems) => {
                     return Some(format!(
                         "case {case_name} cannot be judged again: {problems}"
                     ));
                 }
-            };
-            self.case = Some(ReplayedCase::new(
-                case_name,
-                plan,
-                recorded_plan,
-                etcd,
-                self.compares_wording,
-            ));
+            }
         }
 
-        let case = self.case.as_mut()?;
-        case.apply(entry, &self.state.cluster)
+        match &mut self.case {
+            Some(case) => case.apply(entry, &self.state.cluster),
+            None => None,
+        }
     }
 }
 
@@ -139,28 +144,21 @@ impl ReplayedCase {
         }
     }
 
-    /// Takes the next event of the case. If it is a verdict or the case's result, and judging again
-    /// gives another one, returns a sentence about the difference.
+    /// Takes the next event of a recorded case. If it is a verdict or the case's result, and
+    /// judging again gives another one, returns a sentence about the difference. Any other event
+    /// only updates what is known about the case.
     fn apply(&mut self, entry: &EventRecord, state: &ClusterState) -> Option<String> {
         match &entry.event {
-            Event::TaskStarted { index, .. } => {
-                self.running_tasks.insert(*index, ReplayedTask::default());
-            }
-            Event::Evidence {
-                task_index,
-                evidence,
-            } => self.add_evidence(*task_index, evidence, state),
-            Event::TaskFinished { index, outcome, .. } => self.finish_task(*index, outcome),
             Event::Judged {
                 task_index: INVARIANT_TASK_INDEX,
                 judgement,
                 ..
-            } => return self.compare_invariant(judgement, state),
+            } => self.compare_invariant(judgement, state),
             Event::Judged {
                 task_index,
                 judgement,
                 ..
-            } => return self.compare_task_verdict(*task_index, judgement, state),
+            } => self.compare_task_verdict(*task_index, judgement, state),
             Event::CaseFinished {
                 failed_task,
                 inconclusive,
@@ -174,19 +172,38 @@ impl ReplayedCase {
                     has_leftovers: *has_leftovers,
                     stopped: *stopped,
                 };
-                return self.compare_result(&recorded, state);
+                self.compare_result(&recorded, state)
             }
+            _ => {
+                self.update_facts(entry, state);
+                None
+            }
+        }
+    }
+
+    /// Follows the tasks of a recorded case from their start to their end, and checks the
+    /// invariants against the event, as a live run does.
+    fn update_facts(&mut self, entry: &EventRecord, state: &ClusterState) {
+        match &entry.event {
+            Event::TaskStarted { index, .. } => {
+                self.running_tasks.insert(*index, ReplayedTask::default());
+            }
+            Event::Evidence {
+                task_index,
+                evidence,
+            } => self.add_evidence(*task_index, evidence, state),
+            Event::TaskFinished { index, outcome, .. } => self.finish_task(*index, outcome),
             _ => {}
         }
 
-        if let Some(invariants) = &mut self.invariants {
-            self.facts.invariants.extend(invariants.apply(entry, state));
+        if let Some(checker) = &mut self.invariants {
+            let violations = checker.apply(entry, state);
+            self.facts.invariants.extend(violations);
         }
-        None
     }
 
-    /// Stores a piece of evidence for a running task, and judges the task if its evidence is
-    /// complete with that.
+    /// Stores a piece of evidence, which is something that the recorded run has observed for the
+    /// expectations of a task. If it is the last piece that they need, judges them.
     fn add_evidence(&mut self, task_index: usize, evidence: &Evidence, state: &ClusterState) {
         let task = self.running_tasks.entry(task_index).or_default();
         task.evidence.push(evidence.clone());
@@ -194,7 +211,8 @@ impl ReplayedCase {
         let has_expectations =
             find_task(&self.plan, task_index).is_some_and(|planned| !planned.expect.is_empty());
         let is_evidence_complete = match evidence {
-            // This marks the end of the time in which all of the task's expectations were observed.
+            // The run has stopped observing the cluster for this task. With `only_for`, that would
+            // apply to just one of its expectations.
             Evidence::Window { only_for: None, .. } => true,
             // A task without expectations may never get such a mark.
             Evidence::StepEnded { .. } => !has_expectations,
@@ -205,8 +223,9 @@ impl ReplayedCase {
         }
     }
 
-    /// Judges a running task's expectations by its evidence so far, and stores the verdicts in the
-    /// task. Does nothing until the task's step has ended.
+    /// Judges the expectations of a recorded task again, by the evidence that was read so far, and
+    /// stores the verdicts in the task. Does nothing unless the task is running, is in the plan,
+    /// and its step has ended.
     fn assess_task(&mut self, task_index: usize, state: &ClusterState) {
         let Some(task) = self.running_tasks.get_mut(&task_index) else {
             return;
@@ -229,14 +248,16 @@ impl ReplayedCase {
             kubernetes: kubernetes.as_deref(),
             etcd: etcd.as_deref().or(self.initial_etcd.as_deref()),
         };
+        // The expectations are about the time from the step's start until the last wait for them.
+        let window = TimeRange {
+            start: *began,
+            end: task.window_end().unwrap_or(*ended),
+        };
         let assessment = planned.expect.assess(&JudgeContext {
             state,
             topology: &self.plan.topology,
             versions,
-            window: TimeRange {
-                start: *began,
-                end: task.window_end().unwrap_or(*ended),
-            },
+            window,
             step_ended: *ended,
             evidence: &task.evidence,
         });
@@ -245,9 +266,9 @@ impl ReplayedCase {
         task.assessed_evidence_count = task.evidence.len();
     }
 
-    /// Compares a recorded verdict on a task's expectation with the new one, and describes the
-    /// difference, if any. Verdicts on faults cannot be judged again, so they are only stored for
-    /// the result of the case.
+    /// Handles a recorded verdict that belongs to a task. One on an expectation is compared with
+    /// the new verdict, and the difference, if any, is described. One on a fault cannot be judged
+    /// again, so it is only stored for the result of the case.
     fn compare_task_verdict(
         &mut self,
         task_index: usize,
@@ -259,14 +280,7 @@ impl ReplayedCase {
         if matches!(recorded.name, CheckId::KnownBad { .. }) {
             return None;
         }
-        // Judge the task again if more evidence has come since it was last judged.
-        if self
-            .running_tasks
-            .get(&task_index)
-            .is_some_and(ReplayedTask::has_unassessed_evidence)
-        {
-            self.assess_task(task_index, state);
-        }
+        self.assess_new_evidence(task_index, state);
 
         let Some(task) = self.running_tasks.get_mut(&task_index) else {
             // After a task's end, only a fault that has outlived it gets a verdict.
@@ -276,65 +290,50 @@ impl ReplayedCase {
             });
             return None;
         };
-        if !matches!(recorded.name, CheckId::Expectation { .. }) {
+        if matches!(recorded.name, CheckId::Expectation { .. }) {
+            task.compare_expectation(recorded, self.compares_wording)
+        } else {
             task.fault_verdicts.push(recorded.clone());
-            return None;
-        }
-
-        match task.counterpart_of(recorded) {
-            Some(replayed) => describe_difference(recorded, replayed, self.compares_wording),
-            None => Some(format!(
-                "{} has a recorded verdict, but no new one",
-                recorded.name
-            )),
+            None
         }
     }
 
-    /// Adds the facts of a task that has ended to those of the case, as a live run does.
+    /// Judges a running task again if more evidence has come since it was last judged.
+    fn assess_new_evidence(&mut self, task_index: usize, state: &ClusterState) {
+        let task = self.running_tasks.get(&task_index);
+        if task.is_some_and(ReplayedTask::has_unassessed_evidence) {
+            self.assess_task(task_index, state);
+        }
+    }
+
+    /// Moves a recorded task that has ended from the running tasks to the facts by which the case
+    /// is decided, as a live run does.
     fn finish_task(&mut self, index: usize, outcome: &Outcome) {
         let Some(task) = self.running_tasks.remove(&index) else {
             return;
         };
 
-        let mut step = StepResult::from(outcome.clone());
-        let mut kubernetes_version = None;
-        let mut etcd_version = self.initial_etcd.as_deref();
+        // Known bugs are matched against the versions that ran when the step ended.
+        let initial_etcd = self.initial_etcd.as_deref();
+        let (kubernetes, etcd) = match task.step_evidence_unless_stopped(outcome) {
+            Some(Evidence::StepEnded {
+                kubernetes, etcd, ..
+            }) => (kubernetes.as_deref(), etcd.as_deref().or(initial_etcd)),
+            _ => (None, initial_etcd),
+        };
+        let builds = self.custom_programs.builds(kubernetes, etcd);
 
-        // The evidence about the step's end has more details than its outcome.
-        if *outcome != Outcome::Stopped
-            && let Some(Evidence::StepEnded {
-                failed_joins,
-                failures,
-                kubernetes,
-                etcd,
-                ..
-            }) = task.step_evidence()
-        {
-            kubernetes_version = kubernetes.as_deref();
-            etcd_version = etcd.as_deref().or(etcd_version);
-            step.failed_joins = *failed_joins;
-            if !failures.is_empty() {
-                step.failures.clone_from(failures);
-            } else if let Some(assessment) = &task.assessment {
-                // Old records do not list the failures of single nodes.
-                split_failed_joins(&mut step, assessment);
-            }
-        }
-
-        let builds = self
-            .custom_programs
-            .builds(kubernetes_version, etcd_version);
         self.facts.tasks.push(TaskFacts {
             index,
-            step,
+            step: task.step_result(outcome),
             builds,
             assessment: task.assessment,
             fault_verdicts: task.fault_verdicts,
         });
     }
 
-    /// Compares a recorded verdict on an invariant with the new one, and describes the difference,
-    /// if any.
+    /// Compares the verdict that a run's record has on an invariant with the one that judging the
+    /// events again gives. Describes the difference; `None` if they agree.
     fn compare_invariant(&mut self, recorded: &Judgement, state: &ClusterState) -> Option<String> {
         // While a case runs, only violations get a verdict. A verdict on an invariant that the
         // replay has not seen violated therefore means that the case has ended.
@@ -342,13 +341,14 @@ impl ReplayedCase {
             self.finish_invariants(state);
         }
 
+        // An invariant that this version of joinder does not judge has nothing to compare with.
         let replayed = self.invariant_judgement(&recorded.name)?;
-        let adapted = self.adapt_to_record(recorded.clone());
+        let recorded = self.adjust_if_record_is_old(recorded.clone());
         // The replay marks a violation as a known bug only later, when it decides the case.
-        if adapted.verdict == Verdict::KnownFailure && replayed.verdict == Verdict::Fail {
+        if recorded.verdict == Verdict::KnownFailure && replayed.verdict == Verdict::Fail {
             return None;
         }
-        describe_difference(&adapted, replayed, self.compares_wording)
+        describe_difference(&recorded, replayed, self.compares_wording)
     }
 
     fn invariant_judgement(&self, name: &CheckId) -> Option<&Judgement> {
@@ -361,7 +361,7 @@ impl ReplayedCase {
 
     /// In a record of an old joinder, an invariant whose evidence was not collected yet counts as
     /// not applicable. Other records keep the verdict as it is.
-    fn adapt_to_record(&self, judgement: Judgement) -> Judgement {
+    fn adjust_if_record_is_old(&self, judgement: Judgement) -> Judgement {
         if self.is_old_record {
             judgement.adjust_for_old_record()
         } else {
@@ -376,7 +376,7 @@ impl ReplayedCase {
             return;
         };
         for mut verdict in invariants.finish(state) {
-            verdict.judgement = self.adapt_to_record(verdict.judgement);
+            verdict.judgement = self.adjust_if_record_is_old(verdict.judgement);
             self.facts.invariants.push(verdict);
         }
     }
@@ -384,12 +384,7 @@ impl ReplayedCase {
     /// Decides the case again, and describes the difference if the result is not the recorded one.
     /// A case that was stopped by a signal is not compared.
     fn compare_result(&mut self, recorded: &CaseResult, state: &ClusterState) -> Option<String> {
-        let has_stopped_task = self
-            .facts
-            .tasks
-            .iter()
-            .any(|task| task.step.outcome == Outcome::Stopped);
-        if recorded.stopped || (recorded.first_failure.is_none() && has_stopped_task) {
+        if self.was_interrupted(recorded) {
             return None;
         }
 
@@ -409,6 +404,17 @@ impl ReplayedCase {
             "case {} was {before}, and is now {now}{cause}",
             self.name
         ))
+    }
+
+    /// Whether a signal has ended the recorded case before anything failed. Either its result says
+    /// so, or it has no failure but a task that was stopped.
+    fn was_interrupted(&self, recorded: &CaseResult) -> bool {
+        let has_stopped_task = self
+            .facts
+            .tasks
+            .iter()
+            .any(|task| task.step.outcome == Outcome::Stopped);
+        recorded.stopped || (recorded.first_failure.is_none() && has_stopped_task)
     }
 }
 
@@ -439,6 +445,37 @@ impl ReplayedTask {
             .find(|evidence| matches!(evidence, Evidence::StepEnded { .. }))
     }
 
+    fn step_evidence_unless_stopped(&self, outcome: &Outcome) -> Option<&Evidence> {
+        if *outcome == Outcome::Stopped {
+            None
+        } else {
+            self.step_evidence()
+        }
+    }
+
+    /// The result of a recorded task's step: its `outcome`, and which nodes have failed, as far as
+    /// the evidence about the step's end tells.
+    fn step_result(&self, outcome: &Outcome) -> StepResult {
+        let mut step = StepResult::from(outcome.clone());
+        let Some(Evidence::StepEnded {
+            failed_joins,
+            failures,
+            ..
+        }) = self.step_evidence_unless_stopped(outcome)
+        else {
+            return step;
+        };
+
+        step.failed_joins = *failed_joins;
+        if !failures.is_empty() {
+            step.failures.clone_from(failures);
+        } else if let Some(assessment) = &self.assessment {
+            // Old records do not list the failures of single nodes.
+            split_failed_joins(&mut step, assessment);
+        }
+        step
+    }
+
     /// When the observation of all of the task's expectations ended; `None` if that is not
     /// recorded. Windows for a single expectation (`only_for`) do not count.
     fn window_end(&self) -> Option<Stamp> {
@@ -458,49 +495,62 @@ impl ReplayedTask {
         self.assessed_evidence_count < self.evidence.len()
     }
 
-    /// Finds the new judgement that corresponds to a recorded one, by its name. An expectation can
-    /// give several judgements with one name. Then one with the same expected value is preferred,
-    /// and after that one with the same verdict.
+    /// Describes how the new verdict on an expectation differs from the `recorded` one; `None` if
+    /// they agree. With `compares_wording`, another explanation is a difference too.
+    fn compare_expectation(&self, recorded: &Judgement, compares_wording: bool) -> Option<String> {
+        match self.counterpart_of(recorded) {
+            Some(replayed) => describe_difference(recorded, replayed, compares_wording),
+            None => Some(format!(
+                "{} has a recorded verdict, but no new one",
+                recorded.name
+            )),
+        }
+    }
+
+    /// Finds the new judgement that has the name of a recorded one; `None` also if the task was not
+    /// judged again. An expectation can give several judgements with one name. Then one with the
+    /// same expected value is preferred, and after that one with the same verdict.
     fn counterpart_of(&self, recorded: &Judgement) -> Option<&Judgement> {
         let judgements = &self.assessment.as_ref()?.judgements;
         judgements
             .iter()
             .filter(|replayed| replayed.name == recorded.name)
             .min_by_key(|replayed| {
-                (
-                    replayed.expected != recorded.expected,
-                    replayed.verdict != recorded.verdict,
-                )
+                // `false` sorts before `true`, so the minimum is the one that differs least.
+                let expects_another_value = replayed.expected != recorded.expected;
+                let has_another_verdict = replayed.verdict != recorded.verdict;
+                (expects_another_value, has_another_verdict)
             })
     }
 }
 
-/// Merges two assessments of one task, of which `latest` is based on more evidence.
-///
-/// An expectation that had passed in `earlier` stays passed. The exception is `staleReads`, whose
-/// verdict depends on reads that are made for it afterwards.
+/// Merges two assessments of one task, which are lists of verdicts on its expectations. `latest` is
+/// based on more evidence, but a final pass in `earlier` replaces its verdict on the same
+/// expectation.
 fn keep_earlier_passes(earlier: Option<Assessment>, mut latest: Assessment) -> Assessment {
-    for old in earlier.unwrap_or_default().judgements {
-        let stays_passed =
-            old.verdict == Verdict::Pass && old.name != CheckId::from(ExpectationKey::StaleReads);
-        if !stays_passed {
-            continue;
-        }
+    let earlier_judgements = earlier.unwrap_or_default().judgements;
+    for pass in earlier_judgements.into_iter().filter(is_final_pass) {
         let counterpart = latest
             .judgements
             .iter_mut()
-            .find(|new| new.name == old.name && new.expected == old.expected);
-        if let Some(new) = counterpart {
-            *new = old;
+            .find(|judgement| judgement.name == pass.name && judgement.expected == pass.expected);
+        if let Some(counterpart) = counterpart {
+            *counterpart = pass;
         }
     }
 
     // Keep only the failures of expectations that still have a failed verdict.
-    latest.failures.retain(|failure| match failure.part {
-        FailedPart::Expectation(key) => has_failed(&latest.judgements, key),
-        _ => false,
+    latest.failures.retain(|failure| {
+        matches!(failure.part, FailedPart::Expectation(key) if has_failed(&latest.judgements, key))
     });
     latest
+}
+
+/// Whether an expectation has passed, and later evidence cannot change that. It can for
+/// `staleReads`, whose verdict depends on reads that are made for it afterwards.
+fn is_final_pass(judgement: &Judgement) -> bool {
+    judgement.verdict == Verdict::Pass
+        && judgement.name != CheckId::from(ExpectationKey::StaleReads)
 }
 
 fn has_failed(judgements: &[Judgement], key: ExpectationKey) -> bool {
@@ -510,7 +560,8 @@ fn has_failed(judgements: &[Judgement], key: ExpectationKey) -> bool {
 }
 
 /// Gives `step` one failure for each node that failed to join. Records of joinder 0.2.0 and older
-/// have only one error for all of them, so each node gets that error.
+/// have only one error for all of them, so each node gets that error. Does nothing if the step has
+/// not failed, or `assessment` does not name as many nodes as joins have failed.
 fn split_failed_joins(step: &mut StepResult, assessment: &Assessment) {
     // `residues` says for each node whose join failed what it has left in etcd.
     let failed_nodes = assessment.residues.keys();

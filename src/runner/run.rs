@@ -66,8 +66,10 @@ pub(crate) struct RunSummary {
 }
 
 impl Run<'_> {
-    /// Creates the run's folder, starts to record events, and runs the scheduled cases. The caller
-    /// must finish the returned recording.
+    /// Runs the scheduled cases, and writes their events into a new folder for the run. Before the
+    /// first case, it removes the containers that crashed runs have left behind.
+    ///
+    /// The caller must finish the returned recording, whose last event needs the exit code.
     pub(crate) async fn execute(
         &self,
         mut schedule: Vec<ScheduledCase>,
@@ -76,6 +78,7 @@ impl Run<'_> {
         folder.create_root()?;
         self.give_kinder_cases_their_folders(&mut schedule, &folder)?;
 
+        // If cases are repeated, the ledger file gets one line for each result.
         let ledger = folder.ledger_path(&self.options.rounds);
         let recording = self.start_recording(&folder, ledger.as_deref())?;
         self.collect_garbage().await;
@@ -98,10 +101,11 @@ impl Run<'_> {
         if let [only_case] = schedule
             && let Language::V1 { artifacts } = &only_case.plan.language
         {
-            // The default folder is left to `RunFolder::choose`, so that it becomes the latest run.
-            let is_joinders_default = self.options.layout == FolderLayout::Joinder
+            // joinder's default folder is chosen below instead, because only then the link
+            // `_artifacts/latest` is pointed at it.
+            let is_default_folder = self.options.layout == FolderLayout::Joinder
                 && artifacts.ends_with(RunFolder::default_path(self.id));
-            if !is_joinders_default {
+            if !is_default_folder {
                 return RunFolder::new(artifacts.clone(), self.id);
             }
         }

@@ -11,6 +11,7 @@ use crate::workflow::limits::SCHEDULED_CASES_LIMIT;
 const UNTIL_FAIL_ROUNDS: u32 = 1_000;
 /// Number of characters of a case's name that its folder keeps.
 const MAX_FOLDER_NAME_LENGTH: usize = 100;
+const MIN_CASE_NUMBER_DIGITS: usize = 2;
 
 #[derive(Debug)]
 pub(crate) struct SeededCase {
@@ -73,20 +74,32 @@ impl ScheduledCase {
             return String::new();
         }
 
-        let mut name: String = mask(&self.name())
-            .chars()
-            .map(safe_in_file_name)
-            .take(MAX_FOLDER_NAME_LENGTH)
-            .collect();
-        // Secrets are masked once more when the name is published in an event. If that changed the
-        // name, as with `token=_redacted_`, the reports would be written to another folder.
-        let still_looks_like_secret = mask(&name) != name;
-        if still_looks_like_secret {
-            name = name.replace('=', "-");
-        }
-
-        let digits = self.schedule_length.to_string().len().max(2);
+        let name = file_name_without_secrets(&self.name());
+        // All numbers of a run have the same length, so that the folders are listed in order.
+        let digits = self
+            .schedule_length
+            .to_string()
+            .len()
+            .max(MIN_CASE_NUMBER_DIGITS);
         format!("{:0digits$}-{name}", self.number)
+    }
+}
+
+/// Turns a case's name into a short file name that has no secrets and no special characters.
+fn file_name_without_secrets(case_name: &str) -> String {
+    let name: String = mask(case_name)
+        .chars()
+        .map(safe_in_file_name)
+        .take(MAX_FOLDER_NAME_LENGTH)
+        .collect();
+
+    // The name reaches the reports in an event, where secrets are masked once more. A name such as
+    // `token=_redacted_` would be changed by that, and the reports would go to another folder.
+    let still_looks_like_secret = mask(&name) != name;
+    if still_looks_like_secret {
+        name.replace('=', "-")
+    } else {
+        name
     }
 }
 

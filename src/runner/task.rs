@@ -1,11 +1,10 @@
 //! One task: its timeout, its step, its judgements and its events; and the tasks of a group.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
-use tokio_util::sync::CancellationToken;
 
 use super::case_facts::{CaseFacts, CustomPrograms, StepResult, TaskFacts};
 use super::decision::{TaskFailure, decide_task};
@@ -15,7 +14,7 @@ use super::task_faults::{
 };
 use crate::event::{Event, Evidence, Outcome};
 use crate::expect::{Assessment, Builds, KnownBad, describe_residues};
-use crate::fault::ArmedFaults;
+use crate::fault::{ArmedFaults, FaultManager};
 use crate::plan::{Group, Step, Task};
 use crate::state::Bus;
 use crate::step::{self, CaseContext, StepError, TaskContext};
@@ -55,8 +54,11 @@ impl TaskResult {
     }
 }
 
-/// Runs a top-level task: arms its faults, runs its step within the timeout, judges its
-/// expectations, and reports its result.
+/// Runs a task of a workflow that is not inside a group, and reports its result.
+///
+/// First the task's faults are armed, which means that they wait for their triggers. Then its step
+/// runs within the timeout, and at last its expectations are judged. The step may be a group of
+/// tasks that run at the same time; a known bug in one of them is then part of the result.
 pub(super) async fn run_task(
     task: &Task,
     context: &mut CaseContext,
@@ -85,10 +87,9 @@ pub(super) async fn run_task(
                 .await
         }
     };
-    let mut ended_step = run_with_faults(armed, &faults, &task_stop, async |stop| {
-        run_with_timeout(task, stop, run_step).await
-    })
-    .await;
+    let mut ended_step =
+        run_with_faults_and_timeout(task, armed, &faults, &task_stop, run_step).await;
+    // A `heal` step ends the fault of an earlier task, whose verdicts then belong to this task.
     if let Step::Heal(fault_id) = &task.step {
         heal_lasting_fault(fault_id, context, &mut ended_step).await;
     }
@@ -111,8 +112,10 @@ async fn create_nodes_and_arm_faults(
     arm_faults(task, context, stop).await
 }
 
-/// Runs one task of a group: arms its faults, runs its step within the timeout, judges its
-/// expectations, and reports its result. Unlike in [`run_task`], the step cannot change the
+/// Runs one of the tasks that a group runs at the same time, and reports its result.
+///
+/// First the task's faults are armed, which means that they wait for their triggers. Then its step
+/// runs within the timeout, and at last its expectations are judged. The step cannot change the
 /// context, which the group's tasks share.
 async fn run_task_in_group(
     task: &Task,
@@ -129,11 +132,26 @@ async fn run_task_in_group(
 
     let run_step =
         async |step_stop: &Stop| task.step.run(context, &task_context(task, step_stop)).await;
-    let ended_step = run_with_faults(armed, &context.faults, &task_stop, async |stop| {
+    let ended_step =
+        run_with_faults_and_timeout(task, armed, &context.faults, &task_stop, run_step).await;
+    started.finish(context, ended_step).await
+}
+
+/// Calls `run_step` within the task's timeout while the `armed` faults wait for their triggers, and
+/// heals them afterwards.
+///
+/// This is not an `async fn`, because the steps' futures are nested almost as deeply as the
+/// compiler allows.
+fn run_with_faults_and_timeout(
+    task: &Task,
+    armed: Option<ArmedFaults>,
+    faults: &FaultManager,
+    task_stop: &Stop,
+    run_step: impl AsyncFnOnce(&Stop) -> Result<(), StepError>,
+) -> impl Future<Output = StepWithFaults> {
+    run_with_faults(armed, faults, task_stop, async move |stop| {
         run_with_timeout(task, stop, run_step).await
     })
-    .await;
-    started.finish(context, ended_step).await
 }
 
 /// Runs the tasks of a group at the same time, and returns their results in their order. The first
@@ -282,14 +300,9 @@ impl<'a> StartedTask<'a> {
         let task = self.task;
         let step_duration = self.start_instant.elapsed();
 
-        let assessment = self.assess(context, &ended_step.step).await;
-        // Tell the user what failed joins have left behind in etcd.
-        if let Some(assessment) = &assessment
-            && matches!(task.step, Step::Join(_) | Step::Scale(_))
-        {
-            for text in describe_residues(&assessment.residues) {
-                context.events.note(text);
-            }
+        let assessment = self.judge_after_step(context, &ended_step.step).await;
+        if let Some(assessment) = &assessment {
+            self.report_residues(assessment, &context.events);
         }
 
         let facts = TaskFacts {
@@ -312,13 +325,42 @@ impl<'a> StartedTask<'a> {
         result
     }
 
-    /// Publishes the end of the step, and judges the expectations; `None` if the task is stopped.
-    async fn assess(&self, context: &CaseContext, step: &StepResult) -> Option<Assessment> {
+    /// After a step that joins nodes, tells the user what failed joins have left behind in etcd's
+    /// member list.
+    fn report_residues(&self, assessment: &Assessment, events: &Bus) {
+        if matches!(self.task.step, Step::Join(_) | Step::Scale(_)) {
+            for text in describe_residues(&assessment.residues) {
+                events.note(text);
+            }
+        }
+    }
+
+    /// Records how the task's step has ended, and returns the verdicts on the task's expectations.
+    /// Returns `None` if the task is asked to stop before they are all judged.
+    async fn judge_after_step(
+        &self,
+        context: &CaseContext,
+        step: &StepResult,
+    ) -> Option<Assessment> {
         if self.stop.soft.is_cancelled() {
             return None;
         }
 
         let time = TimeRange::new(self.start_time, Stamp::now());
+        self.publish_step_end(context, step, time);
+
+        let was_meant_to_fail = self.task.allows_failed_joins(step.failed_joins);
+        let finished = FinishedStep {
+            time,
+            failed_unexpectedly: !step.outcome.passed() && !was_meant_to_fail,
+            evidence_before: self.evidence_before_step.clone(),
+        };
+        judge_expectations(self.task, context, finished, self.stop).await
+    }
+
+    /// Publishes when and how the step has ended, and with which versions, so that the task can be
+    /// judged again from the recorded events.
+    fn publish_step_end(&self, context: &CaseContext, step: &StepResult, time: TimeRange) {
         let evidence = Evidence::StepEnded {
             outcome: step.outcome.clone(),
             failed_joins: step.failed_joins,
@@ -332,14 +374,6 @@ impl<'a> StartedTask<'a> {
             task_index: self.task.index,
             evidence,
         });
-
-        let finished = FinishedStep {
-            time,
-            failed_unexpectedly: !step.outcome.passed()
-                && !self.task.allows_failed_joins(step.failed_joins),
-            evidence_before: self.evidence_before_step.clone(),
-        };
-        judge_expectations(self.task, context, finished, self.stop).await
     }
 
     /// Decides the task, publishes its verdicts, and adds its facts to those of the case.
@@ -400,16 +434,17 @@ async fn run_with_timeout(
 ) -> StepResult {
     // `--patience` multiplies all timeouts, for slow machines.
     let timeout = extend_by_patience(task.timeout.0);
-    let timed_out = CancellationToken::new();
+    let timed_out = Cell::new(false);
     let step_stop = task_stop.child();
     // `delete` is not abandoned after a stop: it ends by itself, and reports what is left.
     let is_abandoned_on_stop = !matches!(task.step, Step::Delete(_));
 
+    // The grace period begins at a stop, which reaches `step_stop` by itself, or at the timeout.
     let end_of_grace_period = async {
         tokio::select! {
             () = task_stop.soft.cancelled(), if is_abandoned_on_stop => {}
             () = sleep(timeout) => {
-                timed_out.cancel();
+                timed_out.set(true);
                 step_stop.soft.cancel();
             }
         }
@@ -422,7 +457,8 @@ async fn run_with_timeout(
         () = task_stop.hard.cancelled(), if is_abandoned_on_stop => StepEnd::Abandoned,
     };
 
-    if timed_out.is_cancelled() {
+    // After the timeout it does not matter what the step has returned.
+    if timed_out.get() {
         return Outcome::TimedOut { timeout }.into();
     }
     match step_end {
@@ -461,6 +497,8 @@ fn result_of_returned_step(
     }
 }
 
+/// The result of a step that has ended with `error`. If joins have failed, it also has their
+/// number, because a workflow may expect that.
 fn failed_step(error: &StepError) -> StepResult {
     let reason = error.to_string();
     let outcome = match error {

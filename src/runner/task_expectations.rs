@@ -3,6 +3,7 @@
 use crate::event::{Event, Evidence};
 use crate::expect::{Assessment, GatherContext};
 use crate::plan::Task;
+use crate::state::Bus;
 use crate::step::CaseContext;
 use crate::sys::stop::Stop;
 use crate::sys::time_range::TimeRange;
@@ -34,8 +35,9 @@ pub(super) async fn collect_evidence_before_step(
     collected
 }
 
-/// Judges a task's expectations after its step. Each expectation first gathers its evidence, for
-/// which it may wait until the cluster reaches the expected state.
+/// Judges what the workflow expects of the cluster after a task's step, and returns the verdicts.
+/// Each expectation first gathers its evidence, for which it may wait until the cluster reaches the
+/// expected state. The verdicts are then based on all that was observed so far.
 ///
 /// Returns `None` if `stop` has ended such a wait early.
 pub(super) async fn judge_expectations(
@@ -53,23 +55,31 @@ pub(super) async fn judge_expectations(
         step.evidence_before,
     );
 
-    // Even without expectations, what failed joins have left in etcd (residues) must be queried.
+    // Without expectations, evidence is only needed if a failed join may have left a member in
+    // etcd, which is called its residue.
     let has_nothing_to_gather =
-        task.expect.is_empty() && gathering.read_current(|facts| facts.residues().is_empty());
+        task.expect.is_empty() && gathering.read_current(|observed| observed.residues().is_empty());
     if has_nothing_to_gather {
-        return Some(gathering.read_current(|facts| task.expect.assess(facts)));
+        return Some(gathering.read_current(|observed| task.expect.assess(observed)));
     }
 
+    gather_evidence(task, &gathering, &context.events).await;
+    gathering
+        .finish(|observed| task.expect.assess(observed))
+        .await
+}
+
+/// Lets each of the task's expectations gather its evidence, one after the other. One whose `when`
+/// condition excludes the cluster's versions is skipped, with a note to the user.
+async fn gather_evidence(task: &Task, gathering: &GatherContext<'_>, events: &Bus) {
     for (key, expectation) in task.expect.by_key() {
-        let skip_reason = gathering.read_current(|facts| facts.reason_to_skip(expectation.when()));
+        let skip_reason =
+            gathering.read_current(|observed| observed.reason_to_skip(expectation.when()));
         match skip_reason {
             Some(reason) => {
-                context
-                    .events
-                    .note(format!("{key} is not judged: {reason}"));
+                events.note(format!("{key} is not judged: {reason}"));
             }
-            None => expectation.gather(&gathering).await,
+            None => expectation.gather(gathering).await,
         }
     }
-    gathering.finish(|facts| task.expect.assess(facts)).await
 }

@@ -31,18 +31,19 @@ pub(super) async fn arm_faults(
     context: &CaseContext,
     stop: &Stop,
 ) -> Result<Option<ArmedFaults>, StepError> {
-    let watches_calls = matches!(&task.step, Step::Join(join) if join.watch_calls);
-    if task.faults.is_empty() && !watches_calls {
+    let records_etcd_calls = matches!(&task.step, Step::Join(join) if join.watch_calls);
+    if task.faults.is_empty() && !records_etcd_calls {
         return Ok(None);
     }
 
+    // Only the second Ctrl-C (`stop.hard`) interrupts the setup.
     let cluster = context.cluster()?;
     let armed = context
         .faults
         .arm(
             task.index,
             &task.faults,
-            watches_calls,
+            records_etcd_calls,
             &cluster,
             &context.events,
             &stop.hard,
@@ -104,13 +105,13 @@ pub(super) async fn inject_lasting_fault(
     let mut events = context.events.subscribe();
     let cluster = context.cluster()?;
     let faults = std::slice::from_ref(fault);
-    let watches_calls = false;
+    let records_etcd_calls = false;
     let armed = context
         .faults
         .arm(
             task.index,
             faults,
-            watches_calls,
+            records_etcd_calls,
             &cluster,
             &context.events,
             &stop.hard,
@@ -122,12 +123,22 @@ pub(super) async fn inject_lasting_fault(
         .await;
 
     let is_triggered_by_time = matches!(fault.on.cause, None | Some(TriggerCause::After(_)));
-    if !is_triggered_by_time {
-        return Ok(());
+    if is_triggered_by_time {
+        check_injection(fault, &mut events, context, stop).await?;
     }
+    Ok(())
+}
 
+/// Waits until `events` show that an armed fault was injected, or until a stop. If the injection
+/// has failed, removes the fault, and fails with the reason.
+async fn check_injection(
+    fault: &Fault,
+    events: &mut UnboundedReceiver<EventRecord>,
+    context: &CaseContext,
+    stop: &Stop,
+) -> Result<(), StepError> {
     let injection = tokio::select! {
-        injection = wait_for_injection(fault, &mut events) => injection,
+        injection = wait_for_injection(fault, events) => injection,
         () = stop.soft.cancelled() => None,
     };
     if let Some(FaultStatus::Failed { reason }) = injection {

@@ -331,7 +331,7 @@ mod tests {
             ),
             (
                 "linking",
-                facts_with(|facts| facts.is_dynamic = true),
+                facts_with(|facts| facts.is_linked_dynamically = true),
                 "+crt-static",
             ),
             (

@@ -11,6 +11,10 @@ use crate::cli::stdout::Printout;
 use crate::cli::{CommandResult, Exit, OutputFormat, Signals};
 use crate::text::make_printable;
 
+/// The widths of the first two columns of the output.
+const VERDICT_WIDTH: usize = 9;
+const NAME_WIDTH: usize = 24;
+
 /// Checks whether this machine can run a cluster of `nodes` nodes, and prints the result. With `-o name`, only the names of the
 /// checks that are not ok are printed.
 pub(crate) async fn doctor(nodes: u8, format: Option<OutputFormat>) -> CommandResult {
@@ -38,18 +42,19 @@ pub(crate) async fn doctor(nodes: u8, format: Option<OutputFormat>) -> CommandRe
     }
 }
 
+/// Formats the checks as a table, with the fix of a check, if it has one, on a line below its name.
 fn describe_checks(checks: &[Check]) -> String {
     let mut text = String::new();
     for check in checks {
         let _ = writeln!(
             text,
-            "{:<9}  {:<24}  {}",
+            "{:<VERDICT_WIDTH$}  {:<NAME_WIDTH$}  {}",
             check.verdict.as_str(),
             check.name,
             check.detail
         );
         if let Some(fix) = &check.fix {
-            let _ = writeln!(text, "{:11}fix: {fix}", "");
+            let _ = writeln!(text, "{:VERDICT_WIDTH$}  fix: {fix}", "");
         }
     }
     text

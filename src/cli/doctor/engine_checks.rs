@@ -93,7 +93,7 @@ pub(super) fn check_machine(facts: &Facts) -> Diagnosis {
 
 /// Warns if joinder is linked dynamically, because its binary is copied into the nodes and must run there.
 pub(super) fn check_linking(facts: &Facts) -> Diagnosis {
-    if !facts.is_dynamic {
+    if !facts.is_linked_dynamically {
         return Diagnosis::ok("static");
     }
     Diagnosis::warn(

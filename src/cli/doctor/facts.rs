@@ -18,7 +18,7 @@ pub(super) struct Facts {
     /// The release of the kernel that joinder runs on.
     pub(super) local_kernel: Option<String>,
     /// Is joinder linked dynamically?
-    pub(super) is_dynamic: bool,
+    pub(super) is_linked_dynamically: bool,
     /// The capabilities of the engine's process, as the kernel's bit set.
     pub(super) capabilities: Option<u64>,
     /// `fs.inotify.max_user_instances`.

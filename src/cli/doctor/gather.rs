@@ -27,8 +27,8 @@ const PROXY_VARIABLES: [&str; 6] = [
 const DOCKER_PID_FILE: &str = "/run/docker.pid";
 const KMSG_DEVICE: &str = "/dev/kmsg";
 
-/// Collects what can be found out about the engine and its machine without creating a container. `nodes` is the planned number of
-/// nodes.
+/// Collects what `joinder doctor` can find out about the container engine and its machine without creating a container. `nodes` is
+/// the planned number of nodes. If the engine cannot be reached, that is one of the facts.
 pub(super) async fn gather_facts(nodes: u64) -> Facts {
     let mut facts = Facts {
         nodes,
@@ -37,10 +37,8 @@ pub(super) async fn gather_facts(nodes: u64) -> Facts {
             .into_iter()
             .filter(|name| env::var(name).is_some())
             .collect(),
-        no_proxy: env::var("NO_PROXY")
-            .or_else(|| env::var("no_proxy"))
-            .unwrap_or_default(),
-        is_dynamic: !cluster::node::IS_STATIC,
+        no_proxy: read_no_proxy(),
+        is_linked_dynamically: !cluster::node::IS_STATIC,
         endpoint: Endpoint::choose().ok(),
         ..Facts::default()
     };
@@ -53,6 +51,13 @@ pub(super) async fn gather_facts(nodes: u64) -> Facts {
         Err(error) => facts.engine_error = Some(error.into()),
     }
     facts
+}
+
+/// The addresses that are reached without a proxy; empty if neither spelling of the variable is set.
+fn read_no_proxy() -> String {
+    env::var("NO_PROXY")
+        .or_else(|| env::var("no_proxy"))
+        .unwrap_or_default()
 }
 
 /// What can be found out about an engine without calling it.
@@ -117,19 +122,24 @@ fn add_local_machine(facts: &mut Facts, engine: &EngineInfo) {
     }
 }
 
-/// The PID of dockerd or podman; `None` if that process is not visible from here. `engine.host.pid` is the process that listens
-/// on the engine's socket.
+/// The PID of dockerd or podman; `None` if that process is not visible from here, so that its PID or its name cannot be read.
 fn engine_pid(engine: &EngineInfo) -> Option<i32> {
-    let mut pid = engine.host.pid?;
-    // With socket activation, systemd is that listener. Docker's PID file then names the real process.
-    if process_name(pid)? == "systemd" {
-        pid = read_trimmed(DOCKER_PID_FILE)?.parse().ok()?;
-    }
+    let socket_listener = engine.host.pid?;
+    // With socket activation, systemd listens on the engine's socket. Docker's PID file then names the real process.
+    let pid = if process_name(socket_listener)? == "systemd" {
+        read_docker_pid_file()?
+    } else {
+        socket_listener
+    };
 
-    match process_name(pid)?.as_str() {
-        "dockerd" | "podman" => Some(pid),
+    match process_name(pid).as_deref() {
+        Some("dockerd" | "podman") => Some(pid),
         _ => None,
     }
+}
+
+fn read_docker_pid_file() -> Option<i32> {
+    read_trimmed(DOCKER_PID_FILE)?.parse().ok()
 }
 
 fn process_name(pid: i32) -> Option<String> {

@@ -4,19 +4,27 @@ use super::diagnosis::{Diagnosis, NO_ENGINE};
 use super::facts::Facts;
 use crate::cluster;
 
+/// How many subnets joinder's address range has.
+const SUBNET_COUNT: usize = 256;
+/// With this many free subnets or fewer, the user is warned.
+const FEW_FREE_SUBNETS: usize = 8;
+
 /// Checks how many subnets of joinder's address range are free. Each cluster needs one.
 pub(super) fn check_subnets(facts: &Facts) -> Diagnosis {
     let Some(free) = facts.free_subnets else {
         return Diagnosis::not_known(NO_ENGINE);
     };
 
-    let detail = format!("{free} of 256 in {} are free", cluster::NETWORK_RANGE);
+    let detail = format!(
+        "{free} of {SUBNET_COUNT} in {} are free",
+        cluster::NETWORK_RANGE
+    );
     match free {
         0 => Diagnosis::fail(
             detail,
             "joinder gc; docker network prune; or set another `subnet` for the cluster",
         ),
-        1..=8 => Diagnosis::warn(detail, "joinder gc; docker network prune"),
+        1..=FEW_FREE_SUBNETS => Diagnosis::warn(detail, "joinder gc; docker network prune"),
         _ => Diagnosis::ok(detail),
     }
 }

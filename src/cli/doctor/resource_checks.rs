@@ -15,16 +15,19 @@ const MEMORY_PER_NODE: u64 = 850 * MIB;
 /// (`SegmentSizeBytes` and its file pipeline), and logs and events need space too.
 const DISK_PER_NODE: u64 = 200 * MIB;
 /// A node of kind's image has a copy of the component images, and unpacks them. Stand-ins with two releases took 905 to 1,105 MiB.
-const DISK_PER_NODE_OF_KIND: u64 = 1024 * MIB;
+const DISK_PER_KIND_NODE: u64 = 1024 * MIB;
 /// kind's image in the engine.
 const DISK_FOR_PULL: u64 = 1024 * MIB;
 /// A node's systemd, containerd, kubelet and pods used 24; the limit applies to all processes of root together.
 const INOTIFY_INSTANCES_PER_NODE: u64 = 25;
 /// On cgroup v2, containerd opens one more per container (`MemoryEventFD` in containerd/cgroups): 14 on a control-plane node
 /// with CoreDNS, plus one for the node itself.
-const INOTIFY_INSTANCES_PER_NODE_V2: u64 = 40;
+const INOTIFY_INSTANCES_PER_CGROUP_V2_NODE: u64 = 40;
 /// In use on a machine without nodes.
-const INOTIFY_INSTANCES_BASE: u64 = 10;
+const INOTIFY_INSTANCES_WITHOUT_NODES: u64 = 10;
+/// The limit of inotify instances that is suggested to the user has room for this many clusters of the planned size.
+const SUGGESTED_CLUSTER_COUNT: u64 = 4;
+const MIN_SUGGESTED_INOTIFY_INSTANCES: u64 = 8192;
 /// A node's processes used 210 watches, mostly for cgroups and mounted volumes; more pods need more.
 const INOTIFY_WATCHES_PER_NODE: u64 = 500;
 /// All processes of a node together had 880 files open.
@@ -49,35 +52,46 @@ pub(super) fn check_memory(facts: &Facts) -> Diagnosis {
     )
 }
 
-/// Checks that the engine's disk has room for the nodes. A node of kind's image needs much more than one of joinder's own,
-/// because it unpacks the images of its pods.
+/// Checks that the engine's disk has room for the nodes. If their image is not known, one that joinder has built is assumed.
 pub(super) fn check_disk(facts: &Facts) -> Diagnosis {
     let needed = match &facts.image {
-        // Images that are pulled are kind's, and so are those without joinder's label.
-        Some(Ok(NodeImageChoice::ToPull(_))) => DISK_PER_NODE_OF_KIND * facts.nodes + DISK_FOR_PULL,
-        Some(Ok(NodeImageChoice::Present(image) | NodeImageChoice::PresentByName(image)))
-            if !image.labels.contains_key(label::IMAGE) =>
-        {
-            DISK_PER_NODE_OF_KIND * facts.nodes
-        }
-        _ => DISK_PER_NODE * facts.nodes,
+        Some(Ok(image)) => disk_needed_with(image, facts.nodes),
+        Some(Err(_)) | None => DISK_PER_NODE * facts.nodes,
     };
     let fix = "joinder gc; docker system prune (see `docker system df` first), or move the engine's data-root";
     check_amount(facts.free_disk, needed, format_bytes, fix)
 }
 
+/// The bytes of disk that this many nodes need. A node of kind's image needs much more than one of an image that joinder has built,
+/// because it unpacks the images of its pods.
+fn disk_needed_with(choice: &NodeImageChoice, node_count: u64) -> u64 {
+    match choice {
+        // Only kind's images are pulled.
+        NodeImageChoice::ToPull(_) => DISK_PER_KIND_NODE * node_count + DISK_FOR_PULL,
+        NodeImageChoice::Present(image) | NodeImageChoice::PresentByName(image) => {
+            let is_built_by_joinder = image.labels.contains_key(label::IMAGE);
+            if is_built_by_joinder {
+                DISK_PER_NODE * node_count
+            } else {
+                DISK_PER_KIND_NODE * node_count
+            }
+        }
+    }
+}
+
 /// Checks that enough inotify instances are left for the nodes. The suggested limit has plenty of room for more clusters.
 pub(super) fn check_inotify_instances(facts: &Facts) -> Diagnosis {
     let per_node = match &facts.engine {
-        Some(engine) if engine.cgroup_version == "2" => INOTIFY_INSTANCES_PER_NODE_V2,
+        Some(engine) if engine.cgroup_version == "2" => INOTIFY_INSTANCES_PER_CGROUP_V2_NODE,
         _ => INOTIFY_INSTANCES_PER_NODE,
     };
-    let needed = INOTIFY_INSTANCES_BASE + per_node * facts.nodes;
+    let needed = INOTIFY_INSTANCES_WITHOUT_NODES + per_node * facts.nodes;
     let available = facts
         .inotify_limit
         .map(|limit| limit.saturating_sub(facts.inotify_in_use));
 
-    let fix = sysctl_command("fs.inotify.max_user_instances", (4 * needed).max(8192));
+    let suggested_limit = (SUGGESTED_CLUSTER_COUNT * needed).max(MIN_SUGGESTED_INOTIFY_INSTANCES);
+    let fix = sysctl_command("fs.inotify.max_user_instances", suggested_limit);
     check_amount(available, needed, format_count, &fix)
 }
 

@@ -90,14 +90,26 @@ impl InvokedAs {
     }
 }
 
-/// Changes clap's definition of the command line for use under the name `kinder`: kinder's name, defaults and version, and its
-/// commands are shown in the help.
+/// Changes clap's definition of the command line for use under the name `kinder`: it gets kinder's name, defaults and version.
 fn kinder_grammar(grammar: Command) -> Command {
-    adapt_help_and_defaults(grammar)
+    let grammar = adapt_help_and_defaults(grammar)
         .mut_subcommand("create", |create| {
             create.mut_subcommand("cluster", adapt_create_cluster)
         })
-        .after_help(EXIT_CODES_HELP)
+        .after_help(EXIT_CODES_HELP);
+
+    adapt_kinder_commands(grammar)
+        .name("kinder")
+        .bin_name("kinder")
+        // clap puts the program's name before this text.
+        .version("version 1.0.0")
+        // If a flag is repeated, its last value counts, as in Go's library pflag, which kinder uses.
+        .args_override_self(true)
+}
+
+/// Shows the commands that only exist for kinder's users, and are hidden in joinder's help. Also makes `exec` parse as kinder's.
+fn adapt_kinder_commands(grammar: Command) -> Command {
+    grammar
         .mut_subcommand("do", unhide)
         .mut_subcommand("exec", require_separator_before_flags)
         .mut_subcommand("test", unhide)
@@ -108,12 +120,6 @@ fn kinder_grammar(grammar: Command) -> Command {
             get.mut_subcommand("kubeconfig-path", unhide)
                 .mut_subcommand("build-artifacts", unhide)
         })
-        .name("kinder")
-        .bin_name("kinder")
-        // clap adds the program's name itself
-        .version("version 1.0.0")
-        // the last of several values counts, as with pflag
-        .args_override_self(true)
 }
 
 /// `create cluster` runs no kubeadm here, so there is no kubeconfig yet.

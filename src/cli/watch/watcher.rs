@@ -37,12 +37,27 @@ pub(crate) async fn watch(args: &WatchArgs) -> CommandResult {
     let result = watcher.run(&mut screen, &signals.stop).await;
     screen.close();
 
-    if let Ok(ClusterStatus::Deleted) = result {
-        stderr::print(&format!("cluster {name:?} was deleted"));
+    match result {
+        Ok(WatchEnd::ClusterDeleted) => stderr::print(&format!("cluster {name:?} was deleted")),
+        Ok(WatchEnd::Interrupted | WatchEnd::ShownOnce) => {}
+        // This does not fail if the reader has only stopped early, as with `| head`.
+        Err(write_error) => {
+            stdout::check_write(Err(write_error))?;
+        }
     }
-    stdout::check_write(result.map(drop))?;
-    // This fails if the watch was aborted, because the nodes have another clock than this machine.
-    signals.apply_to_result(CommandResult::Ok(signals.apply_to_exit(Exit::Passed)))
+
+    // The watch is aborted, and so fails, if the nodes have another clock than this machine.
+    let exit = signals.apply_to_exit(Exit::Passed);
+    signals.apply_to_result(CommandResult::Ok(exit))
+}
+
+/// Why the watch has ended.
+enum WatchEnd {
+    /// By a signal, or by an abort.
+    Interrupted,
+    ClusterDeleted,
+    /// `--once` asks for only one snapshot.
+    ShownOnce,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -66,6 +81,8 @@ struct Watcher<'a> {
 }
 
 impl<'a> Watcher<'a> {
+    /// A watcher that knows no node yet. Its observer, which samples etcd in the nodes, gets each node once the tracker has
+    /// connected to it.
     fn new(args: &'a WatchArgs, runtime: Arc<dyn ContainerEngine>) -> Self {
         Self {
             args,
@@ -84,7 +101,7 @@ impl<'a> Watcher<'a> {
     ///
     /// Returns when a signal arrives, the cluster is deleted, or with `--once` after the first snapshot. Fails if standard output
     /// is closed.
-    async fn run(&mut self, screen: &mut WatchDisplay, stop: &Stop) -> io::Result<ClusterStatus> {
+    async fn run(&mut self, screen: &mut WatchDisplay, stop: &Stop) -> io::Result<WatchEnd> {
         let mut updates = interval(UPDATE_INTERVAL);
         updates.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut output_closed = pin!(wait_for_closed_stdout());
@@ -93,7 +110,7 @@ impl<'a> Watcher<'a> {
             // Wait for the next tick, and handle whatever happens before it.
             tokio::select! {
                 biased;
-                () = stop.soft.cancelled() => return Ok(ClusterStatus::Exists),
+                () = stop.soft.cancelled() => return Ok(WatchEnd::Interrupted),
                 () = &mut output_closed => return Err(io::ErrorKind::BrokenPipe.into()),
                 node = self.tracker.finish_next_attempt() => {
                     self.on_connection_attempt(node, stop).await;
@@ -102,17 +119,18 @@ impl<'a> Watcher<'a> {
                 _ = updates.tick() => {}
             }
 
+            // The engine may be slow to answer, so a signal also ends this wait.
             let status = tokio::select! {
-                () = stop.soft.cancelled() => return Ok(ClusterStatus::Exists),
+                () = stop.soft.cancelled() => return Ok(WatchEnd::Interrupted),
                 status = self.refresh_nodes() => status,
             };
             if status == ClusterStatus::Deleted {
-                return Ok(status);
+                return Ok(WatchEnd::ClusterDeleted);
             }
             if self.is_ready_to_show() {
                 self.show_snapshot(screen)?;
                 if self.args.once {
-                    return Ok(status);
+                    return Ok(WatchEnd::ShownOnce);
                 }
             }
         }
@@ -129,10 +147,7 @@ impl<'a> Watcher<'a> {
 
         self.observer.add_node(&node);
         if self.kubernetes_version.is_empty() && node.role == Role::ControlPlane {
-            let version = node.read_file(path::VERSION_FILE).await.unwrap_or_default();
-            String::from_utf8_lossy(&version)
-                .trim()
-                .clone_into(&mut self.kubernetes_version);
+            self.kubernetes_version = read_kubernetes_version(&node).await;
         }
     }
 
@@ -191,6 +206,12 @@ impl<'a> Watcher<'a> {
         });
         screen.show(&snapshot)
     }
+}
+
+/// The version of Kubernetes in the node's image; empty if it cannot be read.
+async fn read_kubernetes_version(node: &Node) -> String {
+    let contents = node.read_file(path::VERSION_FILE).await.unwrap_or_default();
+    String::from_utf8_lossy(&contents).trim().to_owned()
 }
 
 /// Whether there is enough data for a complete first snapshot: a connection to each node was tried, and each connected node has

@@ -1,16 +1,20 @@
 //! Runs `joinder do ACTION`.
 
+use std::sync::Arc;
+
 use tokio::task::JoinSet;
 
 use super::args::Do;
 use super::printer::ActionPrinter;
-use crate::cli::{CommandResult, Exit, Signals, stderr};
-use crate::kinder::action::{self, KinderAction};
+use crate::cli::{CommandResult, Exit, Failure, Signals, stderr};
+use crate::engine::ContainerEngine;
+use crate::kinder::action::{self, ActionOptions, KinderAction};
 use crate::state::Bus;
 use crate::step::Order;
+use crate::sys::stop::Stop;
 use crate::sys::wait::set_patience_factor;
 
-/// Runs one of kinder's actions on an existing cluster, while a background task prints its events.
+/// Runs `joinder do ACTION`: one of kinder's actions, such as `kubeadm-init`, on an existing cluster.
 pub(crate) async fn run_action(command: Do) -> CommandResult {
     let (action, args) = command.into_parts();
     set_patience_factor(args.patience);
@@ -23,26 +27,36 @@ pub(crate) async fn run_action(command: Do) -> CommandResult {
 
     let signals = Signals::listen();
     let runtime = signals.connect_runtime().await?;
-    let events = Bus::new();
+    let result = run_and_print_events(action, options, &runtime, &signals.stop).await;
+    signals.apply_to_result(result)?;
+    Ok(signals.apply_to_exit(Exit::Passed))
+}
+
+/// Runs an action while a background task prints its events, and returns once they are all printed.
+async fn run_and_print_events(
+    action: KinderAction,
+    options: ActionOptions,
+    runtime: &Arc<dyn ContainerEngine>,
+    stop: &Stop,
+) -> Result<(), Failure> {
+    let joins_nodes_in_parallel =
+        action == KinderAction::KubeadmJoin && options.order != Order::Serial;
     let printer = ActionPrinter {
-        prefixes_node_name: action == KinderAction::KubeadmJoin && options.order != Order::Serial,
+        prefixes_node_name: joins_nodes_in_parallel,
         dry_run: options.dry_run,
     };
+    let events = Bus::new();
     let mut printer_task = JoinSet::new();
     printer_task.spawn(printer.print_events(events.subscribe()));
 
-    let action_result = action::run_action(action, options, &runtime, &events, &signals.stop).await;
+    let result = action::run_action(action, options, runtime, &events, stop).await;
     events.close();
     printer_task.join_all().await;
 
-    let result = action_result.map_err(|error| {
-        let exit = if error.is_bad_request() {
-            Exit::BadEnvironment
-        } else {
-            Exit::Failed
-        };
-        exit.because(error)
-    });
-    signals.apply_to_result(result)?;
-    Ok(signals.apply_to_exit(Exit::Passed))
+    match result {
+        Ok(()) => Ok(()),
+        // Nothing was tried, because the cluster is missing or does not suit the action.
+        Err(error) if error.is_bad_request() => Err(Exit::BadEnvironment.because(error)),
+        Err(error) => Err(Exit::Failed.because(error)),
+    }
 }

@@ -41,12 +41,18 @@ async fn ask_go_for_gopath(stop: &Stop) -> String {
         ..Program::default()
     };
 
+    // How the program ends is ignored: if it fails, it prints no path.
     let mut output = String::new();
-    process::run(&program, GRACE_PERIOD, stop, |pipe, line, _continues| {
-        if pipe == Pipe::Out {
-            output += &line;
-        }
-    })
+    process::run(
+        &program,
+        GRACE_PERIOD,
+        stop,
+        |pipe, line, _line_continues| {
+            if pipe == Pipe::Out {
+                output += &line;
+            }
+        },
+    )
     .await;
     output
 }
@@ -98,33 +104,40 @@ impl KubeRoot<'_> {
         }
 
         stderr::print(&format!("$ {command_line}"));
-        let name = &argv[0];
-        let program = Program {
-            program: name.clone(),
-            args: argv[1..].to_vec(),
-            ..Program::default()
-        };
-        let result = process::run(
-            &program,
-            GRACE_PERIOD,
-            self.stop,
-            |pipe, line, continues| forward_line(pipe, &line, continues),
-        )
-        .await;
-        if !result.leaked.is_empty() {
-            stderr::warn(format!(
-                "{name} left processes running, which joinder killed: {}",
-                result.leaked.join(", ")
-            ));
-        }
-
-        let exit = match result.exit {
-            ProcessExit::Exited(0) => return Ok(()),
-            ProcessExit::NotStarted(_) => Exit::BadEnvironment,
-            _ => Exit::Failed,
-        };
-        Err(exit.because(anyhow!("{name}: {}", result.exit)))
+        run_and_forward_output(&argv[0], &argv[1..], self.stop).await
     }
+}
+
+/// Runs a program on this machine and passes on its output. Fails unless it exits with 0. Child processes that it leaves behind are
+/// killed, with a warning.
+async fn run_and_forward_output(name: &str, args: &[String], stop: &Stop) -> Result<(), Failure> {
+    let program = Program {
+        program: name.to_owned(),
+        args: args.to_vec(),
+        ..Program::default()
+    };
+    let result = process::run(
+        &program,
+        GRACE_PERIOD,
+        stop,
+        |pipe, text, line_continues| {
+            forward_line(pipe, &text, line_continues);
+        },
+    )
+    .await;
+    if !result.leaked.is_empty() {
+        stderr::warn(format!(
+            "{name} left processes running, which joinder killed: {}",
+            result.leaked.join(", ")
+        ));
+    }
+
+    let exit = match result.exit {
+        ProcessExit::Exited(0) => return Ok(()),
+        ProcessExit::NotStarted(_) => Exit::BadEnvironment,
+        _ => Exit::Failed,
+    };
+    Err(exit.because(anyhow!("{name}: {}", result.exit)))
 }
 
 fn forward_line(pipe: Pipe, line: &str, continues: bool) {

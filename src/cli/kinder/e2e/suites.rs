@@ -158,24 +158,17 @@ impl<'a> Suite<'a> {
         Ok(signals.apply_to_exit(Exit::Passed))
     }
 
-    /// Finds the kubeconfig, ginkgo and the suite's binary, builds the two programs if they are missing, and runs `ginkgo FLAGS
-    /// SUITE -- TEST_FLAGS`. As in kinder, an empty flag counts as not set.
+    /// Runs one of Kubernetes' e2e suites against the cluster, as `ginkgo FLAGS SUITE -- TEST_FLAGS`. ginkgo and the suite's binary
+    /// are taken from Kubernetes' sources, and built there if they are missing.
     async fn run_ginkgo(mut self, signals: &Signals) -> Result<(), Failure> {
         if !self.test_flags.contains("kubeconfig") {
-            let file = match self.args.kubeconfig.as_deref() {
-                None | Some("") => find_kubeconfig(&self.args.cluster.name, signals).await?,
-                Some(file) => PathBuf::from(file),
-            };
+            let file = self.kubeconfig_file(signals).await?;
             self.test_flags
                 .set("kubeconfig", &file.display().to_string());
         }
 
-        let path = match self.args.kube_root.as_deref() {
-            None | Some("") => find_kubernetes_sources(&signals.stop).await?,
-            Some(path) => PathBuf::from(path),
-        };
         let root = KubeRoot {
-            path,
+            path: self.kubernetes_folder(signals).await?,
             dry_run: self.args.dry_run,
             stop: &signals.stop,
         };
@@ -187,6 +180,22 @@ impl<'a> Suite<'a> {
         argv.extend([suite, "--".to_owned()]);
         argv.extend(self.test_flags.arguments());
         root.run(&argv).await
+    }
+
+    /// The file of `--kubeconfig`, or else the cluster's own. As in kinder, an empty flag counts as not set.
+    async fn kubeconfig_file(&self, signals: &Signals) -> anyhow::Result<PathBuf> {
+        match self.args.kubeconfig.as_deref() {
+            None | Some("") => find_kubeconfig(&self.args.cluster.name, signals).await,
+            Some(file) => Ok(PathBuf::from(file)),
+        }
+    }
+
+    /// The folder of `--kube-root`, or else Kubernetes' sources below `GOPATH`. As in kinder, an empty flag counts as not set.
+    async fn kubernetes_folder(&self, signals: &Signals) -> Result<PathBuf, EnvironmentError> {
+        match self.args.kube_root.as_deref() {
+            None | Some("") => find_kubernetes_sources(&signals.stop).await,
+            Some(path) => Ok(PathBuf::from(path)),
+        }
     }
 }
 

@@ -140,7 +140,9 @@ async fn default_base_image(
     }
 
     let provider = ImageProvider::new(runtime, stop, &stderr::print)?;
-    let (requested_kubernetes, requested_etcd) = (None, None);
+    // Without requested versions, the provider chooses the default ones.
+    let requested_kubernetes = None;
+    let requested_etcd = None;
     let image = provider
         .node_image(requested_kubernetes, requested_etcd)
         .await?;
