@@ -1,6 +1,6 @@
 //! Makes a plan from the YAML tree of one case.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -100,18 +100,15 @@ pub(super) fn plan_case(
     etcd_only::check_ignored_settings(&workflow.cluster, &mut findings);
     client_load::check_load(&workflow.load, &mut findings);
 
-    // parts of the file were dropped after errors, so checking the tasks against each other would give false errors
+    // If an error has caused a part of the file to be dropped, checking the tasks against each other would give false errors.
     if !inputs.is_tree_complete || !decoded.is_complete {
         return Err(NoPlan::TasksUnchecked);
     }
 
-    let tasks_path = KeyPath::default().key("tasks");
-    if workflow.tasks.is_empty() {
-        findings.report(&tasks_path, "the workflow has no tasks");
-    }
-    TaskNumbering::default().number_tasks(&mut workflow.tasks, &tasks_path, &mut findings);
-
-    let topology = topology.ok_or(NoPlan::TasksUnchecked)?;
+    number_all_tasks(&mut workflow.tasks, &mut findings);
+    let Some(topology) = topology else {
+        return Err(NoPlan::TasksUnchecked);
+    };
     known_bad::check_entries(&workflow.known_bad, &workflow.tasks, &mut findings);
     task_checker::check_tasks(
         &workflow.tasks,
@@ -121,8 +118,10 @@ pub(super) fn plan_case(
         &mut findings,
     );
 
+    // The plan keeps the case as a workflow that can run by itself. Its templates are evaluated, so it has no use for their inputs.
+    let omitted_keys = ["vars", "env"];
     let plan = Plan {
-        workflow: root.to_json(&["vars", "env"]),
+        workflow: root.to_json(&omitted_keys),
         language: Language::V2,
         file: inputs.file.display().to_string(),
         case: inputs.case_name(),
@@ -141,12 +140,22 @@ pub(super) fn plan_case(
     Ok(plan)
 }
 
+/// Gives all tasks of a workflow their indexes. Reports a workflow without tasks, and names of tasks that are invalid or repeated.
+fn number_all_tasks(tasks: &mut [Task], findings: &mut Findings<'_>) {
+    let tasks_path = KeyPath::default().key("tasks");
+    if tasks.is_empty() {
+        findings.report(&tasks_path, "the workflow has no tasks");
+    }
+    TaskNumbering::default().number_tasks(tasks, &tasks_path, findings);
+}
+
 /// Gives tasks their indexes and unique names.
 #[derive(Default)]
 struct TaskNumbering {
     last_index: usize,
-    /// The names so far, each with the last number that a repetition of it has got.
-    names: BTreeMap<String, usize>,
+    used_names: BTreeSet<String>,
+    /// For each name that was repeated, the last number that was appended to it.
+    last_suffixes: BTreeMap<String, usize>,
 }
 
 impl TaskNumbering {
@@ -189,7 +198,7 @@ impl TaskNumbering {
                 &name_path,
                 format!("the name {name:?} contains a character that would break log lines"),
             );
-        } else if self.names.contains_key(name) {
+        } else if self.used_names.contains(name) {
             if findings.is_imported(&name_path) {
                 *name = self.next_free_name(name);
             } else {
@@ -200,17 +209,17 @@ impl TaskNumbering {
             }
         }
 
-        self.names.entry(name.clone()).or_insert(1);
+        self.used_names.insert(name.clone());
     }
 
-    /// The first of `NAME (2)`, `NAME (3)`, … that no task has yet. For each name, `names` holds the last number that was tried.
+    /// Returns the first of `NAME (2)`, `NAME (3)`, … that no task has yet. The search continues where the previous one for this name
+    /// has ended; the name without a number counts as the first.
     fn next_free_name(&mut self, name: &str) -> String {
+        let suffix = self.last_suffixes.entry(name.to_owned()).or_insert(1);
         loop {
-            let number = self.names.entry(name.to_owned()).or_insert(1);
-            *number += 1;
-
-            let numbered = format!("{name} ({number})");
-            if !self.names.contains_key(&numbered) {
+            *suffix += 1;
+            let numbered = format!("{name} ({suffix})");
+            if !self.used_names.contains(&numbered) {
                 return numbered;
             }
         }
@@ -301,8 +310,10 @@ fn set_pod_subnet(topology: &mut Topology, spec: &ClusterSpec) -> Result<(), Pod
         pod_subnet: settings.subnet,
         ..topology.clone()
     };
-    // the ranges are only computed to see that it is possible
-    candidate.pod_ranges(candidate.subnet, &PodRanges::new())?;
+    // The ranges are computed only to see that this is possible. They must avoid the network of the node containers.
+    let node_network = candidate.subnet;
+    let assigned_ranges = PodRanges::new();
+    candidate.pod_ranges(node_network, &assigned_ranges)?;
 
     *topology = candidate;
     topology.warnings.extend(settings.warnings);

@@ -15,8 +15,10 @@ use crate::workflow::file::{
     self, Dialect, Position, Problem, Problems, Sources, YamlNode, YamlValue, should_stop_checking,
 };
 use crate::workflow::limits::{
-    BYTES_PER_VALUE, MAX_PROBLEMS, PLANNED_SIZE_LIMIT, PLANNED_TASKS_LIMIT,
+    MAX_PROBLEMS, OVERHEAD_BYTES_PER_VALUE, PLANNED_SIZE_LIMIT, PLANNED_TASKS_LIMIT,
 };
+
+const TOO_LARGE_HELP: &str = "split the file, or select fewer cases with --var";
 
 /// What is given in addition to the file.
 #[derive(Clone, Debug, Default)]
@@ -92,8 +94,10 @@ pub(crate) fn plan_file(
     plan_text(path, &text, options, Some(other_language))
 }
 
-/// Plans each case of a workflow, whose text is treated as if it were in the file `path`. It is read in `other_language` (kinder's) if
-/// that recognizes it, and otherwise in joinder's. Any error makes the whole file fail, and all errors are returned together.
+/// Plans each case of a workflow, whose text is treated as if it were in the file `path`. Any error makes the whole file fail, and all
+/// errors are returned together.
+///
+/// Besides joinder's own workflow language, the text may be in `other_language`: that of kinder, kubeadm's own test tool.
 pub(crate) fn plan_text(
     path: &Path,
     text: &str,
@@ -102,24 +106,26 @@ pub(crate) fn plan_text(
 ) -> Result<PlannedFile, Problems> {
     let mut sources = Sources::default();
     let mut problems = Vec::new();
-    let planned = match sources.parse(path, text) {
-        Ok(document) => {
-            if let Some(language) = other_language
-                && (language.recognizes)(&document.raw_root)
-            {
-                let root = document.into_tree(Dialect::Yaml11, text, &mut problems);
-                (language.plan_tree)(path, root, options, &mut sources, &mut problems)
-            } else {
-                let root = document.into_tree(Dialect::Yaml12, text, &mut problems);
-                plan_workflow(path, root, options, &mut sources, &mut problems)
-            }
-        }
+    let document = match sources.parse(path, text) {
+        Ok(document) => document,
         Err(problem) => {
-            problems.push(problem);
-            PlannedFile::default()
+            let has_skipped_checks = false;
+            return Err(Problems::new(sources, vec![problem], has_skipped_checks));
         }
     };
 
+    // kinder reads YAML 1.1, in which `yes` is a boolean, for example. joinder's own language is YAML 1.2.
+    let planned = if let Some(kinder) = other_language
+        && (kinder.recognizes)(&document.raw_root)
+    {
+        let root = document.into_tree(Dialect::Yaml11, text, &mut problems);
+        (kinder.plan_tree)(path, root, options, &mut sources, &mut problems)
+    } else {
+        let root = document.into_tree(Dialect::Yaml12, text, &mut problems);
+        plan_workflow(path, root, options, &mut sources, &mut problems)
+    };
+
+    // This also happens after errors, because their messages quote the file and must not show its secrets.
     for plan in &planned.plans {
         remember_secrets(plan);
     }
@@ -146,8 +152,8 @@ fn remember_secrets(plan: &Plan) {
     }
 }
 
-/// Plans a file in joinder's language: resolves its imports, expands its matrix into cases, and plans each case. All errors are added to
-/// `problems`.
+/// Plans a file in joinder's language: resolves its imports, and plans one case for each combination of the values in its `matrix`.
+/// All errors are added to `problems`.
 fn plan_workflow(
     path: &Path,
     root: YamlNode,
@@ -159,6 +165,7 @@ fn plan_workflow(
         return PlannedFile::default();
     };
 
+    // Expand the matrix. An axis that `--var` overrides has only that one value.
     let matrix = remove_key(&mut workflow.root, "matrix");
     let var_names = settable_var_names(&workflow, matrix.as_ref());
     let var_overrides = select_var_overrides(options, &var_names);
@@ -168,14 +175,9 @@ fn plan_workflow(
         return PlannedFile::default();
     }
 
-    // refuse a file that is too large before planning anything; how many cases `--case` selects is not known yet
-    let min_case_count = if options.cases.is_empty() {
-        combinations.len()
-    } else {
-        1
-    };
+    // Refuse a file that is too large before anything is planned.
     let case_size = CaseSize::measure(&workflow);
-    if let Err(problem) = case_size.check_limits(combinations.len(), min_case_count) {
+    if let Err(problem) = case_size.check_matrix(combinations.len(), &options.cases) {
         problems.push(problem);
         return PlannedFile::default();
     }
@@ -188,19 +190,17 @@ fn plan_workflow(
         var_overrides,
         case_size,
     };
-    let planned = planner.plan_combinations(&combinations, problems);
+    let mut planned = planner.plan_combinations(&combinations, problems);
+    planned.vars = var_names;
 
+    // Tasks only stay unchecked after an error. If that was not reported, the incomplete plan would look valid.
     if problems.is_empty() && planned.has_unchecked_tasks {
-        // whatever left something out should have reported why; an incomplete plan must never look valid
         problems.push(Problem::without_position(format!(
             "{} could not be planned, but no error was reported; please report this bug",
             path.display()
         )));
     }
-    PlannedFile {
-        vars: var_names,
-        ..planned
-    }
+    planned
 }
 
 /// The names that `--var` can set in a file: its vars, and the axes of its matrix.
@@ -243,7 +243,9 @@ struct MatrixPlanner<'a> {
 }
 
 impl MatrixPlanner<'_> {
-    /// Plans a case for each combination of the matrix's values that `--case` selects. An error that several cases have is added to
+    /// Plans a case for each combination of the matrix's values that `--case` selects.
+    ///
+    /// The cases come from the same file, so they often have the same errors. These are collected in a tally, and each is added to
     /// `problems` only once.
     fn plan_combinations(
         &self,
@@ -252,7 +254,7 @@ impl MatrixPlanner<'_> {
     ) -> PlannedFile {
         let mut planned = PlannedFile::default();
         let mut tally = ProblemTally::default();
-        let mut case_count = 0;
+        let mut selected_count = 0;
 
         for combination in combinations {
             if tally.should_stop_checking() {
@@ -264,9 +266,9 @@ impl MatrixPlanner<'_> {
             let matrix_values = evaluated_matrix_values(combination, &values);
             planned.add_axis_values(&matrix_values);
 
-            if self.is_requested(&matrix_values) {
-                case_count += 1;
-                if let Err(problem) = self.case_size.check_plans(case_count) {
+            if self.is_selected(&matrix_values) {
+                selected_count += 1;
+                if let Err(problem) = self.case_size.check_plans(selected_count) {
                     problems.push(problem);
                     break;
                 }
@@ -280,10 +282,11 @@ impl MatrixPlanner<'_> {
             }
 
             // errors in the vars are reported also for a case that is not selected
-            tally.add(case_problems, &CaseFilter::from_pairs(&matrix_values));
+            let case_name = CaseFilter::from_pairs(&matrix_values);
+            tally.add(case_problems, &case_name);
         }
 
-        problems.extend(tally.into_problems(case_count));
+        problems.extend(tally.into_problems(selected_count));
         planned
     }
 
@@ -312,9 +315,10 @@ impl MatrixPlanner<'_> {
         )
     }
 
-    fn is_requested(&self, matrix_values: &[(String, String)]) -> bool {
-        let requested = &self.options.cases;
-        requested.is_empty() || requested.iter().any(|case| case.matches(matrix_values))
+    /// Whether `--case` selects the case with these values. Without that flag, all cases are selected.
+    fn is_selected(&self, matrix_values: &[(String, String)]) -> bool {
+        let filters = &self.options.cases;
+        filters.is_empty() || filters.iter().any(|filter| filter.matches(matrix_values))
     }
 
     /// Evaluates the file's templates with the `values` of one case, and plans the result. `case_problems` must hold only the errors of this
@@ -330,22 +334,28 @@ impl MatrixPlanner<'_> {
             return Err(NoPlan::TasksUnchecked);
         }
 
-        // `values.env` also has joinder's own environment; the plan only gets what the file defines
+        // A value whose import or template has failed is missing from the tree.
+        let is_tree_complete = self.workflow.is_complete && case_problems.is_empty();
+        let inputs = CaseInputs {
+            file: self.path,
+            matrix_values,
+            cluster_name: self.options.cluster_name.as_deref(),
+            env: self.env_of_file(values),
+            is_tree_complete,
+        };
+        plan_case(&root, inputs, case_problems)
+    }
+
+    /// The environment variables that the file defines, with their evaluated values. The others in `values` are inherited from
+    /// joinder's own process.
+    fn env_of_file(&self, values: &TemplateValues) -> Vec<(String, String)> {
         let mut env = Vec::new();
         for name in self.workflow.env.keys() {
             if let Some(value) = values.env.get(name) {
                 env.push((name.clone(), value.clone()));
             }
         }
-
-        let inputs = CaseInputs {
-            file: self.path,
-            matrix_values,
-            cluster_name: self.options.cluster_name.as_deref(),
-            env,
-            is_tree_complete: self.workflow.is_complete && case_problems.is_empty(),
-        };
-        plan_case(&root, inputs, case_problems)
+        env
     }
 }
 
@@ -372,40 +382,55 @@ struct CaseSize {
 }
 
 impl CaseSize {
-    /// Estimates how many tasks and how much memory each case of a file will have.
+    /// Estimates how many tasks each case of a file will have, and how much memory its variables and its plan will take. Each value
+    /// counts with the length of its text, plus a fixed overhead.
     fn measure(workflow: &FlattenedFile) -> Self {
         let tree_size = workflow.root.size();
-        let vars = workflow.vars.iter().chain(&workflow.env);
-        let var_bytes = vars
-            .map(|(name, value)| name.len() + value.text.len() + BYTES_PER_VALUE)
+        let plan_bytes = tree_size.bytes + tree_size.values * OVERHEAD_BYTES_PER_VALUE;
+
+        let variables = workflow.vars.iter().chain(&workflow.env);
+        let var_bytes = variables
+            .map(|(name, value)| name.len() + value.text.len() + OVERHEAD_BYTES_PER_VALUE)
             .sum();
 
         Self {
             position: workflow.root.position,
             tasks: count_tasks(&workflow.root),
             var_bytes,
-            plan_bytes: tree_size.bytes + tree_size.values * BYTES_PER_VALUE,
+            plan_bytes,
         }
     }
 
-    /// Checks that the plans of this many cases are not too large.
-    fn check_plans(&self, case_count: usize) -> Result<(), Problem> {
-        let combination_count = 0;
-        self.check_limits(combination_count, case_count)
+    /// Checks, before any case is planned, that a matrix with this many combinations does not make the file too large to plan.
+    /// `case_filters` are the arguments of `--case`.
+    fn check_matrix(
+        &self,
+        combination_count: usize,
+        case_filters: &[CaseFilter],
+    ) -> Result<(), Problem> {
+        // It is not known yet how many cases the filters select, so one is assumed.
+        let case_count = if case_filters.is_empty() {
+            combination_count
+        } else {
+            1
+        };
+        self.check_plans(case_count)?;
+
+        // The vars are evaluated for every combination, selected or not.
+        PLANNED_SIZE_LIMIT
+            .check(combination_count * self.var_bytes, self.position)
+            .map_err(|problem| problem.with_help(TOO_LARGE_HELP))
     }
 
-    /// Checks that a file is not too large to plan. Its vars are evaluated for each of the `combination_count` combinations of its
-    /// matrix, and a plan is made for each of the `case_count` that are selected.
-    fn check_limits(&self, combination_count: usize, case_count: usize) -> Result<(), Problem> {
+    /// Checks that the plans of this many cases together do not have too many tasks, or take too much memory.
+    fn check_plans(&self, case_count: usize) -> Result<(), Problem> {
         let tasks = case_count * self.tasks;
-        let bytes = (case_count * self.plan_bytes).max(combination_count * self.var_bytes);
+        let bytes = case_count * self.plan_bytes;
 
         PLANNED_TASKS_LIMIT
             .check(tasks, self.position)
             .and_then(|()| PLANNED_SIZE_LIMIT.check(bytes, self.position))
-            .map_err(|problem| {
-                problem.with_help("split the file, or select fewer cases with --var")
-            })
+            .map_err(|problem| problem.with_help(TOO_LARGE_HELP))
     }
 }
 

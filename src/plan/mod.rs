@@ -11,7 +11,8 @@ mod task_checker;
 mod types;
 
 pub use case_planner::Workflow;
-pub use file_planner::{ArtifactsLocation, PlanOptions, PlannedFile};
-pub(crate) use file_planner::{OtherLanguage, plan_file, plan_text};
+pub(crate) use file_planner::{ArtifactsLocation, OtherLanguage, plan_file, plan_text};
+pub use file_planner::{PlanOptions, PlannedFile};
 pub use task::{Group, Step, Task};
-pub use types::{Language, Plan, UnsupportedPlan};
+pub use types::Plan;
+pub(crate) use types::{Language, UnsupportedPlan};

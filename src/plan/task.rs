@@ -189,7 +189,8 @@ macro_rules! steps {
                 }
             }
 
-            /// What expectations need to know about it.
+            /// Classifies the step for the checks of the task's expectations, some of which only make sense after certain steps. Steps
+            /// that these checks treat alike have the same kind. A task with nothing but expectations has no step, so its kind is `None`.
             pub(crate) fn kind(&self) -> StepKind<'_> {
                 match self {
                     Self::Join(join) => StepKind::Join(join),

@@ -98,9 +98,11 @@ impl TaskChecker<'_> {
         let joined_before = self.cluster.joined.clone();
         step.check(step_path, &mut self.cluster, findings);
 
-        // the run may go on although this task has failed or was skipped, so later tasks cannot count on nodes that it joins
-        let is_uncertain = task.ignore_error || !task.faults.is_empty() || task.when.is_some();
-        if is_uncertain {
+        // The run may go on although this task has failed or was skipped by its condition `when`. Later tasks then cannot count on the
+        // nodes that it joins, so those are taken out again.
+        let may_fail_or_be_skipped =
+            task.ignore_error || !task.faults.is_empty() || task.when.is_some();
+        if may_fail_or_be_skipped {
             self.cluster
                 .joined
                 .retain(|node| joined_before.contains(node));
@@ -167,12 +169,12 @@ impl TaskChecker<'_> {
             checker.check_fault_task(fault, &task_path.key(step_key), findings);
         }
 
-        // what happens in this step that a fault can wait for, such as a phase of kubeadm
-        let trigger_points = task.step.fault_points(&self.cluster.topology);
+        // A fault can be triggered by something that happens in the step, such as a phase of kubeadm. `None`: the step allows no faults.
+        let possible_triggers = task.step.fault_points(&self.cluster.topology);
         checker.check_faults_of_step(
             &task.faults,
             step_key,
-            trigger_points.as_ref(),
+            possible_triggers.as_ref(),
             &task_path.key("faults"),
             findings,
         );
@@ -234,6 +236,7 @@ fn check_allowed_in_group(
         return false;
     }
 
+    // `force` lets a task run even after an earlier one has failed. That is decided for the group as a whole.
     if task.force {
         findings.report(
             &path.key("force"),
@@ -241,10 +244,11 @@ fn check_allowed_in_group(
         );
     }
 
-    // `joins: oracle` predicts the result of the joins from the state of etcd before them
+    // The expectation `joins: oracle` requires the joins to end as joinder predicts from the state of etcd before them. A fault in any
+    // task of the group would change that state.
     let group_has_faults = group
         .with_group_tasks()
-        .any(|member| !member.faults.is_empty());
+        .any(|group_task| !group_task.faults.is_empty());
     if task.expect.joins == Some(Joins::Oracle) && group_has_faults {
         findings.report(
             &path.key("expect").key("joins"),

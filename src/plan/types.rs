@@ -95,19 +95,20 @@ impl Plan {
             .any(|task| matches!(task.step, Step::Create(_) | Step::Init(_) | Step::Capi(_)))
     }
 
-    /// What the invariants need to know about the case.
+    /// The settings of this case that decide which invariants apply to it, and with which limits. Invariants are the rules that are
+    /// checked throughout a run.
     pub fn case_setup(&self) -> CaseSetup {
-        // planning has already refused documents that cannot be read
-        let kubeadm =
+        // These are the workflow's patches of kubeadm's configuration. Planning has already refused those that cannot be read.
+        let patches =
             KubeadmOverrides::from_documents(self.cluster.kubeadm.as_deref()).unwrap_or_default();
-        // kubeadm adds members as learners unless this feature gate is switched off
-        let learner_mode = kubeadm.cluster_setting("/featureGates/EtcdLearnerMode");
+        let learner_gate = patches.cluster_setting("/featureGates/EtcdLearnerMode");
+        let is_learner_mode_off = learner_gate == Some(&serde_json::Value::Bool(false));
 
         CaseSetup {
             max_learners: self.topology.max_learners(),
             has_load: !self.load.off,
-            has_external_etcd: kubeadm.cluster_setting("/etcd/external").is_some(),
-            adds_learners: learner_mode.is_none_or(|enabled| *enabled != false),
+            has_external_etcd: patches.cluster_setting("/etcd/external").is_some(),
+            adds_learners: !is_learner_mode_off,
         }
     }
 
@@ -141,9 +142,10 @@ impl Plan {
             rules.check_can_start_etcd(etcd)?;
         }
 
+        // A task that is skipped with these versions needs no support.
         let staged_task = self
             .all_tasks()
-            .find(|task| joins_in_stages(&task.step) && runs_with(task, kubernetes, etcd));
+            .find(|task| joins_in_stages(&task.step) && runs_with_versions(task, kubernetes, etcd));
         if let Some(task) = staged_task {
             rules
                 .check_can_join_in_stages()
@@ -172,10 +174,10 @@ impl Plan {
         outline
     }
 
-    /// What events and reports show of a task. `group_index` is the index of the group that it belongs to.
+    /// Summarizes a task for events and reports. If the task is part of a group, `group_index` is the index of that group.
     fn outline_task(&self, task: &Task, group_index: Option<usize>) -> TaskPlan {
         let step_description = match (&task.step, &self.language) {
-            // kinder's logs have the whole command in their headers
+            // Version 1 is the workflow language of kinder. As in kinder's logs, the command is shown in full and not abbreviated.
             (Step::Cmd(cmd), Language::V1 { .. }) => {
                 let mut argv = cmd.args.clone();
                 argv.insert(0, cmd.program.clone());
@@ -204,8 +206,8 @@ fn joins_in_stages(step: &Step) -> bool {
     }
 }
 
-/// Does the task's `when` allow these versions?
-fn runs_with(task: &Task, kubernetes: &str, etcd: Option<&str>) -> bool {
+/// Whether the task runs with these versions, or is skipped because of its condition `when`.
+fn runs_with_versions(task: &Task, kubernetes: &str, etcd: Option<&str>) -> bool {
     match &task.when {
         Some(condition) => condition
             .describe_mismatch(Some(kubernetes), etcd)

@@ -6,11 +6,11 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
+use super::command_output::OutputPublisher;
 use super::{CaseContext, PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext};
 use crate::cluster::Topology;
-use crate::event::Event;
 use crate::fault::{EtcdMethod, StepActivity};
-use crate::sys::process::{self, Pipe, ProcessExit, ProcessResult, Program};
+use crate::sys::process::{self, ProcessExit, ProcessResult, Program};
 use crate::sys::secret::Redactor;
 use crate::sys::shell;
 use crate::workflow::{ARTIFACTS_PLACEHOLDER, Findings, KeyPath};
@@ -71,28 +71,21 @@ impl RunStep for Cmd {
         }
     }
 
-    /// Runs the program on this machine, and publishes each line of its output as an event, without secrets.
+    /// Runs the program on this machine, and publishes each line of its output as an event, without secrets. Warns of processes
+    /// that the program has left running in the background.
     async fn run(&self, context: &CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let program = self.program_with_artifacts_dir(context);
         let redactor = context.redactor();
-        let mut stdout_redactor = redactor.lines();
-        let mut stderr_redactor = redactor.lines();
+        // The program runs on this machine, so its output belongs to no node.
+        let node_name = "";
+        let mut output = OutputPublisher::new(&context.events, task.index, node_name, &redactor);
 
         let result = process::run(
             &program,
             GRACE_PERIOD,
             task.stop,
             |pipe, text, continues| {
-                let line = match pipe {
-                    Pipe::Out => stdout_redactor.apply_to_piece(&text, continues),
-                    Pipe::Err => stderr_redactor.apply_to_piece(&text, continues),
-                };
-                context.events.publish(Event::Output {
-                    task_index: task.index,
-                    node: String::new(),
-                    is_stderr: pipe == Pipe::Err,
-                    line,
-                });
+                output.publish(pipe, &text, continues);
             },
         )
         .await;
@@ -109,34 +102,44 @@ impl RunStep for Cmd {
 }
 
 impl Cmd {
-    /// The program to run, with the artifacts folder filled in: in place of its placeholder in the program's path, arguments and
-    /// working folder, and as the variable `ARTIFACTS`. The folder is not known yet when the workflow is planned.
+    /// The program to run. If the case has a folder for artifacts (its logs and reports), the program is told where that is.
     fn program_with_artifacts_dir(&self, context: &CaseContext) -> Program {
-        let mut command = Program {
+        let mut program = Program {
             program: self.program.clone(),
             args: self.args.clone(),
             dir: self.dir.clone(),
             env: context.env.clone(),
             merge_streams: false,
         };
-        let Some(Ok(artifacts_dir)) = context.artifacts_dir().map(absolute) else {
-            return command;
-        };
-
-        let artifacts = artifacts_dir.display().to_string();
-        let fill_in = |text: &str| text.replace(ARTIFACTS_PLACEHOLDER, &artifacts);
-        command.program = fill_in(&command.program);
-        for arg in &mut command.args {
-            *arg = fill_in(arg);
+        if let Some(dir) = context.artifacts_dir()
+            && let Ok(absolute_dir) = absolute(dir)
+        {
+            set_artifacts_dir(&mut program, &absolute_dir.display().to_string());
         }
-        if let Some(dir) = &mut command.dir {
-            *dir = fill_in(&dir.to_string_lossy()).into();
-        }
-
-        // Later variables override earlier ones, so the workflow's `env` can still set another value.
-        command.env.insert(0, ("ARTIFACTS".to_owned(), artifacts));
-        command
+        program
     }
+}
+
+/// Tells a program the folder for artifacts, which was not known yet when the workflow was planned. The folder replaces its placeholder
+/// in the program's path, arguments and working folder, and becomes the environment variable `ARTIFACTS`.
+fn set_artifacts_dir(command: &mut Program, artifacts_dir: &str) {
+    command.program = command
+        .program
+        .replace(ARTIFACTS_PLACEHOLDER, artifacts_dir);
+    for arg in &mut command.args {
+        *arg = arg.replace(ARTIFACTS_PLACEHOLDER, artifacts_dir);
+    }
+    if let Some(dir) = &mut command.dir {
+        *dir = dir
+            .to_string_lossy()
+            .replace(ARTIFACTS_PLACEHOLDER, artifacts_dir)
+            .into();
+    }
+
+    // Later variables override earlier ones, so the workflow's `env` can still set another value.
+    command
+        .env
+        .insert(0, ("ARTIFACTS".to_owned(), artifacts_dir.to_owned()));
 }
 
 /// Turns the way in which the program has ended into the step's result. The step passes if the exit code is 0, and all processes

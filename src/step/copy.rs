@@ -63,8 +63,10 @@ pub enum LocationError {
 impl TryFrom<String> for Location {
     type Error = LocationError;
 
-    /// Parses `NODES:/PATH` as a path in nodes, and other texts as local paths. A text with only half of that form, valid nodes
-    /// or an absolute path, is taken for a mistake.
+    /// Parses `NODES:/PATH`, such as `cp2:/etc/hosts`, as a path in nodes, and other texts as paths on this machine.
+    ///
+    /// A text that almost has the first form is refused as a probable mistake: valid nodes with a relative path (`cp2:hosts`), and
+    /// invalid nodes with an absolute path (`pc2:/etc/hosts`).
     fn try_from(text: String) -> Result<Self, LocationError> {
         let Some((nodes, path)) = text.split_once(':') else {
             return Ok(Self::Local(text.into()));

@@ -45,7 +45,7 @@ impl RunStep for Create {
 ///
 /// # Errors
 /// If a node does not start; nodes that were created are kept for `delete`.
-pub async fn create_cluster(context: &mut CaseContext, stop: &Stop) -> Result<Arc<Cluster>> {
+pub(crate) async fn create_cluster(context: &mut CaseContext, stop: &Stop) -> Result<Arc<Cluster>> {
     if let Some(cluster) = &context.cluster {
         return Ok(cluster.clone());
     }

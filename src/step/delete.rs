@@ -44,7 +44,7 @@ impl RunStep for Delete {
 ///
 /// # Errors
 /// [`StepError::Failed`] with what could not be removed.
-pub async fn delete_cluster(context: &mut CaseContext, stop: &Stop) -> Result<()> {
+pub(crate) async fn delete_cluster(context: &mut CaseContext, stop: &Stop) -> Result<()> {
     let began = Stamp::now();
     if let Some(observer) = context.observer.take() {
         observer.stop().await;

@@ -120,7 +120,10 @@ impl RunStep for Downgrade {
         }
     }
 
-    /// Enables or cancels etcd's downgrade, and restarts the selected members in the target version.
+    /// Downgrades etcd: enables the downgrade, waits until all members have converted their data, and restarts the selected ones in
+    /// the target version.
+    ///
+    /// With `cancel`, it instead cancels an earlier downgrade, and restarts the selected members in the version from before it.
     async fn run_alone(&self, context: &mut CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let cluster = context.cluster()?;
         let version = self.version();
@@ -131,17 +134,17 @@ impl RunStep for Downgrade {
             run_etcdctl(via, &["downgrade", "cancel"]).await?;
         }
 
-        let with_other_version: Vec<&Voter> = voters
+        let not_at_target: Vec<&Voter> = voters
             .iter()
             .filter(|voter| voter.status.version != version)
             .collect();
-        if with_other_version.is_empty() {
+        if not_at_target.is_empty() {
             context
                 .events
                 .note(format!("all members run {version} already"));
             return Ok(());
         }
-        let mut to_restart = self.select_among(&with_other_version, &cluster).await?;
+        let mut to_restart = self.select_among(&not_at_target, &cluster).await?;
         if !cluster.is_etcd_only() {
             self.check_nodes_have_image(&to_restart).await?;
         }
@@ -155,17 +158,12 @@ impl RunStep for Downgrade {
 
         // The leader is sorted last, so that leadership changes only once.
         to_restart.sort_by_key(|voter| voter.is_leader());
-        for voter in &to_restart {
-            let began = Stamp::now();
-            context.publish_node_change(&voter.node, NodeChange::EtcdStopped { began });
-            let result = self.restart_member(context, &voter.node, task.stop).await;
-            context.publish_node_change(&voter.node, NodeChange::EtcdStarted);
-            result?;
-        }
+        self.restart_members(context, &to_restart, task.stop)
+            .await?;
 
         // Once all members run the newer version again, they convert their data back. etcd refuses another downgrade until then.
-        let all_run_target = to_restart.len() == with_other_version.len();
-        if self.cancel && all_run_target {
+        let all_are_at_target = to_restart.len() == not_at_target.len();
+        if self.cancel && all_are_at_target {
             self.wait_for_conversion(context, &voters, task.stop)
                 .await?;
         }
@@ -187,8 +185,8 @@ impl Downgrade {
             .map_or(version, |(minor, _patch)| minor)
     }
 
-    /// Parses `to`, and checks that the members can get from their planned version to that one. Returns the version, or `None`
-    /// after it has reported a mistake.
+    /// Parses the step's key `to`, and checks that the members can get to that version of etcd from the one that they run after the
+    /// earlier tasks. Returns the version, or `None` after it has reported a mistake.
     fn check_target_version(
         &self,
         path: &KeyPath,
@@ -197,25 +195,9 @@ impl Downgrade {
     ) -> Option<Version> {
         let target = check_etcd_version(&self.to, path, findings)?;
 
-        if !cluster.topology.is_etcd_only() {
-            if is_before_3_6(&target) {
-                let message = format!(
-                    "etcd {target} does not know the flags in kubeadm's manifest, which are for 3.6 or newer"
-                );
-                findings.report_with_help(
-                    path,
-                    message,
-                    "try this with etcd alone: `cluster: {etcd: {members: 3}}`",
-                );
-                return None;
-            }
-            if !cluster.may_have_etcd_image(&target) {
-                let message =
-                    format!("the nodes do not have the image of etcd {target} at this point");
-                let help = "start the cluster with this version and `upgrade` it, or try this with etcd alone";
-                findings.report_with_help(path, message, help);
-                return None;
-            }
+        let has_kubernetes = !cluster.topology.is_etcd_only();
+        if has_kubernetes && !check_can_run_as_static_pod(&target, cluster, path, findings) {
+            return None;
         }
 
         let is_reachable = match cluster.running_etcd_version() {
@@ -312,6 +294,24 @@ impl Downgrade {
         Ok(())
     }
 
+    /// Restarts one member after the other in the target version. Events before and after each restart tell joinder's checks that this
+    /// outage of etcd is intended.
+    async fn restart_members(
+        &self,
+        context: &CaseContext,
+        voters: &[&Voter],
+        stop: &Stop,
+    ) -> Result<()> {
+        for Voter { node, .. } in voters {
+            let began = Stamp::now();
+            context.publish_node_change(node, NodeChange::EtcdStopped { began });
+            let result = self.restart_member(context, node, stop).await;
+            context.publish_node_change(node, NodeChange::EtcdStarted);
+            result?;
+        }
+        Ok(())
+    }
+
     /// Restarts one member in the target version with the same data, and waits until it knows a leader. A node with only etcd
     /// gets another binary; a control plane gets another image tag in its static pod manifest.
     async fn restart_member(&self, context: &CaseContext, node: &Node, stop: &Stop) -> Result<()> {
@@ -359,6 +359,32 @@ fn check_can_cancel(
             message,
             format!("write `to: {running}`, or remove `cancel`"),
         );
+        return false;
+    }
+    true
+}
+
+/// Checks that this version of etcd can run in the static pod that kubeadm has set up: it must know the flags in the manifest, and the
+/// nodes must have its image. Returns true if so; otherwise reports the mistake and returns false.
+fn check_can_run_as_static_pod(
+    target: &Version,
+    cluster: &PlannedCluster,
+    path: &KeyPath,
+    findings: &mut Findings<'_>,
+) -> bool {
+    if is_before_3_6(target) {
+        let message = format!(
+            "etcd {target} does not know the flags in kubeadm's manifest, which are for 3.6 or newer"
+        );
+        let help = "try this with etcd alone: `cluster: {etcd: {members: 3}}`";
+        findings.report_with_help(path, message, help);
+        return false;
+    }
+    if !cluster.may_have_etcd_image(target) {
+        let message = format!("the nodes do not have the image of etcd {target} at this point");
+        let help =
+            "start the cluster with this version and `upgrade` it, or try this with etcd alone";
+        findings.report_with_help(path, message, help);
         return false;
     }
     true

@@ -91,41 +91,31 @@ impl StepError {
         Self::Failed(format!("{action}: {cause}"))
     }
 
-    /// Splits this error for the record. An error about several nodes gives one entry for each node, whose reason begins with the
-    /// common headline. Any other error gives a single entry.
+    /// Converts this error into entries for the event that reports a failed step. An error about several nodes gives one entry for each
+    /// node that has failed. Any other error gives a single entry.
     pub fn failures(&self) -> Vec<StepFailure> {
-        let (headline, errors) = match self {
+        match self {
             Self::Joins {
                 failures,
                 node_count,
-            } => (
-                format!("{} of {node_count} nodes did not join", failures.len()),
-                failures,
-            ),
+            } => {
+                let headline = format!("{} of {node_count} nodes did not join", failures.len());
+                failures_with_headline(&headline, failures)
+            }
             Self::Nodes {
                 step,
                 failures,
                 node_count,
                 ..
-            } => (
-                format!("{step} failed on {} of {node_count} nodes", failures.len()),
-                failures,
-            ),
-            _ => {
-                return vec![StepFailure {
-                    node: self.kubeadm_node(),
-                    reason: self.to_string(),
-                }];
+            } => {
+                let headline = format!("{step} failed on {} of {node_count} nodes", failures.len());
+                failures_with_headline(&headline, failures)
             }
-        };
-
-        errors
-            .iter()
-            .map(|error| StepFailure {
-                node: error.kubeadm_node(),
-                reason: format!("{headline}: {error}"),
-            })
-            .collect()
+            _ => vec![StepFailure {
+                node: self.kubeadm_node(),
+                reason: self.to_string(),
+            }],
+        }
     }
 
     /// The node on which kubeadm failed, if that is the error.
@@ -136,6 +126,17 @@ impl StepError {
             None
         }
     }
+}
+
+/// One entry for each of the errors of single nodes. Each reason begins with the `headline` that they have in common.
+fn failures_with_headline(headline: &str, errors: &[StepError]) -> Vec<StepFailure> {
+    errors
+        .iter()
+        .map(|error| StepFailure {
+            node: error.kubeadm_node(),
+            reason: format!("{headline}: {error}"),
+        })
+        .collect()
 }
 
 fn list_untried(nodes: &[String]) -> String {

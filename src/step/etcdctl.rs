@@ -8,7 +8,7 @@ use crate::cluster::node::{Node, Role, path};
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// In kind's images, only etcd's own container has the program.
-const ETCDCTL: &str = r#"if command -v etcdctl >/dev/null; then exec etcdctl "$@" 2>&1; fi
+const FIND_AND_RUN_ETCDCTL: &str = r#"if command -v etcdctl >/dev/null; then exec etcdctl "$@" 2>&1; fi
 exec crictl exec "$(crictl ps --name '^etcd$' -q)" etcdctl "$@" 2>&1"#;
 
 /// Runs etcdctl in a node against the node's own member, and returns its output. A node with only etcd has the program itself; on
@@ -32,12 +32,14 @@ pub(super) async fn run_etcdctl(node: &Node, args: &[&str]) -> Result<String> {
     let result = match node.role {
         Role::Etcd => {
             let argv = [&["etcdctl"], all_args.as_slice()].concat();
+            // The error is to be the bare output, so that `extract_error` finds the line that begins with `Error: `.
             let error_prefix = "";
             node.run_with_error_prefix(&argv, error_prefix, COMMAND_TIMEOUT)
                 .await
         }
         Role::ControlPlane | Role::Worker => {
-            node.run_script(ETCDCTL, &all_args, COMMAND_TIMEOUT).await
+            node.run_script(FIND_AND_RUN_ETCDCTL, &all_args, COMMAND_TIMEOUT)
+                .await
         }
     };
 

@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
+use super::command_output::OutputPublisher;
 use super::{
     CaseContext, Concurrency, PlannedCluster, Result, RunStep, StepError, TaskContext,
     for_each_node,
 };
-use crate::agent::{AgentError, Pipe, ProcessEvent};
+use crate::agent::{AgentError, ProcessEvent};
 use crate::cluster::node::Node;
 use crate::cluster::{EmptySelection, Topology, check_selector, select_nodes};
-use crate::event::Event;
 use crate::fault::{EtcdMethod, StepActivity};
 use crate::sys::secret::Redactor;
 use crate::sys::shell;
@@ -159,8 +159,7 @@ impl Exec {
         let label = self.command.label(node, redactor);
         let mut process = node.spawn(self.command.argv(), self.env_vars());
 
-        let mut stdout_redactor = redactor.lines();
-        let mut stderr_redactor = redactor.lines();
+        let mut output = OutputPublisher::new(&context.events, task.index, &node.name, redactor);
         let mut search = OutputSearch::new(self.output.as_ref());
         while let Some(event) = process.next_or_stop(task.stop).await {
             match event {
@@ -171,17 +170,9 @@ impl Exec {
                     ..
                 }) => {
                     search.scan(&text, continues);
-                    let line = match pipe {
-                        Pipe::Out => stdout_redactor.apply_to_piece(&text, continues),
-                        Pipe::Err => stderr_redactor.apply_to_piece(&text, continues),
-                    };
-                    context.events.publish(Event::Output {
-                        task_index: task.index,
-                        node: node.name.clone(),
-                        is_stderr: pipe == Pipe::Err,
-                        line,
-                    });
+                    output.publish(pipe, &text, continues);
                 }
+                // The command has only ended because the step was stopped, so its exit code means nothing.
                 Ok(ProcessEvent::Exited { .. }) if process.is_stopped() => break,
                 Ok(ProcessEvent::Exited { code, signal }) => {
                     let mut problems = Vec::new();
@@ -245,7 +236,7 @@ struct OutputSearch<'a> {
     required: Vec<SearchedText<'a>>,
     forbidden: Vec<SearchedText<'a>>,
     /// The end of earlier lines, because a text may span several lines.
-    tail: String,
+    recent_output: String,
 }
 
 struct SearchedText<'a> {
@@ -270,7 +261,7 @@ impl<'a> OutputSearch<'a> {
         let mut search = Self {
             required: Vec::new(),
             forbidden: Vec::new(),
-            tail: String::new(),
+            recent_output: String::new(),
         };
         if let Some(requirements) = requirements {
             search.required = SearchedText::list(&requirements.contains);
@@ -282,20 +273,21 @@ impl<'a> OutputSearch<'a> {
     /// Searches the next line of output for all required and forbidden texts. `continues` means that `line` is only a piece of a
     /// long line, whose rest comes with the next call.
     fn scan(&mut self, line: &str, continues: bool) {
-        self.tail.push_str(line);
+        self.recent_output.push_str(line);
         if !continues {
-            self.tail.push('\n');
+            self.recent_output.push('\n');
         }
 
-        let mut max_length = 0;
+        let mut longest_text_length = 0;
         for searched in self.required.iter_mut().chain(&mut self.forbidden) {
-            searched.is_found |= self.tail.contains(searched.text);
-            max_length = max_length.max(searched.text.len());
+            searched.is_found |= self.recent_output.contains(searched.text);
+            longest_text_length = longest_text_length.max(searched.text.len());
         }
 
-        // Keep only as much output as the longest text needs to be found across the next line break.
-        let excess = self.tail.len().saturating_sub(max_length);
-        self.tail.drain(..self.tail.floor_char_boundary(excess));
+        // A text may begin in this line and end in a later one. So keep the end of the output, but no more than the longest text.
+        let excess = self.recent_output.len().saturating_sub(longest_text_length);
+        self.recent_output
+            .drain(..self.recent_output.floor_char_boundary(excess));
     }
 
     /// A message for each required text that was not found, and for each forbidden text that was.
@@ -380,6 +372,10 @@ mod tests {
         }
 
         assert_eq!(search.unmet_requirements(), [""; 0]);
-        assert!(search.tail.len() < 10, "{:?}", search.tail);
+        assert!(
+            search.recent_output.len() < 10,
+            "{:?}",
+            search.recent_output
+        );
     }
 }

@@ -87,42 +87,14 @@ async fn init_first_control_plane(
     cluster: &Cluster,
     stop: &Stop,
 ) -> Result<()> {
-    // Ends both kubeadm and the wait for its API server, without stopping the whole run.
-    let shared_stop = stop.child();
-    let kubeadm = KubeadmContext::new(context, cluster, &shared_stop)?;
+    // A child can be cancelled without stopping the whole run.
+    let init_stop = stop.child();
+    let kubeadm = KubeadmContext::new(context, cluster, &init_stop)?;
     let first = cluster.first_node();
     let config = kubeadm_init_config(context, cluster, first, stop)?;
     let began = Stamp::now();
 
-    // kubeadm connects to its own API server through the load balancer, so the node must be added while kubeadm is still running.
-    // If one of the two fails, it stops the other.
-    let run_init = async {
-        let result = run_init_phases(&kubeadm, cluster, &config).await;
-        result.inspect_err(|_| shared_stop.soft.cancel())
-    };
-    let wait_options = WaitOptions {
-        limit: FOREVER,
-        ..kubeadm.api_server_wait_options()
-    };
-    let add_to_load_balancer = async {
-        let result = cluster.add_backend_when_ready(first, &wait_options).await;
-        result.inspect_err(|_| shared_stop.soft.cancel())
-    };
-    let (init_result, load_balancer_result) = tokio::join!(run_init, add_to_load_balancer);
-
-    // If kubeadm was only stopped because the load balancer failed, the load balancer's error is the one to report.
-    let was_kubeadm_stopped = matches!(
-        init_result,
-        Err(StepError::Kubeadm(KubeadmError::Stopped { .. }))
-    );
-    if was_kubeadm_stopped
-        && !stop.soft.is_cancelled()
-        && let Err(error) = load_balancer_result
-    {
-        return Err(error.into());
-    }
-    init_result?;
-    load_balancer_result?;
+    run_init_behind_load_balancer(&kubeadm, cluster, &config, stop).await?;
 
     context
         .events
@@ -132,6 +104,47 @@ async fn init_first_control_plane(
         .await;
     kubeadm.wait_for_pod_cidr(first).await;
     Ok(())
+}
+
+/// Runs `kubeadm init`, and meanwhile adds the node to the load balancer as soon as its API server is ready. That cannot wait until
+/// afterwards, because kubeadm connects to its own API server through the load balancer.
+///
+/// If one of the two fails, it ends the other by cancelling the stop token of `kubeadm`. `step_stop` is the parent of that token, and
+/// is only cancelled if the whole step is stopped.
+async fn run_init_behind_load_balancer(
+    kubeadm: &KubeadmContext,
+    cluster: &Cluster,
+    config: &str,
+    step_stop: &Stop,
+) -> Result<()> {
+    let stop_both = &kubeadm.runner.stop.soft;
+    let run_init = async {
+        let result = run_init_phases(kubeadm, cluster, config).await;
+        result.inspect_err(|_| stop_both.cancel())
+    };
+    let wait_options = WaitOptions {
+        limit: FOREVER,
+        ..kubeadm.api_server_wait_options()
+    };
+    let add_to_load_balancer = async {
+        let result = cluster
+            .add_backend_when_ready(cluster.first_node(), &wait_options)
+            .await;
+        result.inspect_err(|_| stop_both.cancel())
+    };
+    let (init_result, load_balancer_result) = tokio::join!(run_init, add_to_load_balancer);
+
+    match (init_result, load_balancer_result) {
+        // kubeadm was only stopped because the load balancer had failed, so that is the error to report.
+        (Err(StepError::Kubeadm(KubeadmError::Stopped { .. })), Err(load_balancer_error))
+            if !step_stop.soft.is_cancelled() =>
+        {
+            Err(load_balancer_error.into())
+        }
+        (Err(init_error), _) => Err(init_error),
+        (Ok(()), Err(load_balancer_error)) => Err(load_balancer_error.into()),
+        (Ok(()), Ok(())) => Ok(()),
+    }
 }
 
 /// Runs `kubeadm init`, at once or phase by phase.

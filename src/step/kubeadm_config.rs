@@ -15,7 +15,7 @@ use crate::sys::stop::Stop;
 ///
 /// # Errors
 /// If the cluster's version is invalid.
-pub fn kubeadm_init_config(
+pub(crate) fn kubeadm_init_config(
     context: &CaseContext,
     cluster: &Cluster,
     node: &Node,
@@ -36,7 +36,7 @@ pub fn kubeadm_init_config(
 ///
 /// # Errors
 /// If the cluster's version is invalid, or a node does not answer.
-pub async fn prepare_kubeadm_config(
+pub(crate) async fn prepare_kubeadm_config(
     context: &CaseContext,
     cluster: &Arc<Cluster>,
     node: &Node,
@@ -79,7 +79,7 @@ pub(super) fn kubeadm_upgrade_config(
 ///
 /// # Errors
 /// kubeadm's own error line.
-pub async fn run_kubeadm(
+pub(crate) async fn run_kubeadm(
     context: &CaseContext,
     cluster: &Cluster,
     node: &Node,

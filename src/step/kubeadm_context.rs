@@ -8,6 +8,7 @@ use crate::cluster::node::Node;
 use crate::cluster::{Cluster, NewControlPlane};
 use crate::event::Operation;
 use crate::kubeadm::config::{ClusterSettings, ConfigError};
+use crate::kubeadm::overrides::KubeadmOverrides;
 use crate::kubeadm::version_rules::VersionRules;
 use crate::kubeadm::{Kubeadm, KubeadmError};
 use crate::sys::clock::Stamp;
@@ -45,17 +46,7 @@ impl KubeadmContext {
         }
 
         Ok(Self {
-            settings: ClusterSettings {
-                kubernetes: cluster.kubernetes.clone(),
-                etcd_tag: cluster.etcd_tag.clone(),
-                from_workflow: cluster.kubeadm_settings.clone(),
-                name: cluster.name.clone(),
-                endpoint: cluster.endpoint.clone(),
-                secrets: cluster.secrets.clone(),
-                external_etcd: cluster.external_etcd.clone(),
-                timeout_factor: patience_factor(),
-                kubeadm_overrides: overrides.clone(),
-            },
+            settings: cluster_settings(cluster, overrides),
             runner: Kubeadm {
                 events: context.events.clone(),
                 redactor: cluster.redactor(),
@@ -127,6 +118,21 @@ impl KubeadmContext {
             interval: API_SERVER_POLL_INTERVAL,
             stop: self.runner.stop.soft.clone(),
         }
+    }
+}
+
+/// The values from which kubeadm's configuration files for this cluster are made. `overrides` are the user's changes to them.
+fn cluster_settings(cluster: &Cluster, overrides: &KubeadmOverrides) -> ClusterSettings {
+    ClusterSettings {
+        kubernetes: cluster.kubernetes.clone(),
+        etcd_tag: cluster.etcd_tag.clone(),
+        from_workflow: cluster.kubeadm_settings.clone(),
+        name: cluster.name.clone(),
+        endpoint: cluster.endpoint.clone(),
+        secrets: cluster.secrets.clone(),
+        external_etcd: cluster.external_etcd.clone(),
+        timeout_factor: patience_factor(),
+        kubeadm_overrides: overrides.clone(),
     }
 }
 

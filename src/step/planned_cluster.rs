@@ -55,7 +55,8 @@ pub(crate) struct PlannedCluster {
 }
 
 impl PlannedCluster {
-    /// The cluster before its nodes are created, with the versions that the file names.
+    /// The planned cluster before the first task: no node is created yet. Its versions of Kubernetes and etcd are those that the
+    /// workflow names in `spec`; others stay unknown.
     pub(crate) fn new(topology: &Topology, spec: &ClusterSpec) -> Self {
         let mut cluster = Self {
             topology: topology.clone(),
@@ -72,7 +73,7 @@ impl PlannedCluster {
             }
         }
 
-        // With Kubernetes, the node image decides which etcd is the default.
+        // With Kubernetes, the default version of etcd is that of the node image, which is not known before the run.
         let default_etcd = if topology.is_etcd_only() {
             Some(default_versions::ETCD)
         } else {
@@ -185,9 +186,12 @@ impl PlannedCluster {
         path: &KeyPath,
         findings: &mut Findings<'_>,
     ) -> bool {
-        let is_etcd_only = self.topology.is_etcd_only();
+        if !self.check_kind_of_cluster(prerequisite, key, path, findings) {
+            return false;
+        }
+
         match prerequisite {
-            Prerequisite::Nothing => true,
+            Prerequisite::Nothing => {}
             Prerequisite::Nodes => {
                 if self.stage == Stage::NotCreated {
                     findings.report_with_help(
@@ -196,34 +200,6 @@ impl PlannedCluster {
                         "add a task with `create` or `init` before it",
                     );
                 }
-                true
-            }
-            Prerequisite::Kubernetes | Prerequisite::UnmanagedKubernetes if is_etcd_only => {
-                let message = format!("`{key}` needs Kubernetes, but this cluster has only etcd");
-                findings.report_with_help(
-                    path,
-                    message,
-                    "with only etcd, use `member`, or `wait` until `running` or `voter`",
-                );
-                false
-            }
-            Prerequisite::EtcdOnly if !is_etcd_only => {
-                let message = format!(
-                    "`{key}` is for clusters with only etcd; in this one, kubeadm adds and removes members"
-                );
-                findings.report_with_help(
-                    path,
-                    message,
-                    "use `join`, `reset` or `scale`, or set `cluster: {etcd: {members: 1}}`",
-                );
-                false
-            }
-            Prerequisite::UnmanagedKubernetes if self.is_managed_by_cluster_api() => {
-                let message = format!(
-                    "Cluster API manages these control planes, and would undo what `{key}` does"
-                );
-                findings.report_with_help(path, message, "change them with `capi`");
-                false
             }
             Prerequisite::InitializedCluster
             | Prerequisite::Kubernetes
@@ -236,8 +212,41 @@ impl PlannedCluster {
                         "add a task with `init` before it",
                     );
                 }
-                true
             }
         }
+        true
+    }
+
+    /// Checks that the cluster is of the kind that the step named `key` needs: with Kubernetes, with Kubernetes but not managed by Cluster
+    /// API, or with only etcd. Returns true if so; otherwise reports the mistake and returns false.
+    fn check_kind_of_cluster(
+        &self,
+        prerequisite: Prerequisite,
+        key: &str,
+        path: &KeyPath,
+        findings: &mut Findings<'_>,
+    ) -> bool {
+        let is_etcd_only = self.topology.is_etcd_only();
+        let (message, help) = match prerequisite {
+            Prerequisite::Kubernetes | Prerequisite::UnmanagedKubernetes if is_etcd_only => (
+                format!("`{key}` needs Kubernetes, but this cluster has only etcd"),
+                "with only etcd, use `member`, or `wait` until `running` or `voter`",
+            ),
+            Prerequisite::EtcdOnly if !is_etcd_only => (
+                format!(
+                    "`{key}` is for clusters with only etcd; in this one, kubeadm adds and removes members"
+                ),
+                "use `join`, `reset` or `scale`, or set `cluster: {etcd: {members: 1}}`",
+            ),
+            Prerequisite::UnmanagedKubernetes if self.is_managed_by_cluster_api() => (
+                format!(
+                    "Cluster API manages these control planes, and would undo what `{key}` does"
+                ),
+                "change them with `capi`",
+            ),
+            _ => return true,
+        };
+        findings.report_with_help(path, message, help);
+        false
     }
 }

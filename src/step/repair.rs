@@ -27,7 +27,7 @@ use crate::event::upstream::etcd;
 use crate::event::{Member, MemberId};
 use crate::fault::StepActivity;
 use crate::sys::stop::Stop;
-use crate::workflow::{Findings, KeyPath, Residue, Selector};
+use crate::workflow::{Findings, KeyPath, Selector};
 
 /// How long to retry a removal that etcd refuses: it requires connections to be 5 s old.
 const REMOVAL_RETRY_TIME: Duration = Duration::from_secs(30);
@@ -152,8 +152,8 @@ pub(super) async fn repair_node(
     }
 }
 
-/// Removes a control plane's member from etcd, resets the node, and deletes its Node object. Publishes a note that says what was
-/// done.
+/// Undoes a control plane's join: removes its member from etcd, resets the node, and deletes its Node object. Publishes a note that
+/// says what was done. The requests to etcd go to a voter that answers.
 async fn repair_control_plane(
     context: &CaseContext,
     cluster: &Cluster,
@@ -166,7 +166,6 @@ async fn repair_control_plane(
         .await
         .map_err(|error| repair_error(node, error))?;
     let member = find_member(&members_before, &node.name, &address);
-    let member_kind = residue_of(member);
 
     // A voter is removed before the reset. After a failed join, `kubeadm reset` may delete etcd's data but leave the member in the
     // list, and a dead voter can cost the quorum (workflows/bugs/reset-takes-quorum.yaml). A dead learner cannot.
@@ -185,26 +184,38 @@ async fn repair_control_plane(
     let members_after = list_members(&via)
         .await
         .map_err(|error| repair_error(node, error))?;
-    if let Some(member) = find_member(&members_after, &node.name, &address) {
-        remove_member(&via, member, &node.name, stop).await?;
-        removed_id = Some(member.id);
+    if let Some(leftover) = find_member(&members_after, &node.name, &address) {
+        remove_member(&via, leftover, &node.name, stop).await?;
+        removed_id = Some(leftover.id);
     }
     delete_node_object(context, cluster, node).await?;
 
-    let etcd_report = match removed_id {
-        Some(id) => format!(
-            "removed its {} {id} from etcd via {}",
-            member_kind.as_str(),
-            via.name
-        ),
-        None if member_kind == Residue::None => "it had no member in etcd".to_owned(),
-        None => format!("that also removed its {} from etcd", member_kind.as_str()),
-    };
+    let etcd_report = describe_member_removal(member, removed_id, &via);
     context.events.note(format!(
         "repaired {}: {reset_report}; {etcd_report}",
         node.name
     ));
     Ok(())
+}
+
+/// Says what has become of a node's etcd member in a repair, as words that follow those about `kubeadm reset` in a note.
+///
+/// `member_before` is the member that the node had before the repair. `removed_id` is set if joinder itself has removed a member, by a
+/// request to the node `via`. Otherwise the reset has removed it.
+fn describe_member_removal(
+    member_before: Option<&Member>,
+    removed_id: Option<MemberId>,
+    via: &Node,
+) -> String {
+    let learner_or_voter = residue_of(member_before).as_str();
+    match removed_id {
+        Some(id) => format!(
+            "removed its {learner_or_voter} {id} from etcd via {}",
+            via.name
+        ),
+        None if member_before.is_none() => "it had no member in etcd".to_owned(),
+        None => format!("that also removed its {learner_or_voter} from etcd"),
+    }
 }
 
 /// Takes the node out of the load balancer, and runs `kubeadm reset` on it if its container runs. Returns what was done, as words

@@ -151,8 +151,8 @@ async fn check_member_removed(context: &CaseContext, cluster: &Cluster, node: &N
     check_no_peer_has_data(context, node, &peers).await
 }
 
-/// Checks that the member list, which the node `source` has returned after the reset of `node`, no longer has the member of
-/// `node`. A learner that never started only causes a note.
+/// Checks that `kubeadm reset` on `node` has removed its etcd member. `members` is the member list afterwards, as returned by the
+/// node with the name `source`. A learner that never started may remain, and only causes a note.
 fn check_not_listed(
     context: &CaseContext,
     node: &Node,
@@ -170,6 +170,7 @@ fn check_not_listed(
             Ok(())
         }
         Some(_) => {
+            // The error says that the reset has left this behind.
             let leftover = format!(
                 "its etcd member, according to {source}; remove it with `etcdctl member remove` on {source}"
             );

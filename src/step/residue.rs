@@ -4,7 +4,7 @@ use crate::event::Member;
 use crate::workflow::Residue;
 
 /// What the member list has of the node with this name and address: nothing, a learner or a voter.
-pub fn find_join_residue(members: &[Member], node: &str, address: &str) -> Residue {
+pub(crate) fn find_join_residue(members: &[Member], node: &str, address: &str) -> Residue {
     residue_of(find_member(members, node, address))
 }
 

@@ -174,8 +174,10 @@ impl Restart {
         Ok(())
     }
 
-    /// Restarts the node's container. Returns the first words of the note about it, which the caller completes with "is running
-    /// again".
+    /// Stops or kills the node's container, and starts it again.
+    ///
+    /// Returns the beginning of a note such as "container NODE has exited with code 0, and is running again after 3s", up to the
+    /// word "and".
     async fn restart_container(
         &self,
         node: &Node,

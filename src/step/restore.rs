@@ -22,6 +22,10 @@ use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
 use crate::workflow::{Findings, KeyPath, Selector};
 
+/// How errors name this step.
+const STEP_NAME: &str = "restore";
+/// How far `bumpRevision` raises all revisions.
+const REVISION_BUMP: &str = "1000000000";
 /// Where etcd's programs put the restored data.
 const RESTORED_DATA_DIR: &str = "/var/lib/etcd-restored";
 /// Where the node has the backup that it gets. Its own one is not touched: this one may turn out to be damaged.
@@ -168,17 +172,9 @@ impl RunStep for Restore {
             .iter()
             .filter(|other| !nodes.iter().any(|node| node.name == other.node.name))
             .collect();
-        let unselected_with_member: Vec<&str> = unselected
-            .iter()
-            .filter(|other| other.has_member)
-            .map(|other| other.node.name.as_str())
-            .collect();
-        let restores_all_members = unselected_with_member.is_empty();
+        let restores_all_members = !unselected.iter().any(|other| other.has_member);
         if !restores_all_members && !self.r#unsafe {
-            return Err(StepError::Failed(format!(
-                "{} would still run the cluster as it was before; restore or reset them too",
-                unselected_with_member.join(", ")
-            )));
+            return Err(members_left_out_error(&unselected));
         }
 
         let backup = read_newest_backup(&control_planes).await?;
@@ -192,7 +188,7 @@ impl RunStep for Restore {
 
         procedure.stop_etcd_and_api_servers().await?;
         if restores_all_members {
-            // Tells the checks that the writes since the backup are gone on purpose.
+            // This tells joinder's checks that the writes since the backup are gone on purpose.
             context.events.publish(Event::Restored {});
         }
         procedure.start_with_restored_data().await?;
@@ -234,6 +230,19 @@ struct ControlPlane {
     has_member: bool,
     /// When its backup was written, in seconds since 1970.
     backup_time: Option<u64>,
+}
+
+/// The error for a restore that leaves out the `unselected` control planes, although some of them have an etcd member.
+fn members_left_out_error(unselected: &[&ControlPlane]) -> StepError {
+    let names: Vec<&str> = unselected
+        .iter()
+        .filter(|control_plane| control_plane.has_member)
+        .map(|control_plane| control_plane.node.name.as_str())
+        .collect();
+    StepError::Failed(format!(
+        "{} would still run the cluster as it was before; restore or reset them too",
+        names.join(", ")
+    ))
 }
 
 /// Finds out for each control plane whether it has an etcd member, and how old its backup is. A node whose container does not run
@@ -306,7 +315,8 @@ async fn unpack_backup_on(node: &Node, backup: &[u8], options: &UnpackOptions) -
 
     let url = peer_url(node.address);
     let name = member_name(node).await?;
-    // The script takes these five paths, and passes the flags after them on to `snapshot restore`.
+    // The script takes five paths: the backup, the new data folder, where etcd's manifest may have been moved, where to mount etcd's
+    // image, and the CA that the backup must contain. It passes the flags after them on to `snapshot restore`.
     let mut args = vec![
         BACKUP_COPY,
         RESTORED_DATA_DIR,
@@ -319,7 +329,8 @@ async fn unpack_backup_on(node: &Node, backup: &[u8], options: &UnpackOptions) -
     args.extend(["--initial-cluster-token", &options.cluster_token]);
     args.extend(["--initial-advertise-peer-urls", &url]);
     if options.bump_revision {
-        args.extend(["--bump-revision", "1000000000", "--mark-compacted"]);
+        // Without this, clients of the API server could take the restored objects for newer ones than those in their caches.
+        args.extend(["--bump-revision", REVISION_BUMP, "--mark-compacted"]);
     }
 
     match node.run_script(UNPACK_BACKUP, &args, UNPACK_TIMEOUT).await {
@@ -357,7 +368,7 @@ impl RestoreProcedure<'_> {
             bump_revision,
         };
         for_each_node(
-            "restore",
+            STEP_NAME,
             self.nodes,
             Concurrency::Sequential,
             self.stop,
@@ -431,7 +442,7 @@ impl RestoreProcedure<'_> {
     /// Runs a script on all these nodes at the same time.
     async fn run_script(&self, nodes: &[Arc<Node>], script: &str, args: &[&str]) -> Result<()> {
         for_each_node(
-            "restore",
+            STEP_NAME,
             nodes,
             Concurrency::Parallel,
             self.stop,
@@ -450,7 +461,7 @@ impl RestoreProcedure<'_> {
         check: impl AsyncFn(&Node) -> Result<(), NotYet>,
     ) -> Result<()> {
         for_each_node(
-            "restore",
+            STEP_NAME,
             self.nodes,
             Concurrency::Parallel,
             self.stop,

@@ -9,15 +9,15 @@ use crate::sys::packed::{Packed, packed};
 const PACKED_EXAMPLES: Packed = packed!("examples");
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Example {
+pub(crate) struct Example {
     /// Its path below `workflows/` without the extension, such as `join/parallel`.
-    pub name: String,
-    pub text: String,
+    pub(crate) name: String,
+    pub(crate) text: String,
 }
 
 /// There is no example with the requested name. It is displayed as advice on what to do instead.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum UnknownExample {
+pub(crate) enum UnknownExample {
     #[error("did you mean the example {0}?")]
     DidYouMean(String),
     #[error("`joinder get workflows` lists the examples that need no file")]

@@ -5,11 +5,11 @@ use super::file::{Position, Problem};
 
 /// A maximum, with the name by which messages and the documentation call it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Limit {
+pub(crate) struct Limit {
     /// As in the documentation.
-    pub name: &'static str,
+    pub(crate) name: &'static str,
     /// The largest value that is accepted.
-    pub max: usize,
+    pub(crate) max: usize,
     counts_bytes: bool,
 }
 
@@ -45,10 +45,10 @@ pub(crate) const COPIED_VALUES_LIMIT: Limit = Limit::mebibytes("vars copied for 
 /// `--repeat`.
 pub(crate) const ROUNDS_LIMIT: Limit = Limit::count("rounds", 10_000);
 /// The order of a run is made before its first case.
-pub const SCHEDULED_CASES_LIMIT: Limit = Limit::count("cases times rounds", 1_000_000);
+pub(crate) const SCHEDULED_CASES_LIMIT: Limit = Limit::count("cases times rounds", 1_000_000);
 
 /// The memory of a value in addition to its text, as the limits count it.
-pub(crate) const BYTES_PER_VALUE: usize = 64;
+pub(crate) const OVERHEAD_BYTES_PER_VALUE: usize = 64;
 
 /// After this many mistakes, the rest of a file is not checked.
 pub(crate) const MAX_PROBLEMS: usize = 100;
@@ -79,7 +79,7 @@ impl Limit {
         }
     }
 
-    pub fn exceeded_message(self) -> String {
+    pub(crate) fn exceeded_message(self) -> String {
         format!(
             "this exceeds the limit {:?} of {}",
             self.name,

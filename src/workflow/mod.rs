@@ -5,18 +5,15 @@
 mod examples;
 pub(crate) mod expand;
 pub(crate) mod file;
-pub mod limits;
+pub(crate) mod limits;
 mod value;
 
-pub use examples::{Example, UnknownExample};
-pub(crate) use examples::{find_example, list_examples};
-pub(crate) use expand::ARTIFACTS_PLACEHOLDER;
-pub use expand::{CaseFilter, CaseFilterError, ReleaseLabels};
-pub(crate) use file::{Findings, KeyPath};
-pub use file::{Problems, closest_name};
+pub(crate) use examples::{Example, find_example, list_examples};
+pub(crate) use expand::{ARTIFACTS_PLACEHOLDER, CaseFilter, ReleaseLabels};
+pub(crate) use file::{Findings, KeyPath, Problems, closest_name};
 pub(crate) use value::as_text;
-pub use value::{
-    Bounds, ClusterSpec, Comparable, Discovery, DurationError, DurationSpec, ErrorWithHelp,
-    EtcdSpec, Load, NodeVersion, OrderedMap, Percent, PercentError, Residue, Scalar, Selector,
-    SelectorError, SelectorTerm, Size, Timeouts, VersionConstraint, VersionConstraintError, When,
+pub use value::{Bounds, DurationSpec, OrderedMap, Selector, When};
+pub(crate) use value::{
+    ClusterSpec, Comparable, Discovery, ErrorWithHelp, EtcdSpec, Load, NodeVersion, Percent,
+    Residue, Scalar, SelectorError, SelectorTerm, Size, Timeouts, VersionConstraint,
 };

@@ -150,7 +150,8 @@ impl RunStep for Capi {
         }
     }
 
-    /// Writes Cluster API's objects, and then acts as their infrastructure provider until the cluster is as they ask.
+    /// Writes Cluster API's objects, and then acts as their infrastructure provider, which creates and deletes nodes, until the cluster
+    /// is as the objects ask.
     async fn run_alone(&self, context: &mut CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let began = Instant::now();
         let cluster = create_cluster(context, task.stop).await?;
@@ -161,34 +162,15 @@ impl RunStep for Capi {
             .await?;
 
         // Give up shortly before the task's timeout would end this step, so that the error can say what is still pending.
-        let wait_options = WaitOptions {
-            limit: task.timeout.saturating_sub(began.elapsed() + WRAP_UP_TIME),
-            interval: RECONCILE_INTERVAL,
-            stop: task.stop.soft.clone(),
-        };
+        let limit = task.timeout.saturating_sub(began.elapsed() + WRAP_UP_TIME);
         let mut provider =
             Provider::new(context, &management, self.provisioning_delay(), task.stop);
-        let is_finished_or_failed =
-            |result: &Result<Progress>| matches!(result, Ok(Progress::Finished) | Err(_));
-        let last_result = sample_until(
-            &wait_options,
-            async || provider.reconcile().await,
-            is_finished_or_failed,
-        )
-        .await;
+        let progress = reconcile_until_finished(&mut provider, limit, task.stop).await;
         management.save_logs(context).await;
 
-        match last_result? {
-            Progress::Finished => {
-                // Cluster API also has nothing left to do if somebody else has deleted the Cluster.
-                if !self.delete && management.has_no_objects(ObjectKind::Cluster).await {
-                    return Err(StepError::Failed(format!(
-                        "the Cluster {} was deleted during the step",
-                        cluster.name
-                    )));
-                }
-                Ok(())
-            }
+        match progress? {
+            Progress::Finished if self.delete => Ok(()),
+            Progress::Finished => check_cluster_object_exists(&management, &cluster.name).await,
             Progress::Pending { .. } if task.stop.soft.is_cancelled() => Err(StepError::Stopped),
             Progress::Pending { reason } => Err(StepError::Failed(format!(
                 "Cluster API did not finish in time; last seen: {reason}"
@@ -359,32 +341,12 @@ impl Capi {
             .resized(control_plane_count, worker_count)?;
         cluster.topology = resized.topology;
 
-        let all_nodes = cluster.topology.numbered_nodes();
-        let joining: Vec<NumberedNode> = all_nodes
-            .difference(&cluster.joined)
-            .filter(|node| node.role == Role::ControlPlane)
-            .take(joining_count.into())
-            .copied()
-            .collect();
-        // `joined` is sorted by number, so the oldest nodes come first.
-        let leaving: Vec<NumberedNode> = cluster
-            .joined
-            .iter()
-            .take(leaving_count.into())
-            .copied()
-            .collect();
-
-        cluster
-            .topology
-            .nodes
-            .retain(|node| !leaving.contains(&node.numbered()));
-        cluster.joined.retain(|node| !leaving.contains(node));
-        cluster.joined.extend(joining);
-        cluster.tried_to_join.extend(&cluster.joined);
+        exchange_control_planes(cluster, leaving_count, joining_count);
         Ok(())
     }
 
-    /// Tells Cluster API what the step asks for: deletes the Cluster object, or applies all objects with the step's settings.
+    /// Tells Cluster API what the step asks for, through the management cluster in which Cluster API runs. With `delete`, it
+    /// deletes the Cluster object. Otherwise it applies all objects with the step's settings.
     async fn write_objects(
         &self,
         context: &CaseContext,
@@ -392,13 +354,7 @@ impl Capi {
         management: &ManagementCluster,
         stop: &Stop,
     ) -> Result<()> {
-        let replicas = match self.replicas {
-            Some(replicas) => replicas,
-            None => management
-                .replicas()
-                .await
-                .unwrap_or(context.topology.count_nodes(Role::ControlPlane)),
-        };
+        let replicas = self.desired_replicas(context, management).await;
 
         if self.delete {
             management
@@ -406,6 +362,7 @@ impl Capi {
                 .await?;
             return Ok(());
         }
+        // Cluster API would create one Machine after the other, so for parallel joins joinder creates them in its place.
         if self.parallel {
             management.add_machines(&cluster.name, replicas).await?;
         }
@@ -419,13 +376,80 @@ impl Capi {
         let objects = cluster_objects(context, cluster, &settings, stop)?;
         management.apply(&objects).await?;
 
-        // The cluster's infrastructure, its network and load balancer, exists already.
+        // Cluster API waits until the infrastructure is marked as provisioned. The network and the load balancer exist already.
         management
             .patch("joindercluster", &cluster.name, &provisioned_status())
             .await
+    }
+
+    /// How many control planes the step asks for. Without the key `replicas`, that is the number that Cluster API has at present, or
+    /// before the first `capi` step the number in the workflow's `cluster`.
+    async fn desired_replicas(&self, context: &CaseContext, management: &ManagementCluster) -> u8 {
+        if let Some(replicas) = self.replicas {
+            return replicas;
+        }
+        let current_replicas = management.replicas().await;
+        current_replicas.unwrap_or(context.topology.count_nodes(Role::ControlPlane))
     }
 }
 
 fn machine_count(cluster: &PlannedCluster) -> u8 {
     u8::try_from(cluster.joined.len()).unwrap_or(u8::MAX)
+}
+
+/// Updates the planned `cluster`: its oldest `leaving_count` nodes are removed, and `joining_count` control planes that had not joined
+/// yet now join.
+fn exchange_control_planes(cluster: &mut PlannedCluster, leaving_count: u8, joining_count: u8) {
+    let all_nodes = cluster.topology.numbered_nodes();
+    let joining: Vec<NumberedNode> = all_nodes
+        .difference(&cluster.joined)
+        .filter(|node| node.role == Role::ControlPlane)
+        .take(joining_count.into())
+        .copied()
+        .collect();
+    // `joined` is sorted by number, so the oldest nodes come first.
+    let leaving: Vec<NumberedNode> = cluster
+        .joined
+        .iter()
+        .take(leaving_count.into())
+        .copied()
+        .collect();
+
+    cluster
+        .topology
+        .nodes
+        .retain(|node| !leaving.contains(&node.numbered()));
+    cluster.joined.retain(|node| !leaving.contains(node));
+    cluster.joined.extend(joining);
+    cluster.tried_to_join.extend(&cluster.joined);
+}
+
+/// Lets the provider reconcile Cluster API's objects again and again, until nothing is left to do, a pass fails, `limit` has passed or
+/// the step is stopped. Returns the result of the last pass.
+async fn reconcile_until_finished(
+    provider: &mut Provider<'_>,
+    limit: Duration,
+    stop: &Stop,
+) -> Result<Progress> {
+    let wait_options = WaitOptions {
+        limit,
+        interval: RECONCILE_INTERVAL,
+        stop: stop.soft.clone(),
+    };
+    sample_until(
+        &wait_options,
+        async || provider.reconcile().await,
+        |result| matches!(result, Ok(Progress::Finished) | Err(_)),
+    )
+    .await
+}
+
+/// Fails if somebody has deleted the Cluster object. Cluster API then has nothing left to do, which would otherwise look like success.
+async fn check_cluster_object_exists(management: &ManagementCluster, name: &str) -> Result<()> {
+    if management.has_no_objects(ObjectKind::Cluster).await {
+        return Err(StepError::Failed(format!(
+            "the Cluster {name} was deleted during the step"
+        )));
+    }
+    Ok(())
 }

@@ -5,8 +5,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use base64::{DecodeError, Engine};
 use serde_json::{Value, json};
 use thiserror::Error;
 
@@ -28,8 +28,10 @@ use crate::sys::wait::patience_factor;
 
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
 const MANAGERS_READY_TIMEOUT: Duration = Duration::from_mins(3);
+/// Nobody reads what kubeadm prints in the management node, unless it fails.
+const KUBEADM_LOG_LEVEL: u8 = 1;
 /// The role in the container's label, and the end of its name.
-const ROLE: &str = "management";
+const MANAGEMENT_ROLE_LABEL: &str = "management";
 
 /// `$1`: the objects; `$2`: the kubeconfig.
 const APPLY: &str =
@@ -133,7 +135,8 @@ impl ManagementCluster {
         Ok(management)
     }
 
-    /// Creates the management node in the network of the tested cluster, and starts Kubernetes and Cluster API's managers in it.
+    /// Creates the management cluster: a single node in the network of the tested cluster, which does not count as one of its
+    /// nodes. Starts Kubernetes in it, and then Cluster API's controller managers.
     async fn create(
         context: &CaseContext,
         images: &ClusterImages,
@@ -149,7 +152,10 @@ impl ManagementCluster {
             events: &discarded_events,
             ..context.create_options(&context.topology, stop)
         };
-        let cluster = context.cluster()?.create_neighbour(&options, ROLE).await?;
+        let tested_cluster = context.cluster()?;
+        let cluster = tested_cluster
+            .create_neighbour(&options, MANAGEMENT_ROLE_LABEL)
+            .await?;
         let management = Self {
             cluster: Arc::new(cluster),
         };
@@ -163,11 +169,26 @@ impl ManagementCluster {
         Ok(management)
     }
 
-    /// Runs `kubeadm init` on the management node, with default settings and without the add-ons CoreDNS and kube-proxy.
+    /// Runs `kubeadm init` on the management node, without the add-ons CoreDNS and kube-proxy.
     async fn run_kubeadm_init(&self, events: Bus, stop: &Stop) -> Result<()> {
+        let config = self.kubeadm_config()?;
+        let kubeadm = Kubeadm {
+            events,
+            redactor: self.cluster.redactor(),
+            stop: stop.clone(),
+            log_level: KUBEADM_LOG_LEVEL,
+        };
+        kubeadm
+            .run_with_config(self.node(), "init", &config, &["--skip-phases=addon"])
+            .await?;
+        Ok(())
+    }
+
+    /// The configuration file for `kubeadm init` on the management node. It has default settings, because those of the workflow and the
+    /// command line are meant for the tested cluster.
+    fn kubeadm_config(&self) -> Result<String> {
         let cluster = &self.cluster;
         let node = self.node();
-
         let settings = ClusterSettings {
             kubernetes: cluster.kubernetes.clone(),
             etcd_tag: cluster.etcd_tag.clone(),
@@ -179,21 +200,12 @@ impl ManagementCluster {
             timeout_factor: patience_factor(),
             kubeadm_overrides: KubeadmOverrides::default(),
         };
+
         let rules = VersionRules::for_version(&cluster.kubernetes)
             .map_err(|reason| config_error(&node.name, reason))?;
         let config = config::init_documents(&settings, &rules, &node.name, node.address)
             .map_err(|reason| config_error(&node.name, reason))?;
-
-        let kubeadm = Kubeadm {
-            events,
-            redactor: cluster.redactor(),
-            stop: stop.clone(),
-            log_level: 1,
-        };
-        kubeadm
-            .run_with_config(node, "init", &config, &["--skip-phases=addon"])
-            .await?;
-        Ok(())
+        Ok(config)
     }
 
     fn node(&self) -> &Arc<Node> {
@@ -218,12 +230,8 @@ impl ManagementCluster {
             .await?;
         let (encoded_format, encoded_data) = output.split_once(' ').unwrap_or_default();
 
-        let decode = |encoded: &str| {
-            decode_base64(encoded)
-                .map_err(|error| StepError::Failed(format!("the secret {secret}: {error}")))
-        };
-        let format = decode(encoded_format)?;
-        let bootstrap_data = decode(encoded_data)?;
+        let format = decode_secret_value(secret, encoded_format)?;
+        let bootstrap_data = decode_secret_value(secret, encoded_data)?;
 
         if format != "cloud-config" {
             return Err(StepError::Failed(format!(
@@ -343,7 +351,10 @@ impl ManagementCluster {
     }
 }
 
-fn decode_base64(text: &str) -> Result<String, DecodeError> {
-    let bytes = STANDARD.decode(text.trim())?;
+/// Decodes a value of the Secret with the name `secret` from base64.
+fn decode_secret_value(secret: &str, encoded: &str) -> Result<String> {
+    let bytes = STANDARD
+        .decode(encoded.trim())
+        .map_err(|error| StepError::Failed(format!("the secret {secret}: {error}")))?;
     Ok(String::from_utf8_lossy(&bytes).into_owned())
 }

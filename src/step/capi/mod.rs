@@ -6,4 +6,4 @@ mod management;
 mod objects;
 mod provider;
 
-pub use capi_step::Capi;
+pub(crate) use capi_step::Capi;

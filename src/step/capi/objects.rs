@@ -18,6 +18,15 @@ pub(super) const CONTROL_PLANE_API: &str = "controlplane.cluster.x-k8s.io/v1beta
 const EXTRA_DOCUMENTS_FILE: &str = "/etc/joinder/kubeadm.yaml";
 const APPEND_EXTRA_DOCUMENTS: &str = "[ ! -e /run/kubeadm/kubeadm.yaml ] || cat /etc/joinder/kubeadm.yaml >>/run/kubeadm/kubeadm.yaml";
 
+/// The keys of kubeadm's `ClusterConfiguration` that are passed on to Cluster API.
+const COPIED_CLUSTER_KEYS: [&str; 5] = [
+    "apiServer",
+    "controllerManager",
+    "scheduler",
+    "etcd",
+    "featureGates",
+];
+
 /// What is asked of the `KubeadmControlPlane`.
 pub(super) struct ControlPlaneSettings {
     pub(super) replicas: u8,
@@ -208,6 +217,7 @@ fn kubeadm_config_spec(init_yaml: &str) -> Result<Value> {
     let cluster_config = find_document(&documents, "ClusterConfiguration");
     let init_config = find_document(&documents, "InitConfiguration");
 
+    // Cluster API's fields are those of kubeadm's API v1beta4, which came with Kubernetes 1.31.
     let api_version = cluster_config["apiVersion"].as_str();
     if api_version.is_none_or(|version| version.ends_with("v1beta3")) {
         return Err(StepError::Failed(
@@ -216,26 +226,12 @@ fn kubeadm_config_spec(init_yaml: &str) -> Result<Value> {
     }
 
     let mut cluster_settings = Map::new();
-    for key in [
-        "apiServer",
-        "controllerManager",
-        "scheduler",
-        "etcd",
-        "featureGates",
-    ] {
+    for key in COPIED_CLUSTER_KEYS {
         if let Some(value) = cluster_config.get(key) {
             cluster_settings.insert(key.to_owned(), value.clone());
         }
     }
-    let node_settings = json!({
-        "nodeRegistration": {
-            "criSocket": init_config["nodeRegistration"]["criSocket"],
-            "ignorePreflightErrors": init_config["nodeRegistration"]["ignorePreflightErrors"],
-            "kubeletExtraArgs": [
-                {"name": "provider-id", "value": "joinder:///{{ ds.meta_data.instance_id }}"},
-            ],
-        },
-    });
+    let node_settings = node_settings(init_config);
 
     Ok(json!({
         "format": "cloud-config",
@@ -245,6 +241,21 @@ fn kubeadm_config_spec(init_yaml: &str) -> Result<Value> {
         "initConfiguration": node_settings,
         "joinConfiguration": node_settings,
     }))
+}
+
+/// The settings of each node in a `KubeadmConfigSpec`, for `kubeadm init` and `kubeadm join` alike. They are taken from kubeadm's
+/// `InitConfiguration`.
+fn node_settings(init_config: &Value) -> Value {
+    // Cluster API matches a Node with its Machine by the provider ID. The part in braces is a placeholder of cloud-init, which is
+    // replaced by the node's name.
+    let provider_id = "joinder:///{{ ds.meta_data.instance_id }}";
+    json!({
+        "nodeRegistration": {
+            "criSocket": init_config["nodeRegistration"]["criSocket"],
+            "ignorePreflightErrors": init_config["nodeRegistration"]["ignorePreflightErrors"],
+            "kubeletExtraArgs": [{"name": "provider-id", "value": provider_id}],
+        },
+    })
 }
 
 fn parse_documents(yaml: &str) -> Result<Vec<Value>> {

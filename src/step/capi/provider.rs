@@ -93,9 +93,11 @@ impl Objects {
     /// Describes what Cluster API still has to do. `None` if it has finished: either the Cluster object is gone, or there are
     /// exactly as many Machines as replicas, all available and up to date.
     fn remaining_work(&self) -> Option<String> {
+        if self.clusters.is_empty() {
+            return None;
+        }
         let machines = self.machines.len() as u64;
-        let cluster = self.clusters.first()?;
-        if is_being_deleted(cluster) {
+        if is_being_deleted(&self.clusters[0]) {
             return Some(format!(
                 "{machines} Machines of the deleted Cluster are left"
             ));

@@ -110,8 +110,10 @@ impl RunStep for Join {
         format!("kubeadm join of {nodes}, {order}{in_flight}{provision}{jitter}{seed}{calls}")
     }
 
-    /// The time that the step at least waits for its machines to arrive (`provision`). A delay for each machine adds up once for
-    /// each batch of nodes that join together.
+    /// How long the step takes at least. With the key `provision`, it simulates machines that need time to arrive, and that time is
+    /// known in advance.
+    ///
+    /// If each machine is only requested when it is its turn, the delay is spent once for each batch of nodes that join together.
     fn min_duration(&self, cluster: &PlannedCluster) -> Duration {
         let selected = cluster.topology.select(&self.selector());
         let node_count = selected
@@ -119,25 +121,28 @@ impl RunStep for Join {
             .iter()
             .filter(|node| **node != FIRST_CONTROL_PLANE)
             .count();
-        let in_flight = match self.order {
+        let batch_size = match self.order {
             Order::Serial => 1,
             Order::Parallel | Order::Staged => self.in_flight.unwrap_or(node_count).max(1),
         };
-        let batches = u32::try_from(node_count.div_ceil(in_flight)).unwrap_or(u32::MAX);
+        let batch_count = u32::try_from(node_count.div_ceil(batch_size)).unwrap_or(u32::MAX);
 
         let delays = self.provisioning_delays();
-        delays.before_all + delays.before_each.saturating_mul(batches)
+        delays.before_all + delays.before_each.saturating_mul(batch_count)
     }
 
-    /// Faults can wait for kubeadm's phases and its calls to etcd, on the nodes that join.
+    /// Describes what happens during this step that can trigger a fault (something that the workflow breaks on purpose): kubeadm's
+    /// phases and its calls to etcd, on the nodes that join. The first control plane never joins.
     fn fault_points(&self, topology: &Topology) -> Option<StepActivity> {
         let mut selected = topology.select(&self.selector());
         selected.nodes.remove(&FIRST_CONTROL_PLANE);
 
+        // This is `None` if the selector has a term such as `leader`, whose nodes are only known at run time.
+        let joining_nodes = selected.certain_nodes();
         Some(StepActivity {
             calls: &[MemberAdd, MemberList, MemberPromote, Status],
             phases: true,
-            kubeadm_on: selected.certain_nodes(),
+            kubeadm_on: joining_nodes,
         })
     }
 
@@ -229,6 +234,7 @@ impl Join {
             ),
             None => cluster.topology.select(&Selector::all()),
         };
+        // Such a selector names nodes by their role in the running etcd.
         if selected.depends_on_etcd {
             findings.report(
                 path,
@@ -236,8 +242,9 @@ impl Join {
             );
         }
 
-        let selects_first = selected.nodes.remove(&FIRST_CONTROL_PLANE);
-        if selects_first && selected.nodes.is_empty() && !self.allow_empty {
+        let had_first = selected.nodes.remove(&FIRST_CONTROL_PLANE);
+        let had_only_first = had_first && selected.nodes.is_empty();
+        if had_only_first && !self.allow_empty {
             let help = "select others, or raise `controlPlanes` or `workers` of the cluster";
             findings.report_with_help(
                 path,
@@ -260,8 +267,11 @@ impl Join {
         cluster.record_joins(&selected.nodes);
     }
 
-    /// Joins `nodes` in the step's order and with its delays; the step's own selector is not used. Fails with the error of each
-    /// node that did not join.
+    /// Joins `nodes` in the order that the step names: one after the other, all at once, or staged, which is all at once except for
+    /// kubeadm's etcd phase. The step's own selector is not used. Fails with the error of each node that did not join.
+    ///
+    /// The step may simulate machines that need time to arrive. That delay comes either once before all joins, or before each of
+    /// them.
     pub(in crate::step) async fn join_nodes(
         &self,
         context: &CaseContext,

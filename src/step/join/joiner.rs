@@ -26,25 +26,26 @@ pub(in crate::step) struct Joiner {
 }
 
 impl Joiner {
-    /// Collects what nodes need to discover the cluster: the CA, and for some discovery modes the administrator's kubeconfig.
-    /// Both are read from a control plane. A discovery mode from the command line overrides that of the workflow.
+    /// Prepares the joins of a step. It collects what `kubeadm join` needs to find and trust the cluster, which kubeadm calls
+    /// discovery: the CA, and for some modes of discovery the administrator's kubeconfig. Both are read from a control plane.
+    ///
+    /// A mode from the command line overrides that of the workflow.
     pub(in crate::step) async fn prepare(
         cluster: Arc<Cluster>,
         kubeadm: KubeadmContext,
         workflow_discovery: workflow::Discovery,
     ) -> Result<Self> {
         let overrides = &kubeadm.settings.kubeadm_overrides;
-        let workflow_mode = match workflow_discovery {
-            workflow::Discovery::File => DiscoveryMode::File,
-            workflow::Discovery::Token => DiscoveryMode::Token,
-        };
-        let mode = overrides.discovery.unwrap_or(workflow_mode);
+        let mode = overrides
+            .discovery
+            .unwrap_or(discovery_mode(workflow_discovery));
 
         // Prefer a ready control plane: the first node may have been replaced, and then has no such files yet.
         let source = cluster
             .first_ready_control_plane()
             .await
             .unwrap_or(cluster.first_node());
+        // A caller may ask for the configuration of a join before the cluster has a CA.
         let may_be_missing = overrides.allow_no_ca;
         let ca = read_file(source, path::CLUSTER_CA, may_be_missing).await?;
         let admin_conf = if mode.needs_admin_kubeconfig() {
@@ -164,6 +165,13 @@ impl Joiner {
         }
         kubeadm.wait_for_pod_cidr(node).await;
         Ok(())
+    }
+}
+
+fn discovery_mode(discovery: workflow::Discovery) -> DiscoveryMode {
+    match discovery {
+        workflow::Discovery::File => DiscoveryMode::File,
+        workflow::Discovery::Token => DiscoveryMode::Token,
     }
 }
 

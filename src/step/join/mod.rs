@@ -6,5 +6,5 @@ mod parallel;
 mod serial;
 mod staged;
 
-pub use join_step::{Join, Order, Provision};
+pub use join_step::{Join, Order};
 pub(super) use joiner::Joiner;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::{Barrier, Semaphore};
+use tokio::sync::{Barrier, OwnedSemaphorePermit, Semaphore};
 use tokio::task::JoinSet;
 
 use super::Joiner;
@@ -29,6 +29,57 @@ impl Jitter {
     }
 }
 
+/// How a node gets its turn to join. It holds a permit during the join, which limits how many nodes join at the same time.
+enum Turn {
+    /// The node has its permit already, and starts at the same moment as the rest of the first batch.
+    FirstBatch {
+        permit: OwnedSemaphorePermit,
+        start_barrier: Arc<Barrier>,
+    },
+    /// The node waits until another one has finished and has returned its permit.
+    Queued { permits: Arc<Semaphore> },
+}
+
+impl Turn {
+    /// Waits until the node may start to join, and returns the permit that it must hold until it has finished. The result is never
+    /// `None`, because nobody closes the semaphore.
+    async fn wait(self) -> Option<OwnedSemaphorePermit> {
+        match self {
+            Self::FirstBatch {
+                permit,
+                start_barrier,
+            } => {
+                start_barrier.wait().await;
+                Some(permit)
+            }
+            Self::Queued { permits } => permits.acquire_owned().await.ok(),
+        }
+    }
+}
+
+/// Makes a turn for each of `node_count` nodes, so that at most `max_in_flight` (`None`: all) join at the same time. The first nodes
+/// take all permits right here, and start together. Each of the others waits for a permit to be returned.
+fn assign_turns(node_count: usize, max_in_flight: Option<usize>) -> Vec<Turn> {
+    let batch_size = max_in_flight.unwrap_or(node_count).min(node_count).max(1);
+    let permits = Arc::new(Semaphore::new(batch_size));
+    let start_barrier = Arc::new(Barrier::new(batch_size));
+
+    let mut turns = Vec::new();
+    for _ in 0..node_count {
+        let turn = match permits.clone().try_acquire_owned() {
+            Ok(permit) => Turn::FirstBatch {
+                permit,
+                start_barrier: start_barrier.clone(),
+            },
+            Err(_) => Turn::Queued {
+                permits: permits.clone(),
+            },
+        };
+        turns.push(turn);
+    }
+    turns
+}
+
 /// Joins the nodes concurrently, at most `max_in_flight` at a time (`None`: all). When it is a node's turn, it first waits for
 /// `delay` plus a random jitter. Returns the failures in the order of the nodes.
 pub(super) async fn join_nodes(
@@ -38,38 +89,19 @@ pub(super) async fn join_nodes(
     delay: Duration,
     mut jitter: Option<Jitter>,
 ) -> Vec<StepError> {
-    let batch_size = max_in_flight.unwrap_or(nodes.len()).min(nodes.len()).max(1);
-    let permits = Arc::new(Semaphore::new(batch_size));
-    // Makes the joins of the first batch start at the same moment.
-    let start_barrier = Arc::new(Barrier::new(batch_size));
+    let turns = assign_turns(nodes.len(), max_in_flight);
 
     let mut joins = JoinSet::new();
-    for (position, node) in nodes.iter().enumerate() {
+    for (node, turn) in nodes.iter().zip(turns) {
         let node_delay = match &mut jitter {
             Some(jitter) => delay + jitter.next_delay(),
             None => delay,
         };
-        // The first batch takes its permits before any task starts. Otherwise a later node could take one, and the rest of the
-        // batch would wait at the barrier for a node that has no permit.
-        let is_in_first_batch = position < batch_size;
-        let reserved_permit = if is_in_first_batch {
-            permits.clone().try_acquire_owned().ok()
-        } else {
-            None
-        };
 
         let joiner = joiner.clone();
         let node = node.clone();
-        let permits = permits.clone();
-        let start_barrier = start_barrier.clone();
         joins.spawn(async move {
-            let _permit = match reserved_permit {
-                Some(permit) => Some(permit),
-                None => permits.acquire_owned().await.ok(),
-            };
-            if is_in_first_batch {
-                start_barrier.wait().await;
-            }
+            let _permit = turn.wait().await;
             (node.index, joiner.join_after(node_delay, &node).await)
         });
     }

@@ -47,8 +47,8 @@ impl AddMember {
         format!("add {} as a {}{within}", self.node, self.kind.as_str())
     }
 
-    /// Adds the node to etcd's member list. Stores the resulting list in the cluster, because the node's etcd later needs it as
-    /// `--initial-cluster`.
+    /// Adds the node to etcd's member list, by a request to the member on the node `via`, but does not start the node's etcd. The
+    /// resulting list is stored in the cluster, because that etcd later needs it as `--initial-cluster`.
     pub(super) async fn run(&self, context: &CaseContext, stop: &Stop) -> Result<()> {
         let cluster = context.cluster()?;
         let node = select_one_node(&cluster, &self.node).await?;
@@ -75,6 +75,7 @@ impl AddMember {
         let members_after = request.send(stop).await?;
 
         let initial_cluster = initial_cluster(&members_after, &node.name, &url);
+        // The member joins an existing cluster: `--initial-cluster-state=existing`.
         let is_founder = false;
         cluster.begin_membership(&node.name, initial_cluster, is_founder);
         context.events.note(format!("added {addition}"));

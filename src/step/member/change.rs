@@ -10,7 +10,7 @@ use super::request::{ChangeRequest, list_members, voter_to_ask_about};
 use crate::agent::MemberChange;
 use crate::cluster::node::Node;
 use crate::cluster::{peer_url, select_one_node};
-use crate::event::MemberId;
+use crate::event::{Member, MemberId};
 use crate::step::{CaseContext, Result, StepError, with_prefix};
 use crate::sys::clock::{Stamp, human_duration};
 use crate::sys::stop::Stop;
@@ -86,16 +86,17 @@ impl Operation<'_> {
 impl UpdateMember {
     /// Changes the member's peer URL, in the same way as other changes of a member, but without retries.
     pub(super) async fn run(&self, context: &CaseContext, stop: &Stop) -> Result<()> {
-        let member = ChangeMember {
+        let time_for_retries = None;
+        let change = ChangeMember {
             node: self.node.clone(),
             via: self.via.clone(),
-            within: None,
+            within: time_for_retries,
         };
         let operation = Operation::Update {
             peer_url: &self.peer_url,
         };
 
-        member.apply(operation, context, stop).await?;
+        change.apply(operation, context, stop).await?;
         Ok(())
     }
 }
@@ -133,7 +134,10 @@ impl ChangeMember {
         Ok(())
     }
 
-    /// Finds the member of the selected node, and asks etcd to promote, remove or update it. Returns that node.
+    /// Finds the etcd member of the selected node, and asks etcd to promote, remove or update it. Returns that node.
+    ///
+    /// The request goes to the member on the node `via`, by default a voter that answers. If etcd refuses temporarily, it is
+    /// repeated for the time `within`.
     async fn apply(
         &self,
         operation: Operation<'_>,
@@ -151,11 +155,7 @@ impl ChangeMember {
         let members = list_members(&via)
             .await
             .map_err(|error| StepError::failed(&description, error))?;
-        // A member that has not started has no name, so its peer URL counts too.
-        let url = peer_url(node.address);
-        let member = members
-            .iter()
-            .find(|member| member.name == node.name || member.peer_urls.contains(&url))
+        let member = find_by_name_or_peer_url(&members, &node)
             .ok_or_else(|| StepError::failed(&description, "it is not in the member list"))?;
 
         let began = Stamp::now();
@@ -177,4 +177,12 @@ impl ChangeMember {
         ));
         Ok(node)
     }
+}
+
+/// Finds the node's member. One that has not started has no name yet, and is recognized by its peer URL.
+fn find_by_name_or_peer_url<'a>(members: &'a [Member], node: &Node) -> Option<&'a Member> {
+    let url = peer_url(node.address);
+    members
+        .iter()
+        .find(|member| member.name == node.name || member.peer_urls.contains(&url))
 }

@@ -11,7 +11,7 @@ mod stop;
 
 pub(super) use etcd_binary::replace_etcd_binary;
 pub use member_step::Member;
-pub use request::list_members;
+pub(crate) use request::list_members;
 pub(super) use request::{
     ChangeRequest, first_answering_voter, named_or_answering_voter, voter_to_ask_about,
 };

@@ -32,7 +32,8 @@ fn default_size() -> Size {
 }
 
 impl PutEntries {
-    /// Lets the agent of one node write the entries to its member, and publishes how long that took.
+    /// Writes the step's number of entries into etcd, to fill its log, and publishes how long that took. The writes are made by
+    /// joinder's agent process in the node `via`, to the member of that node.
     pub(super) async fn run(&self, context: &CaseContext) -> Result<()> {
         let cluster = context.cluster()?;
         let via = named_or_answering_voter(&cluster, self.via.as_ref()).await?;

@@ -60,7 +60,7 @@ async fn first_that_lists_members(candidates: Vec<&Arc<Node>>) -> Result<Arc<Nod
 }
 
 /// Asks the node's own member for the member list, with a linearizable request.
-pub async fn list_members(node: &Node) -> Result<Vec<Member>, EtcdQueryError> {
+pub(crate) async fn list_members(node: &Node) -> Result<Vec<Member>, EtcdQueryError> {
     member_list(node, REPLY_TIMEOUT).await
 }
 
@@ -70,8 +70,26 @@ pub(super) struct RequestFailure {
     is_temporary: bool,
 }
 
-/// Sends a request to the etcd member of the node `via`, through that node's agent. Returns the member list in the reply, or an
-/// empty list if this kind of reply has no list. `description` names the request in errors.
+impl RequestFailure {
+    /// Describes a call to etcd that has failed. A refusal by etcd itself gets an error of its own kind, because a workflow can expect
+    /// it. `description` names the request.
+    fn of_etcd_call(description: &str, reason: String, failure: CallFailure) -> Self {
+        let error = match failure {
+            CallFailure::Refused { .. } => StepError::EtcdRefused {
+                request: description.to_owned(),
+                reason,
+            },
+            CallFailure::NotSent | CallFailure::NoAnswer => StepError::failed(description, reason),
+        };
+        Self {
+            error,
+            is_temporary: failure.is_temporary(),
+        }
+    }
+}
+
+/// Sends a request to the etcd member of the node `via`, through joinder's agent process in that node. Returns the member list in the
+/// reply, or an empty list if this kind of reply has no list. `description` names the request in errors.
 pub(super) async fn send_request(
     via: &Node,
     description: &str,
@@ -80,28 +98,14 @@ pub(super) async fn send_request(
 ) -> Result<Vec<Member>, RequestFailure> {
     match via.agent().request(request, limit).await {
         Ok(CallResult::Members { members }) => Ok(members),
-        Ok(CallResult::Refused {
-            reason: message,
-            failure,
-        }) => {
-            let reason = format!("{}: {message}", via.name);
-            let error = match failure {
-                CallFailure::Refused { .. } => StepError::EtcdRefused {
-                    request: description.to_owned(),
-                    reason,
-                },
-                CallFailure::NotSent | CallFailure::NoAnswer => {
-                    StepError::failed(description, reason)
-                }
-            };
-            Err(RequestFailure {
-                error,
-                is_temporary: failure.is_temporary(),
-            })
+        // The agent has answered, but its call to etcd has failed.
+        Ok(CallResult::Refused { reason, failure }) => {
+            let reason = format!("{}: {reason}", via.name);
+            Err(RequestFailure::of_etcd_call(description, reason, failure))
         }
         Ok(_) => Ok(Vec::new()),
-        Err(error) => Err(RequestFailure {
-            error: StepError::failed(description, error),
+        Err(agent_error) => Err(RequestFailure {
+            error: StepError::failed(description, agent_error),
             is_temporary: false,
         }),
     }
@@ -128,19 +132,17 @@ impl ChangeRequest<'_> {
             Ok(members) => return Ok(members),
             Err(failure) => failure,
         };
-        // Counted from here, because on a slow machine the first answer alone may take longer than `retry_for`. The flag `--patience`
-        // multiplies the time.
+        // The time counts from here, because on a slow machine the first answer alone may take longer than `retry_for`. Like all time
+        // limits, it is multiplied by the factor of the flag `--patience`.
         let deadline = Instant::now() + extend_by_patience(self.retry_for);
 
         loop {
-            // etcd may have made the change although its answer was lost.
-            if let Ok(members) = list_members(self.via).await
-                && was_made(&self.change, self.members_before, &members)
-            {
+            if let Some(members) = self.members_if_change_was_made().await {
                 return Ok(members);
             }
 
-            if !failure.is_temporary || Instant::now() + RETRY_INTERVAL > deadline {
+            let has_time_for_retry = Instant::now() + RETRY_INTERVAL <= deadline;
+            if !failure.is_temporary || !has_time_for_retry {
                 return Err(failure.error);
             }
             tokio::select! {
@@ -152,6 +154,15 @@ impl ChangeRequest<'_> {
                 Ok(members) => return Ok(members),
                 Err(next_failure) => next_failure,
             };
+        }
+    }
+
+    /// A request that seems to have failed may have succeeded, with only its answer lost. Returns etcd's current member list if that shows
+    /// this to be the case.
+    async fn members_if_change_was_made(&self) -> Option<Vec<Member>> {
+        match list_members(self.via).await {
+            Ok(members) if was_made(&self.change, self.members_before, &members) => Some(members),
+            _ => None,
         }
     }
 

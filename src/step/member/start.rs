@@ -57,10 +57,9 @@ pub struct StartMember {
 string_enum! {
     /// The state to wait for.
     #[derive(Default)]
-    #[allow(clippy::enum_variant_names, reason = "the words in workflows")]
     Running {
         /// Its process runs.
-        Running = "running",
+        ProcessExists = "running",
         /// Its name is in a voter's member list.
         #[default]
         Started = "started",
@@ -122,6 +121,7 @@ pub(in crate::step) async fn start_founding_members(
     stop: &Stop,
 ) -> Result<()> {
     let began = Stamp::now();
+    // The first nodes are the founders. Any further ones are there to be added by later tasks.
     let founder_count = match &context.topology.etcd_only {
         Some(etcd) => usize::from(etcd.members),
         None => 0,
@@ -132,6 +132,7 @@ pub(in crate::step) async fn start_founding_members(
         .iter()
         .map(|node| format!("{}={}", node.name, peer_url(node.address)))
         .collect();
+    // Record the flags with which each etcd will start. A founder gets `--initial-cluster-state=new`.
     let is_founder = true;
     for node in &founders {
         cluster.begin_membership(&node.name, initial_cluster.clone(), is_founder);
@@ -224,7 +225,8 @@ async fn wait_for_state(
     Ok(())
 }
 
-/// Checks once whether the node's etcd is in `state`. The answer is `Never` if its process has ended, so that the wait gives up.
+/// Checks once whether the node's etcd is in `state`. The answer is `NotYet` if it may still get there, and `Never` if its process
+/// has ended, which makes the caller stop waiting.
 async fn sample_state(cluster: &Cluster, node: &Node, state: Running) -> Attempt<()> {
     match check_etcd_runs(node).await {
         Ok(()) => {}
@@ -236,7 +238,7 @@ async fn sample_state(cluster: &Cluster, node: &Node, state: Running) -> Attempt
     }
 
     match state {
-        Running::Running => Attempt::Done(()),
+        Running::ProcessExists => Attempt::Done(()),
         Running::Started => to_attempt(check_started(cluster, node).await),
         Running::Serving => to_attempt(check_serving(node).await),
     }

@@ -4,5 +4,5 @@ mod procedure;
 mod release_files;
 mod upgrade_step;
 
-pub use procedure::UpgradeProcedure;
-pub use upgrade_step::Upgrade;
+pub(crate) use procedure::UpgradeProcedure;
+pub(crate) use upgrade_step::Upgrade;

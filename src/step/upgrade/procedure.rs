@@ -40,18 +40,18 @@ const DRAIN: &str = r#"kubectl --kubeconfig "$1" drain "$2" --ignore-daemonsets 
 const UNCORDON: &str = r#"kubectl --kubeconfig "$1" uncordon "$2" 2>&1"#;
 
 /// An upgrade of nodes that have the new release in their folder for upgrades; `kinder do kubeadm-upgrade` is one too.
-pub struct UpgradeProcedure<'a> {
-    pub context: &'a CaseContext,
-    pub cluster: &'a Cluster,
+pub(crate) struct UpgradeProcedure<'a> {
+    pub(crate) context: &'a CaseContext,
+    pub(crate) cluster: &'a Cluster,
     /// The new version, `v1.37.3`.
-    pub version: &'a str,
+    pub(crate) version: &'a str,
     /// Tag of the etcd image that must run afterwards; `None` for any.
-    pub expected_etcd_tag: Option<&'a str>,
+    pub(crate) expected_etcd_tag: Option<&'a str>,
     /// Evict each node's pods.
-    pub drain: bool,
+    pub(crate) drain: bool,
     /// Limit for the effects of kubeadm; zero: do not wait for them.
-    pub effect_timeout: Duration,
-    pub stop: &'a Stop,
+    pub(crate) effect_timeout: Duration,
+    pub(crate) stop: &'a Stop,
 }
 
 impl UpgradeProcedure<'_> {
@@ -60,7 +60,7 @@ impl UpgradeProcedure<'_> {
     ///
     /// # Errors
     /// kubeadm's error, or what does not run in the new version.
-    pub async fn run(&self, nodes: &[Arc<Node>]) -> Result<()> {
+    pub(crate) async fn run(&self, nodes: &[Arc<Node>]) -> Result<()> {
         // One node after the other, because unpacking images on all nodes at once would delay etcd's writes to disk.
         for_each_node(
             "upgrade",
@@ -142,12 +142,14 @@ impl UpgradeProcedure<'_> {
     /// Runs `kubeadm upgrade apply` on the first control plane, or `kubeadm upgrade node` on any other node. On a control plane,
     /// then waits until the static pods run the new images.
     async fn upgrade_static_pods(&self, node: &Node) -> Result<()> {
+        // This is `None` for an older kubeadm, which has no configuration file for upgrades.
         let config =
             kubeadm_upgrade_config(self.context, self.cluster, node, self.version, self.stop)?;
         if node.index == self.cluster.first_node().index {
             self.upgrade_first_control_plane(node, config.as_deref())
                 .await?;
         } else {
+            // `kubeadm upgrade node` reads its configuration from the cluster, and fails if the permission is not in effect yet.
             let condition = format!("{} may read kubeadm's configuration", node.name);
             self.wait_for_effect(&condition, || check_can_read_config(node))
                 .await?;
@@ -155,9 +157,15 @@ impl UpgradeProcedure<'_> {
                 .await?;
         }
 
-        if node.role != Role::ControlPlane {
-            return Ok(());
+        if node.role == Role::ControlPlane {
+            self.wait_for_new_images(node).await?;
         }
+        Ok(())
+    }
+
+    /// Waits until the static pods of a control plane run the images of the new version. That includes etcd only if it is expected to
+    /// change.
+    async fn wait_for_new_images(&self, node: &Node) -> Result<()> {
         let etcd = with_prefix(", etcd ", self.expected_etcd_tag);
         let condition = format!("{}: static pods run {}{etcd}", node.name, self.version);
         self.wait_for_effect(&condition, async || {
@@ -169,14 +177,15 @@ impl UpgradeProcedure<'_> {
         .await
     }
 
-    /// Runs `kubeadm upgrade plan`, `diff` and `apply`. `config` is `None` for a kubeadm that has no configuration file for
-    /// upgrades.
+    /// Runs `kubeadm upgrade plan`, `diff` and `apply`, with the configuration file `config`. An older kubeadm has no such file for
+    /// upgrades. Only then are the version and the options passed as arguments.
     async fn upgrade_first_control_plane(&self, node: &Node, config: Option<&str>) -> Result<()> {
         let plan_args = [
             "--allow-experimental-upgrades",
             "--allow-release-candidate-upgrades",
             self.version,
         ];
+        // `-f` is short for `--force`, with which kubeadm asks for no confirmation.
         let apply_args = [&["-f"], plan_args.as_slice()].concat();
 
         self.run_kubeadm(node, "upgrade plan", config, &plan_args)
@@ -196,17 +205,16 @@ impl UpgradeProcedure<'_> {
         config: Option<&str>,
         args_without_config: &[&str],
     ) -> Result<()> {
-        let args = if config.is_some() {
-            &[]
-        } else {
-            args_without_config
+        let config_and_args: (Option<&str>, &[&str]) = match config {
+            Some(file) => (Some(file), &[]),
+            None => (None, args_without_config),
         };
         run_kubeadm(
             self.context,
             self.cluster,
             node,
             command,
-            (config, args),
+            config_and_args,
             self.stop,
         )
         .await

@@ -101,6 +101,7 @@ impl RunStep for Upgrade {
         let Some(target_minor) = self.check_kubernetes_version(&path.key("to"), findings) else {
             return;
         };
+        // `fails` is a text that the error of an upgrade must contain, if the upgrade is expected to fail.
         if self.fails.as_deref() == Some("") {
             findings.report(&path.key("fails"), "an empty text is in every error");
         }
@@ -120,30 +121,23 @@ impl RunStep for Upgrade {
         if !selected.nodes.contains(&FIRST_CONTROL_PLANE) {
             check_first_is_upgraded(cluster, target_minor, &nodes_path, findings);
         }
-        if !self.check_version_skew(cluster, &selected.nodes, &path.key("to"), findings) {
+        let is_skew_allowed =
+            self.check_version_skew(cluster, &selected.nodes, &path.key("to"), findings);
+        if !is_skew_allowed {
             return;
         }
 
-        for (node, version) in &mut cluster.kubernetes_versions {
-            if selected.nodes.contains(node) {
-                version.clone_from(&self.to);
-            }
-        }
+        self.record_planned_versions(cluster, &selected.nodes);
         if selected.worker_count() > 0 {
             check_control_planes_are_upgraded(cluster, target_minor, &nodes_path, findings);
         }
-        // Without `etcd`, the node image decides, and the version is recorded as unknown.
-        cluster.record_etcd_version(
-            self.etcd
-                .as_deref()
-                .map(|etcd| etcd.trim_start_matches('v')),
-        );
     }
 
     /// Copies the new release into the selected nodes, records its versions in `context`, and runs kubeadm's upgrade.
     async fn run_alone(&self, context: &mut CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let old_cluster = context.cluster()?;
         let mut nodes = select_at_least_one_node(&old_cluster, &self.selector()).await?;
+        // This puts the control planes before the workers.
         nodes.sort_by_key(|node| (node.role, node.index));
         let release = self.find_release(&context.images)?;
         check_begins_with_first(&old_cluster, &nodes, &release.kubernetes)?;
@@ -156,35 +150,36 @@ impl RunStep for Upgrade {
             task.stop,
         )
         .await?;
-        let cluster = Arc::new(old_cluster.after_upgrade(
+        let new_cluster = Arc::new(old_cluster.after_upgrade(
             &nodes,
             &release.kubernetes,
             release.etcd.as_deref(),
         ));
 
-        // kubeadm never installs an older etcd. If the running one is newer than the release's, it stays, and no image tag is awaited.
+        // Tell kubeadm which etcd to install. It keeps the running one if that is newer, and then no new image of etcd is awaited.
+        let has_stacked_etcd = old_cluster.external_etcd.is_none();
         let mut kept_etcd_version = None;
-        if old_cluster.external_etcd.is_none() {
+        if has_stacked_etcd {
             kept_etcd_version = self
-                .find_newer_running_etcd(context, &old_cluster, &release, task.stop)
+                .check_for_kept_etcd(context, &old_cluster, &release, task.stop)
                 .await?;
-            set_etcd_image_tag(&old_cluster, cluster.etcd_tag.as_deref()).await?;
+            set_etcd_image_tag(&old_cluster, new_cluster.etcd_tag.as_deref()).await?;
         }
         let expected_etcd_tag = if kept_etcd_version.is_some() {
             None
         } else {
-            cluster.etcd_tag.as_deref()
+            new_cluster.etcd_tag.as_deref()
         };
 
         // Record the new versions before kubeadm runs: even if it fails, it may have changed the cluster's version.
-        context.cluster = Some(cluster.clone());
+        context.cluster = Some(new_cluster.clone());
         context.images.node = release.node_image;
         context.images.kubernetes = Some(release.kubernetes.clone());
         context.images.etcd = kept_etcd_version.or(release.etcd);
 
         let procedure = UpgradeProcedure {
             context,
-            cluster: &cluster,
+            cluster: &new_cluster,
             version: &release.kubernetes,
             expected_etcd_tag,
             drain: self.drain,
@@ -215,6 +210,36 @@ impl Upgrade {
         self.nodes.clone().unwrap_or_else(Selector::all)
     }
 
+    /// Records in the planned `cluster` that the `selected` control planes have the new version of Kubernetes, and which etcd runs after
+    /// the upgrade. If the step names no version of etcd, the node image decides, and the version is recorded as unknown.
+    fn record_planned_versions(
+        &self,
+        cluster: &mut PlannedCluster,
+        selected: &BTreeSet<NumberedNode>,
+    ) {
+        for (node, version) in &mut cluster.kubernetes_versions {
+            if selected.contains(node) {
+                version.clone_from(&self.to);
+            }
+        }
+
+        let etcd = self
+            .etcd
+            .as_deref()
+            .map(|etcd| etcd.trim_start_matches('v'));
+        cluster.record_etcd_version(etcd);
+    }
+
+    /// The step's version of Kubernetes with all three numbers: `v1.37` becomes `v1.37.0`.
+    fn kubernetes_with_patch(&self) -> String {
+        let has_only_major_and_minor = self.to.split('.').count() == 2;
+        if has_only_major_and_minor {
+            format!("{}.0", self.to)
+        } else {
+            self.to.clone()
+        }
+    }
+
     /// Returns the minor version of the step's `to`, such as 37 for `v1.37.3`. If `to` is not a version, reports that and returns
     /// `None`.
     fn check_kubernetes_version(&self, path: &KeyPath, findings: &mut Findings<'_>) -> Option<u64> {
@@ -240,18 +265,13 @@ impl Upgrade {
             return;
         };
 
-        let lacks_patch = self.to.split('.').count() == 2;
-        let kubernetes = if lacks_patch {
-            format!("{}.0", self.to)
-        } else {
-            self.to.clone()
-        };
-        if let Err(reason) = VersionRules::for_version(&kubernetes)
+        if let Err(reason) = VersionRules::for_version(&self.kubernetes_with_patch())
             .and_then(|rules| rules.check_can_start_etcd(&target.to_string()))
         {
             findings.report(path, reason.to_string());
         }
 
+        // If the workflow does not name the running version, there is nothing to compare with.
         let Some(running) = cluster.running_etcd_version() else {
             return;
         };
@@ -313,9 +333,12 @@ impl Upgrade {
         )))
     }
 
-    /// Returns the version of the running etcd if it is newer than the release's, and otherwise `None`. kubeadm keeps a newer
-    /// etcd: that is an error if the step names a version of etcd, and a warning otherwise.
-    async fn find_newer_running_etcd(
+    /// Finds out whether kubeadm will keep the running etcd, which it does if that is newer than the one in the new `release`. If
+    /// so, warns of it and returns the running version. Returns `None` if etcd will be replaced as usual.
+    ///
+    /// # Errors
+    /// If etcd would be kept although the step asks for a certain version of it.
+    async fn check_for_kept_etcd(
         &self,
         context: &CaseContext,
         cluster: &Cluster,

@@ -97,32 +97,19 @@ impl Importer<'_> {
         Some(file)
     }
 
-    /// Replaces each task that is an import with the tasks of the file that it names, whose vars become defaults for `file`. After any
-    /// error, `file` is marked as incomplete.
+    /// Replaces each task of `file` that is an import with the tasks of the file that it names. `path` is where `file` was read from.
     fn replace_imports(&mut self, file: &mut FlattenedFile, path: &Path) {
-        let Some(tasks) = file.tasks_mut().map(std::mem::take) else {
+        let Some(tasks) = file.tasks_mut() else {
             return;
         };
+        let original_tasks = std::mem::take(tasks);
 
         let mut flat_tasks = Vec::new();
-        for task in tasks {
-            let Some(target) = task.get("import") else {
-                flat_tasks.push(task);
-                continue;
-            };
-
-            let has_valid_keys = decode::<ImportTask>(&task, self.problems).is_complete;
-            file.is_complete &= has_valid_keys;
-            let Some(mut imported) = self.import(target, path) else {
-                file.is_complete = false;
-                continue;
-            };
-
-            file.is_complete &= imported.is_complete;
-            if let Some(imported_tasks) = imported.tasks_mut() {
-                flat_tasks.append(imported_tasks);
+        for task in original_tasks {
+            match task.get("import") {
+                Some(target) => flat_tasks.extend(self.import_tasks(&task, target, file, path)),
+                None => flat_tasks.push(task),
             }
-            file.add_defaults(imported);
         }
 
         if let Some(tasks) = file.tasks_mut() {
@@ -130,12 +117,42 @@ impl Importer<'_> {
         }
     }
 
+    /// Carries out an `import_task` of `file`, which is at `path`. Returns the tasks of the file that `target`, the value of the key
+    /// `import`, names. The vars of that file become defaults in `file`.
+    ///
+    /// Errors are reported, and `file` is then marked as incomplete, so that what is missing causes no further errors.
+    fn import_tasks(
+        &mut self,
+        import_task: &YamlNode,
+        target: &YamlNode,
+        file: &mut FlattenedFile,
+        path: &Path,
+    ) -> Vec<YamlNode> {
+        let has_valid_keys = decode::<ImportTask>(import_task, self.problems).is_complete;
+        let Some(mut imported) = self.read_imported_file(target, path) else {
+            file.is_complete = false;
+            return Vec::new();
+        };
+        if !has_valid_keys || !imported.is_complete {
+            file.is_complete = false;
+        }
+
+        let tasks = imported.tasks_mut().map(std::mem::take).unwrap_or_default();
+        file.add_defaults(imported);
+        tasks
+    }
+
     /// Reads the file that `target`, the value of a key `import`, names, and resolves its imports too. Returns `None` after an error,
     /// which is reported.
-    fn import(&mut self, target: &YamlNode, importing_file: &Path) -> Option<FlattenedFile> {
-        // the caller has already reported a value that is a list, a map or null
+    fn read_imported_file(
+        &mut self,
+        target: &YamlNode,
+        importing_file: &Path,
+    ) -> Option<FlattenedFile> {
+        // The caller has already reported a value that is a list or a map.
         let name = target.as_scalar()?;
         if name.text.is_empty() {
+            // It has also reported null, which is a key without any value, but not the empty text `""`.
             if !name.is_null() {
                 self.problems
                     .push(Problem::at(target.position, "the import names no file"));

@@ -6,7 +6,7 @@ use std::str::FromStr;
 
 use super::RawText;
 use crate::workflow::file::{MapEntry, Problem, YamlNode, YamlValue, decode};
-use crate::workflow::limits::{BYTES_PER_VALUE, CASES_LIMIT, PLANNED_SIZE_LIMIT};
+use crate::workflow::limits::{CASES_LIMIT, OVERHEAD_BYTES_PER_VALUE, PLANNED_SIZE_LIMIT};
 use crate::workflow::{OrderedMap, Scalar};
 
 /// What may stand between two pairs of a [`CaseFilter`].
@@ -172,8 +172,10 @@ fn read_axis(entry: &MapEntry, problems: &mut Vec<Problem>) -> Option<Axis> {
 /// One value of each axis, with the axis' name.
 pub(crate) type Combination = Vec<(String, RawText)>;
 
-/// All combinations of one value from each axis, the last axis changing fastest. Without any axis there is one, empty combination. If
-/// they are too many or too large, that is reported at the node `matrix`, and none is returned.
+/// Returns all combinations of one value from each axis of a workflow's matrix. The last axis changes fastest. Without any axis, there
+/// is a single, empty combination.
+///
+/// If the combinations would exceed a limit, the result is empty, and an error that points at `matrix` is added to `problems`.
 pub(crate) fn combine_axes(
     axes: &[Axis],
     matrix: Option<&YamlNode>,
@@ -183,42 +185,58 @@ pub(crate) fn combine_axes(
         Ok(count) => (0..count)
             .map(|index| combination_at(axes, index))
             .collect(),
-        Err(message) => {
+        Err(error) => {
             problems.push(Problem {
                 position: matrix.map(|node| node.position),
                 exceeds_limit: true,
-                ..Problem::without_position(message)
+                ..Problem::without_position(error.to_string())
             });
             Vec::new()
         }
     }
 }
 
-/// The number of combinations of these axes, or the message for the limit that they exceed.
-fn count_combinations(axes: &[Axis]) -> Result<usize, String> {
-    let too_many =
-        |cases: &str| format!("the matrix has {cases}; {}", CASES_LIMIT.exceeded_message());
+/// The limit that the combinations of a matrix exceed.
+#[derive(Debug, thiserror::Error)]
+enum MatrixLimitError {
+    #[error("the matrix has more cases than can be counted; {}", CASES_LIMIT.exceeded_message())]
+    CountOverflows,
+    #[error("the matrix has {count} cases; {}", CASES_LIMIT.exceeded_message())]
+    TooManyCases { count: usize },
+    #[error("{}", PLANNED_SIZE_LIMIT.exceeded_message())]
+    TooMuchMemory,
+}
 
-    let count = axes
-        .iter()
-        .map(|axis| axis.values.len())
-        .try_fold(1, usize::checked_mul)
-        .ok_or_else(|| too_many("more cases than can be counted"))?;
-    if count > CASES_LIMIT.max {
-        return Err(too_many(&format!("{count} cases")));
-    }
-
-    let mut bytes = 0;
+/// Counts the combinations of one value from each axis. Fails if there are too many, or if they would take too much memory.
+fn count_combinations(axes: &[Axis]) -> Result<usize, MatrixLimitError> {
+    let mut count: usize = 1;
     for axis in axes {
-        let cases_per_value = count / axis.values.len();
-        for value in &axis.values {
-            bytes += cases_per_value * (axis.name.len() + value.text.len() + BYTES_PER_VALUE);
-        }
+        count = count
+            .checked_mul(axis.values.len())
+            .ok_or(MatrixLimitError::CountOverflows)?;
     }
-    if bytes > PLANNED_SIZE_LIMIT.max {
-        return Err(PLANNED_SIZE_LIMIT.exceeded_message());
+
+    if count > CASES_LIMIT.max {
+        return Err(MatrixLimitError::TooManyCases { count });
+    }
+    if estimate_bytes(axes, count) > PLANNED_SIZE_LIMIT.max {
+        return Err(MatrixLimitError::TooMuchMemory);
     }
     Ok(count)
+}
+
+/// Estimates the memory that all combinations of these axes take. Each combination has its own copy of the name and of one value of
+/// every axis.
+fn estimate_bytes(axes: &[Axis], combination_count: usize) -> usize {
+    let mut bytes = 0;
+    for axis in axes {
+        let copies_per_value = combination_count / axis.values.len();
+        for value in &axis.values {
+            let bytes_per_copy = axis.name.len() + value.text.len() + OVERHEAD_BYTES_PER_VALUE;
+            bytes += copies_per_value * bytes_per_copy;
+        }
+    }
+    bytes
 }
 
 /// The combination with this index, which is read as a number with one digit for each axis.

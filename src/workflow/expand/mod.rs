@@ -12,9 +12,8 @@ mod unknown_name;
 mod vars;
 
 pub(crate) use import::{FlattenedFile, resolve_imports};
-pub use labels::ReleaseLabels;
-pub use matrix::{CaseFilter, CaseFilterError};
-pub(crate) use matrix::{Combination, combine_axes, read_axes};
+pub(crate) use labels::ReleaseLabels;
+pub(crate) use matrix::{CaseFilter, Combination, combine_axes, read_axes};
 pub(crate) use render_tree::{ARTIFACTS_PLACEHOLDER, render_case};
 pub(crate) use template::render_template;
 pub(crate) use template_values::{TemplateValues, UnknownNames};

@@ -42,7 +42,8 @@ impl Reference {
     /// Reads the reference, such as `.vars.NAME`, that begins with the dot at `offset` of a template. Returns `None` for `.`, `.vars`
     /// and `.env` alone, which stand for whole maps and name no value.
     fn parse(text: &str, offset: usize) -> Option<Self> {
-        let (first_identifier, rest) = split_identifier(&text[offset + 1..]);
+        let after_dot = &text[offset + ".".len()..];
+        let (first_identifier, rest) = split_identifier(after_dot);
         let namespace = match first_identifier {
             "" => return None,
             "vars" => Some(Namespace::Vars),
@@ -50,11 +51,16 @@ impl Reference {
             _ => None,
         };
 
-        let name = if namespace.is_some() {
-            let (second_identifier, _) = split_identifier(rest.strip_prefix('.')?);
-            second_identifier
-        } else {
-            first_identifier
+        let name = match (namespace, rest.strip_prefix('.')) {
+            // `.vars.NAME` or `.env.NAME`
+            (Some(_), Some(after_second_dot)) => {
+                let (second_identifier, _) = split_identifier(after_second_dot);
+                second_identifier
+            }
+            // `.vars` or `.env` alone
+            (Some(_), None) => return None,
+            // `.NAME`, a mistake that is reported later
+            (None, _) => first_identifier,
         };
         Some(Self {
             namespace,
@@ -109,7 +115,7 @@ impl Action {
 
 /// Follows the string and character literals in an action, character by character.
 #[derive(Default)]
-struct QuoteTracker {
+pub(super) struct QuoteTracker {
     /// The quote that has opened the current literal.
     open_quote: Option<char>,
     /// Whether the last character was a backslash that escapes the next one.
@@ -118,7 +124,7 @@ struct QuoteTracker {
 
 impl QuoteTracker {
     /// Takes the next character of Go source. A backslash escapes the character after it, except between backquotes.
-    fn advance(&mut self, character: char) {
+    pub(super) fn advance(&mut self, character: char) {
         let Some(quote) = self.open_quote else {
             if matches!(character, '"' | '`' | '\'') {
                 self.open_quote = Some(character);
@@ -138,10 +144,15 @@ impl QuoteTracker {
     fn is_in_literal(&self) -> bool {
         self.open_quote.is_some()
     }
+
+    /// Whether the next character is inside double quotes, and escaped by the backslash before it.
+    pub(super) fn is_after_backslash_in_string(&self) -> bool {
+        self.open_quote == Some('"') && self.is_escaping
+    }
 }
 
 /// A block of a template that `{{ end }}` closes.
-#[derive(PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 enum Block {
     /// `range`, `with`, or any block inside one of them.
     ChangesDot,
@@ -172,18 +183,27 @@ pub(super) fn find_references(text: &str) -> Vec<Reference> {
         }
         references.extend(action.references);
 
-        match first_word(&text[start..action.end]) {
-            "range" | "with" => open_blocks.push(Block::ChangesDot),
-            "if" | "block" | "define" if is_dot_changed => open_blocks.push(Block::ChangesDot),
-            "if" | "block" | "define" => open_blocks.push(Block::KeepsDot),
-            "end" => {
-                open_blocks.pop();
-            }
-            _ => {}
-        }
+        track_blocks(&mut open_blocks, first_word(&text[start..action.end]));
         offset = action.end;
     }
     references
+}
+
+/// Updates the stack of a Go template's open blocks for an action (a `{{ … }}`) that begins with `keyword`.
+///
+/// `range` and `with` give the dot another meaning. Other blocks do not, so in them it means the same as in the block around them.
+fn track_blocks(open_blocks: &mut Vec<Block>, keyword: &str) {
+    match keyword {
+        "range" | "with" => open_blocks.push(Block::ChangesDot),
+        "if" | "block" | "define" => {
+            let surrounding_block = open_blocks.last().copied();
+            open_blocks.push(surrounding_block.unwrap_or(Block::KeepsDot));
+        }
+        "end" => {
+            open_blocks.pop();
+        }
+        _ => {}
+    }
 }
 
 /// The names that a Go template looks up as in `index .vars "a-b"`, with their escapes as written.
@@ -195,27 +215,33 @@ pub(super) fn find_indexed_names(text: &str) -> impl Iterator<Item = &str> {
         .filter_map(|rest| rest.split('"').next())
 }
 
-/// Whether a Go template may reach values that it does not name as `.vars.NAME` or `index .vars "NAME"` (or the same with `.env`), as
-/// `range .env`, `.` and `$` do. It looks for any other dot or dollar sign in the actions, and in doubt says yes.
+/// Whether a Go template may use values that it does not name, as `{{ range .env }}` does. In doubt, the answer is yes.
 pub(super) fn may_use_any_name(text: &str) -> bool {
-    if find_indexed_names(text).any(|name| name.contains('\\')) {
-        return true;
-    }
+    // Escapes are not interpreted here, so it is not known which value such a name means.
+    let has_name_with_escape = find_indexed_names(text).any(|name| name.contains('\\'));
 
-    text.split("{{").skip(1).any(|action| {
-        let without_names = action
-            .replace(".vars.", "")
-            .replace(".env.", "")
-            .replace(INDEX_VARS, "")
-            .replace(INDEX_ENV, "");
-        let has_string = action.contains(['"', '`']);
-        // a `}}` may be inside a string, so with a string everything up to the next action counts as code
-        let code = match without_names.split_once("}}") {
-            Some((code, _)) if !has_string => code,
-            _ => &without_names,
-        };
-        code.contains(['.', '$'])
-    })
+    let mut texts_after_openings = text.split("{{").skip(1);
+    has_name_with_escape || texts_after_openings.any(action_may_use_any_name)
+}
+
+/// Whether one action of a Go template may use values that it does not name. `after_opening` is the text from its `{{` up to the next.
+///
+/// A template can only reach values through `.` or `$`. So the forms that name a value (`.vars.NAME`, `index .vars "NAME"`, and the same
+/// with `.env`) are removed, and any dot or dollar sign that is left counts as such a use.
+fn action_may_use_any_name(after_opening: &str) -> bool {
+    let without_named_values = after_opening
+        .replace(".vars.", "")
+        .replace(".env.", "")
+        .replace(INDEX_VARS, "")
+        .replace(INDEX_ENV, "");
+
+    // The action ends at `}}`, unless that is inside a string. So if there is any string, the whole text is searched.
+    let has_string = after_opening.contains(['"', '`']);
+    let searched = match without_named_values.split_once("}}") {
+        Some((action, _)) if !has_string => action,
+        _ => &without_named_values,
+    };
+    searched.contains(['.', '$'])
 }
 
 /// The keyword of an action, without the `-` that trims space.

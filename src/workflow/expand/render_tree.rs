@@ -19,27 +19,28 @@ const KEYS_WITH_TEMPLATES: [&str; 6] = [
     "tasks",
 ];
 /// The keys of a task that starts a process.
-const PROCESS_KEYS: [&str; 3] = ["cmd", "args", "dir"];
+const CMD_KEYS: [&str; 3] = ["cmd", "args", "dir"];
 
-/// A copy of a file's tree in which the templates are evaluated with the values of one case. Errors are added to `problems`.
+/// Returns a copy of a file's YAML tree in which the templates are evaluated with the `values` of one case. Errors are added to
+/// `problems`.
 ///
-/// The folder for artifacts is only chosen when the case runs. So in the tasks that start a process, `{{ .env.ARTIFACTS }}` evaluates
-/// to itself and is replaced later, unless the file sets that variable.
+/// Tasks with the step `cmd` can also use `{{ .env.ARTIFACTS }}`, the folder for the case's logs. That folder is only chosen when
+/// the case runs. So unless the file sets this variable, it evaluates to a placeholder that is replaced later.
 pub(crate) fn render_case(
     file: &FlattenedFile,
     values: &TemplateValues,
     sources: &Sources,
     problems: &mut Vec<Problem>,
 ) -> YamlNode {
-    let mut process_values = values.clone();
+    let mut cmd_values = values.clone();
     if !file.env.contains_key("ARTIFACTS") {
-        process_values
+        cmd_values
             .env
             .insert("ARTIFACTS".into(), ARTIFACTS_PLACEHOLDER.into());
     }
 
     let mut renderer = TreeRenderer {
-        process_values: &process_values,
+        cmd_values: &cmd_values,
         sources,
         problems,
     };
@@ -54,14 +55,14 @@ pub(crate) fn render_case(
 
 struct TreeRenderer<'a> {
     /// The values for tasks that start a process, since only they can use the folder for artifacts.
-    process_values: &'a TemplateValues,
+    cmd_values: &'a TemplateValues,
     sources: &'a Sources,
     problems: &'a mut Vec<Problem>,
 }
 
 impl TreeRenderer<'_> {
     /// Evaluates the templates in a node and in all below it, in place. The command, arguments and folder of a `cmd` task get
-    /// `process_values`, which also have `.env.ARTIFACTS`; everything else gets `values`.
+    /// `cmd_values`, which also have `.env.ARTIFACTS`; everything else gets `values`.
     fn render_node(&mut self, node: &mut YamlNode, values: &TemplateValues) {
         match &mut node.value {
             YamlValue::Scalar(scalar) => self.render_scalar(scalar, node.position, values),
@@ -71,12 +72,11 @@ impl TreeRenderer<'_> {
                 }
             }
             YamlValue::Map(entries) => {
-                let starts_process = entries.iter().any(|entry| entry.key == "cmd");
+                let is_cmd_task = entries.iter().any(|entry| entry.key == "cmd");
                 for entry in entries {
-                    let is_for_process =
-                        starts_process && PROCESS_KEYS.contains(&entry.key.as_str());
-                    let entry_values = if is_for_process {
-                        self.process_values
+                    let is_part_of_command = is_cmd_task && CMD_KEYS.contains(&entry.key.as_str());
+                    let entry_values = if is_part_of_command {
+                        self.cmd_values
                     } else {
                         values
                     };

@@ -4,27 +4,35 @@
 use super::TemplateValues;
 use crate::workflow::limits::TEMPLATE_OUTPUT_LIMIT;
 
-/// The text with each `{{ .vars.NAME }}` and `{{ .env.NAME }}` replaced by its value. `None` if it needs the engine: it has any other
-/// action, or an error.
+/// A fast path for the most common templates: returns the text with each `{{ .vars.NAME }}` and `{{ .env.NAME }}` replaced by its
+/// value.
+///
+/// Returns `None` for anything else, which the caller then gives to the full template engine: a `{{` that is not closed, other code
+/// between the braces, an unknown name, or too much output.
 pub(super) fn substitute_names(text: &str, values: &TemplateValues) -> Option<String> {
     let mut output = String::new();
     let mut rest = text;
 
     while let Some((literal, after_opening)) = rest.split_once("{{") {
-        let (action, after_action) = after_opening.split_once("}}")?;
+        let (code, after_closing) = after_opening.split_once("}}")?;
+        let value = look_up_value(code.trim_matches(' '), values)?;
         output += literal;
-        output += look_up_value(action.trim_matches(' '), values)?;
+        output += value;
         if output.len() > TEMPLATE_OUTPUT_LIMIT.max {
             return None;
         }
-        rest = after_action;
+        rest = after_closing;
     }
 
     output += rest;
-    (output.len() <= TEMPLATE_OUTPUT_LIMIT.max).then_some(output)
+    if output.len() > TEMPLATE_OUTPUT_LIMIT.max {
+        return None;
+    }
+    Some(output)
 }
 
-/// The value of an action that is exactly `.vars.NAME` or `.env.NAME`.
+/// The value that the code between `{{` and `}}` stands for, if that is exactly `.vars.NAME` or `.env.NAME`. Returns `None` for any
+/// other code, and for an unknown name.
 fn look_up_value<'a>(action: &str, values: &'a TemplateValues) -> Option<&'a str> {
     let (map, name) = match action.strip_prefix(".vars.") {
         Some(name) => (&values.vars, name),

@@ -8,14 +8,16 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use gtmpl_ng::{Context, FuncError, Function, Limits, Template, Value};
 
 use super::references::{
-    Action, Namespace, Reference, contains_template, find_indexed_names, find_references,
-    may_use_any_name,
+    Action, Namespace, QuoteTracker, Reference, contains_template, find_indexed_names,
+    find_references, may_use_any_name,
 };
 use super::substitute::substitute_names;
 use super::unknown_name::TemplateSource;
 use super::{ReleaseLabels, TemplateValues, UnknownNames};
 use crate::workflow::file::{Position, Problem, Sources, should_stop_checking};
-use crate::workflow::limits::{BYTES_PER_VALUE, TEMPLATE_DEPTH_LIMIT, TEMPLATE_OUTPUT_LIMIT};
+use crate::workflow::limits::{
+    OVERHEAD_BYTES_PER_VALUE, TEMPLATE_DEPTH_LIMIT, TEMPLATE_OUTPUT_LIMIT,
+};
 
 /// The engine's output for a missing value.
 const NO_VALUE: &str = "<no value>";
@@ -73,14 +75,15 @@ fn evaluate(source: TemplateSource<'_>, values: &TemplateValues) -> Result<Strin
     Ok(output)
 }
 
-/// Evaluates any template. The errors are unknown names, each with its own position if it can be found, or else that of the engine.
+/// Evaluates a Go template with the full template engine. If it uses names that have no value, there is one error for each of them.
+/// Any other failure gives a single error.
 fn evaluate_with_engine(
     source: TemplateSource<'_>,
     values: &TemplateValues,
 ) -> Result<String, Vec<Problem>> {
     let TemplateSource { text, position, .. } = source;
     let references = find_references(text);
-    // in kinder's files, an unknown name is only an error if the evaluation comes to it
+    // With the other setting, an unknown name is only an error if the evaluation comes to it, and not in a branch that is skipped.
     if values.unknown_names == UnknownNames::RejectAlways {
         let problems = source.find_unknown_names(&references, values);
         if !problems.is_empty() {
@@ -92,19 +95,23 @@ fn evaluate_with_engine(
     check_copied_values(source, values).map_err(|problem| vec![problem])?;
     let context = Context::from(build_context(text, &references, values));
 
-    // the template function `resolve` cannot capture anything, and gets the release labels through this thread-local
-    LABELS.set(values.labels.clone());
-    let result = template.render(&context).map_err(|error| error.to_string());
-    LABELS.take();
-
-    match result {
+    match with_release_labels(&values.labels, || template.render(&context)) {
         Ok(output) => Ok(output),
         // `build_context` makes unknown names fail with this marker, since errors only pass through the engine as text
-        Err(message) if message.contains(UNKNOWN_NAME_MARKER) => {
+        Err(error) if error.to_string().contains(UNKNOWN_NAME_MARKER) => {
             Err(source.find_unknown_names(&references, values))
         }
-        Err(message) => Err(vec![evaluation_problem(position, &message)]),
+        Err(error) => Err(vec![evaluation_problem(position, &error.to_string())]),
     }
+}
+
+/// Calls `render` while the template function `resolve` can look up release labels such as `ci/latest`. The engine only accepts
+/// functions that capture nothing, so the labels are passed in a thread-local variable.
+fn with_release_labels<T>(labels: &ReleaseLabels, render: impl FnOnce() -> T) -> T {
+    LABELS.set(labels.clone());
+    let result = render();
+    LABELS.take();
+    result
 }
 
 /// Parses a Go template, with a limit on its output. It gets kinder's function `resolve`, and an `index` that behaves as
@@ -121,7 +128,10 @@ fn parse_template(text: &str, position: Position) -> Result<Template, Problem> {
     }
 }
 
-/// If the template gets a copy of all values, counts them and checks the limit for all templates.
+/// Limits the memory that is copied for the templates of a file.
+///
+/// Most templates only get the values that they name. But one that may use any value, as `{{ range .vars }}` does, gets a copy of
+/// all vars and of the whole environment. The size of that copy is added to the file's total here, which has a limit.
 fn check_copied_values(source: TemplateSource<'_>, values: &TemplateValues) -> Result<(), Problem> {
     if !may_use_any_name(source.text) {
         return Ok(());
@@ -129,8 +139,9 @@ fn check_copied_values(source: TemplateSource<'_>, values: &TemplateValues) -> R
 
     let all_values = values.vars.iter().chain(&values.env);
     let bytes: usize = all_values
-        .map(|(name, value)| name.len() + value.len() + BYTES_PER_VALUE)
+        .map(|(name, value)| name.len() + value.len() + OVERHEAD_BYTES_PER_VALUE)
         .sum();
+    // The first bytes are free, so that the size of an ordinary environment never decides whether a file is accepted.
     let counted_bytes = bytes.saturating_sub(UNCOUNTED_COPY_BYTES);
     source
         .sources
@@ -184,6 +195,7 @@ fn fail_as_unknown_name(_: &[Value]) -> Result<Value, FuncError> {
 /// The engine would silently accept a name that has no value. So each of the template's `references` without one is bound to a function
 /// that fails when the evaluation comes to it.
 fn build_context(text: &str, references: &[Reference], values: &TemplateValues) -> Value {
+    // Only the values that the template names are copied, unless it may use others too.
     let needs_all = may_use_any_name(text);
     let mut names: BTreeSet<&str> = find_indexed_names(text).collect();
     names.extend(references.iter().map(|reference| reference.name.as_str()));
@@ -196,6 +208,7 @@ fn build_context(text: &str, references: &[Reference], values: &TemplateValues) 
         let map = match reference.namespace {
             Some(Namespace::Vars) => &mut vars,
             Some(Namespace::Env) => &mut env,
+            // The name has neither `.vars` nor `.env` before it.
             None => &mut root,
         };
         let failing_function = Value::Function(Function {
@@ -249,31 +262,19 @@ fn escape_final_backslashes(text: &str) -> String {
 /// misreads the first form. Everything else is copied.
 fn escape_final_backslashes_in_action(action: &str) -> String {
     let mut rewritten = String::new();
-    let mut open_quote = None;
+    let mut quotes = QuoteTracker::default();
     let mut characters = action.chars().peekable();
 
     while let Some(character) = characters.next() {
-        rewritten.push(character);
-
-        let Some(quote) = open_quote else {
-            if matches!(character, '"' | '`' | '\'') {
-                open_quote = Some(character);
-            }
-            continue;
-        };
-
-        // between backquotes, a backslash is an ordinary character
-        let begins_escape = character == '\\' && quote != '`';
-        if begins_escape && let Some(escaped) = characters.next() {
-            let is_end_of_string = quote == '"' && characters.peek() == Some(&'"');
-            if escaped == '\\' && is_end_of_string {
-                rewritten += "x5c";
-            } else {
-                rewritten.push(escaped);
-            }
-        } else if character == quote {
-            open_quote = None;
+        let is_escaped_backslash = character == '\\' && quotes.is_after_backslash_in_string();
+        let is_before_quote = characters.peek() == Some(&'"');
+        if is_escaped_backslash && is_before_quote {
+            // The backslash that begins the escape is already copied. 0x5c is the code of a backslash.
+            rewritten += "x5c";
+        } else {
+            rewritten.push(character);
         }
+        quotes.advance(character);
     }
     rewritten
 }

@@ -7,7 +7,8 @@ use crate::workflow::limits::MAX_PROBLEMS;
 
 /// The advice on an unknown var only counts further vars.
 const MAX_LISTED_VARS: usize = 20;
-/// With quotes, escapes and indentation, a template is assumed to take at most twice its length in the file, and this much more.
+/// With quotes, escapes and indentation, a template is assumed to take at most this many times its length in the file, plus the margin.
+const MAX_GROWTH_BY_QUOTING: usize = 2;
 const SEARCH_MARGIN_BYTES: usize = 200;
 
 /// A template, and where it is in its file.
@@ -39,6 +40,7 @@ impl TemplateSource<'_> {
         values: &TemplateValues,
     ) -> Result<(), Problem> {
         let name = &reference.name;
+        // A name is only valid in one of the two namespaces, `.vars` and `.env`.
         let Some(namespace) = reference.namespace else {
             let problem = Problem::at(self.locate(reference), format!("there is no `.{name}`"));
             return Err(problem.with_help(advise_on_missing_namespace(name, values)));
@@ -59,9 +61,10 @@ impl TemplateSource<'_> {
             ),
         };
 
+        // Go reads `.vars.my-name` as `.vars.my`, followed by something else.
         let reference_end = reference.offset + reference.source_text().len();
-        let is_cut_at_dash = self.text[reference_end..].starts_with('-');
-        let help = if is_cut_at_dash {
+        let is_followed_by_dash = self.text[reference_end..].starts_with('-');
+        let help = if is_followed_by_dash {
             "a name ends at `-`: read this var with {{ index .vars \"NAME\" }}, or rename it"
                 .to_owned()
         } else {
@@ -77,18 +80,16 @@ impl TemplateSource<'_> {
     /// is searched for in the file: its nth occurrence in that text is taken to be the nth after the template's start.
     fn locate(self, reference: &Reference) -> Position {
         let file_text = self.sources.text(self.position.file);
-        let Some(from_template) = file_text.get(self.position.start..) else {
+        let Some(rest_of_file) = file_text.get(self.position.start..) else {
             return self.position;
         };
-        let max_length_in_file = self.text.len() * 2 + SEARCH_MARGIN_BYTES;
-        let search_end = from_template.ceil_char_boundary(max_length_in_file);
+        // Search only as far as the template can reach in the file.
+        let max_length = self.text.len() * MAX_GROWTH_BY_QUOTING + SEARCH_MARGIN_BYTES;
+        let searched = &rest_of_file[..rest_of_file.ceil_char_boundary(max_length)];
 
-        let needle = reference.source_text();
-        let earlier_occurrences = self.text[..reference.offset].matches(&needle).count();
-        let Some((offset, _)) = from_template[..search_end]
-            .match_indices(&needle)
-            .nth(earlier_occurrences)
-        else {
+        let name = reference.source_text();
+        let earlier_occurrences = self.text[..reference.offset].matches(&name).count();
+        let Some((offset, _)) = searched.match_indices(&name).nth(earlier_occurrences) else {
             return self.position;
         };
 
@@ -96,7 +97,7 @@ impl TemplateSource<'_> {
         Position {
             file: self.position.file,
             start,
-            end: start + needle.len(),
+            end: start + name.len(),
         }
     }
 }

@@ -53,6 +53,7 @@ pub(crate) fn resolve_values(
     sources: &Sources,
     problems: &mut Vec<Problem>,
 ) -> TemplateValues {
+    // At first, the only known values are the variables of the process that the file does not override.
     let mut inherited_env = process_env.clone();
     inherited_env.retain(|name, _| !file_env.contains_key(name));
     let initial_values = TemplateValues {
@@ -77,16 +78,22 @@ pub(crate) fn resolve_values(
     for name in file_env.keys() {
         resolver.resolve(&Variable::new(Namespace::Env, name));
     }
-    let values = resolver.values;
 
-    let env_from_file = values
-        .env
-        .iter()
-        .filter(|(name, _)| file_env.contains_key(*name));
-    for (name, value) in values.vars.iter().chain(env_from_file) {
+    remember_secrets(&resolver.values, file_env);
+    resolver.values
+}
+
+/// Remembers the values of those variables of a file whose names mark them as secret, so that they are masked in all output. Of the
+/// environment, only the variables that the file defines in `file_env` are looked at.
+fn remember_secrets(values: &TemplateValues, file_env: &BTreeMap<String, RawText>) {
+    for (name, value) in &values.vars {
         secret::remember_variable(name, value);
     }
-    values
+    for (name, value) in &values.env {
+        if file_env.contains_key(name) {
+            secret::remember_variable(name, value);
+        }
+    }
 }
 
 #[derive(Clone, PartialEq, Eq)]
@@ -112,6 +119,32 @@ impl fmt::Display for Variable {
             Namespace::Env => write!(f, ".env.{}", self.name),
         }
     }
+}
+
+/// The error for variables of which each refers to the next, and the last one to the first again.
+fn circle_problem(circle: &[Variable], position: Position) -> Problem {
+    let back_to_start = circle.first();
+    let names: Vec<String> = circle
+        .iter()
+        .chain(back_to_start)
+        .map(Variable::to_string)
+        .collect();
+    let message = format!(
+        "values refer to each other in a circle: {}",
+        names.join(" → ")
+    );
+    let problem = Problem::at(position, message);
+
+    // An environment variable may refer to itself, as in `PATH: "{{ .env.PATH }}:bin"`, but only if the process has it.
+    if let [variable] = circle
+        && variable.namespace == Namespace::Env
+    {
+        let name = &variable.name;
+        return problem.with_help(format!(
+            "{name} refers to itself, but joinder's environment does not set it"
+        ));
+    }
+    problem
 }
 
 struct Resolver<'a> {
@@ -169,11 +202,12 @@ impl Resolver<'_> {
         let env_overrides = self.resolve_references(variable, template);
         self.in_progress.pop();
 
-        let was_set_by_circle = self.is_resolved(variable);
-        if !was_set_by_circle {
-            let value = self.render(template, position, env_overrides);
-            self.set(variable, value);
+        // If the references have led back to this variable, that inner call has reported the circle and has set the empty value.
+        if self.is_resolved(variable) {
+            return;
         }
+        let value = self.render(template, position, env_overrides);
+        self.set(variable, value);
     }
 
     /// Evaluates the variables that the `text` of `variable` refers to.
@@ -199,48 +233,34 @@ impl Resolver<'_> {
         env_overrides
     }
 
-    /// Whether a reference to `target` in the definition of `variable` means the environment of the process rather than the file's
-    /// `env`. It does if an environment variable refers to itself, and in the vars of kinder's files, which cannot see the file's `env`.
+    /// Whether a reference to `target` in the definition of `variable` means the environment of joinder's process, and not the
+    /// file's own `env`.
+    ///
+    /// That is so in two cases. An entry of `env` may refer to itself, as in `PATH: "{{ .env.PATH }}:bin"`. And in a workflow
+    /// written for kinder, kubeadm's own test tool, vars cannot see the file's `env` at all.
     fn prefers_process_env(&self, variable: &Variable, target: &Variable) -> bool {
         if target.namespace != Namespace::Env {
             return false;
         }
 
-        // only kinder's language has this rule for unknown names
-        let is_kinder_file = self.values.unknown_names == UnknownNames::RejectIfEvaluated;
         match variable.namespace {
             Namespace::Env => variable == target,
-            Namespace::Vars => is_kinder_file,
+            Namespace::Vars => self.is_kinder_file(),
         }
     }
 
-    /// Checks that the chain of references that leads to a variable, which is `in_progress`, is neither a circle nor too long.
+    /// Whether the file is in kinder's language. Only that language has this rule for unknown names.
+    fn is_kinder_file(&self) -> bool {
+        self.values.unknown_names == UnknownNames::RejectIfEvaluated
+    }
+
+    /// Checks the chain of references that has led to `variable`: it must not contain that variable already, and must not be too long.
+    /// The chain is `in_progress`, in which each variable refers to the next.
     fn check_chain(&self, variable: &Variable, position: Position) -> Result<(), Problem> {
-        let Some(circle_start) = self.in_progress.iter().position(|other| other == variable) else {
-            return VAR_DEPTH_LIMIT.check(self.in_progress.len() + 1, position);
-        };
-
-        let circle: Vec<String> = self.in_progress[circle_start..]
-            .iter()
-            .chain([variable])
-            .map(Variable::to_string)
-            .collect();
-        let problem = Problem::at(
-            position,
-            format!(
-                "values refer to each other in a circle: {}",
-                circle.join(" → ")
-            ),
-        );
-
-        let refers_to_itself = self.in_progress.last() == Some(variable);
-        if refers_to_itself && variable.namespace == Namespace::Env {
-            let name = &variable.name;
-            return Err(problem.with_help(format!(
-                "{name} refers to itself, but joinder's environment does not set it"
-            )));
+        if let Some(start) = self.in_progress.iter().position(|other| other == variable) {
+            return Err(circle_problem(&self.in_progress[start..], position));
         }
-        Err(problem)
+        VAR_DEPTH_LIMIT.check(self.in_progress.len() + 1, position)
     }
 
     /// Evaluates a template with the values so far, in which `env_overrides` replace environment variables. If that fails, the errors are

@@ -63,16 +63,20 @@ pub(crate) fn decode<T: DeserializeOwned>(
         };
 
         let faulty_node_id = error.node_id;
-        let follows_from_removal = removals.iter().any(|removal| removal.explains(&error));
-        if !follows_from_removal {
+        // A key that is only missing because it was removed here is not the user's mistake.
+        let is_caused_by_removal = removals.iter().any(|removal| removal.explains(&error));
+        if !is_caused_by_removal {
             problems.extend(error.into_problem());
         }
         if problems.len() >= MAX_PROBLEMS {
             break;
         }
 
-        let Some(removal) = faulty_node_id.and_then(|id| remove_node(tree.to_mut(), id)) else {
-            // the error is about the root, or about no node
+        let Some(faulty_node_id) = faulty_node_id else {
+            break;
+        };
+        let Some(removal) = remove_node(tree.to_mut(), faulty_node_id) else {
+            // The error is about the root, which cannot be removed.
             break;
         };
         removals.push(removal);

@@ -71,10 +71,10 @@ impl<'a> NodeDeserializer<'a> {
         Err(error.at_node(self.node))
     }
 
-    /// The error for a value that is not a map, where `visitor` needs a map with these `fields`.
+    /// Makes the error for a value that should be a map with these `fields`, but is something else (`found`).
     ///
-    /// A field named [`ONE_OF`] stands for an enum, one of whose variants must be a further key of the map. serde does not reveal
-    /// those variants, so the visitor is given an empty map, and its complaint, which lists them, is added as help.
+    /// Some maps also need one of several alternative keys, such as `command` or `script`. Their struct has a field with the
+    /// special name [`ONE_OF`] for that. The error's help then lists the alternatives.
     fn not_a_map<'de>(
         self,
         found: Unexpected<'_>,
@@ -84,10 +84,11 @@ impl<'a> NodeDeserializer<'a> {
         let expected = if fields.is_empty() {
             "a map".to_owned()
         } else {
-            format!("a map of {}", without_one_of(fields).join(", "))
+            format!("a map of {}", keys_of_fields(fields).join(", "))
         };
         let error = DecodeError::invalid_type(found, &expected.as_str());
 
+        // serde does not reveal the alternatives. But if the visitor is given an empty map, its error lists them.
         let empty_map = MapEntries::new(self.node, &[]).into_reader(fields);
         match visitor.visit_map(empty_map) {
             Err(missing) if missing.missing_key == Some(ONE_OF) => error.with_help(missing.message),
@@ -205,7 +206,8 @@ impl<'de> de::Deserializer<'de> for NodeDeserializer<'_> {
     }
 }
 
-fn without_one_of(keys: &[&'static str]) -> Vec<&'static str> {
+/// The keys that a struct with these fields has in a file: all but [`ONE_OF`], which stands for the variants of an enum.
+fn keys_of_fields(keys: &[&'static str]) -> Vec<&'static str> {
     keys.iter().copied().filter(|key| *key != ONE_OF).collect()
 }
 
@@ -257,13 +259,16 @@ impl<'a> MapEntries<'a> {
         MapReader::new(items)
     }
 
-    /// The entry whose key names a variant of an enum. It is an error if the map is empty, has several such entries, or has a key that is no variant.
+    /// Finds the one entry of a map whose key names a variant of an enum, as `script` does in `{nodes: all, script: …}`.
+    ///
+    /// The entries that belong to other fields of the surrounding struct (`sibling_keys`, here `nodes`) are already taken out. So
+    /// it is an error if no entry is left, if several are, or if a key is not among the `variants`.
     fn find_variant_entry(
         &self,
         variants: &'static [&'static str],
     ) -> Result<&'a MapEntry, DecodeError> {
         let mut candidates = self.entries.clone();
-        // as in kinder's files, the options of the step `cmd` stand next to that key and not below it
+        // The step `cmd` is an exception: its options `args` and `dir` stand next to its key, and not below it.
         if candidates.iter().any(|entry| entry.key == "cmd") {
             candidates.retain(|entry| entry.key != "args" && entry.key != "dir");
         }
@@ -272,7 +277,7 @@ impl<'a> MapEntries<'a> {
             .iter()
             .find(|entry| !variants.contains(&entry.key.as_str()))
         {
-            let mut valid_keys = without_one_of(self.sibling_keys);
+            let mut valid_keys = keys_of_fields(self.sibling_keys);
             valid_keys.extend(variants);
             return Err(DecodeError::for_unknown_key(&unknown.key, &valid_keys).at_key(unknown));
         }

@@ -12,6 +12,11 @@ const MAX_DISPLAYED_PROBLEMS: usize = 50;
 /// Further repetitions of one error are only counted.
 const MAX_DISPLAYED_REPETITIONS: usize = 8;
 
+/// Whether the rest of a file is left unchecked after these `problems`: there are too many, or a limit is exceeded.
+pub(crate) fn should_stop_checking(problems: &[Problem]) -> bool {
+    problems.len() >= MAX_PROBLEMS || problems.iter().any(|problem| problem.exceeds_limit)
+}
+
 /// All errors, with the files that they refer to.
 #[derive(Clone, Debug, Default)]
 pub struct Problems {

@@ -14,11 +14,10 @@ mod tree;
 mod yaml11;
 
 pub(crate) use decode_all::decode;
-pub use diagnostics::Problems;
+pub(crate) use diagnostics::{Problems, should_stop_checking};
 pub(crate) use findings::Findings;
 pub(crate) use position::Position;
-pub use problem::closest_name;
-pub(crate) use problem::{Problem, should_stop_checking};
+pub(crate) use problem::{Problem, closest_name};
 pub(crate) use source::{Sources, read_workflow};
 pub(crate) use tree::{Dialect, KeyPath, MapEntry, ScalarStyle, YamlNode, YamlScalar, YamlValue};
 pub(crate) use yaml11::{PlainScalar, classify_plain_scalar, yaml11_key, yaml11_text};

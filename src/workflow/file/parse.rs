@@ -139,20 +139,9 @@ pub(super) fn parse_document(
     first_node_id: usize,
     total_size: &mut TreeSize,
 ) -> Result<Document, Problem> {
-    let mut builder = TreeBuilder {
-        file,
-        text,
-        last_node_id: first_node_id,
-        total_size,
-        cached_line: 0..0,
-        open_collections: Vec::new(),
-        anchors: HashMap::new(),
-        root: None,
-        problems: Vec::new(),
-        yaml12_problems: Vec::new(),
-    };
+    let mut builder = TreeBuilder::new(file, text, first_node_id, total_size);
 
-    let mut has_document = false;
+    let mut has_first_document_begun = false;
     for parsed in Parser::new_from_str(text) {
         let (event, span) = parsed.map_err(|error| {
             let offset = error.marker().byte_offset().unwrap_or(0).min(text.len());
@@ -161,11 +150,11 @@ pub(super) fn parse_document(
         let position = builder.position_of(&span);
 
         if let Event::DocumentStart(..) = event {
-            if has_document {
+            if has_first_document_begun {
                 builder.report_second_document(position);
                 break;
             }
-            has_document = true;
+            has_first_document_begun = true;
         }
         builder.add_event(event, position)?;
     }
@@ -197,14 +186,32 @@ struct OpenCollection {
     pending_key: Option<(YamlScalar, Position)>,
 }
 
-impl TreeBuilder<'_> {
-    /// The part of the text that an error about this span points at. It never goes beyond the span's first line. The parser gives an empty
-    /// span for the start of a list or map; then the rest of that line is taken.
+impl<'a> TreeBuilder<'a> {
+    /// A builder for the tree of `text`, which is the file with the index `file`. Its nodes get ids above `first_node_id`, and their
+    /// size is added to `total_size`.
+    fn new(file: usize, text: &'a str, first_node_id: usize, total_size: &'a mut TreeSize) -> Self {
+        Self {
+            file,
+            text,
+            last_node_id: first_node_id,
+            total_size,
+            cached_line: 0..0,
+            open_collections: Vec::new(),
+            anchors: HashMap::new(),
+            root: None,
+            problems: Vec::new(),
+            yaml12_problems: Vec::new(),
+        }
+    }
+
+    /// Converts a span of the YAML parser into the range of bytes that an error message underlines. The range never goes beyond the
+    /// span's first line.
     fn position_of(&mut self, span: &Span) -> Position {
         let start = span.start.byte_offset().unwrap_or(0).min(self.text.len());
         let line_end = self.line_end_after(start);
 
         let mut end = span.end.byte_offset().unwrap_or(0).clamp(start, line_end);
+        // The parser gives an empty span for the start of a list or map. Then the rest of the line is underlined.
         if end == start {
             end = start + self.text[start..line_end].trim_end().len();
         }
@@ -230,20 +237,21 @@ impl TreeBuilder<'_> {
     fn add_event(&mut self, event: Event<'_>, position: Position) -> Result<(), Problem> {
         match event {
             Event::Scalar(text, style, anchor, tag) => {
-                // the tag `!!str` has the same effect as quotes
+                // No tag is supported, but `!!str` still has its effect: it makes the value a text, as quotes do.
                 let has_str_tag = tag.as_ref().is_some_and(|tag| tag.suffix() == "str");
                 if tag.is_some() {
                     self.report_tag(position, has_str_tag);
                 }
-
                 let is_plain = style == granit_parser::ScalarStyle::Plain && !has_str_tag;
+                let style = if is_plain {
+                    ScalarStyle::Plain
+                } else {
+                    ScalarStyle::Quoted
+                };
+
                 let scalar = YamlScalar {
                     text: text.into_owned(),
-                    style: if is_plain {
-                        ScalarStyle::Plain
-                    } else {
-                        ScalarStyle::Quoted
-                    },
+                    style,
                 };
                 let node = self.new_node(position, YamlValue::Scalar(scalar))?;
                 self.attach(node, anchor)
@@ -259,7 +267,7 @@ impl TreeBuilder<'_> {
                 Some(collection) => self.attach(collection.node, collection.anchor),
                 None => Err(Problem::at(position, "an end without a beginning")),
             },
-            // Markers of the stream and of documents; comments, anchors and aliases without a value are not requested from the parser.
+            // The other events, such as the start of a document, add nothing to the tree.
             _ => Ok(()),
         }
     }

@@ -1,7 +1,6 @@
 //! An error in a file: what is wrong, where, and how to fix it.
 
 use super::Position;
-use crate::workflow::limits::MAX_PROBLEMS;
 
 /// Names are only suggested if their Jaro-Winkler similarity, from 0 to 1, is above this.
 const MIN_SIMILARITY: f64 = 0.8;
@@ -42,13 +41,11 @@ impl Problem {
     }
 }
 
-/// Whether the rest of a file is left unchecked after these `problems`: there are too many, or a limit is exceeded.
-pub(crate) fn should_stop_checking(problems: &[Problem]) -> bool {
-    problems.len() >= MAX_PROBLEMS || problems.iter().any(|problem| problem.exceeds_limit)
-}
-
 /// The name in `known` that a mistyped `word` was probably meant to be; `None` if none is similar enough. Case is ignored.
-pub fn closest_name<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+pub(crate) fn closest_name<'a>(
+    word: &str,
+    known: impl IntoIterator<Item = &'a str>,
+) -> Option<&'a str> {
     let word = word.to_lowercase();
     let (name, best_similarity) = known
         .into_iter()

@@ -15,6 +15,8 @@ use crate::workflow::limits::{
     TOTAL_TEMPLATE_OUTPUT_LIMIT,
 };
 
+const BYTE_ORDER_MARK: char = '\u{feff}';
+
 /// All files that positions refer to.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Sources {
@@ -99,7 +101,7 @@ impl Sources {
         dialect: Dialect,
         problems: &mut Vec<Problem>,
     ) -> Option<(PathBuf, YamlNode)> {
-        // that has been reported once already
+        // Once all files together are above a limit, no more are read. That has been reported already.
         if self.has_exceeded_total_limit {
             return None;
         }
@@ -113,8 +115,10 @@ impl Sources {
         match self.read_tree(&path, dialect, problems) {
             Ok(root) => Some((path, root)),
             Err(mut problem) => {
-                // point at the import if no line of the imported file is to blame, as with a limit for all files together
-                if self.has_exceeded_total_limit || problem.position.is_none() {
+                // If no line of the imported file is to blame, the error points at the task that imports it.
+                let is_about_whole_file =
+                    self.has_exceeded_total_limit || problem.position.is_none();
+                if is_about_whole_file {
                     problem.position = Some(position);
                 }
                 problems.push(problem);
@@ -134,20 +138,24 @@ impl Sources {
             path: path.to_owned(),
             text: text.clone(),
         });
-        if text.trim_start_matches('\u{feff}').trim().is_empty() {
+        if text.trim_start_matches(BYTE_ORDER_MARK).trim().is_empty() {
             return Err(not_a_workflow(path, "it is empty"));
         }
 
-        // node ids must be unique across files, so each file reserves a range; it cannot have more values than bytes
+        // The ids of YAML nodes must be unique across files, so each file reserves a range. It cannot have more values than bytes.
         let first_node_id = self.next_node_id;
         self.next_node_id += text.len() + 1;
-        self.total_size.bytes += text.len();
 
-        let document = EXPANDED_SIZE_LIMIT
+        // The limits on the size are for all files together. The text counts, and the parser adds what aliases repeat.
+        self.total_size.bytes += text.len();
+        let result = EXPANDED_SIZE_LIMIT
             .check(self.total_size.bytes, Position::start_of_file(file))
             .and_then(|()| parse_document(file, text, first_node_id, &mut self.total_size));
-        self.has_exceeded_total_limit |= self.total_size.is_above_limits();
-        document
+        if self.total_size.is_above_limits() {
+            // No further files are imported from now on.
+            self.has_exceeded_total_limit = true;
+        }
+        result
     }
 
     /// Checks that the file at `path` exists, and that importing it at `position` makes no circle and exceeds no limit. `import_chain` has the

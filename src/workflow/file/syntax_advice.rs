@@ -67,8 +67,10 @@ pub(super) fn find_unicode_space(file: usize, text: &str) -> Option<Problem> {
     None
 }
 
-/// The ends of a line that begin where YAML's syntax depends on spaces: after the indentation and any `-`, and, if the line has a
-/// key, after its `:`.
+/// Finds the places in a line at which YAML needs a real space, and returns the rest of the line from each of them.
+///
+/// One place is the end of the indentation, including the `-` of a list. If a key follows, the other is right after its colon. For
+/// `  - name: x`, the result is `["name: x", " x"]`.
 fn suffixes_where_spaces_matter(line: &str) -> Vec<&str> {
     let after_indentation = line.trim_start_matches([' ', '-']);
     let after_key = after_indentation

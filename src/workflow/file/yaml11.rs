@@ -35,12 +35,14 @@ fn has_underscores_only_between_digits(text: &str) -> bool {
     })
 }
 
-/// Reads a number as Go's YAML library does; `None` if that takes it for a text. Underscores between digits are ignored, and an
-/// integer that is too large for 64 bits becomes a float.
+/// Reads a number as Go's YAML library does, or returns `None` if that library takes it for a text. Underscores are ignored, as in
+/// `1_000`. An integer that is too large for 64 bits becomes a float.
 fn parse_number(text: &str) -> Option<PlainScalar> {
     let without_underscores = text.replace('_', "");
 
-    if text.starts_with(|c: char| c.is_ascii_digit() || c == '+' || c == '-') {
+    let begins_with_digit_or_sign =
+        text.starts_with(|c: char| c.is_ascii_digit() || c == '+' || c == '-');
+    if begins_with_digit_or_sign {
         if let Some(integer) = parse_integer(&without_underscores)
             && fits_64_bits(integer, &without_underscores)
         {
@@ -110,13 +112,17 @@ pub(crate) fn yaml11_text(text: &str) -> String {
     }
 }
 
-/// The text that kinder's Go library makes of a key without quotes. It is that of a value, except that floats that are not finite keep
-/// YAML's spelling. `None` for keys that the library refuses: null, and integers above `i64::MAX`.
+/// Converts a map key without quotes to the text that Go's YAML library, which kinder uses, makes of it. That library gives the key
+/// a type and formats it again, as it does with values, so that `yes` becomes `true`. Only floats that are not finite differ: as
+/// keys, they keep YAML's spelling.
+///
+/// Returns `None` for the keys that the library refuses: null, and integers above `i64::MAX`.
 pub(crate) fn yaml11_key(scalar: &str) -> Option<String> {
     match classify_plain_scalar(scalar) {
         PlainScalar::Int(value) if value > i128::from(i64::MAX) => None,
         PlainScalar::Null => None,
         PlainScalar::Float(value) if value.is_nan() => Some(".nan".into()),
+        // The library rounds to a 32-bit float, which makes very large numbers infinite too.
         #[expect(clippy::cast_possible_truncation, reason = "as the library does")]
         PlainScalar::Float(value) if (value as f32).is_infinite() => {
             Some(if value > 0.0 { ".inf" } else { "-.inf" }.into())
