@@ -9,7 +9,7 @@ use crate::workflow::ClusterSpec;
 pub(super) type Flag = (String, String);
 
 /// The second one is 3.5's, which 3.6 reads as well.
-const MAX_LEARNERS_FLAGS: [&str; 2] = ["max-learners", "experimental-max-learners"];
+pub(crate) const MAX_LEARNERS_FLAGS: [&str; 2] = ["max-learners", "experimental-max-learners"];
 /// etcd's defaults, in milliseconds.
 const RAFT_TIMING_DEFAULTS: [(&str, u32); 2] =
     [("heartbeat-interval", 100), ("election-timeout", 1000)];

@@ -9,7 +9,7 @@ mod create;
 mod create_error;
 mod create_options;
 pub(crate) mod deployment;
-mod etcd_flags;
+pub(crate) mod etcd_flags;
 mod etcd_only;
 mod etcd_queries;
 mod export_logs;

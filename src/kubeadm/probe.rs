@@ -10,6 +10,7 @@ use super::predict::{
     Advice, ControlPlaneProbe, MemberReply, Prediction, Situation, UnknownLearnerLimit,
     Unpredictable, advise,
 };
+use crate::cluster::etcd_flags::MAX_LEARNERS_FLAGS;
 use crate::cluster::node::{Node, Role};
 use crate::cluster::observe::Observer;
 use crate::cluster::{AbsentNode, EtcdQueryError, member_list};
@@ -301,7 +302,7 @@ fn parse_max_learners(etcd_argv: &[&str]) -> Result<usize, UnknownLearnerLimit> 
         return Err(UnknownLearnerLimit::NoEtcd);
     }
 
-    match find_flag_value(etcd_argv, "max-learners") {
+    match last_flag_value(etcd_argv, &MAX_LEARNERS_FLAGS) {
         Some(value) => value
             .parse()
             .map_err(|_| UnknownLearnerLimit::InvalidFlag(value.to_owned())),
@@ -309,17 +310,18 @@ fn parse_max_learners(etcd_argv: &[&str]) -> Result<usize, UnknownLearnerLimit> 
     }
 }
 
-/// Finds the value of the first `--NAME=VALUE` or `--NAME VALUE` in a command line. As in Go, a single dash works too.
-fn find_flag_value<'a>(argv: &[&'a str], name: &str) -> Option<&'a str> {
-    for (index, arg) in argv.iter().enumerate() {
+/// Finds the value of a flag with one of these names in a command line: `--NAME=VALUE` or `--NAME VALUE`. As in Go, a single dash works
+/// too, and the last one counts.
+fn last_flag_value<'a>(argv: &[&'a str], names: &[&str]) -> Option<&'a str> {
+    for (index, arg) in argv.iter().enumerate().rev() {
         if !arg.starts_with('-') {
             continue;
         }
 
         let flag = arg.trim_start_matches('-');
         match flag.split_once('=') {
-            Some((flag_name, value)) if flag_name == name => return Some(value),
-            None if flag == name => return argv.get(index + 1).copied(),
+            Some((name, value)) if names.contains(&name) => return Some(value),
+            None if names.contains(&flag) => return argv.get(index + 1).copied(),
             _ => {}
         }
     }
@@ -493,13 +495,22 @@ mod tests {
     }
 
     #[test]
-    fn only_a_flag_with_the_whole_name_is_found() {
+    fn the_last_flag_with_a_whole_name_counts() {
         for (argv, value) in [
             (["--max-learners-x", "5", "--max-learners=2"], Some("2")),
             (["--max-learners-x=5", "-max-learners", "2"], Some("2")),
             (["--name", "max-learners", "--debug"], None),
+            (
+                ["--max-learners=2", "--max-learners=3", "--debug"],
+                Some("3"),
+            ),
+            (["--experimental-max-learners", "4", "--debug"], Some("4")),
         ] {
-            assert_eq!(find_flag_value(&argv, "max-learners"), value, "{argv:?}");
+            assert_eq!(
+                last_flag_value(&argv, &MAX_LEARNERS_FLAGS),
+                value,
+                "{argv:?}"
+            );
         }
     }
 }
