@@ -118,6 +118,7 @@ pub(crate) fn suggest_name(unknown: &str, known: &BTreeSet<&str>) -> String {
 /// Finds all workflow files below `root`, sorted, except in hidden folders such as `.github`. An
 /// unreadable folder, or a `root` without any workflow, is added to `problems`.
 fn search_folder(root: &Path, problems: &mut Vec<FileProblem>) -> Vec<PathBuf> {
+    let earlier_problems = problems.len();
     let mut files = Vec::new();
     let mut pending_folders = vec![root.to_owned()];
     while let Some(folder) = pending_folders.pop() {
@@ -141,7 +142,8 @@ fn search_folder(root: &Path, problems: &mut Vec<FileProblem>) -> Vec<PathBuf> {
         }
     }
 
-    if files.is_empty() && problems.is_empty() {
+    let was_readable = problems.len() == earlier_problems;
+    if files.is_empty() && was_readable {
         problems.push(FileProblem::EmptyFolder(root.to_owned()));
     }
     files.sort();
@@ -155,4 +157,20 @@ fn is_workflow_name(name: &str) -> bool {
     unpacked
         .extension()
         .is_some_and(|extension| extension == "yaml" || extension == "yml")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_empty_folder_is_reported() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let mut problems = Vec::new();
+
+        search_folder(folder.path(), &mut problems);
+        search_folder(folder.path(), &mut problems);
+
+        assert_eq!(problems.len(), 2);
+    }
 }

@@ -6,7 +6,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::boot::{BOOT_TIMEOUT, boot_wait_options};
 use super::connection::{ContainerProblem, Node};
-use super::node_error::{NodeError, Result};
+use super::node_error::Result;
 use crate::event::Role;
 use crate::sys::wait::{Attempt, wait};
 
@@ -15,7 +15,7 @@ impl Node {
     /// the container had ended.
     ///
     /// # Errors
-    /// The engine's, or [`NodeError::Boot`]; the container may then be stopped.
+    /// If the engine fails, or the node does not stop or boot in time; the container may then be stopped.
     pub async fn restart(
         &self,
         grace: Option<Duration>,
@@ -45,16 +45,12 @@ impl Node {
     }
 
     /// Waits until the engine reports that the container no longer runs, and returns its state then. This is the first half of a reboot, so
-    /// it has the time limit and the error of a boot, though without the container's output.
+    /// it has the time limit of a boot.
     async fn wait_for_container_end(&self, stop: &CancellationToken) -> Result<ContainerProblem> {
         let condition = format!("end of container {}", self.name);
         let wait_options = boot_wait_options(stop);
 
-        let result = wait(condition, &wait_options, || self.poll_end_state()).await;
-        result.map_err(|error| NodeError::Boot {
-            wait: error,
-            log: String::new(),
-        })
+        Ok(wait(condition, &wait_options, || self.poll_end_state()).await?)
     }
 
     /// Stops the container without time to shut down, like a power failure, and returns how it has ended.
