@@ -246,6 +246,8 @@ fn expand_path_tree(prefix: &str, tree: &str) -> Vec<String> {
                     Some((path, subtree)) => {
                         paths.extend(expand_path_tree(&format!("{prefix}{path}"), subtree));
                     }
+                    // after a trailing comma
+                    None if branch.is_empty() => {}
                     None => paths.push(format!("{prefix}{branch}")),
                 }
             }

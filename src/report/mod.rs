@@ -33,6 +33,7 @@ pub use terminal::cluster_snapshot::{
 };
 pub(crate) use terminal::event_text::verbose_event_text;
 pub(crate) use terminal::kinder_lines::KinderLines;
-pub(crate) use terminal::mode::sanitize_for_output;
-pub(crate) use terminal::mode::{escape_ci_commands, escape_ci_commands_in_json};
+pub(crate) use terminal::mode::{
+    escape_ci_commands, escape_ci_commands_in_json, sanitize_for_output,
+};
 pub(crate) use terminal::watch_output::{WatchDisplay, wait_for_closed_stdout};

@@ -269,7 +269,15 @@ fn every_shown_run_of_an_example_can_be_planned() {
 
     for arguments in commands {
         let mut args = vec!["run"];
-        args.extend(arguments.split_whitespace());
+        for word in arguments.split_whitespace() {
+            // A program that the reader has built must exist, also in a dry run.
+            let is_readers_program = word.starts_with("~/");
+            args.push(if is_readers_program {
+                env!("CARGO_BIN_EXE_joinder")
+            } else {
+                word
+            });
+        }
         if !args.contains(&"--list") {
             args.push("--dry-run");
         }
