@@ -188,6 +188,7 @@ impl Lifecycle {
     /// Injects a triggered fault, looks for proof that it took effect, heals it at its end, and sends its verdict: a pass with a proof,
     /// and inconclusive without one.
     async fn inject_prove_and_heal(&self, trigger: &Occurrence) {
+        // If the trigger is a call to etcd, this is the node whose kubeadm has made the call.
         let calling_node = trigger.calling_node.as_deref();
         let began = Stamp::now();
         // on success, this is a guard that can prove and undo the fault
@@ -197,7 +198,7 @@ impl Lifecycle {
             .implementation()
             .inject(&self.context)
             .await;
-        // If a call to etcd has triggered the fault, a proxy has held it until now. Removing the rule lets it continue.
+        // A rule in the node's proxy has held that call back, so that the fault comes first. Without the rule, the call continues.
         let proxy_errors = self.remove_proxy_rules().await.err();
 
         let guard = match injection {

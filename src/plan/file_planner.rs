@@ -18,7 +18,7 @@ use crate::workflow::limits::{
     MAX_PROBLEMS, OVERHEAD_BYTES_PER_VALUE, PLANNED_SIZE_LIMIT, PLANNED_TASKS_LIMIT,
 };
 
-const TOO_LARGE_HELP: &str = "split the file, or select fewer cases with --var";
+const TOO_LARGE_HELP: &str = "split the file, or select fewer cases with --case or --var";
 
 /// What is given in addition to the file.
 #[derive(Clone, Debug, Default)]
@@ -261,19 +261,20 @@ impl MatrixPlanner<'_> {
                 break;
             }
 
+            // A value of the matrix may be a template, so the case's name is only known once its vars are evaluated.
             let mut case_problems = Vec::new();
-            let values = self.evaluate_vars(combination, &mut case_problems);
-            let matrix_values = evaluated_matrix_values(combination, &values);
+            let template_values = self.evaluate_vars(combination, &mut case_problems);
+            let matrix_values = evaluated_matrix_values(combination, &template_values);
             planned.add_axis_values(&matrix_values);
 
             if self.is_selected(&matrix_values) {
                 selected_count += 1;
-                if let Err(problem) = self.case_size.check_plans(selected_count) {
+                if let Err(problem) = self.case_size.check_limits_for_plans(selected_count) {
                     problems.push(problem);
                     break;
                 }
 
-                match self.plan_one_case(&values, &matrix_values, &mut case_problems) {
+                match self.plan_one_case(&template_values, &matrix_values, &mut case_problems) {
                     Ok(plan) => planned.plans.push(plan),
                     Err(NoPlan::TasksUnchecked) => planned.has_unchecked_tasks = true,
                     // the reasons are in `case_problems`
@@ -414,7 +415,7 @@ impl CaseSize {
         } else {
             1
         };
-        self.check_plans(case_count)?;
+        self.check_limits_for_plans(case_count)?;
 
         // The vars are evaluated for every combination, selected or not.
         PLANNED_SIZE_LIMIT
@@ -423,7 +424,7 @@ impl CaseSize {
     }
 
     /// Checks that the plans of this many cases together do not have too many tasks, or take too much memory.
-    fn check_plans(&self, case_count: usize) -> Result<(), Problem> {
+    fn check_limits_for_plans(&self, case_count: usize) -> Result<(), Problem> {
         let tasks = case_count * self.tasks;
         let bytes = case_count * self.plan_bytes;
 

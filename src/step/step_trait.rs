@@ -40,7 +40,10 @@ pub(crate) trait RunStep {
     /// after the earlier tasks; the method updates it for the later ones.
     fn check(&self, _path: &KeyPath, _cluster: &mut PlannedCluster, _findings: &mut Findings<'_>) {}
 
-    /// What faults can wait for during the step; `None` if it does not support faults, as most steps that create or remove nodes.
+    /// The phases of kubeadm and its calls to etcd that occur during the step, and so can trigger a fault. `None` if the step cannot
+    /// have faults at all.
+    ///
+    /// By default, a step that creates or removes nodes cannot have faults, and any other one runs no kubeadm.
     fn fault_points(&self, _topology: &Topology) -> Option<StepActivity> {
         if Self::CHANGES_NODES {
             None

@@ -330,9 +330,9 @@ struct Measurements {
 }
 
 impl Measurements {
-    /// Collects one measure of one component, such as etcd's memory, by node: the values in the
-    /// query's time range, the last values before that range, and the reasons why nodes lack values.
-    /// Depending on `scope`, they stay separate, are summed up, or are reduced to the node of etcd's
+    /// Collects what was measured of one component during a task, such as etcd's memory.
+    ///
+    /// `scope` decides whether the nodes are kept apart, added up, or reduced to the one with etcd's
     /// leader.
     fn collect(query: &MeasurementQuery<'_>, scope: NodeScope) -> Self {
         let MeasurementQuery {
@@ -344,6 +344,7 @@ impl Measurements {
         } = *query;
         let recorded = &state.measurements;
         let mut values = recorded.amounts_between(component.as_str(), measure, range);
+        // A limit such as `150%` refers to the node's last value before the task.
         let mut earlier_values = recorded.values_before(component.as_str(), measure, range.start);
         let mut unmeasured = query.unmeasured_nodes();
 
@@ -354,6 +355,7 @@ impl Measurements {
                 earlier_values = sum_up(&earlier_values);
             }
             NodeScope::Leader => {
+                // `earlier_values` needs no filter: it is only read for the nodes in `values`.
                 let leader = state.leader_at(range.end);
                 values.retain(|node, _| leader.as_ref() == Some(node));
                 unmeasured.retain(|node, _| leader.as_ref() == Some(node));

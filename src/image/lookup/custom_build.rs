@@ -9,15 +9,17 @@ use crate::image::name::without_digest;
 ///
 /// This is decided by names alone: the image of a release has the name that joinder or kind gives to it, in any registry.
 pub(crate) fn is_custom_build(image: &Image, requested_name: Option<&str>) -> bool {
-    let is_tagged_as_release = image.tags.iter().any(|tag| is_release_name(tag, image));
+    let has_tag_of_release = image.tags.iter().any(|tag| is_release_name(tag, image));
+    if has_tag_of_release {
+        return false;
+    }
 
-    let is_release = match requested_name {
-        Some(name) => is_published(name) || is_tagged_as_release || is_release_name(name, image),
-        // joinder only chooses among its own images and kind's releases. One of kind's may have no tag, because it was
-        // pulled by its digest.
-        None => is_tagged_as_release || !has_joinder_labels(image),
-    };
-    !is_release
+    match requested_name {
+        Some(name) => !is_published(name) && !is_release_name(name, image),
+        // joinder has chosen it, so it is either one that joinder has built, or a release of kind. kind's have no tag if they were
+        // pulled by their digest, but are known by the lack of joinder's labels.
+        None => has_joinder_labels(image),
+    }
 }
 
 fn has_joinder_labels(image: &Image) -> bool {

@@ -54,7 +54,7 @@ enum Severity {
 }
 
 /// The entries of the page's list of problems: failed steps, and expectations that did not pass.
-/// The worst come first.
+/// The worst come first. `scale` places each entry on the page's timeline.
 pub(super) fn problems(run: &RunState, case: &Case, scale: Scale) -> Vec<Finding> {
     let mut problems = Vec::new();
     for task in &case.tasks {
@@ -62,6 +62,7 @@ pub(super) fn problems(run: &RunState, case: &Case, scale: Scale) -> Vec<Finding
         if !has_failed_subtask(case, task)
             && let Some(finding) = Finding::for_failed_step(run, case, task, scale)
         {
+            // with `ignoreError`, a task does not fail although its step has failed
             let severity = if task.failed() {
                 Severity::Failed
             } else {
