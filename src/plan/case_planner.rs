@@ -256,7 +256,7 @@ fn report_invalid_version(error: &ImageError, path: &KeyPath, findings: &mut Fin
     {
         findings.report_with_help(
             path,
-            format!("{given:?} is not a {subject}: {reason}"),
+            format!("{given:?} is not a valid {subject}: {reason}"),
             format!("write it as in {example}"),
         );
     }

@@ -152,6 +152,11 @@ fn search_folder(root: &Path, problems: &mut Vec<FileProblem>) -> Vec<PathBuf> {
 
 /// Whether a file's name ends in `.yaml` or `.yml`, in any case, perhaps followed by `.gz`.
 fn is_workflow_name(name: &str) -> bool {
+    // In archives and on foreign disks, macOS keeps the attributes of `a.yaml` in `._a.yaml`.
+    if name.starts_with("._") {
+        return false;
+    }
+
     let name = name.to_ascii_lowercase();
     let unpacked = Path::new(name.strip_suffix(".gz").unwrap_or(&name));
     unpacked
@@ -162,6 +167,12 @@ fn is_workflow_name(name: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_attribute_files_of_macos_are_not_workflows() {
+        assert!(is_workflow_name("a.YAML.gz"));
+        assert!(!is_workflow_name("._a.yaml"));
+    }
 
     #[test]
     fn each_empty_folder_is_reported() {

@@ -213,6 +213,15 @@ fn rounds_are_not_appended_to_what_is_no_ledger() {
 }
 
 #[test]
+fn events_are_not_taken_for_a_newer_ledger() {
+    let project = Project::new(include_str!("../data/joined/events.jsonl"));
+
+    let output = project.run("joinder report --rounds w.yaml");
+
+    assert!(output.stderr.contains("is not a ledger"), "{output:?}");
+}
+
+#[test]
 fn a_dry_run_of_a_cluster_checks_its_versions() {
     for option in ["--kubernetes banana", "--etcd-version latest"] {
         let output = Project::new("").run(&format!("joinder create cluster --dry-run {option}"));

@@ -49,6 +49,15 @@ fn values_that_version_2_reads_differently_keep_their_meaning() {
 }
 
 #[test]
+fn a_timeout_without_a_unit_is_pointed_out() {
+    let rig = Rig::with_workflow("version: 1\ntasks:\n- cmd: echo\n  timeout: 90\n");
+
+    let output = rig.joinder(&["migrate", "w.yaml"]).assert_exit_code(0);
+
+    output.assert_stderr_contains("note: w.yaml:4");
+}
+
+#[test]
 fn a_file_of_version_2_is_left_as_it_is() {
     let rig = Rig::with_workflow("version: 2\ntasks: [{name: init, init: {}}]\n");
 

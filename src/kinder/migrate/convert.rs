@@ -48,7 +48,13 @@ pub(crate) fn migrate_workflow(
         planned,
         options,
     };
-    Ok(Some(workflow.migrate()?))
+    let mut migration = workflow.migrate()?;
+
+    // What is doubtful in the original, such as a timeout without a unit, looks intended in the translation.
+    for plan in &workflow.planned.plans {
+        migration.notes.extend(plan.line_warnings.iter().cloned());
+    }
+    Ok(Some(migration))
 }
 
 /// Replaces the two options that a translation does not depend on by fixed values: the version that a release label such as

@@ -268,11 +268,14 @@ fn parse_round(bytes: &[u8], is_line_complete: bool) -> Result<LedgerEntry, Skip
 
 /// Whether this JSON is a round in a format that only a newer joinder can read.
 fn has_newer_format(bytes: &[u8]) -> bool {
-    serde_json::from_slice::<FormatOnly>(bytes).is_ok_and(|round| round.format > LEDGER_FORMAT)
+    serde_json::from_slice::<FormatOnly>(bytes)
+        .is_ok_and(|line| line.format > LEDGER_FORMAT && line.seq.is_none())
 }
 
 /// The part of a round that every format has.
 #[derive(Deserialize)]
 struct FormatOnly {
     format: u32,
+    /// Only the lines of `events.jsonl` have this. They have formats too, with other numbers.
+    seq: Option<u64>,
 }

@@ -1,5 +1,6 @@
 //! Prepares a file's tree for reading: resolves imports and vars, evaluates templates, and creates the cases of the matrix.
 
+mod comparison;
 mod import;
 mod labels;
 mod matrix;

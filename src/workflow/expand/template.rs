@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use gtmpl_ng::{Context, FuncError, Function, Limits, Template, Value};
 
+use super::comparison::add_comparisons;
 use super::references::{
     Action, Namespace, QuoteTracker, Reference, contains_template, find_indexed_names,
     find_references, may_use_any_name,
@@ -121,6 +122,7 @@ fn parse_template(text: &str, position: Position) -> Result<Template, Problem> {
         Template::with_limits(Limits::default().with_output_bytes(TEMPLATE_OUTPUT_LIMIT.max));
     template.add_func("resolve", resolve_label);
     template.add_func("index", index_or_empty);
+    add_comparisons(&mut template);
 
     match template.parse(escape_final_backslashes(text)) {
         Ok(()) => Ok(template),
@@ -449,6 +451,19 @@ mod tests {
         );
     }
 
+    #[test]
+    fn a_text_is_not_compared_with_a_number_or_a_boolean() {
+        for (comparison, advice) in [
+            (r#"eq "3" 3"#, r#"write "3" in quotes"#),
+            (r#"ne false "false""#, r#"write "false" in quotes"#),
+            (r#"gt "10" 9"#, r#"write "9" in quotes"#),
+        ] {
+            let errors = render(&format!("{{{{ {comparison} }}}}")).expect_err(comparison);
+
+            assert!(errors[0].contains(advice), "{errors:?}");
+        }
+    }
+
     /// Compares with Go's own template engine. Its error messages may differ from ours.
     #[test]
     fn templates_come_out_as_gos_engine_writes_them() {
@@ -458,8 +473,6 @@ mod tests {
             #[serde(rename = "written")]
             output: Option<String>,
         }
-        // gtmpl-ng compares values of two kinds, which Go refuses
-        const KNOWN_DIFFERENCES: [&str; 1] = ["{{ eq .vars.a 1 }}"];
 
         let rows: Vec<Row> =
             serde_json::from_str(include_str!("../../../tests/data/kinder/templates.json"))
@@ -481,7 +494,7 @@ mod tests {
         let mut differences = Vec::new();
         for row in rows {
             let output = render_with(&row.template, &values).ok();
-            if output != row.output && !KNOWN_DIFFERENCES.contains(&row.template.as_str()) {
+            if output != row.output {
                 differences.push(format!(
                     "{}: {output:?}, Go: {:?}",
                     row.template, row.output

@@ -4,7 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use schemars::JsonSchema;
-use semver::{Version, VersionReq};
+use semver::{Op, Version, VersionReq};
 use serde::{Deserialize, Serialize};
 
 use super::as_text;
@@ -54,6 +54,8 @@ pub enum VersionConstraintError {
         CONSTRAINT_HELP
     )]
     Malformed { text: String, cause: semver::Error },
+    #[error("{text:?} has a comma where a dot belongs\nhelp: {}", CONSTRAINT_HELP)]
+    CommaForDot { text: String },
 }
 
 impl FromStr for VersionConstraint {
@@ -68,6 +70,11 @@ impl FromStr for VersionConstraint {
         }
 
         match VersionReq::parse(&text.replace('v', "")) {
+            Ok(requirement) if has_comma_for_dot(&requirement) => {
+                Err(VersionConstraintError::CommaForDot {
+                    text: text.to_owned(),
+                })
+            }
             Ok(requirement) => Ok(Self(requirement)),
             Err(cause) => Err(VersionConstraintError::Malformed {
                 text: text.to_owned(),
@@ -75,6 +82,16 @@ impl FromStr for VersionConstraint {
             }),
         }
     }
+}
+
+/// Whether a constraint looks like `>=1,33`. Cargo's syntax reads that as `>=1` and `^33`, which no release meets.
+fn has_comma_for_dot(requirement: &VersionReq) -> bool {
+    let [first, others @ ..] = requirement.comparators.as_slice() else {
+        return false;
+    };
+    others
+        .iter()
+        .any(|other| other.op == Op::Caret && other.major != first.major)
 }
 
 impl fmt::Display for VersionConstraint {
@@ -163,7 +180,7 @@ mod tests {
                 "{constraint} {version}"
             );
         }
-        for text in ["1.36", "", "newest", ">=x"] {
+        for text in ["1.36", "", "newest", ">=x", ">=1,33"] {
             assert!(text.parse::<VersionConstraint>().is_err(), "{text}");
         }
     }

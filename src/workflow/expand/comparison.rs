@@ -1,0 +1,29 @@
+//! The template functions that compare. As in Go, they refuse to compare a text with a number or a boolean.
+//!
+//! Vars are always texts. The template engine's own `eq` would find that the var `3` differs from the number 3.
+
+use gtmpl_ng::{FuncError, Template, Value, funcs};
+
+pub(super) fn add_comparisons(template: &mut Template) {
+    template.add_func("eq", |args| funcs::eq(check_types(args)?));
+    template.add_func("ne", |args| funcs::ne(check_types(args)?));
+    template.add_func("lt", |args| funcs::lt(check_types(args)?));
+    template.add_func("le", |args| funcs::le(check_types(args)?));
+    template.add_func("gt", |args| funcs::gt(check_types(args)?));
+    template.add_func("ge", |args| funcs::ge(check_types(args)?));
+}
+
+/// Returns the arguments of a comparison, unless there is a text among them and also a number or a boolean.
+fn check_types(args: &[Value]) -> Result<&[Value], FuncError> {
+    let has_text = args.iter().any(|arg| matches!(arg, Value::String(_)));
+    let number_or_boolean = args
+        .iter()
+        .find(|arg| matches!(arg, Value::Number(_) | Value::Bool(_)));
+
+    match number_or_boolean {
+        Some(value) if has_text => Err(FuncError::Generic(format!(
+            "a text cannot be compared with {value}; vars are texts, so write \"{value}\" in quotes"
+        ))),
+        _ => Ok(args),
+    }
+}
