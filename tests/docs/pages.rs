@@ -271,7 +271,8 @@ fn every_shown_run_of_an_example_can_be_planned() {
         let mut args = vec!["run"];
         for word in arguments.split_whitespace() {
             // A program that the reader has built must exist, also in a dry run.
-            let is_readers_program = word.starts_with("~/");
+            let is_readers_program =
+                matches!(args.last(), Some(&("--kubeadm" | "--kubelet" | "--etcd")));
             args.push(if is_readers_program {
                 env!("CARGO_BIN_EXE_joinder")
             } else {

@@ -54,7 +54,7 @@ fn a_timeout_without_a_unit_is_pointed_out() {
 
     let output = rig.joinder(&["migrate", "w.yaml"]).assert_exit_code(0);
 
-    output.assert_stderr_contains("note: w.yaml:4");
+    output.assert_stderr_contains("note: task-00 has 90 ns");
 }
 
 #[test]

@@ -52,7 +52,7 @@ pub(crate) fn migrate_workflow(
 
     // What is doubtful in the original, such as a timeout without a unit, looks intended in the translation.
     for plan in &workflow.planned.plans {
-        migration.notes.extend(plan.line_warnings.iter().cloned());
+        migration.notes.extend(plan.warnings().cloned());
     }
     Ok(Some(migration))
 }
