@@ -25,7 +25,7 @@ tasks:
       cd /etc/kubernetes/pki/etcd
       curl --silent --show-error --cacert ca.crt --cert healthcheck-client.crt --key healthcheck-client.key \
         "https://$first:2379/v3/cluster/member/add" --data "{\"peerURLs\": [\"https://$(hostname -i):2380\"]}"
-      exec /usr/bin/kubeadm "$@" --ignore-preflight-errors all
+      exec /usr/bin/kubeadm "$@" --skip-phases preflight
       END
 - name: join
   timeout: 5m
