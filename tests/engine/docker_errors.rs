@@ -425,7 +425,7 @@ fn an_image_that_is_not_there_is_exit_4_with_the_command_that_builds_it() {
 
     assert_contains(
         &combined_output(&output),
-        "not built yet; the engine will pull kindest/node:",
+        "not in the engine yet; the first run pulls kindest/node:",
     );
     assert_contains(
         &combined_output(&output),

@@ -167,7 +167,7 @@ pub(super) fn check_image(facts: &Facts) -> Diagnosis {
             Diagnosis::ok(image_reference(image))
         }
         Some(Ok(NodeImageChoice::ToPull(image))) => Diagnosis::warn(
-            format!("not built yet; the engine will pull {image}"),
+            format!("not in the engine yet; the first run pulls {image}"),
             "without access to a registry: joinder build node-image",
         ),
         Some(Err(error)) => Diagnosis::from_error(error, "joinder build node-image"),
