@@ -25,8 +25,8 @@ use crate::invariant::Invariants;
 use crate::plan::{Plan, Step, Task};
 use crate::report::{ArtifactsWriter, Reporter};
 use crate::runner::{
-    self, CasePaths, CaseResult, CaseStart, ConnectedEngine, ContextBuilder, InconclusivePolicy,
-    NodeOptions, Recording, RunFolder, ScheduledCase,
+    self, CasePaths, CaseResult, CaseStart, ConnectedEngine, ContextBuilder, NodeOptions,
+    Recording, RunFolder, ScheduledCase,
 };
 use crate::state::Bus;
 use crate::step::{Create, Init, Join, Order};
@@ -415,7 +415,7 @@ impl<'a> Creation<'a> {
     }
 
     fn exit_code(&self, result: &CaseResult) -> Exit {
-        let exit_without_signal = result.conclusion(InconclusivePolicy::Report).into();
+        let exit_without_signal = Exit::of_case(result, None);
         self.signals.apply_to_exit(exit_without_signal)
     }
 }

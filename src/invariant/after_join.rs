@@ -7,7 +7,7 @@ use super::comparison::ControlPlanePair;
 use super::{EXTERNAL_ETCD, PassedChecks, Rule, RuleContext, RuleResult, Violation};
 use crate::event::inspection::ProbeResults;
 use crate::event::{Event, EventRecord, Inspection, NotCollected, Operation};
-use crate::state::{ClusterState, subtract_duration};
+use crate::state::ClusterState;
 use crate::sys::clock::Stamp;
 use crate::sys::time_range::TimeRange;
 
@@ -221,7 +221,7 @@ impl<Check: JoinCheck> Rule for AfterJoin<Check> {
 /// shortly before it that the cluster may still have been recovering.
 fn was_recently_interrupted(state: &ClusterState, inspection_began: Stamp) -> bool {
     let recovery_time = state.extend_for_slow_machine(RECOVERY_TIME);
-    state.was_interrupted_since(subtract_duration(inspection_began, recovery_time))
+    state.was_interrupted_since(inspection_began.before(recovery_time))
 }
 
 fn violation_for_flaws(node: &str, flaws: &[String], seq: u64) -> Violation {

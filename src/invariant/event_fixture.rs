@@ -9,7 +9,7 @@ use crate::event::{
     CallKind, CallOutcome, ClientCall, EtcdCall, EtcdSample, Event, EventRecord, FaultStatus,
     Member, MemberId, MemberMilestone, MemberStatus, Notice, Operation, Outcome, Verdict,
 };
-use crate::state::{RunState, subtract_duration};
+use crate::state::RunState;
 use crate::sys::clock::Stamp;
 
 #[derive(Clone, Default)]
@@ -401,7 +401,7 @@ impl EventFixture {
     /// Adds a write of a test client that ends now, after `took_ms` milliseconds.
     fn ends_write(self, took_ms: u64, outcome: CallOutcome) -> Self {
         let ended = self.now();
-        let began = subtract_duration(ended, Duration::from_millis(took_ms));
+        let began = ended.before(Duration::from_millis(took_ms));
 
         let call = ClientCall {
             client: "writer cp-1".into(),

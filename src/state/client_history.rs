@@ -7,7 +7,6 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use super::bounded::push_bounded;
-use super::earlier_time::subtract_duration;
 use crate::event::write_ids::{self, UniqueKey};
 use crate::event::{CallKind, CallOutcome, ClientCall};
 use crate::sys::clock::Stamp;
@@ -239,7 +238,7 @@ impl ClientHistory {
         }
 
         // only the time of the last write is known, so an earlier one can be of any age
-        let beginning_of_time = subtract_duration(last_reported.began, Duration::MAX);
+        let beginning_of_time = last_reported.began.before(Duration::MAX);
         Some(beginning_of_time)
     }
 

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::earlier_time::subtract_duration;
 use super::series::Series;
 use crate::event::{EtcdMetrics, EtcdSample, ResourceUsage};
 use crate::sys::clock::{Stamp, human_duration};
@@ -233,7 +232,7 @@ impl Measurements {
         time: Stamp,
         within: Duration,
     ) -> BTreeSet<String> {
-        let recent_past = TimeRange::new(subtract_duration(time, within), time);
+        let recent_past = TimeRange::new(time.before(within), time);
         let cpu_time_by_node = self.amounts_between(component, Measure::Cpu, recent_past);
         cpu_time_by_node.into_keys().collect()
     }

@@ -10,7 +10,6 @@ mod client_history;
 mod client_stats;
 mod cluster;
 mod describe_event;
-mod earlier_time;
 mod explained_verdict;
 mod fault_log;
 #[cfg(test)]
@@ -35,7 +34,6 @@ pub(crate) use case::{Case, CaseStatus};
 pub(crate) use client_history::{ClientHistory, RegisterCall, RegisterHistory, WriteAttempt};
 pub(crate) use client_stats::{CallSummary, ClientStats, RepeatedFailure};
 pub(crate) use cluster::{ClusterState, Downtime, LeaderTerm, ObservedSince};
-pub(crate) use earlier_time::subtract_duration;
 pub(crate) use explained_verdict::{EvidenceLine, ExplainedVerdict};
 pub(crate) use fault_log::{FaultLog, ProxiedCallStats};
 pub(crate) use join_timeline::JoinSpan;

@@ -46,6 +46,17 @@ impl Stamp {
         }
     }
 
+    /// This much earlier on the monotonic clock, but not before boot. The wall time is left as it is, so the result is for
+    /// comparisons and not for display.
+    #[must_use]
+    pub(crate) fn before(self, duration: Duration) -> Self {
+        let nanos = u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX);
+        Self {
+            mono: self.mono.saturating_sub(nanos),
+            ..self
+        }
+    }
+
     /// Time from `earlier` to `self` on the monotonic clock; zero when `earlier` is later.
     pub fn since(self, earlier: Self) -> Duration {
         Duration::from_nanos(self.mono.saturating_sub(earlier.mono))

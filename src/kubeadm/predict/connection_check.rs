@@ -38,7 +38,7 @@ pub(super) fn check_connections(situation: &Situation) -> Finding {
 
 /// Advises whether etcd would accept a new member now, if its voters neither all accept one nor all refuse it.
 ///
-/// That cannot be told, with one exception: the answer is no if some voters are only known to need more time, until their connections are
+/// That is unknown, with one exception: the answer is no if some voters are only known to need more time, until their connections are
 /// 5 s old.
 fn advise_without_agreement(check: &Check<'_>, tally: &AcceptanceTally) -> Finding {
     if !tally.without_metric.is_empty() {
