@@ -14,6 +14,7 @@ use super::dispatch::CallHandler;
 use super::procfs_reader::ProcFs;
 use super::protocol::{Call, CallResult, NO_CALL_ID, Reply, Request, Responder, write_message};
 use super::proxy::FaultRules;
+use super::standard_streams;
 use crate::sys::wait::timeout;
 
 /// Grace period of a process group after it was cancelled.
@@ -21,15 +22,14 @@ const PROCESS_GRACE: Duration = Duration::from_secs(5);
 /// How long the last replies may take: the host may have stopped reading them.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Serves one host until its input ends, then ends all processes and calls.
+/// Serves one host on standard input and output until the input ends, then ends all processes and calls.
 ///
 /// # Errors
 /// If the input cannot be read.
-pub(crate) async fn serve(
-    input: impl AsyncRead + Unpin,
-    output: impl AsyncWrite + Unpin + Send + 'static,
-) -> io::Result<()> {
+pub(crate) async fn serve() -> io::Result<()> {
     CgroupFs::of_node().leave_root(&ProcFs::of_node());
+    let input = standard_streams::input();
+    let output = standard_streams::output();
     serve_with_grace(input, output, PROCESS_GRACE).await
 }
 

@@ -33,6 +33,7 @@ mod protocol;
 mod proxy;
 mod remote_process;
 mod reply_router;
+mod standard_streams;
 mod tls;
 
 pub(crate) use dry_run::dry_run_reply;

@@ -1,9 +1,10 @@
 //! From the command line to the command's function.
 
 use std::ffi::OsString;
-use std::panic;
+use std::{io, panic};
 
 use anyhow::Context;
+use tokio::runtime::{self, Runtime};
 
 use super::commands::{Build, Cli, Command, Create, Delete, Export, Get, Test};
 use super::kinder::{action, e2e, test_workflow, variant};
@@ -48,10 +49,7 @@ fn run_to_completion(cli: Cli, invoked_as: InvokedAs) -> CommandResult {
     if let Some(level) = &cli.loglevel {
         check_log_level(level);
     }
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .worker_threads(WORKER_THREADS)
-        .enable_all()
-        .build()
+    let runtime = build_runtime(&cli.command)
         .context("cannot start")
         .map_err(|error| Exit::Unexpected.because(error))?;
 
@@ -59,6 +57,17 @@ fn run_to_completion(cli: Cli, invoked_as: InvokedAs) -> CommandResult {
     // A blocked read of standard input must not keep the process alive.
     runtime.shutdown_background();
     result
+}
+
+/// An agent or a load balancer gets a single thread: its tasks are so short that waking a second one for them would cost more than they do.
+fn build_runtime(command: &Command) -> io::Result<Runtime> {
+    if matches!(command, Command::Agent { .. }) {
+        return runtime::Builder::new_current_thread().enable_all().build();
+    }
+    runtime::Builder::new_multi_thread()
+        .worker_threads(WORKER_THREADS)
+        .enable_all()
+        .build()
 }
 
 /// Prints what clap has returned in place of a command, which is the help, the version or an error, and returns the exit code.
@@ -235,7 +244,7 @@ async fn run_agent(idle: bool, load_balancer_port: Option<u16>) -> CommandResult
     let result = match load_balancer_port {
         Some(port) => agent::run_load_balancer(port).await,
         None if idle => agent::run_init_process().await,
-        None => agent::serve(tokio::io::stdin(), tokio::io::stdout()).await,
+        None => agent::serve().await,
     };
 
     result

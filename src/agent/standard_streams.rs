@@ -1,0 +1,27 @@
+//! The agent's standard input and output.
+//!
+//! tokio's own wake another thread for each read and write, which costs more than most messages. Docker gives a process pipes, and those
+//! can be polled like sockets.
+
+use std::io;
+use std::os::fd::AsFd;
+
+use tokio::io::{Stdin, Stdout};
+use tokio::net::unix::pipe::{Receiver, Sender};
+use tokio_util::either::Either;
+
+pub(super) fn input() -> Either<Receiver, Stdin> {
+    let descriptor = io::stdin().as_fd().try_clone_to_owned();
+    match descriptor.and_then(Receiver::from_owned_fd) {
+        Ok(pipe) => Either::Left(pipe),
+        Err(_not_a_pipe) => Either::Right(tokio::io::stdin()),
+    }
+}
+
+pub(super) fn output() -> Either<Sender, Stdout> {
+    let descriptor = io::stdout().as_fd().try_clone_to_owned();
+    match descriptor.and_then(Sender::from_owned_fd) {
+        Ok(pipe) => Either::Left(pipe),
+        Err(_not_a_pipe) => Either::Right(tokio::io::stdout()),
+    }
+}
