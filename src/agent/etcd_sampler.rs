@@ -13,10 +13,12 @@ use super::protocol::{CallResult, Responder};
 use crate::event::upstream::etcd::{CallFailure, Refusal};
 use crate::event::{EtcdSample, MemberId};
 use crate::sys::clock::Stamp;
-use crate::sys::wait::timeout;
+use crate::sys::wait::{extend_by_patience, timeout};
 
 /// A sample is reported at least this often, even without a change, so that a missing sample means that the sampler has stopped.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
+/// A sample that takes this long is a sign of a busy machine.
+const SLOW_SAMPLE: Duration = Duration::from_millis(100);
 
 #[derive(Debug, Error)]
 enum ConnectError {
@@ -56,10 +58,11 @@ pub(super) async fn sample_etcd(
         } else {
             usual_interval
         };
-        let missed_samples = count_full_intervals(start.elapsed(), interval);
-        reporter.report_if_due(sample, missed_samples, responder);
+        let elapsed = start.elapsed();
+        reporter.report_if_due(sample, count_missed_samples(elapsed, interval), responder);
 
-        sleep_until(start + interval * missed_samples.saturating_add(1)).await;
+        let skipped_intervals = count_full_intervals(elapsed, interval);
+        sleep_until(start + interval * skipped_intervals.saturating_add(1)).await;
     }
 }
 
@@ -71,6 +74,11 @@ fn is_member_joining(sample: &EtcdSample) -> bool {
         .is_some_and(|status| status.is_learner);
     let mut members = sample.members.iter().flatten();
     is_learner || members.any(|member| member.is_learner || !member.has_started())
+}
+
+/// The host tells a busy machine by this number, so a long interval must not make it smaller.
+fn count_missed_samples(elapsed: Duration, interval: Duration) -> u32 {
+    count_full_intervals(elapsed, interval.min(extend_by_patience(SLOW_SAMPLE)))
 }
 
 fn count_full_intervals(elapsed: Duration, interval: Duration) -> u32 {
@@ -251,6 +259,16 @@ impl ChangeReporter {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_slow_sample_counts_as_missed_also_with_a_long_interval() {
+        let elapsed = Duration::from_millis(210);
+
+        for (interval_ms, expected) in [(50, 4), (100, 2), (250, 2)] {
+            let interval = Duration::from_millis(interval_ms);
+            assert_eq!(count_missed_samples(elapsed, interval), expected);
+        }
+    }
 
     #[test]
     fn a_slow_answer_widens_the_gap_of_the_next_list() {

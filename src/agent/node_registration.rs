@@ -1,4 +1,4 @@
-//! Reports how the kubelet registers its node: its certificate, the Node object, and when that is Ready.
+//! Reports how the kubelet registers its node: its certificate, the Node object, the `CSINode` object, and when the Node is Ready.
 
 use std::fs;
 use std::path::Path;
@@ -28,22 +28,8 @@ const WORKER_CLIENT: ApiClient<'static> = ApiClient {
     server: None,
 };
 
-/// The next thing to report.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Awaited {
-    Certificate,
-    NodeObject,
-    Readiness,
-}
-
-impl Awaited {
-    fn poll_interval(self) -> Duration {
-        match self {
-            Self::Certificate => CERTIFICATE_POLL_INTERVAL,
-            Self::NodeObject | Self::Readiness => NODE_POLL_INTERVAL,
-        }
-    }
-}
+const NODES_PATH: &str = "/api/v1/nodes";
+const CSI_NODES_PATH: &str = "/apis/storage.k8s.io/v1/csinodes";
 
 /// Notices when the kubelet gets a new client certificate.
 #[derive(Default)]
@@ -69,46 +55,67 @@ impl CertificateWatcher {
     }
 }
 
-/// Reports the three steps by which the kubelet registers its node: it gets its client certificate, the Node object exists, and the
-/// Node is Ready. Runs forever, and starts over with each new certificate.
+/// Reports the steps by which the kubelet registers its node: it gets its client certificate, the Node object exists, the `CSINode`
+/// object exists, and the Node is Ready. Runs forever, and starts over with each new certificate.
 ///
 /// `default_name` is the name of the Node object if the certificate does not tell it.
 pub(super) async fn follow_registration(default_name: &str, responder: &Responder) {
     let mut certificate = CertificateWatcher::default();
-    let mut awaited = Awaited::Certificate;
+    let mut registration = None;
 
     loop {
         if let Some(written) = certificate.detect_new() {
             responder.send_notice(Stamp::from_wall(written), Notice::KubeletCertificate);
-            awaited = Awaited::NodeObject;
+            registration = Some(Registration::default());
         }
 
-        let is_registering = awaited != Awaited::Certificate && certificate.exists();
-        if is_registering && let Some(node_json) = fetch_node_object(default_name).await {
-            awaited = report_node_object(&node_json, awaited, responder);
+        if certificate.exists()
+            && let Some(progress) = &mut registration
+        {
+            progress.report_news(default_name, responder).await;
+            registration.take_if(|progress| progress.is_ready);
         }
 
-        sleep(awaited.poll_interval()).await;
+        let interval = match registration {
+            Some(_) => NODE_POLL_INTERVAL,
+            None => CERTIFICATE_POLL_INTERVAL,
+        };
+        sleep(interval).await;
     }
 }
 
-/// Tells the host what a Node object that was just fetched shows about the kubelet's registration, and returns the next step
-/// to wait for.
-///
-/// That the object exists is only reported the first time, while `awaited` is still [`Awaited::NodeObject`].
-fn report_node_object(node_json: &str, awaited: Awaited, responder: &Responder) -> Awaited {
-    let now = Stamp::now();
-    if awaited == Awaited::NodeObject {
-        responder.send_notice(now, Notice::NodeRegistered);
-    }
+/// What has been reported since the kubelet got its certificate.
+#[derive(Default)]
+struct Registration {
+    has_node: bool,
+    has_csi_node: bool,
+    is_ready: bool,
+}
 
-    let node: Value = serde_json::from_str(node_json).unwrap_or_default();
-    if is_node_ready(&node) {
-        responder.send_notice(now, Notice::NodeReady);
-        // The registration is complete. Only a new certificate starts another one.
-        Awaited::Certificate
-    } else {
-        Awaited::Readiness
+impl Registration {
+    /// Asks the API server for this node's objects, and reports what is new.
+    async fn report_news(&mut self, default_name: &str, responder: &Responder) {
+        let Some(node) = fetch_own_object(NODES_PATH, default_name).await else {
+            return;
+        };
+        let now = Stamp::now();
+        if !self.has_node {
+            self.has_node = true;
+            responder.send_notice(now, Notice::NodeRegistered);
+        }
+
+        self.is_ready = is_node_ready(&node);
+        if !self.has_csi_node {
+            // A Node is only Ready with its CSINode.
+            self.has_csi_node = self.is_ready || has_own_csi_node(default_name).await;
+            if self.has_csi_node {
+                responder.send_notice(now, Notice::CsiNodeCreated);
+            }
+        }
+
+        if self.is_ready {
+            responder.send_notice(now, Notice::NodeReady);
+        }
     }
 }
 
@@ -119,15 +126,23 @@ fn certificate_link_modified() -> Option<SystemTime> {
     link.modified().ok()
 }
 
-/// Fetches the JSON of this node's Node object; `None` if it does not exist or cannot be read. Its name is taken from the kubelet's
-/// certificate, or else is `default_name`.
-async fn fetch_node_object(default_name: &str) -> Option<String> {
+async fn has_own_csi_node(default_name: &str) -> bool {
+    let object = fetch_own_object(CSI_NODES_PATH, default_name).await;
+    object.is_some()
+}
+
+/// Fetches the object in `collection_path` that is named after this node; `None` if it does not exist or cannot be read. The name is
+/// taken from the kubelet's certificate, or else is `default_name`.
+async fn fetch_own_object(collection_path: &str, default_name: &str) -> Option<Value> {
     let certificate = fs::read(KUBELET_CERTIFICATE).ok();
     let name = certificate.as_deref().and_then(node_name_in_certificate);
-    let path = format!("/api/v1/nodes/{}", name.as_deref().unwrap_or(default_name));
+    let path = format!(
+        "{collection_path}/{}",
+        name.as_deref().unwrap_or(default_name)
+    );
 
     match api_client().request(Method::Get, &path).await {
-        Ok(response) if response.status == 200 => Some(response.body),
+        Ok(response) if response.status == 200 => serde_json::from_str(&response.body).ok(),
         _ => None,
     }
 }

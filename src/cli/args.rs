@@ -173,27 +173,45 @@ impl RunArgs {
         }
     }
 
-    /// Each flag that changes what runs in the nodes, with its value, or with `None` if it was not given. A command that repeats
-    /// a run needs the same values.
-    pub(super) fn node_flags(&self) -> [(&'static str, Option<String>); 7] {
+    /// Each flag that changes what runs in the nodes, whether it was given or not. A command that repeats a run needs the same ones.
+    pub(super) fn node_flags(&self) -> [NodeFlag; 8] {
         let nodes = &self.nodes;
         [
-            ("--name", nodes.name.clone()),
-            ("--image", nodes.image.clone()),
-            ("--upgrade-image", self.upgrade_image.clone()),
-            ("--kubeadm", nodes.kubeadm.as_deref().map(path_text)),
-            ("--kubelet", nodes.kubelet.as_deref().map(path_text)),
-            ("--etcd", nodes.etcd.as_deref().map(path_text)),
-            (
-                "--patience",
-                nodes.patience.map(|factor| factor.to_string()),
-            ),
+            NodeFlag::with_value("--name", nodes.name.as_ref()),
+            NodeFlag::with_value("--image", nodes.image.as_ref()),
+            NodeFlag::with_value("--upgrade-image", self.upgrade_image.as_ref()),
+            NodeFlag::with_value("--kubeadm", nodes.kubeadm.as_deref().map(Path::display)),
+            NodeFlag::with_value("--kubelet", nodes.kubelet.as_deref().map(Path::display)),
+            NodeFlag::with_value("--etcd", nodes.etcd.as_deref().map(Path::display)),
+            NodeFlag::with_value("--patience", nodes.patience),
+            NodeFlag::switch("--fast", nodes.fast),
         ]
     }
 }
 
-fn path_text(path: &Path) -> String {
-    path.display().to_string()
+/// A flag that changes what runs in the nodes.
+pub(super) struct NodeFlag {
+    pub(super) name: &'static str,
+    pub(super) is_given: bool,
+    pub(super) value: Option<String>,
+}
+
+impl NodeFlag {
+    fn with_value(name: &'static str, value: Option<impl ToString>) -> Self {
+        Self {
+            name,
+            is_given: value.is_some(),
+            value: value.map(|value| value.to_string()),
+        }
+    }
+
+    fn switch(name: &'static str, is_given: bool) -> Self {
+        Self {
+            name,
+            is_given,
+            value: None,
+        }
+    }
 }
 
 /// What an inconclusive result counts as.
@@ -266,6 +284,9 @@ pub(super) struct NodeArgs {
     /// Use this etcd in all nodes
     #[arg(long, value_name = "PATH")]
     pub(super) etcd: Option<PathBuf>,
+    /// Shorten the waits around kubeadm's joins; leaves RSA keys and the kubelet's own retries untested
+    #[arg(long)]
+    pub(super) fast: bool,
     /// On a slow machine, multiply all time limits by N, also those of kubeadm and etcd
     #[arg(long, value_name = "N", value_parser = parse_patience)]
     pub(super) patience: Option<u32>,

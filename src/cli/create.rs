@@ -152,6 +152,7 @@ impl CreateArgs {
             workers: self.worker_nodes,
             load_balancer,
             versions: self.node_version.clone(),
+            fast: self.nodes.fast,
             ..ClusterSpec::default()
         }
     }
@@ -186,6 +187,11 @@ fn plan_cluster(args: &CreateArgs) -> Result<Plan, Failure> {
     if args.external_etcd && !args.nodes_only {
         return Err(Exit::BadCommandLine.because(anyhow!(
             "--external-etcd requires --nodes-only; then run `joinder do kubeadm-init`"
+        )));
+    }
+    if args.nodes.fast && args.nodes_only {
+        return Err(Exit::BadCommandLine.because(anyhow!(
+            "--fast changes how kubeadm is run, but this command only creates the nodes; leave it out"
         )));
     }
 
@@ -230,7 +236,11 @@ fn plan_topology(args: &CreateArgs, spec: &ClusterSpec) -> Result<Topology, Fail
 /// The tasks that create the cluster: create the nodes and, unless `--nodes-only` is set, init, join, and wait until all are
 /// Ready.
 fn plan_tasks(args: &CreateArgs, node_count: usize) -> Vec<Task> {
-    let mut tasks = vec![Task::new("create", Step::Create(Create {}))];
+    let mut tasks = Vec::new();
+    // In a fast cluster `init` creates the nodes, most of them while kubeadm runs.
+    if !args.nodes.fast {
+        tasks.push(Task::new("create", Step::Create(Create {})));
+    }
     if !args.nodes_only {
         tasks.push(Task::new("init", Step::Init(Init {})));
         if node_count > 1 {

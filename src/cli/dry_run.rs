@@ -3,6 +3,7 @@
 use std::fmt::Write;
 
 use crate::cluster::Topology;
+use crate::event::FAST_MODE_SUMMARY;
 use crate::image::default_versions;
 use crate::plan::{Language, Plan, Task};
 use crate::runner::NodeOptions;
@@ -62,6 +63,9 @@ fn write_cluster(plan: &Plan, nodes: &NodeOptions, text: &mut String) {
     }
     let _ = writeln!(text, "  nodes: {}", container_names(&plan.topology));
 
+    if plan.cluster.fast {
+        let _ = writeln!(text, "  fast: {FAST_MODE_SUMMARY}");
+    }
     if let Some(etcd) = &plan.topology.etcd_only {
         for (flag, value) in &etcd.args {
             let _ = writeln!(text, "  etcd --{flag}={value}");

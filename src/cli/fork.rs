@@ -17,6 +17,7 @@ use crate::cluster::node::FileOverrides;
 use crate::cluster::{self, CreateOptions, ForkPlan, SavedCluster};
 use crate::engine::ContainerEngine;
 use crate::engine::label::{self, Lifetime};
+use crate::image::ImageProvider;
 use crate::runner::REMOVAL_TIMEOUT;
 use crate::state::Bus;
 use crate::sys::clock::{Stamp, human_duration};
@@ -104,6 +105,8 @@ pub(super) async fn fork(args: &ForkArgs, invoked_as: InvokedAs) -> CommandResul
     let started = Stamp::now();
     let signals = Signals::listen();
     let runtime = signals.connect_runtime().await?;
+    let provider = ImageProvider::new(runtime.as_ref(), &signals.stop, &stderr::print)?;
+    saved.restore_node_image(&provider).await?;
     let ForkPlan { topology, images } = saved.plan_fork(runtime.as_ref()).await?;
     doctor::preflight(runtime.as_ref(), &topology).await?;
 

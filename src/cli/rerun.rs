@@ -57,9 +57,9 @@ fn is_planned_with_earlier_case(case: &FailedCase, earlier_cases: &[FailedCase])
 /// The record has the flags only as part of that command, so its text is searched.
 fn warn_of_missing_flags(earlier_command: &str, args: &RunArgs) {
     let mut missing = Vec::new();
-    for (flag, value) in args.node_flags() {
-        if value.is_none() && earlier_command.split(' ').any(|word| word == flag) {
-            missing.push(flag);
+    for flag in args.node_flags() {
+        if !flag.is_given && earlier_command.split(' ').any(|word| word == flag.name) {
+            missing.push(flag.name);
         }
     }
     if missing.is_empty() {

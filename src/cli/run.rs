@@ -59,6 +59,9 @@ pub(super) async fn run(args: &RunArgs, style: OutputStyle) -> CommandResult {
         stderr::print(&explain_empty_selection(args));
         return Ok(Exit::Passed);
     }
+    if args.nodes.fast {
+        warn_of_files_that_cannot_be_fast(&plans);
+    }
     if args.dry_run {
         return print_dry_run(&plans, &options.nodes, style);
     }
@@ -79,6 +82,7 @@ fn run_options(args: &RunArgs, style: OutputStyle, run_id: &str) -> RunOptions {
     RunOptions {
         plan_options: PlanOptions {
             cluster_name: args.nodes.name.clone(),
+            fast: args.nodes.fast,
             cases: args.select.cases.clone(),
             artifacts: artifacts_for_templates(args, style, run_id),
             ..base_plan_options(&args.vars.vars)
@@ -141,6 +145,20 @@ fn load_cases(args: &RunArgs, request: &PlanOptions) -> Result<Vec<SeededCase>, 
         .into_iter()
         .map(|plan| SeededCase::new(plan, seed))
         .collect())
+}
+
+fn warn_of_files_that_cannot_be_fast(plans: &[&Plan]) {
+    let mut warned_files = BTreeSet::new();
+    for plan in plans {
+        if plan.cluster.fast || !warned_files.insert(&plan.file) {
+            continue;
+        }
+        let reason = match plan.language {
+            Language::V1 { .. } => "it is in kinder's language, and only runs commands",
+            Language::V2 => "its cluster is etcd alone",
+        };
+        stderr::warn(format!("--fast changes nothing in {}: {reason}", plan.file));
+    }
 }
 
 /// Says why there is no case to run. Only `--rerun-failed` and `--partition` can cause that.
@@ -321,9 +339,10 @@ fn joinder_repeat_command(args: &RunArgs, case: &ScheduledCase) -> String {
     if case.rounds > 1 || plan.uses_round_seed() {
         words.extend(["--seed".to_owned(), case.seed.to_string()]);
     }
-    for (flag, value) in args.node_flags() {
-        if let Some(value) = value {
-            words.extend([flag.to_owned(), value]);
+    for flag in args.node_flags() {
+        if flag.is_given {
+            words.push(flag.name.to_owned());
+            words.extend(flag.value);
         }
     }
 

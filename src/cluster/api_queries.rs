@@ -178,6 +178,11 @@ impl Cluster {
     }
 }
 
+/// Whether the API server on this node has loaded the tokens and roles with which it admits a kubelet. It is ready a second or two later.
+pub(crate) async fn has_api_server_loaded_objects(node: &Node) -> bool {
+    get_body(node, "/readyz/informer-sync").await.is_ok()
+}
+
 /// Sends a GET request to the API server on this node, and returns the body if the status is 200.
 async fn get_body(node: &Node, path: &str) -> Result<String, ApiRequestError> {
     match send_get(node, path).await? {

@@ -9,6 +9,8 @@ use crate::event::UsedImage;
 pub struct ClusterImages {
     /// The node image's name.
     pub node: String,
+    /// Its copy with unpacked images, of which the nodes are made if there is one.
+    pub unpacked_node: Option<String>,
     /// Whether it or the image of an upgrade is the user's own build, and not the image of a release.
     pub is_custom_build: bool,
     /// What the record says of it.
@@ -27,6 +29,13 @@ pub struct ClusterImages {
     pub upgrades: BTreeMap<UpgradeVersions, Self>,
     /// The node image with Cluster API's managers.
     pub management: Option<Box<Self>>,
+}
+
+impl ClusterImages {
+    /// The image from which the containers of nodes are created.
+    pub(super) fn for_nodes(&self) -> &str {
+        self.unpacked_node.as_ref().unwrap_or(&self.node)
+    }
 }
 
 /// The versions that an upgrade step asks for, as the workflow writes them.

@@ -1,4 +1,4 @@
-//! Creates a cluster. [`create`] lists the actions in their order.
+//! Creates a cluster. [`create_with_nodes`] lists the actions in their order.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use super::node::{self, Node, NodeError, path};
 use super::pod_subnet::PodRanges;
 use super::provision::{Provisioner, join_nodes};
 use super::running::{ApiEndpoint, Cluster, Secrets, etcd_tag};
-use super::topology::Topology;
+use super::topology::{PlannedNode, Topology};
 use super::{etcd_only, network, skew};
 use crate::agent::pki::{Authority, PkiError};
 use crate::engine::api::Subnet;
@@ -27,6 +27,56 @@ pub(crate) async fn create(options: &CreateOptions<'_>) -> Result<Cluster, Creat
     let topology = options.topology;
     let began = Stamp::now();
 
+    let cluster = create_with_nodes(options, &topology.nodes).await?;
+    options
+        .events
+        .publish_operation(Operation::CreateNodes, &topology.name, began);
+    Ok(cluster)
+}
+
+/// A cluster whose first node can be used already, and whose other nodes are still to be created.
+pub(crate) struct PartialCluster {
+    pub(crate) cluster: Cluster,
+    began: Stamp,
+}
+
+impl PartialCluster {
+    /// As [`create`], but of the nodes only the first is created.
+    pub(crate) async fn create(options: &CreateOptions<'_>) -> Result<Self, CreateError> {
+        let began = Stamp::now();
+        let cluster = create_with_nodes(options, &options.topology.nodes[..1]).await?;
+        Ok(Self { cluster, began })
+    }
+
+    /// Creates the other nodes, and returns the complete cluster.
+    ///
+    /// # Errors
+    /// As [`create`].
+    pub(crate) async fn complete(
+        &self,
+        options: &CreateOptions<'_>,
+    ) -> Result<Cluster, CreateError> {
+        let topology = options.topology;
+        let mut cluster = self.cluster.clone();
+
+        let provisioner = Provisioner::new(options, cluster.subnet(), &self.cluster.pod_ranges);
+        let other_nodes = provisioner.create_nodes(&topology.nodes[1..]).await?;
+        cluster.nodes.extend(other_nodes);
+
+        options
+            .events
+            .publish_operation(Operation::CreateNodes, &topology.name, self.began);
+        Ok(cluster)
+    }
+}
+
+/// Creates a cluster with these of its planned `nodes`. They get routes to the pods of all planned ones.
+async fn create_with_nodes(
+    options: &CreateOptions<'_>,
+    nodes: &[PlannedNode],
+) -> Result<Cluster, CreateError> {
+    let topology = options.topology;
+
     check_names_are_free(topology, options.engine.as_ref()).await?;
     check_agent_can_run(options).await?;
 
@@ -38,11 +88,8 @@ pub(crate) async fn create(options: &CreateOptions<'_>) -> Result<Cluster, Creat
 
     let provisioner =
         Provisioner::new(options, subnet, &pod_ranges).with_etcd_authority(etcd_authority);
-    let containers = create_containers(topology, &provisioner).await?;
+    let containers = create_containers(nodes, &provisioner).await?;
     let kubernetes = find_kubernetes_version(options, &containers.nodes[0]).await?;
-    options
-        .events
-        .publish_operation(Operation::CreateNodes, &topology.name, began);
 
     Ok(assemble_cluster(
         options, containers, kubernetes, secrets, pod_ranges,
@@ -136,15 +183,15 @@ struct Containers {
 
 /// Creates the nodes and, if the topology has them, the load balancer and the external etcd, all in parallel.
 async fn create_containers(
-    topology: &Topology,
+    planned_nodes: &[PlannedNode],
     provisioner: &Provisioner<'_>,
 ) -> Result<Containers, CreateError> {
-    let node_count = topology.nodes.len();
+    let node_count = planned_nodes.len();
     let host_ports = free_ports(node_count + 1).await?;
     let node_ports = &host_ports[..node_count];
     let load_balancer_port = host_ports[node_count];
 
-    let node_tasks = provisioner.spawn_nodes(&topology.nodes, node_ports)?;
+    let node_tasks = provisioner.spawn_nodes(planned_nodes, node_ports)?;
     let (load_balancer_result, external_etcd_result, nodes_result) = tokio::join!(
         provisioner.create_load_balancer_if_planned(load_balancer_port),
         provisioner.create_external_etcd_if_planned(),

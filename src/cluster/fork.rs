@@ -26,6 +26,7 @@ use crate::agent::AgentError;
 use crate::engine::api::Subnet;
 use crate::engine::{Container, ContainerEngine, EngineError, Image, label};
 use crate::image::lookup::local_images;
+use crate::image::{ImageError, ImageProvider};
 use crate::sys::clock::Stamp;
 use crate::sys::file::open_regular;
 use crate::sys::input;
@@ -53,6 +54,9 @@ pub struct SavedCluster {
     pub time: Timestamp,
     image: String,
     image_id: String,
+    /// If `image` is the unpacked copy of a node image, the id of that one. The copy can be made from it again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    unpacked_from: Option<String>,
     network: Ipv4Addr,
     load_balancer: bool,
     nodes: Vec<SavedNode>,
@@ -140,6 +144,11 @@ pub enum ForkError {
          hint: `docker load` it if you have a copy. An image that was built again does not work: create and save the cluster again"
     )]
     ImageMissing { image: String, id: String },
+    #[error(
+        "the node image {image} is missing\n\
+         hint: the version of joinder that saved the cluster makes it again from the image with the id {original_id}; pull or load that one"
+    )]
+    UnpackedImageMissing { image: String, original_id: String },
     #[error("cannot read the time in a node: {0}")]
     NodeTime(jiff::Error),
     /// A file of the saved cluster cannot be used.
@@ -216,6 +225,7 @@ impl SavedCluster {
             kubernetes: cluster.kubernetes.clone(),
             time: saved_at,
             image: local_images::image_reference(&image).to_owned(),
+            unpacked_from: image.labels.get(label::UNPACKED_FROM).cloned(),
             image_id: image.id,
             network: network_address,
             load_balancer: cluster.load_balancer.is_some(),
@@ -296,6 +306,33 @@ impl SavedCluster {
         Ok(saved)
     }
 
+    /// Makes the unpacked copy of the node image again, if the cluster was created from one and the engine only has the original.
+    pub(crate) async fn restore_node_image(
+        &self,
+        provider: &ImageProvider<'_>,
+    ) -> Result<(), ImageError> {
+        let is_missing = self.find_node_image(provider.engine).await.is_err();
+        if is_missing && let Some(original_id) = &self.unpacked_from {
+            provider.unpacked_node_image(original_id).await?;
+        }
+        Ok(())
+    }
+
+    /// Finds the node image by its id. An unpacked copy gets another id each time it is made, but its name stands for its contents.
+    async fn find_node_image(&self, engine: &dyn ContainerEngine) -> Result<Image> {
+        if let Some(image) = engine.inspect_image(&self.image_id).await? {
+            return Ok(image);
+        }
+
+        let image = self.image.clone();
+        let Some(original_id) = self.unpacked_from.clone() else {
+            let id = self.image_id.clone();
+            return Err(ForkError::ImageMissing { image, id });
+        };
+        let copy = engine.inspect_image(&image).await?;
+        copy.ok_or(ForkError::UnpackedImageMissing { image, original_id })
+    }
+
     /// Plans a fork: a new cluster that starts from the saved files. Its certificates and etcd's member list contain names and addresses,
     /// so it needs the same ones as the saved cluster, and the same node image.
     ///
@@ -305,12 +342,7 @@ impl SavedCluster {
         let subnet = Subnet::containing(self.network);
         self.check_name_is_free(engine).await?;
         self.check_network_is_free(subnet, engine).await?;
-        let Some(image) = engine.inspect_image(&self.image_id).await? else {
-            return Err(ForkError::ImageMissing {
-                image: self.image.clone(),
-                id: self.image_id.clone(),
-            });
-        };
+        let image = self.find_node_image(engine).await?;
 
         let topology = Topology {
             name: self.name.clone(),

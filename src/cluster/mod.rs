@@ -42,11 +42,11 @@ mod tracker;
 mod unfreeze;
 mod workload_status;
 
-pub(crate) use api_queries::ApiError;
+pub(crate) use api_queries::{ApiError, has_api_server_loaded_objects};
 pub use cluster_images::ClusterImages;
 pub(crate) use cluster_images::UpgradeVersions;
 pub(crate) use control_plane_inspection::NewControlPlane;
-pub(crate) use create::create;
+pub(crate) use create::{PartialCluster, create};
 pub(crate) use create_error::CreateError;
 pub(crate) use create_options::CreateOptions;
 pub(crate) use etcd_only::peer_url;

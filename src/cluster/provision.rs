@@ -9,7 +9,7 @@ use tokio::task::JoinSet;
 use super::create_error::CreateError;
 use super::create_options::CreateOptions;
 use super::etcd_only;
-use super::host_port::HostPort;
+use super::host_port::{HostPort, free_ports};
 use super::inventory::{EXTERNAL_ETCD_ROLE, LOAD_BALANCER_ROLE, external_etcd_url};
 use super::load_balancer::LoadBalancer;
 use super::node::{Node, NodeError, NodePlan, Role, path};
@@ -97,6 +97,16 @@ impl<'a> Provisioner<'a> {
         Ok(tasks)
     }
 
+    /// Creates these nodes in parallel, each with a free port on the host.
+    pub(super) async fn create_nodes(
+        &self,
+        nodes: &[PlannedNode],
+    ) -> Result<Vec<Arc<Node>>, CreateError> {
+        let host_ports = free_ports(nodes.len()).await?;
+        let started = join_nodes(self.spawn_nodes(nodes, &host_ports)?).await?;
+        Ok(started.into_iter().map(|started| started.node).collect())
+    }
+
     pub(super) async fn create_node(
         &self,
         node: &PlannedNode,
@@ -171,7 +181,7 @@ impl<'a> Provisioner<'a> {
 
         ContainerSpec {
             name: node.name.clone(),
-            image: self.options.images.node.clone(),
+            image: self.options.images.for_nodes().to_owned(),
             labels,
             // tells systemd that it runs in a container
             env: vec!["container=docker".into()],

@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use super::create_error::CreateError;
 use super::create_options::CreateOptions;
-use super::host_port::{free_port, free_ports};
+use super::host_port::free_port;
 use super::node::{Node, Role, path};
 use super::pod_subnet::{PodRanges, PodSubnet};
-use super::provision::{Provisioner, StartedNode, join_nodes};
+use super::provision::{Provisioner, StartedNode};
 use super::running::{Cluster, Secrets, etcd_tag};
 use super::skew;
 use super::topology::{KubeadmSettings, PlannedNode, Topology};
@@ -29,15 +29,10 @@ impl Cluster {
             .topology
             .pod_ranges(Some(subnet), &self.pod_ranges)?;
         let provisioner = Provisioner::new(options, subnet, &pod_ranges);
-
-        let host_ports = free_ports(new_nodes.len()).await?;
-        let tasks = provisioner.spawn_nodes(new_nodes, &host_ports)?;
-        let started_nodes = join_nodes(tasks).await?;
+        let created_nodes = provisioner.create_nodes(new_nodes).await?;
 
         let mut cluster = self.clone();
-        cluster
-            .nodes
-            .extend(started_nodes.into_iter().map(|started| started.node));
+        cluster.nodes.extend(created_nodes);
         cluster.nodes.sort_by_key(|node| node.index);
         cluster.skew.extend(skew::versions_by_node(new_nodes));
 

@@ -73,6 +73,8 @@ pub struct KubeadmSettings {
     /// Timeout for discovery; default: kubeadm's five minutes.
     pub discovery: Option<Duration>,
     pub etcd_args: Vec<Flag>,
+    /// Whether the waits around kubeadm are shortened: `fast` in a workflow.
+    pub is_fast: bool,
 }
 
 impl KubeadmSettings {
@@ -83,6 +85,7 @@ impl KubeadmSettings {
             tls_bootstrap: timeouts.tls_bootstrap.map(|timeout| timeout.0),
             discovery: timeouts.discovery.map(|timeout| timeout.0),
             etcd_args: etcd_flags::from_spec(spec, patience_factor()),
+            is_fast: spec.fast,
         }
     }
 }

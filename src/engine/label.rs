@@ -31,6 +31,8 @@ pub const ETCD: &str = "io.joinder.etcd";
 pub const IMAGE: &str = "io.joinder.image";
 /// Digest of the plan from which an image was built.
 pub const PLAN: &str = "io.joinder.plan";
+/// The id of the node image of which this one is the unpacked copy.
+pub const UNPACKED_FROM: &str = "io.joinder.unpacked-from";
 /// A random id for each variant of a node image, used to find what a failed build left behind.
 pub const VARIANT: &str = "io.joinder.variant";
 

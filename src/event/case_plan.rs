@@ -5,6 +5,10 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+/// What a fast cluster does differently, for reports.
+pub(crate) const FAST_MODE_SUMMARY: &str =
+    "shorter waits around kubeadm, which may leave RSA keys and the kubelet's retries untested";
+
 /// Facts about a case that verdicts need, in addition to the descriptions of its tasks.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CasePlan {
@@ -15,6 +19,9 @@ pub struct CasePlan {
     /// What the time limits were multiplied with (`--patience`); 0 in format 3, which has no such factor.
     #[serde(default)]
     pub patience: u32,
+    /// Whether the cluster is fast, by `--fast` or by its workflow.
+    #[serde(rename = "fast", default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_fast: bool,
     /// Programs that the user provided instead of those in the image: `kubeadm`, `kubelet`, `etcd`.
     #[serde(rename = "replaced")]
     pub replaced_programs: Vec<String>,

@@ -21,6 +21,7 @@ pub mod write_ids;
 
 pub use call::{CallKind, CallOutcome, ClientCall, FinalRead};
 pub use case_plan::CasePlan;
+pub(crate) use case_plan::FAST_MODE_SUMMARY;
 pub(crate) use case_plan::{TaskPlan, UsedImage};
 pub use check_id::{CheckId, ExpectationKey};
 pub use evidence::Evidence;

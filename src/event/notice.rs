@@ -26,6 +26,8 @@ pub enum Notice {
     KubeletCertificate,
     /// The Node object exists.
     NodeRegistered,
+    /// The node's `CSINode` object exists, without which the kubelet does not report Ready.
+    CsiNodeCreated,
     NodeReady,
     /// etcd's manifest was written.
     InitialCluster {

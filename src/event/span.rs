@@ -26,9 +26,18 @@ string_enum! {
         ApiServerRestarts = "api-server-restarts",
         /// kubeadm waits for the kubelet's certificate and the Node object that it registers.
         KubeletCertificate = "kubelet-certificate",
-        /// From the Node object's creation until it is Ready.
+        /// The Node object exists, but the kubelet pauses before it tries again to create its `CSINode`.
+        CsiNodeBackoff = "csinode-backoff",
+        /// From the Node object's creation until it is Ready, without the pause for the `CSINode`.
         WaitForNodeReady = "readiness-floor",
         /// The remaining time.
         Rest = "rest",
+    }
+}
+
+impl SpanKind {
+    /// Whether a limit on `other` includes the time of this part. One on the wait for Ready includes the pause for the `CSINode`.
+    pub(crate) fn counts_as(self, other: Self) -> bool {
+        self == other || (self == Self::CsiNodeBackoff && other == Self::WaitForNodeReady)
     }
 }

@@ -92,7 +92,7 @@ pub(super) fn sum_spans(context: &JudgeContext<'_>, node: &str, kind: SpanKind) 
         if span.kind == SpanKind::Join {
             is_complete = true;
         }
-        if span.kind == kind {
+        if span.kind.counts_as(kind) {
             sum.took += span.duration;
             sum.evidence.push(*seq);
         }

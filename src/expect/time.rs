@@ -41,7 +41,8 @@ use crate::workflow::{Bounds, DurationSpec, When};
 /// - `etcd-publish`: until it serves clients.
 /// - `api-server-restarts`: restarts of the API server that should sign the kubelet's certificate.
 /// - `kubelet-certificate`: until the kubelet has its certificate and the Node object exists.
-/// - `readiness-floor`: until the Node object is Ready.
+/// - `csinode-backoff`: the Node object exists, but the kubelet pauses before it creates the `CSINode` object.
+/// - `readiness-floor`: until the Node object is Ready. A limit on it includes `csinode-backoff`.
 /// - `rest`: everything else.
 ///
 /// `node` and `span` are for tasks with `join`, `scale` or `group`; joinder waits up to 2 minutes until the nodes are Ready. Inconclusive

@@ -30,6 +30,8 @@ pub(super) const ETCD_REPOSITORY: &str = "joinder/etcd";
 pub(super) const RELEASE_REPOSITORY: &str = "joinder/release";
 /// For images of etcd without Kubernetes that are derived from published ones.
 pub(super) const RELEASE_ETCD_REPOSITORY: &str = "joinder/release-etcd";
+/// For copies of node images like kind's in which the components' images are unpacked.
+pub(super) const UNPACKED_REPOSITORY: &str = "joinder/unpacked";
 /// For node images with Cluster API's managers.
 pub(super) const CLUSTER_API_REPOSITORY: &str = "joinder/cluster-api";
 

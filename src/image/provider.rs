@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use super::build::cache::cache_key;
 use super::build::derived_images::{EtcdSource, NodeRecipe};
+use super::build::unpacked_image::{build_unpacked_image, has_packed_images, unpacked_image_name};
 use super::build::variant::prepare_work_dir;
 use super::build::variant_files::VariantFiles;
 use super::build::{BinarySource, NodeImagePlan, from_plan};
@@ -185,6 +186,37 @@ impl<'a> ImageProvider<'a> {
             // The build fails if the node image does not contain etcd because its nodes pull it. Use another source then.
             Err(ImageError::Engine { .. }) => self.exact_etcd_image(&etcd).await,
             result => result,
+        }
+    }
+
+    /// Returns the name of a copy of a node image whose nodes start faster, and makes it if the engine lacks it. `None` if the image
+    /// needs no such copy, or after a warning if it cannot be made: nodes work without it.
+    pub(crate) async fn unpacked_node_image(
+        &self,
+        node_image: &str,
+    ) -> Result<Option<String>, ImageError> {
+        let image = find_image(self.engine, node_image).await?;
+        let Some(base) = image.filter(has_packed_images) else {
+            return Ok(None);
+        };
+
+        let name = unpacked_image_name(&base);
+        let unpack = async |work_dir: &Path| {
+            self.report(&format!(
+                "{name}: unpacking the images in {node_image} once, so that nodes start faster"
+            ));
+            build_unpacked_image(self.session(), &base, &name, work_dir).await
+        };
+
+        match self.derive_once(&name, unpack).await {
+            Ok(_image) => Ok(Some(name)),
+            Err(error) if self.stop.soft.is_cancelled() => Err(error),
+            Err(error) => {
+                self.report(&format!(
+                    "warning: each node unpacks its own images: {error}"
+                ));
+                Ok(None)
+            }
         }
     }
 

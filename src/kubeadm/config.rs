@@ -101,6 +101,11 @@ fn cluster_configuration(cluster_settings: &ClusterSettings, rules: &VersionRule
         "apiServer": {"certSANs": ["localhost", "127.0.0.1"]},
     });
 
+    // RSA keys take kubeadm about 3 s in each node. The setting came with v1beta4.
+    if cluster_settings.from_workflow.is_fast && rules.uses_v1beta4() {
+        cluster["encryptionAlgorithm"] = json!("ECDSA-P256");
+    }
+
     let lease_flags = lease_flags(cluster_settings);
     // joinder assigns the nodes' pod ranges itself
     let mut controller_manager_flags = vec![(ALLOCATE_NODE_CIDRS.to_owned(), "false".to_owned())];
@@ -449,6 +454,7 @@ mod tests {
             discovery: Some(Duration::from_mins(1)),
             tls_bootstrap: None,
             etcd_args: vec![("max-learners".into(), "3".into())],
+            is_fast: false,
         };
         let cluster_settings = ClusterSettings {
             from_workflow: settings,

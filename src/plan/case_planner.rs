@@ -49,12 +49,26 @@ pub struct Workflow {
     pub tasks: Vec<Task>,
 }
 
+impl Workflow {
+    /// Makes a cluster with Kubernetes fast if the command line asks for it, and gives a fast cluster its lighter load.
+    fn apply_fast_mode(&mut self, is_flag_set: bool) {
+        let has_kubernetes = self.cluster.etcd.members.is_none();
+        self.cluster.fast |= is_flag_set && has_kubernetes;
+
+        if self.cluster.fast {
+            self.load.lower_default_rate();
+        }
+    }
+}
+
 /// The name of a case, and inputs that are not in its YAML.
 pub(super) struct CaseInputs<'a> {
     pub(super) file: &'a std::path::Path,
     pub(super) matrix_values: &'a [(String, String)],
     /// Replaces the name in the file.
     pub(super) cluster_name: Option<&'a str>,
+    /// Whether the command line asks for a fast cluster.
+    pub(super) fast: bool,
     /// The file's environment for `cmd` tasks.
     pub(super) env: Vec<(String, String)>,
     /// False if an error has removed something from the tree that the tasks could need.
@@ -94,6 +108,7 @@ pub(super) fn plan_case(
     let decoded = decode::<Workflow>(root, problems);
     let mut workflow = decoded.value.ok_or(NoPlan::Unreadable)?;
     let mut findings = Findings::new(root, problems);
+    workflow.apply_fast_mode(inputs.fast);
 
     let topology = plan_topology(&workflow.cluster, inputs.cluster_name, &mut findings);
     check_cluster_texts(&workflow.cluster, &mut findings);

@@ -26,6 +26,7 @@ fn check_has_no_kubernetes_settings(
         ("versions", !spec.versions.is_empty()),
         ("kubeadm", spec.kubeadm.is_some()),
         ("timeouts", spec.timeouts != Timeouts::default()),
+        ("fast", spec.fast),
     ];
 
     for (key, is_set) in settings {

@@ -25,6 +25,8 @@ const TOO_LARGE_HELP: &str = "split the file, or select fewer cases with --case 
 pub struct PlanOptions {
     /// Replaces the cluster's name.
     pub cluster_name: Option<String>,
+    /// `--fast`: as if each cluster with Kubernetes had `fast: true`.
+    pub fast: bool,
     /// `--var`: these override the matrix and the file's vars.
     pub vars: Vec<(String, String)>,
     /// `--case`: plan only these; empty: all.
@@ -341,6 +343,7 @@ impl MatrixPlanner<'_> {
             file: self.path,
             matrix_values,
             cluster_name: self.options.cluster_name.as_deref(),
+            fast: self.options.fast,
             env: self.env_of_file(values),
             is_tree_complete,
         };

@@ -196,8 +196,8 @@ impl Candidates {
     fn most_frequent_contents(&self, side: Side, rounds: &[LedgerEntry]) -> Option<ImageContents> {
         let mut counts: BTreeMap<ImageContents, usize> = BTreeMap::new();
         for round in rounds {
-            // A round in which a program or a configuration was replaced never counts.
-            if !round.customizations.is_empty() {
+            // A round in which a program or a configuration was replaced never counts, nor does a fast one.
+            if round.is_fast || !round.customizations.is_empty() {
                 continue;
             }
             for image in images_of_round(round) {
@@ -217,6 +217,9 @@ impl Candidates {
     /// If a recorded round ran with something other than the two compared versions, names that, in words that complete the
     /// sentence "it ran with …". `None` if the round belongs to the comparison.
     fn describe_unrelated_setup(&self, round: &LedgerEntry) -> Option<String> {
+        if round.is_fast {
+            return Some("--fast".to_owned());
+        }
         if !round.customizations.is_empty() {
             return Some(format!("custom {}", round.customizations.join(" and ")));
         }

@@ -9,7 +9,8 @@ use std::time::Duration;
 use super::case_queries::task_verdicts;
 use super::optional_text::prefix_unless_empty;
 use crate::event::{
-    Event, EventRecord, FaultStatus, INVARIANTS_TASK, Judgement, MemberMilestone, Verdict,
+    Event, EventRecord, FAST_MODE_SUMMARY, FaultStatus, INVARIANTS_TASK, Judgement,
+    MemberMilestone, Verdict,
 };
 use crate::record::{EVENTS_FILE, RecordError, read_events};
 use crate::state::{Case, CaseStatus, RunState};
@@ -414,7 +415,12 @@ impl Failure<'_> {
             Some(info) => info.engine.as_str(),
             None => "",
         };
-        format!("{versions}{custom}. Each node is a container in {engine}.")
+        let fast = if self.case.is_fast {
+            format!(" The cluster was set up in joinder's fast mode: {FAST_MODE_SUMMARY}.")
+        } else {
+            String::new()
+        };
+        format!("{versions}{custom}. Each node is a container in {engine}.{fast}")
     }
 
     /// Escapes text for Markdown, and removes the cluster's name from the names of nodes in it.

@@ -135,7 +135,7 @@ impl ContextBuilder<'_> {
 
         let show_progress = |text: &str| self.frontend.show_message(text);
         let provider = ImageProvider::new(runtime, self.stop, &show_progress)?;
-        let images = provide_images(plan, self.nodes, &provider).await?;
+        let mut images = provide_images(plan, self.nodes, &provider).await?;
 
         if let Some(kubernetes) = &images.kubernetes
             && let Err(reason) = plan.check_supported_by(kubernetes, images.etcd.as_deref())
@@ -145,6 +145,12 @@ impl ContextBuilder<'_> {
                 image: images.node,
                 reason: Box::new(reason),
             });
+        }
+
+        // kinder's workflows build a new image for each cluster, so a copy would never be used again.
+        let is_for_kinder = plan.topology.kinder.add_kind_labels;
+        if !plan.topology.is_etcd_only() && !is_for_kinder {
+            images.unpacked_node = provider.unpacked_node_image(&images.node).await?;
         }
         Ok(images)
     }

@@ -118,6 +118,7 @@ fn plan_for_record(plan: &Plan, images: &ClusterImages, nodes: &NodeOptions) -> 
         max_learners: plan.topology.max_learners(),
         // `--patience` multiplies all time limits by this factor.
         patience: patience_factor(),
+        is_fast: plan.cluster.fast,
         replaced_programs: replaced_programs.collect(),
         has_custom_image: images.is_custom_build,
         node_image: images.used.clone().map(Box::new),

@@ -91,6 +91,7 @@ fn plan_again(recorded: &CasePlan, file: &Path) -> Result<Option<Plan>, Problems
 
     let options = PlanOptions {
         cluster_name: Some(recorded.cluster.clone()),
+        fast: recorded.is_fast,
         ..PlanOptions::default()
     };
     let loaded = plan_text(file, &recorded.workflow_text(), &options, None)?;

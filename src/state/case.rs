@@ -51,6 +51,8 @@ pub struct Case {
     pub upgrade_image: Option<UsedImage>,
     /// Programs that the user provided instead of the image's, and the time limits if `--patience` extended them.
     pub customizations: Vec<String>,
+    /// Whether the waits around kubeadm were shortened (`--fast`).
+    pub is_fast: bool,
     /// Variables set on the command line.
     pub vars: Vec<(String, String)>,
 
@@ -150,6 +152,7 @@ impl Case {
             node_image: plan.node_image.map(|image| *image),
             upgrade_image: plan.upgrade_image.map(|image| *image),
             customizations,
+            is_fast: plan.is_fast,
             vars,
             is_old_record,
             began: entry.time,

@@ -10,6 +10,8 @@ use crate::sys::time_range::TimeRange;
 const MIN_GAP: Duration = Duration::from_millis(250);
 /// Assumed until enough calls were made: readers make two calls a second by default.
 const DEFAULT_CALL_INTERVAL: Duration = Duration::from_millis(500);
+/// Until then, a gap must be clearly longer than the interval of the slowest clients, which make one call a second.
+const MIN_EARLY_GAP: Duration = Duration::from_millis(1_250);
 /// With fewer calls, their average interval says too little.
 const MIN_CALLS_FOR_AVERAGE: u64 = 4;
 
@@ -108,7 +110,12 @@ impl ClientStats {
         self.longest_gap_ns = self.longest_gap_ns.max(to_nanos(gap));
         self.last_success = Some(call.ended);
 
-        let is_unusual = gap >= MIN_GAP && gap >= self.longest_normal_pause(call.began);
+        let min_gap = if self.call_count < MIN_CALLS_FOR_AVERAGE {
+            MIN_EARLY_GAP
+        } else {
+            MIN_GAP
+        };
+        let is_unusual = gap >= min_gap && gap >= self.longest_normal_pause(call.began);
         if is_unusual && self.gaps.len() < MAX_GAPS {
             self.gaps.push(TimeRange::new(gap_start, call.ended));
         }

@@ -39,6 +39,8 @@ pub(super) struct JoinTimeline {
     /// When its member began to serve clients, according to its log.
     pub(super) member_serving: Option<Stamp>,
     pub(super) api_server_starts: Vec<Stamp>,
+    pub(super) node_registered: Option<Stamp>,
+    pub(super) csi_node_created: Option<Stamp>,
     pub(super) node_ready: Option<Stamp>,
 }
 
@@ -120,7 +122,29 @@ impl JoinTimeline {
                 start.time < *kubeadm_end || start.kind == SpanKind::WaitForNodeReady
             });
         }
+        self.add_csi_node_backoff(&mut starts);
         starts
+    }
+
+    /// Splits the wait for Ready, in the sorted `starts`, if the Node object existed for a while without its `CSINode`.
+    fn add_csi_node_backoff(&self, starts: &mut Vec<SpanStart>) {
+        let wait_for_ready = starts
+            .iter()
+            .find(|start| start.kind == SpanKind::WaitForNodeReady);
+        let (Some(wait_for_ready), Some(registered), Some(created)) =
+            (wait_for_ready, self.node_registered, self.csi_node_created)
+        else {
+            return;
+        };
+        let began = registered.max(wait_for_ready.time);
+        if created <= began {
+            return;
+        }
+
+        starts.retain(|start| start.time < began || start.time > created);
+        starts.push(SpanStart::new(began, SpanKind::CsiNodeBackoff));
+        starts.push(SpanStart::new(created, SpanKind::WaitForNodeReady));
+        starts.sort_by_key(|start| start.time);
     }
 
     /// Adds the spans (named parts of the join's time) that begin when a kubeadm command starts or ends.
@@ -362,6 +386,26 @@ mod tests {
             "{spans:?}"
         );
         assert_eq!(spans.last(), Some(&("readiness-floor", 723)));
+    }
+
+    #[test]
+    fn the_time_without_a_csi_node_is_split_off_the_wait_for_ready() {
+        let mut timeline = second_parallel_join();
+        timeline.node_registered = Some(at_millis(18_300));
+        timeline.csi_node_created = Some(at_millis(32_000));
+        timeline.node_ready = Some(at_millis(32_500));
+        let expected_end = [
+            ("readiness-floor", 23),
+            ("csinode-backoff", 13_700),
+            ("readiness-floor", 500),
+        ];
+        assert!(checked_spans(&timeline).ends_with(&expected_end));
+
+        for created in [None, timeline.node_registered] {
+            timeline.csi_node_created = created;
+            let spans = checked_spans(&timeline);
+            assert_eq!(spans.last(), Some(&("readiness-floor", 14_223)));
+        }
     }
 
     #[test]

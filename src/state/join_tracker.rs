@@ -115,12 +115,14 @@ impl OpenJoin {
         }
     }
 
-    /// Notes in the timeline when the node's API server starts, when its etcd member first serves, and when the node is Ready.
+    /// Notes in the timeline when the node's API server starts, when its etcd member first serves, and how its kubelet gets to Ready.
     fn apply_notice(&mut self, notice: &Notice, time: Stamp) {
         match notice {
             Notice::ProcessStarted { component, .. } if component == "kube-apiserver" => {
                 self.timeline.api_server_starts.push(time);
             }
+            Notice::NodeRegistered => self.timeline.node_registered = Some(time),
+            Notice::CsiNodeCreated => self.timeline.csi_node_created = Some(time),
             Notice::NodeReady => self.timeline.node_ready = Some(time),
             Notice::EtcdLog {
                 message: EtcdLogMessage::Serving,

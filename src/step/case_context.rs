@@ -144,8 +144,12 @@ impl CaseContext {
 
     /// Starts watching the nodes, once.
     pub fn start_observer(&mut self, cluster: &Cluster) {
-        if self.observer.is_none() {
-            self.observer = Some(Observer::start(&cluster.nodes, &self.events));
-        }
+        self.observer.get_or_insert_with(|| {
+            if cluster.kubeadm_settings.is_fast {
+                Observer::start_for_fast_cluster(&cluster.nodes, &self.events)
+            } else {
+                Observer::start(&cluster.nodes, &self.events)
+            }
+        });
     }
 }

@@ -51,12 +51,18 @@ pub(crate) async fn create_cluster(context: &mut CaseContext, stop: &Stop) -> Re
     }
 
     let options = context.create_options(&context.topology, stop);
-    let cluster = Arc::new(cluster::create(&options).await?);
+    let cluster = cluster::create(&options).await?;
+    Ok(remember_cluster(context, cluster))
+}
+
+/// Makes a new cluster that of the case.
+pub(super) fn remember_cluster(context: &mut CaseContext, cluster: Cluster) -> Arc<Cluster> {
+    let cluster = Arc::new(cluster);
 
     // An image without a version label only shows its version once a node runs. Store it with the images, which outlast the cluster.
     if context.images.kubernetes.is_none() && !cluster.is_etcd_only() {
         context.images.kubernetes = Some(cluster.kubernetes.clone());
     }
     context.cluster = Some(cluster.clone());
-    Ok(cluster)
+    cluster
 }

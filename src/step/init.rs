@@ -1,10 +1,12 @@
 //! `init`: initializes the cluster, with kubeadm, or with etcd only.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::Deserialize;
 
+use super::create::remember_cluster;
 use super::member::start_founding_members;
 use super::planned_cluster::Stage;
 use super::{
@@ -13,7 +15,7 @@ use super::{
 };
 use crate::agent::Call;
 use crate::cluster::observe::LoadSettings;
-use crate::cluster::{Cluster, FIRST_CONTROL_PLANE, Topology};
+use crate::cluster::{Cluster, FIRST_CONTROL_PLANE, PartialCluster, Topology};
 use crate::event::Operation;
 use crate::fault::StepActivity;
 use crate::kubeadm::overrides::CopyCerts;
@@ -68,6 +70,11 @@ impl RunStep for Init {
     }
 
     async fn run_alone(&self, context: &mut CaseContext, task: &TaskContext<'_>) -> Result<()> {
+        if context.cluster.is_none() && context.topology.kubeadm_settings.is_fast {
+            let cluster = create_nodes_during_init(context, task.stop).await?;
+            return finish_init(context, &cluster, task.stop).await;
+        }
+
         let cluster = create_cluster(context, task.stop).await?;
         context.start_observer(&cluster);
 
@@ -79,6 +86,32 @@ impl RunStep for Init {
             finish_init(context, &cluster, task.stop).await
         }
     }
+}
+
+/// Creates the first control plane, and then the other nodes while `kubeadm init` runs, which leaves processors idle.
+async fn create_nodes_during_init(context: &mut CaseContext, stop: &Stop) -> Result<Arc<Cluster>> {
+    let partial = PartialCluster::create(&context.create_options(&context.topology, stop)).await?;
+    let first_node_only = remember_cluster(context, partial.cluster.clone());
+    context.start_observer(&first_node_only);
+
+    let init_stop = stop.child();
+    let options = context.create_options(&context.topology, stop);
+    let create_other_nodes = async {
+        let result = partial.complete(&options).await;
+        result.inspect_err(|_| init_stop.soft.cancel())
+    };
+    let init = init_first_control_plane(context, &first_node_only, &init_stop);
+    let (creation_result, init_result) = tokio::join!(create_other_nodes, init);
+
+    // If a node has failed, kubeadm was only stopped because of it.
+    let cluster = remember_cluster(context, creation_result?);
+    if let Some(observer) = &mut context.observer {
+        for node in &cluster.nodes[1..] {
+            observer.add_node(node);
+        }
+    }
+    init_result?;
+    Ok(cluster)
 }
 
 /// Runs `kubeadm init` on the first control plane, adds the node to the load balancer, and inspects the result.

@@ -13,6 +13,7 @@ mod event_order;
 mod exit_codes;
 mod failures;
 mod fake_engine;
+mod fast;
 mod faults;
 mod growth;
 mod invariants;

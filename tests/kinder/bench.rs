@@ -1,4 +1,4 @@
-//! `scripts/bench --kinder` with stand-ins: what it calls, and which ratios it prints.
+//! `scripts/bench` with stand-ins: what it calls, and which ratios it prints.
 
 use std::path::Path;
 use std::process::Command;
@@ -19,19 +19,19 @@ fn has_jq() -> bool {
 }
 
 /// A rig with stand-ins that append their calls to the file `calls`. `joinder` copies a recorded run into its artifacts,
-/// and `kinder` runs `script`.
+/// and `kinder` runs `script`. The engine has every image, and refuses `--privileged`.
 fn rig_with_kinder(script: &str) -> Rig {
     let rig = Rig::new();
     let events = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/joined/events.jsonl");
     rig.add_program(
         "joinder",
-        &format!("grep -h discovery: \"$2\" >>\"$CALLS\"; while [ $# -gt 0 ]; do [ \"$1\" = --artifacts ] && at=$2; shift; done; mkdir -p \"$at\"; cp {} \"$at\"", events.display()),
+        &format!("echo \"joinder ${{*}}\" | sed 's/ --ledger.*//' >>\"$CALLS\"; while [ $# -gt 0 ]; do [ \"$1\" = --artifacts ] && at=$2; shift; done; mkdir -p \"$at\"; cp {} \"$at\"", events.display()),
     );
     rig.add_program(
         "kinder",
         &format!("echo \"kinder $*\" >>\"$CALLS\"; {script}"),
     );
-    rig.add_program("docker", "exit 1");
+    rig.add_program("docker", "[ \"$1\" != run ]");
     rig
 }
 
@@ -45,59 +45,40 @@ fn bench(rig: &Rig, args: &[&str]) -> ProcessOutput {
         .env("CALLS", rig.path("calls"))
         .env("JOINDER", rig.path("bin/joinder"))
         .env("OUT", rig.path("out"))
-        .env("NODES", "3")
-        .env("ORDERS", "parallel")
-        .env_remove("IMAGE");
+        .env("DOCKER", rig.path("bin/docker"))
+        .env("IMAGE", "node")
+        .env_remove("NODES")
+        .env_remove("ORDER");
     ProcessOutput::of(&mut command)
 }
 
-/// What the stand-ins record in one round: joinder's two ways of discovery, and then kinder's four commands.
-fn calls_of_round(round: u8) -> String {
-    let image = "joinder/node:v1.36.3-etcd3.6.16";
-    format!(
-        "  discovery: file\n  discovery: token\n\
-         kinder create cluster --image={image} --control-plane-nodes=3 --name=bench-3-{round}\n\
-         kinder do kubeadm-init --name=bench-3-{round}\n\
-         kinder do kubeadm-join --name=bench-3-{round}\n\
-         kinder delete cluster --name=bench-3-{round}\n"
-    )
-}
+const CALLS_OF_A_ROUND: &str = "\
+kinder create cluster --name=joinder-bench --image=joinder/bench:kinder --control-plane-nodes=3
+kinder do kubeadm-init --name=joinder-bench
+kinder do kubeadm-join --name=joinder-bench
+kinder delete cluster --name=joinder-bench
+joinder run workflows/join/parallel.yaml --image node
+joinder run workflows/join/parallel.yaml --fast --image node
+";
 
 #[test]
-fn kinder_and_joinder_are_measured_on_the_same_image() {
+fn the_tools_take_turns_and_what_was_replaced_is_named() {
     if !has_jq() {
         return;
     }
-    // kinder must use enough CPU time not to be rounded to zero.
-    let rig = rig_with_kinder("n=0; while [ $n -lt 20000 ]; do n=$((n + 1)); done");
+    let rig = rig_with_kinder("true");
+
     let output = bench(&rig, &["--kinder", "bin/kinder", "2"]).assert_exit_code(0);
 
-    assert_eq!(rig.read("calls"), calls_of_round(1) + &calls_of_round(2));
+    assert_eq!(rig.read("calls"), CALLS_OF_A_ROUND.repeat(2));
     for part in [
-        "Command: `NODES=\"3\" ORDERS=\"parallel\" scripts/bench --kinder … 2`",
-        "| joinder | parallel | 3 | 2 |",
-        "| joinder, token | parallel | 3 | 2 |",
-        "| kinder | serial | 3 | 2 | – |",
-        "- N=3, total, joinder over kinder: ",
-        "- N=3, total, joinder by kinder's way of discovery over kinder: ",
-        "- N=3, tool's CPU, kinder over joinder: ",
+        "| kinder | 2 |",
+        "| joinder | 2 |",
+        "| joinder --fast | 2 |",
         "- The engine refuses --privileged",
     ] {
-        assert!(
-            output.stdout.contains(part),
-            "{part} in\n{}\n{}",
-            output.stdout,
-            output.stderr
-        );
+        assert_contains(&output.stdout, part);
     }
-    let without_kinder = bench(&rig_with_kinder("exit 1"), &["1"])
-        .assert_exit_code(0)
-        .stdout;
-    assert_contains(
-        &without_kinder,
-        "kinder was not measured: --kinder was not given.",
-    );
-    assert!(!without_kinder.contains("over kinder"), "{without_kinder}");
 }
 
 #[test]
@@ -105,19 +86,17 @@ fn a_kinder_that_fails_has_its_cluster_removed_and_no_figure() {
     if !has_jq() {
         return;
     }
-
     let rig = rig_with_kinder("case \"$*\" in *kubeadm-init*) exit 1 ;; esac");
-    let output = bench(&rig, &["--kinder=bin/kinder", "1"]).assert_exit_code(1);
-    let calls = rig.read("calls");
-    assert!(!calls.contains("kubeadm-join"), "{calls}");
-    assert!(
-        calls.ends_with("kinder delete cluster --name=bench-3-1\n"),
-        "{calls}"
+
+    let output = bench(&rig, &["--kinder", "bin/kinder", "1"]).assert_exit_code(1);
+
+    assert_contains(
+        &rig.read("calls"),
+        "kubeadm-init --name=joinder-bench\nkinder delete cluster",
     );
-    output.assert_stdout_contains("| kinder | serial | 3 | 0 of 1 |");
-    assert!(!output.stdout.contains("over kinder"), "{}", output.stdout);
+    output.assert_stdout_contains("| kinder | 0, and 1 failed | – |");
     output.assert_stderr_contains("some runs failed");
     bench(&rig, &["--kinder", "none", "1"])
         .assert_exit_code(1)
-        .assert_stderr_contains("is no program");
+        .assert_stderr_contains("is not a program");
 }

@@ -575,9 +575,9 @@ fn assert_fork_has_the_saved_state(cluster: &KeptCluster, saved_dir: &str, state
     assert_eq!(describe_state(cluster), state);
 }
 
-/// Starts `joinder run` in the background.
+/// Starts `joinder run --fast` in the background.
 fn spawn_workflow(file: &str, cluster: &str, artifacts: &Path) -> Child {
-    joinder(&["run", file, "--name", cluster, "--artifacts"])
+    joinder(&["run", file, "--fast", "--name", cluster, "--artifacts"])
         .arg(artifacts)
         .spawn()
         .expect("joinder starts")
@@ -595,11 +595,11 @@ fn count_passed_expectations(events: &[Value]) -> usize {
 #[test]
 #[ignore = "needs an engine and joinder's images"]
 fn a_signal_at_any_time_leaves_nothing() {
-    // The signals come while the nodes are created, while `kubeadm init` runs, and while nodes join.
+    // The signals come while the first node is created, while the others are created and `kubeadm init` runs, and while nodes join.
     for (delay_seconds, signal, exit_code) in [
         (0.6, Signal::SIGINT, 130),
         (4.0, Signal::SIGTERM, 143),
-        (14.0, Signal::SIGINT, 130),
+        (16.0, Signal::SIGINT, 130),
     ] {
         let artifacts = tempfile::tempdir().expect("a folder");
         let mut child = spawn_workflow("workflows/join/parallel.yaml", "real-s", artifacts.path());

@@ -43,7 +43,7 @@ fn median_duration(calls: &[EtcdCall], method: &str) -> Duration {
 #[ignore = "needs an engine and joinder's images"]
 fn a_lost_answer_and_a_kubeadm_that_is_killed_between_two_calls() {
     // In both runs etcd itself has answered the disturbed call with gRPC's status 0, OK.
-    let calls = proxied_calls_of("workflows/bugs/promote-answer-lost.yaml", &[]);
+    let calls = proxied_calls_of("workflows/bugs/promote-answer-lost.yaml", &["--fast"]);
     let disturbed: Vec<&EtcdCall> = calls
         .iter()
         .filter(|call| call.disturbance.is_some())
@@ -61,7 +61,7 @@ fn a_lost_answer_and_a_kubeadm_that_is_killed_between_two_calls() {
 
     let calls = proxied_calls_of(
         "workflows/bugs/killed-at-boundary.yaml",
-        &["--case", "boundary=added"],
+        &["--case", "boundary=added", "--fast"],
     );
     let held = calls
         .iter()

@@ -107,12 +107,13 @@ fn every_step_works_on_a_real_cluster() {
     let workflow = WORKFLOW.replace("DIR", &dir.path().display().to_string());
     std::fs::write(&file, workflow).expect("written");
 
-    let output = run_workflow(&file, NAME, &dir.path().join("artifacts"), &[]);
+    let output = run_workflow(&file, NAME, &dir.path().join("artifacts"), &["--fast"]);
 
     assert_passed_unless_machine_was_busy(&output);
     assert_eq!(leftovers(NAME), [""; 0]);
     let printed = combined_output(&output);
     for message in [
+        "fast: restarted the kubelet of real-steps-control-plane-2",
         "sh left processes running, which joinder killed",
         "there is no folder /no/such",
         "the script on real-steps-control-plane-1: exit code 4",

@@ -341,3 +341,32 @@ fn imports_that_multiply_are_refused_once() {
         );
     }
 }
+
+#[test]
+fn the_flag_fast_applies_to_clusters_with_kubernetes_and_keeps_their_own_load() {
+    let fast = PlanOptions {
+        fast: true,
+        ..PlanOptions::default()
+    };
+
+    for (keys, is_fast, write_rate) in [
+        ("cluster: {}", true, 5),
+        ("load: {rate: 50}", true, 50),
+        ("cluster: {etcd: {members: 1}}", false, 10),
+    ] {
+        let text = format!("{{version: 2, {keys}, tasks: [{{name: init, init: {{}}}}]}}");
+        let planned = plan_workflow_text(Path::new("x.yaml"), &text, &fast).expect("a plan");
+
+        let plan = &planned.plans[0];
+        assert_eq!(plan.cluster.fast, is_fast, "{keys}");
+        assert_eq!(plan.load.write_rate(), write_rate, "{keys}");
+    }
+}
+
+#[test]
+fn etcd_alone_cannot_be_fast() {
+    let text =
+        "{version: 2, cluster: {fast: true, etcd: {members: 1}}, tasks: [{name: init, init: {}}]}";
+
+    assert_contains(&problems_of(text), "this needs Kubernetes");
+}

@@ -129,6 +129,7 @@ fn adapt_create_cluster(command: Command) -> Command {
         .after_help(CREATE_CLUSTER_EXAMPLES)
         .mut_arg("kubeconfig", |arg| arg.hide(true))
         .mut_arg("order", |arg| arg.hide(true))
+        .mut_arg("fast", |arg| arg.hide(true))
 }
 
 /// Makes `exec` require `--` before a command that has flags, as kinder's flag parser does.

@@ -24,7 +24,9 @@ use crate::sys::wait::extend_by_patience;
 
 /// Time between two samples of a member.
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(100);
-/// The same while there is a learner or an unstarted member.
+/// The same in a fast cluster.
+const FAST_SAMPLE_INTERVAL: Duration = Duration::from_millis(250);
+/// The same in any cluster while there is a learner or an unstarted member.
 const JOIN_SAMPLE_INTERVAL: Duration = Duration::from_millis(50);
 /// Time between two measurements of CPU, memory and metrics.
 const USAGE_INTERVAL: Duration = Duration::from_secs(1);
@@ -35,6 +37,7 @@ const DATA_COMPARISON_INTERVAL: Duration = Duration::from_secs(10);
 pub struct Observer {
     tasks: JoinSet<()>,
     events: Bus,
+    sample_interval: Duration,
     stop: CancellationToken,
     nodes: BTreeMap<String, ObservedNode>,
     /// The same nodes, for the task that compares their data.
@@ -52,8 +55,22 @@ struct ObservedNode {
 impl Observer {
     /// Starts to sample these nodes and their etcd members, whether those run yet or not, and to compare the members' data regularly.
     pub fn start<'a>(nodes: impl IntoIterator<Item = &'a Arc<Node>>, events: &Bus) -> Self {
+        Self::start_with_interval(nodes, SAMPLE_INTERVAL, events)
+    }
+
+    /// As [`Observer::start`], with fewer samples while no member joins.
+    pub fn start_for_fast_cluster(nodes: &[Arc<Node>], events: &Bus) -> Self {
+        Self::start_with_interval(nodes, FAST_SAMPLE_INTERVAL, events)
+    }
+
+    fn start_with_interval<'a>(
+        nodes: impl IntoIterator<Item = &'a Arc<Node>>,
+        sample_interval: Duration,
+        events: &Bus,
+    ) -> Self {
         let mut observer = Self {
             tasks: JoinSet::new(),
+            sample_interval,
             events: events.clone(),
             stop: CancellationToken::new(),
             nodes: BTreeMap::new(),
@@ -84,7 +101,8 @@ impl Observer {
         lock(&self.nodes_to_compare).insert(node.name.clone(), node.clone());
 
         if node.role.has_member() {
-            self.spawn_sampler(Sampler::Member, node, &stop);
+            let interval = self.sample_interval;
+            self.spawn_sampler(Sampler::Member { interval }, node, &stop);
             // if test clients already put load on etcd in the other nodes, this one gets them too
             if let Some(context) = &self.clients {
                 self.tasks.spawn(supervise_clients(
@@ -182,10 +200,10 @@ async fn compare_data_regularly(nodes: SharedNodes, events: Bus, stop: Cancellat
     }
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy)]
 enum Sampler {
     /// The status and the member list of the node's etcd member.
-    Member,
+    Member { interval: Duration },
     /// CPU, memory, etcd's metrics, and notices from logs.
     Usage,
 }
@@ -220,7 +238,9 @@ impl Sampler {
 
     async fn run(self, agent: &Agent, node: &Node, events: &Bus) -> Result<Infallible, AgentError> {
         match self {
-            Self::Member => publish_member_samples(agent, node, events).await,
+            Self::Member { interval } => {
+                publish_member_samples(agent, node, interval, events).await
+            }
             Self::Usage => publish_usage_samples(agent, node, events).await,
         }
     }
@@ -238,7 +258,7 @@ impl Sampler {
                 reason: reason.clone(),
             },
         });
-        if self == Self::Member {
+        if matches!(self, Self::Member { .. }) {
             events.warn(format!(
                 "{} is not watched until it is back: {reason}",
                 node.name
@@ -251,11 +271,12 @@ impl Sampler {
 async fn publish_member_samples(
     agent: &Agent,
     node: &Node,
+    interval: Duration,
     events: &Bus,
 ) -> Result<Infallible, AgentError> {
     let mut replies = agent.call(Call::SampleEtcd {
         etcd: node.etcd_access(),
-        interval: slowed_down(SAMPLE_INTERVAL),
+        interval: slowed_down(interval),
         joining_interval: slowed_down(JOIN_SAMPLE_INTERVAL),
     });
 

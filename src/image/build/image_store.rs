@@ -27,7 +27,7 @@ const STORE_PARTS: [&str; 4] = [
 ];
 
 // Paths in the container.
-const IMPORT_CONFIG_PATH: &str = "/kind/import.toml";
+pub(super) const IMPORT_CONFIG_PATH: &str = "/kind/import.toml";
 const UPLOADED_IMAGE_PATH: &str = "/var/lib/image.tar";
 
 const START_TIMEOUT: Duration = Duration::from_mins(1);
@@ -71,21 +71,12 @@ impl StoreContainer<'_> {
     /// The specification of a temporary container that runs only containerd, to unpack images into containerd's store.
     fn spec(&self) -> ContainerSpec {
         ContainerSpec {
-            name: self.name.clone(),
-            image: self.image.clone(),
             entrypoint: vec![
                 "containerd".into(),
                 "--config".into(),
                 IMPORT_CONFIG_PATH.into(),
             ],
-            labels: temporary_labels(),
-            // containerd mounts each layer to unpack it, which the engine does not allow by default
-            capabilities: vec!["SYS_ADMIN".into()],
-            unconfined: true,
-            tmpfs: vec!["/run".into(), "/tmp".into()],
-            volumes: vec!["/var".into()],
-            stop_signal: Some("SIGTERM".into()),
-            ..ContainerSpec::default()
+            ..container_that_may_mount(&self.name, &self.image)
         }
     }
 
@@ -230,6 +221,21 @@ impl StoreContainer<'_> {
             repack_store(&download_path, &layer_path).path_context(action, &download_path)
         })
         .await
+    }
+}
+
+/// A temporary container in which containerd can unpack images. It mounts each layer for that, which the engine does not allow by default.
+pub(super) fn container_that_may_mount(name: &str, image: &str) -> ContainerSpec {
+    ContainerSpec {
+        name: name.to_owned(),
+        image: image.to_owned(),
+        labels: temporary_labels(),
+        capabilities: vec!["SYS_ADMIN".into()],
+        unconfined: true,
+        tmpfs: vec!["/run".into(), "/tmp".into()],
+        volumes: vec!["/var".into()],
+        stop_signal: Some("SIGTERM".into()),
+        ..ContainerSpec::default()
     }
 }
 

@@ -21,6 +21,7 @@ mod pod_images;
 mod rootfs;
 mod stage;
 mod stage_builder;
+pub(super) mod unpacked_image;
 pub(super) mod variant;
 pub(super) mod variant_files;
 mod variant_request;

@@ -48,6 +48,11 @@ impl DockerfileWriter {
         self.lines.push("COPY files /".to_owned());
     }
 
+    /// Extracts a tar archive of the build context, with the owners and capabilities of its files.
+    pub(crate) fn extract_archive(&mut self, archive: &str, destination: &str) {
+        self.lines.push(format!("ADD {archive} {destination}"));
+    }
+
     pub(crate) fn copy_from_stage(&mut self, stage: &str, source: &str, destination: &str) {
         self.lines
             .push(format!("COPY --from={stage} {source} {destination}"));
@@ -64,7 +69,11 @@ impl DockerfileWriter {
             ScriptCommand::ExportFiles(items) => format!("take {}", items.join(" ")),
             ScriptCommand::ExportEtcd(version) => format!("take_etcd {version}"),
         };
-        self.lines.push(format!("RUN {SCRIPT_DIR}/run {arguments}"));
+        self.run(&format!("{SCRIPT_DIR}/run {arguments}"));
+    }
+
+    pub(crate) fn run(&mut self, command: &str) {
+        self.lines.push(format!("RUN {command}"));
     }
 
     pub(crate) fn finish(self) -> String {

@@ -1,4 +1,4 @@
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use tempfile::TempDir;
 
@@ -145,4 +145,44 @@ async fn the_image_of_a_release_gets_the_etcd_of_its_kubeadm() {
     let image = machine.provider().release_image("v1.36.3").await.unwrap();
 
     assert_eq!(image_reference(&image), "joinder/release:v1.36.3-etcd3.6.8");
+}
+
+#[tokio::test]
+async fn an_image_like_kinds_is_unpacked_once() {
+    let machine = NewMachine::with_registry(&[]);
+    let unpacked_layers = ("/var/unpacked".to_owned(), Vec::new());
+    let engine = &machine.engine;
+    engine.add_image("packed", label::Labels::new(), [unpacked_layers]);
+    engine.add_image("built", label::from_pairs([(label::IMAGE, "node")]), []);
+    let provider = machine.provider();
+
+    let first = provider.unpacked_node_image("packed").await.unwrap();
+    let second = provider.unpacked_node_image("packed").await.unwrap();
+
+    assert_eq!(first, second);
+    assert_eq!(provider.unpacked_node_image("built").await.unwrap(), None);
+    let name = first.expect("a copy");
+    assert_eq!(machine.pulls_and_builds(), [format!("build image {name}")]);
+    assert_eq!(engine.list_containers(&[]).await.unwrap().len(), 0);
+}
+
+#[tokio::test]
+async fn an_image_that_cannot_be_unpacked_is_used_as_it_is_after_a_warning() {
+    let machine = NewMachine::with_registry(&[]);
+    machine.engine.add_image("packed", label::Labels::new(), []);
+    let messages = Mutex::new(String::new());
+    let provider = ImageProvider {
+        on_progress: &|line| messages.lock().unwrap().push_str(line),
+        ..machine.provider()
+    };
+
+    let copy = provider.unpacked_node_image("packed").await.unwrap();
+
+    assert_eq!(copy, None);
+    let messages = messages.lock().unwrap().clone();
+    assert!(
+        messages.contains("warning: each node unpacks"),
+        "{messages}"
+    );
+    assert_eq!(machine.engine.list_containers(&[]).await.unwrap().len(), 0);
 }

@@ -51,6 +51,8 @@ pub struct LedgerEntry {
     pub(crate) upgrade_image: Option<UsedImage>,
     #[serde(rename = "custom")]
     pub(crate) customizations: Vec<String>,
+    #[serde(rename = "fast", default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_fast: bool,
     pub(super) round: u32,
     pub(super) seed: u64,
     pub(crate) outcome: RoundOutcome,
@@ -128,6 +130,7 @@ impl LedgerEntry {
             custom_image_id: custom_image_id(case),
             upgrade_image: case.upgrade_image.clone(),
             customizations: case.customizations.clone(),
+            is_fast: case.is_fast,
 
             // How it ended.
             outcome,
@@ -156,6 +159,9 @@ impl LedgerEntry {
     pub(super) fn row_key(&self) -> RowKey {
         let workflow_and_variables = format!("{} {}", self.workflow, self.case);
         let mut name = workflow_and_variables.trim_end().to_owned();
+        if self.is_fast {
+            name.push_str(", fast");
+        }
         for part in self.replaced_parts() {
             name.push_str(", custom ");
             name.push_str(&part);

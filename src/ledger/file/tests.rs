@@ -65,6 +65,16 @@ fn a_custom_image_has_separate_rows() {
 }
 
 #[test]
+fn fast_rounds_have_separate_rows() {
+    let LedgerSummary { table, warnings } =
+        merge_with_changed_copy(r#""custom":"#, r#""fast":true,"custom":"#);
+    assert!(
+        warnings.is_empty() && table.matches(", fast |").count() == 1,
+        "{warnings:?}\n{table}"
+    );
+}
+
+#[test]
 fn a_folder_and_another_kind_of_file_get_advice() {
     let dir = tempfile::tempdir().expect("a folder");
     let path = write_ledger(dir.path());

@@ -412,6 +412,13 @@ fn a_round_with_a_custom_program_does_not_count_for_the_release() {
 }
 
 #[test]
+fn a_fast_round_does_not_count_for_the_release() {
+    let fast = with_keys(&ledger(&[(JOIN, NEW, Passes)]), &json!({"fast": true}));
+
+    assert_contains(&page_of_ledger(&fast), "No test has finished.");
+}
+
+#[test]
 fn the_name_of_an_image_cannot_end_its_command() {
     let odd_name = ledger(&[(JOIN, NEW, Passes)]).replace("joinder/node", r"`\n# x");
 

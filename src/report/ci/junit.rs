@@ -114,6 +114,9 @@ fn joinder_suite(case: &Case, now: Stamp) -> TestSuite<'_> {
         ("etcd", &case.etcd),
         ("image", &case.image),
     ];
+    if case.is_fast {
+        properties.push(("fast", "true"));
+    }
     if let Some(command) = case.repeat_command() {
         properties.push(("repeat", command));
     }

@@ -12,7 +12,7 @@ use super::plots::{Plot, plots};
 use super::scale::Scale;
 use super::templates::render_template;
 use super::timeline::{Timeline, task_bands};
-use crate::event::{Outcome, Verdict};
+use crate::event::{FAST_MODE_SUMMARY, Outcome, Verdict};
 use crate::report::case_queries::{is_one_of_several_cases, is_problem, task_timeout};
 use crate::report::node_times::NodeTimes;
 use crate::state::{Case, ClusterState, ProxiedCallStats, RunState, TaskRecord, TaskState};
@@ -157,6 +157,7 @@ fn header_facts(run: &RunState, case: &Case) -> Vec<(&'static str, String)> {
         ("Kubernetes", case.kubernetes.clone()),
         ("etcd", case.etcd.clone()),
         ("node image", case.image.clone()),
+        ("fast", describe_fast_mode(case)),
         ("engine", info.engine),
         ("joinder", info.joinder_version),
         ("run", info.id),
@@ -167,6 +168,15 @@ fn header_facts(run: &RunState, case: &Case) -> Vec<(&'static str, String)> {
     ];
     facts.retain(|(_, value)| !value.is_empty());
     facts
+}
+
+/// Empty for a case that is not fast.
+fn describe_fast_mode(case: &Case) -> String {
+    if case.is_fast {
+        FAST_MODE_SUMMARY.to_owned()
+    } else {
+        String::new()
+    }
 }
 
 /// Such as `2 of 5`; empty for a run's only case.

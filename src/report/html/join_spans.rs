@@ -33,6 +33,9 @@ pub(super) fn describe_span_kind(kind: SpanKind) -> &'static str {
             "its kube-apiserver restarts while the kubelet waits for its certificate"
         }
         SpanKind::KubeletCertificate => "until its kubelet has a certificate and a Node object",
+        SpanKind::CsiNodeBackoff => {
+            "its Node object exists, but its kubelet pauses for up to 17s before it tries again to create the CSINode"
+        }
         SpanKind::WaitForNodeReady => "from the Node object to the Ready condition",
         SpanKind::Rest => "everything else",
     }

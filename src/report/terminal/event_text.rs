@@ -5,8 +5,8 @@ use std::time::Duration;
 use super::mode::View;
 use crate::event::upstream::kubeadm::{describe_phase, failed_phase};
 use crate::event::{
-    Event, EventRecord, FaultStatus, INVARIANTS_TASK, Judgement, MemberId, MemberMilestone,
-    Operation, Outcome,
+    Event, EventRecord, FAST_MODE_SUMMARY, FaultStatus, INVARIANTS_TASK, Judgement, MemberId,
+    MemberMilestone, Operation, Outcome,
 };
 use crate::report::case_queries::{is_problem, join_task_names};
 use crate::report::optional_text::{prefix_unless_empty, suffix_unless_empty};
@@ -181,6 +181,7 @@ fn describe_case_start(event: &Event) -> Option<String> {
         image,
         kubernetes,
         etcd,
+        plan,
         ..
     } = event
     else {
@@ -203,6 +204,9 @@ fn describe_case_start(event: &Event) -> Option<String> {
     // a workflow without nodes has no image
     if !image.is_empty() {
         lines.push(describe_versions(kubernetes, etcd, image));
+    }
+    if plan.is_fast {
+        lines.push(format!("fast: {FAST_MODE_SUMMARY}"));
     }
     Some(lines.join(LINE_BREAK))
 }

@@ -1,11 +1,13 @@
 //! `kubeadm join` on one node, from its files to the load balancer.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use tokio_util::sync::CancellationToken;
 
+use super::kubelet_restart;
 use crate::cluster::Cluster;
 use crate::cluster::node::{Node, NodeError, Role, path};
 use crate::event::Operation;
@@ -97,11 +99,32 @@ impl Joiner {
             self.kubeadm.version_rules(node),
             has_stacked_etcd,
         );
-        for phases::Invocation { command, flags } in commands {
-            self.run_kubeadm(node, command, &config, flags).await?;
-        }
+        let run_commands = async {
+            for phases::Invocation { command, flags } in commands {
+                self.run_kubeadm(node, command, &config, flags).await?;
+            }
+            Ok(())
+        };
+        self.with_kubelet_restart(node, run_commands).await?;
 
         self.finish_join(node, began).await
+    }
+
+    /// Awaits the kubeadm `commands` of a node's join. In a fast cluster, a control plane's kubelet is restarted once meanwhile.
+    pub(super) async fn with_kubelet_restart(
+        &self,
+        node: &Node,
+        commands: impl Future<Output = Result<()>>,
+    ) -> Result<()> {
+        let mut commands = pin!(commands);
+        if self.cluster.kubeadm_settings.is_fast && node.role == Role::ControlPlane {
+            let events = &self.kubeadm.runner.events;
+            tokio::select! {
+                result = &mut commands => return result,
+                () = kubelet_restart::restart_when_api_server_answers(node, events) => {}
+            }
+        }
+        commands.await
     }
 
     /// Checks that this node's kubeadm supports joining in stages.

@@ -2,6 +2,7 @@
 
 mod join_step;
 mod joiner;
+mod kubelet_restart;
 mod parallel;
 mod serial;
 mod staged;

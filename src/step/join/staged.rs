@@ -52,17 +52,19 @@ async fn join_control_plane(
     let began = Stamp::now();
     let config = joiner.prepare_node(node).await?;
 
-    let before_etcd = ["--skip-phases", SKIPPED_BEFORE_ETCD];
-    joiner
-        .run_kubeadm(node, "join", &config, &before_etcd)
-        .await?;
+    let run_stages = async {
+        let before_etcd = ["--skip-phases", SKIPPED_BEFORE_ETCD];
+        joiner
+            .run_kubeadm(node, "join", &config, &before_etcd)
+            .await?;
 
-    run_etcd_phase(joiner, node, &config, learner_slot, observer).await?;
+        run_etcd_phase(joiner, node, &config, learner_slot, observer).await?;
 
-    let after_etcd = ["--skip-phases", SKIPPED_AFTER_ETCD];
-    joiner
-        .run_kubeadm(node, "join", &config, &after_etcd)
-        .await?;
+        let after_etcd = ["--skip-phases", SKIPPED_AFTER_ETCD];
+        joiner.run_kubeadm(node, "join", &config, &after_etcd).await
+    };
+    joiner.with_kubelet_restart(node, run_stages).await?;
+
     joiner.finish_join(node, began).await
 }
 

@@ -174,6 +174,7 @@ impl RunStep for Upgrade {
         // Record the new versions before kubeadm runs: even if it fails, it may have changed the cluster's version.
         context.cluster = Some(new_cluster.clone());
         context.images.node = release.node_image;
+        context.images.unpacked_node = None;
         context.images.kubernetes = Some(release.kubernetes.clone());
         context.images.etcd = kept_etcd_version.or(release.etcd);
 

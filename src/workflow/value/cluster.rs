@@ -41,6 +41,9 @@ pub struct ClusterSpec {
     /// Nodes with another version of kubeadm and kubelet than the cluster.
     #[serde(default)]
     pub versions: Vec<NodeVersion>,
+    /// Shortens the waits around kubeadm's joins, as `--fast` does. It leaves RSA keys and the kubelet's own retries untested.
+    #[serde(default)]
+    pub fast: bool,
 }
 
 /// The version of kubeadm and kubelet on some nodes.

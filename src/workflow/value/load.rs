@@ -8,6 +8,8 @@ use crate::sys::wait::patience_factor;
 
 /// Calls per second of a writer.
 const DEFAULT_RATE: u32 = 10;
+/// The same in a fast cluster. On two cores, the default load takes a fifth of a round's processor time.
+const FAST_RATE: u32 = 5;
 const DEFAULT_VALUE_SIZE: Size = Size(64);
 
 /// The load from joinder's own clients, from the end of `init` on: one writer and one reader of etcd on each voter, and a writer and a
@@ -15,8 +17,8 @@ const DEFAULT_VALUE_SIZE: Size = Size(64);
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Load {
-    /// Calls per second of each writer, 1 to 1000. Readers, and both clients of the API server, make a fifth of that. Default: 10, divided by
-    /// `--patience`.
+    /// Calls per second of each writer, 1 to 1000. Readers, and both clients of the API server, make a fifth of that. Default: 10, or 5 with `fast`,
+    /// divided by `--patience`.
     pub rate: Option<u32>,
     /// The size of each value. Default: 64B.
     pub value_size: Option<Size>,
@@ -30,8 +32,14 @@ pub struct Load {
 impl Load {
     /// Calls per second of each writer. By default fewer on a slow machine, where they would take the time that the cluster needs.
     pub fn write_rate(&self) -> u32 {
-        self.rate
-            .unwrap_or((DEFAULT_RATE / patience_factor()).max(1))
+        self.rate.unwrap_or(slowed_down(DEFAULT_RATE))
+    }
+
+    /// Sets the rate of a fast cluster, unless the workflow has its own, or no clients.
+    pub fn lower_default_rate(&mut self) {
+        if !self.off {
+            self.rate.get_or_insert(slowed_down(FAST_RATE));
+        }
     }
 
     /// Calls per second of each other client.
@@ -42,4 +50,8 @@ impl Load {
     pub fn effective_value_size(&self) -> Size {
         self.value_size.unwrap_or(DEFAULT_VALUE_SIZE)
     }
+}
+
+fn slowed_down(rate: u32) -> u32 {
+    (rate / patience_factor()).max(1)
 }

@@ -267,7 +267,7 @@ impl Kubernetes {
         }
 
         let body = match path {
-            "/readyz" => return Ok((200, "ok".into())),
+            "/readyz" | "/readyz/informer-sync" => return Ok((200, "ok".into())),
             "/api/v1/nodes" => {
                 let items: Vec<Value> = self
                     .nodes

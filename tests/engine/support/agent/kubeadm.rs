@@ -10,6 +10,9 @@ use tokio_util::sync::CancellationToken;
 use super::calls::{CallHandler, exited, killed_by};
 use super::nodes::Behavior;
 
+/// With it, a control plane's kubelet registers later than joinder notices its API server.
+const KUBELET_BOOTSTRAP_TIME: Duration = Duration::from_millis(50);
+
 /// Which parts of a join one call of kubeadm carries out.
 #[derive(Clone, Copy)]
 struct JoinPhases {
@@ -176,12 +179,11 @@ impl CallHandler {
         }
 
         if phases.after_etcd {
+            self.with_cluster(|cluster| cluster.serve_api(&self.node));
             self.print_slowly("[mark-control-plane] Marking the node as control-plane")
                 .await;
-            self.with_cluster(|cluster| {
-                cluster.serve_api(&self.node);
-                cluster.register(&self.node);
-            });
+            sleep(KUBELET_BOOTSTRAP_TIME).await;
+            self.with_cluster(|cluster| cluster.register(&self.node));
         }
         0
     }
