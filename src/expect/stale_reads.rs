@@ -279,6 +279,9 @@ impl<'a> ReadAudit<'a> {
             .filter(|call| call.ended.is_none_or(|ended| self.range.start <= ended))
             .collect();
 
+        // A read that began before the range may precede writes that are left out. It is only checked by itself.
+        calls.retain(|call| call.kind == CallKind::Write || self.range.start <= call.began);
+
         let read_values = values_read_by(&calls);
         calls.retain(|call| {
             call.ended.is_some() || call.value.is_some_and(|value| read_values.contains(&value))
@@ -636,6 +639,19 @@ mod tests {
             judge_continued(&reads, TimeScope::Step).verdict,
             Verdict::Pass
         );
+    }
+
+    #[test]
+    fn a_read_across_the_start_of_the_step_may_precede_a_write_before_the_step() {
+        let calls = [
+            write(1, 900, 990),
+            read(0, 900, 1_010),
+            read(1, 1_100, 1_110),
+            write(2, 1_200, 1_210),
+            read(2, 1_300, 1_310),
+        ];
+
+        assert_eq!(judge(&calls, TimeScope::Step).verdict, Verdict::Pass);
     }
 
     #[test]
