@@ -1,6 +1,6 @@
 //! The agent's standard input and output.
 //!
-//! tokio's own wake another thread for each read and write, which costs more than most messages. Docker gives a process pipes, and those
+//! tokio's `Stdin` and `Stdout` wake another thread for each read and write, which costs more than most messages. Docker gives a process pipes, and those
 //! can be polled like sockets.
 
 use std::io;

@@ -178,7 +178,7 @@ impl Cluster {
     }
 }
 
-/// Whether the API server on this node has loaded the tokens and roles with which it admits a kubelet. It is ready a second or two later.
+/// Whether the API server on this node has loaded the tokens and roles with which it admits a kubelet. `/readyz` passes later.
 pub(crate) async fn has_api_server_loaded_objects(node: &Node) -> bool {
     get_body(node, "/readyz/informer-sync").await.is_ok()
 }

@@ -41,7 +41,7 @@ pub(crate) struct PartialCluster {
 }
 
 impl PartialCluster {
-    /// As [`create`], but of the nodes only the first is created.
+    /// As [`create`], but creates only the first node.
     pub(crate) async fn create(options: &CreateOptions<'_>) -> Result<Self, CreateError> {
         let began = Stamp::now();
         let cluster = create_with_nodes(options, &options.topology.nodes[..1]).await?;
@@ -181,7 +181,7 @@ struct Containers {
     endpoint: ApiEndpoint,
 }
 
-/// Creates the nodes and, if the topology has them, the load balancer and the external etcd, all in parallel.
+/// Creates these nodes and, if the topology has them, the load balancer and the external etcd, all in parallel.
 async fn create_containers(
     planned_nodes: &[PlannedNode],
     provisioner: &Provisioner<'_>,

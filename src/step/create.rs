@@ -55,7 +55,7 @@ pub(crate) async fn create_cluster(context: &mut CaseContext, stop: &Stop) -> Re
     Ok(remember_cluster(context, cluster))
 }
 
-/// Makes a new cluster that of the case.
+/// Stores a new cluster in the context, for the later steps of the case.
 pub(super) fn remember_cluster(context: &mut CaseContext, cluster: Cluster) -> Arc<Cluster> {
     let cluster = Arc::new(cluster);
 

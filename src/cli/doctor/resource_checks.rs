@@ -14,7 +14,7 @@ const MEMORY_PER_NODE: u64 = 850 * MIB;
 /// A node's files are little more than joinder's program, but etcd allocates two write-ahead log segments of 64 MB in advance
 /// (`SegmentSizeBytes` and its file pipeline), and logs and events need space too.
 const DISK_PER_NODE: u64 = 200 * MIB;
-/// A node of kind's image has a copy of the component images, and unpacks them. Stand-ins with two releases took 905 to 1,105 MiB.
+/// Without joinder's unpacked copy of kind's image, a node has a copy of the component images, and unpacks them. Stand-ins with two releases took 905 to 1,105 MiB.
 const DISK_PER_KIND_NODE: u64 = 1024 * MIB;
 /// kind's image in the engine.
 const DISK_FOR_PULL: u64 = 1024 * MIB;
@@ -63,7 +63,7 @@ pub(super) fn check_disk(facts: &Facts) -> Diagnosis {
 }
 
 /// The bytes of disk that this many nodes need. A node of kind's image needs much more than one of an image that joinder has built,
-/// because it unpacks the images of its pods.
+/// because the images of its pods have to be unpacked. At worst that happens in each node.
 fn disk_needed_with(choice: &NodeImageChoice, node_count: u64) -> u64 {
     match choice {
         // Only kind's images are pulled.
