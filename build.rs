@@ -28,7 +28,7 @@ const PACKED: [&str; 11] = [
 ];
 
 /// Example workflows that `joinder run join/parallel` finds in any folder.
-const EXAMPLES: [&str; 8] = [
+const EXAMPLES: [&str; 9] = [
     "bugs",
     "capi",
     "cluster",
@@ -36,6 +36,7 @@ const EXAMPLES: [&str; 8] = [
     "faults",
     "join",
     "lifecycle",
+    "mistakes",
     "oracle",
 ];
 

@@ -12,6 +12,7 @@ extern crate self as joinder;
 pub mod agent;
 pub mod cli;
 pub mod cluster;
+mod config_file;
 pub mod engine;
 pub mod event;
 pub mod expect;

@@ -10,7 +10,7 @@ use std::path::Path;
 use crate::files::files_below;
 
 /// The folders below `src/`, lowest first: each imports only from those above it in this list.
-const FOLDERS: [&str; 22] = [
+const FOLDERS: [&str; 23] = [
     "sys",
     "event",
     "state",
@@ -21,6 +21,7 @@ const FOLDERS: [&str; 22] = [
     "agent",
     "cluster",
     "kubeadm",
+    "config_file",
     "fault",
     "step",
     "expect",

@@ -1,5 +1,6 @@
 //! Passes a call to the module that executes it, and sends its last reply.
 
+use std::net::{Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -106,7 +107,7 @@ impl CallHandler {
 
             // Questions about the node.
             Call::CheckCri { socket } => cri::check_ready(&socket).await?,
-            Call::ApiGet { server, path } => return get_from_api_server(&server, &path).await,
+            Call::ApiGet { path, .. } => return get_from_api_server(&path).await,
             Call::Usage => return read_node_usage(),
             Call::Inspect { options } => return inspect_node(&options).await,
             Call::Reach {
@@ -150,7 +151,7 @@ impl CallHandler {
             } => sample_node(&node, log, interval, responder).await,
 
             // The proxy between kubeadm and etcd, which disturbs calls on purpose.
-            Call::Proxy => self.run_proxy().await?,
+            Call::Proxy { ipv6 } => self.run_proxy(ipv6).await?,
             Call::AddFault { fault } => self.proxy_faults.add(fault),
             Call::RemoveFault { key } => self.proxy_faults.remove(&key),
 
@@ -170,10 +171,15 @@ impl CallHandler {
     }
 
     /// Runs the proxy between kubeadm and etcd until this call is cancelled, and sends its reports to the host.
-    async fn run_proxy(&self) -> Result<(), ProxyError> {
+    async fn run_proxy(&self, ipv6: bool) -> Result<(), ProxyError> {
         let responder = self.responder.clone();
         let publish = Arc::new(move |result| responder.send(result));
-        proxy::serve(self.proxy_faults.clone(), publish, &self.stop).await
+        let loopback = if ipv6 {
+            Ipv6Addr::LOCALHOST.into()
+        } else {
+            Ipv4Addr::LOCALHOST.into()
+        };
+        proxy::serve(loopback, self.proxy_faults.clone(), publish, &self.stop).await
     }
 }
 
@@ -182,7 +188,7 @@ impl CallHandler {
 fn must_run_to_its_end(call: &Call) -> bool {
     matches!(
         call,
-        Call::Run { .. } | Call::Proxy | Call::ChangeMembers { .. }
+        Call::Run { .. } | Call::Proxy { .. } | Call::ChangeMembers { .. }
     )
 }
 
@@ -194,8 +200,8 @@ fn stop_signal(kill: bool) -> Signal {
     }
 }
 
-async fn get_from_api_server(server: &str, path: &str) -> Result<CallResult, CallError> {
-    let client = ApiClient::admin(Some(server));
+async fn get_from_api_server(path: &str) -> Result<CallResult, CallError> {
+    let client = ApiClient::LOCAL_ADMIN;
     Ok(http_reply(client.request(Method::Get, path).await?))
 }
 

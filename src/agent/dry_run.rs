@@ -36,7 +36,7 @@ pub(crate) fn dry_run_reply(request: &str, on_command: impl FnOnce(&[String])) -
         Call::SampleEtcd { .. }
         | Call::SampleNode { .. }
         | Call::Load { .. }
-        | Call::Proxy
+        | Call::Proxy { .. }
         | Call::Cancel { .. } => return String::new(),
         _ => CallResult::Done,
     };

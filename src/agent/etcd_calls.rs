@@ -28,7 +28,8 @@ pub(super) async fn create_client(
     etcd: &EtcdAccess,
     call_timeout: Duration,
 ) -> Result<EtcdClient, EtcdCallError> {
-    let credentials = Credentials::load(etcd)?;
+    let etcd = etcd.on_this_node();
+    let credentials = Credentials::load(&etcd)?;
     Ok(EtcdClient::new(&etcd.address, &credentials, call_timeout).await?)
 }
 

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use super::node_layout::find_flag;
 use crate::event::Notice;
 
 const ETCD_MANIFEST: &str = "/etc/kubernetes/manifests/etcd.yaml";
@@ -43,21 +44,12 @@ impl ManifestWatcher {
 
 /// The member's name and the members that it starts with; `None` if the manifest is incomplete.
 fn parse_initial_cluster(manifest: &str) -> Option<Notice> {
-    let members = find_flag(manifest, "--initial-cluster=")?;
-    let name = find_flag(manifest, "--name=")?;
+    let members = find_flag(manifest, "initial-cluster")?;
+    let name = find_flag(manifest, "name")?;
     Some(Notice::InitialCluster {
         entries: members.split(',').map(str::to_owned).collect(),
         name: Some(name.to_owned()),
     })
-}
-
-/// The value of a flag, such as `--name=`, in a manifest. A last line without a newline is ignored, because kubeadm may still be
-/// writing it.
-fn find_flag<'a>(manifest: &'a str, prefix: &str) -> Option<&'a str> {
-    let mut complete_lines = manifest
-        .split_inclusive('\n')
-        .filter(|line| line.ends_with('\n'));
-    complete_lines.find_map(|line| line.trim().trim_start_matches("- ").strip_prefix(prefix))
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! Sends one request: to an API server with the credentials of a kubeconfig file, or over plain HTTP.
 
 use std::io;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -20,10 +21,15 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
 use super::api_credentials::{ADMIN_CONF, ApiAccess, KubeconfigError};
+use super::node_layout::NodeLayout;
+use crate::sys::resolve::resolve;
 use crate::sys::wait::{extend_by_patience, timeout};
 
 /// A starting API server may accept a connection and never answer; the next request will find it ready.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
+/// kubeadm puts it into the certificate of each API server, whichever addresses the configuration names.
+const NAME_OF_EVERY_API_SERVER: &str = "kubernetes";
+const HTTPS_PORT: u16 = 443;
 
 /// Why there is no response.
 #[derive(Debug, Error)]
@@ -68,19 +74,57 @@ pub(super) enum Method {
 
 /// A client of an API server. Each request has its own connection.
 #[derive(Clone, Copy)]
-pub(super) struct ApiClient<'a> {
+pub(super) struct ApiClient {
     pub(super) kubeconfig: &'static str,
-    /// `https://IP:PORT`; default: the server in the kubeconfig.
-    pub(super) server: Option<&'a str>,
+    pub(super) server: ApiServer,
 }
 
-impl<'a> ApiClient<'a> {
-    pub(super) const fn admin(server: Option<&'a str>) -> Self {
-        Self {
-            kubeconfig: ADMIN_CONF,
-            server,
+#[derive(Clone, Copy)]
+pub(super) enum ApiServer {
+    OnThisNode,
+    /// Usually the cluster's endpoint.
+    OfKubeconfig,
+}
+
+/// Where to connect, and for which name the server's certificate must be valid.
+struct TlsTarget {
+    /// `HOST:PORT`.
+    address: String,
+    name: String,
+}
+
+impl ApiServer {
+    fn target(self, access: &ApiAccess) -> TlsTarget {
+        match self {
+            Self::OnThisNode => TlsTarget {
+                address: NodeLayout::of_this_node().api_server_address().to_string(),
+                name: NAME_OF_EVERY_API_SERVER.to_owned(),
+            },
+            Self::OfKubeconfig => {
+                let address = access
+                    .server
+                    .trim_start_matches("https://")
+                    .trim_end_matches('/');
+                TlsTarget {
+                    address: address.to_owned(),
+                    name: split_host_and_port(address).0.to_owned(),
+                }
+            }
         }
     }
+}
+
+impl ApiClient {
+    /// The administrator, at this node's own API server.
+    pub(super) const LOCAL_ADMIN: Self = Self {
+        kubeconfig: ADMIN_CONF,
+        server: ApiServer::OnThisNode,
+    };
+    /// The administrator, at the cluster's endpoint.
+    pub(super) const ADMIN: Self = Self {
+        kubeconfig: ADMIN_CONF,
+        server: ApiServer::OfKubeconfig,
+    };
 
     /// Sends one request to the API server over a new TLS connection, and returns the response, whatever its status. Connecting and
     /// the exchange share one deadline.
@@ -93,15 +137,12 @@ impl<'a> ApiClient<'a> {
             path: self.kubeconfig,
             source,
         })?;
-        let server = self
-            .server
-            .unwrap_or(&access.server)
-            .trim_start_matches("https://")
-            .trim_end_matches('/');
+        let target = self.server.target(&access);
+        let server = &target.address;
         let url = format!("{server}{path}");
         let deadline = Instant::now() + extend_by_patience(REQUEST_TIMEOUT);
 
-        let stream = match timeout_at(deadline, connect_tls(access.tls, server)).await {
+        let stream = match timeout_at(deadline, connect_tls(access.tls, &target)).await {
             Ok(Ok(stream)) => stream,
             Ok(Err(source)) => return Err(HttpError::Connect { url, source }),
             Err(_elapsed) => return Err(HttpError::ConnectTimeout { url }),
@@ -113,18 +154,33 @@ impl<'a> ApiClient<'a> {
     }
 }
 
-/// Opens a TLS connection to `server`, which is `HOST:PORT`, and checks that its certificate is valid for that host.
-async fn connect_tls(tls: Arc<ClientConfig>, server: &str) -> io::Result<TlsStream<TcpStream>> {
-    let host = match server.rsplit_once(':') {
-        Some((host, _port)) => host,
-        None => server,
-    };
-    // An IPv6 address stands in brackets.
-    let bare_host = host.trim_matches(['[', ']']);
-    let name = ServerName::try_from(bare_host.to_owned()).map_err(io::Error::other)?;
+async fn connect_tls(
+    tls: Arc<ClientConfig>,
+    target: &TlsTarget,
+) -> io::Result<TlsStream<TcpStream>> {
+    let name = ServerName::try_from(target.name.clone()).map_err(io::Error::other)?;
 
-    let stream = TcpStream::connect(server).await?;
+    let (host, port) = split_host_and_port(&target.address);
+    let addresses = match host.parse() {
+        Ok(address) => vec![address],
+        Err(_) => resolve(host).await.map_err(io::Error::other)?,
+    };
+    let sockets: Vec<SocketAddr> = addresses
+        .into_iter()
+        .map(|address| SocketAddr::new(address, port))
+        .collect();
+
+    let stream = TcpStream::connect(sockets.as_slice()).await?;
     TlsConnector::from(tls).connect(name, stream).await
+}
+
+/// The host is returned without the brackets of an IPv6 address.
+fn split_host_and_port(address: &str) -> (&str, u16) {
+    let with_port = address
+        .rsplit_once(':')
+        .and_then(|(host, port)| Some((host, port.parse().ok()?)));
+    let (host, port) = with_port.unwrap_or((address, HTTPS_PORT));
+    (host.trim_matches(['[', ']']), port)
 }
 
 /// Sends a GET request to `server`, which is `HOST:PORT`, over plain HTTP.

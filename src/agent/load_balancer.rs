@@ -3,7 +3,7 @@
 //! [`BACKENDS_FILE`] is read for each connection, so a change takes effect as soon as the file is written.
 
 use std::collections::BTreeMap;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -31,18 +31,31 @@ const FAILURE_THRESHOLD: u32 = 2;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_secs(1);
 
+/// When an API server counts as healthy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum HealthCheck {
+    /// It answers `/readyz` with 200.
+    Readyz,
+    /// It accepts a connection, as it does long before its etcd works.
+    Tcp,
+}
+
 /// Forwards connections on `port` to the API servers and checks their health, until SIGTERM comes. It also does the work of PID 1
 /// in its container.
 ///
 /// # Errors
 /// If it cannot listen on the port or for signals.
-pub(crate) async fn run_load_balancer(port: u16) -> io::Result<()> {
-    let listener = TcpListener::bind((Ipv4Addr::UNSPECIFIED, port)).await?;
+pub(crate) async fn run_load_balancer(port: u16, check: HealthCheck) -> io::Result<()> {
+    // An IPv6 socket also accepts IPv4, but not every kernel has IPv6.
+    let listener = match TcpListener::bind((Ipv6Addr::UNSPECIFIED, port)).await {
+        Ok(listener) => listener,
+        Err(_) => TcpListener::bind((Ipv4Addr::UNSPECIFIED, port)).await?,
+    };
     let pool = Pool::new(BACKENDS_FILE);
 
     tokio::select! {
         result = run_init_process() => result,
-        () = run_health_checks(&pool) => Ok(()),
+        () = run_health_checks(&pool, check) => Ok(()),
         () = accept_clients(&listener, &pool) => Ok(()),
     }
 }
@@ -154,14 +167,14 @@ async fn forward_client(mut client: TcpStream, backends: Vec<SocketAddr>) {
 }
 
 /// Checks all backends in parallel, again and again, and records the results in the pool.
-async fn run_health_checks(pool: &Pool) {
+async fn run_health_checks(pool: &Pool, check: HealthCheck) {
     // Certificates are not verified, because this container does not have the cluster's CA.
     let tls = TlsConnector::from(Arc::new(anonymous_client()));
     loop {
         let mut checks = JoinSet::new();
         for backend in pool.rotate_backends() {
             let tls = tls.clone();
-            checks.spawn(async move { (backend, is_backend_ready(backend, &tls).await) });
+            checks.spawn(async move { (backend, is_backend_healthy(backend, check, &tls).await) });
         }
 
         pool.record_checks(&checks.join_all().await);
@@ -169,10 +182,17 @@ async fn run_health_checks(pool: &Pool) {
     }
 }
 
-/// Whether the API server answers `/readyz` with 200 in time. Connecting is not enough: one without etcd still accepts connections.
-async fn is_backend_ready(backend: SocketAddr, tls: &TlsConnector) -> bool {
-    let status = timeout(HEALTH_CHECK_TIMEOUT, fetch_readyz_status(backend, tls)).await;
-    status == Ok(Some(200))
+async fn is_backend_healthy(backend: SocketAddr, check: HealthCheck, tls: &TlsConnector) -> bool {
+    match check {
+        HealthCheck::Readyz => {
+            let status = timeout(HEALTH_CHECK_TIMEOUT, fetch_readyz_status(backend, tls)).await;
+            status == Ok(Some(200))
+        }
+        HealthCheck::Tcp => {
+            let connection = timeout(HEALTH_CHECK_TIMEOUT, TcpStream::connect(backend)).await;
+            matches!(connection, Ok(Ok(_)))
+        }
+    }
 }
 
 /// The HTTP status with which the API server at `backend` answers `/readyz`. `None` if the connection, the handshake or the

@@ -24,6 +24,7 @@ mod kubelet_log;
 mod load;
 mod load_balancer;
 mod main_loop;
+pub(crate) mod node_layout;
 mod node_registration;
 mod node_sampler;
 pub(crate) mod pki;
@@ -35,6 +36,7 @@ mod remote_process;
 mod reply_router;
 mod standard_streams;
 mod tls;
+mod virtual_address;
 
 pub(crate) use dry_run::dry_run_reply;
 pub(crate) use etcd::EtcdAccess;
@@ -43,12 +45,13 @@ pub(crate) use host_connection::{Agent, AgentError, Replies};
 pub(crate) use init_process::run_init_process;
 pub use inspect::InspectOptions;
 pub use load::{LoadClient, LoadSpec};
-pub(crate) use load_balancer::{BACKENDS_FILE, run_load_balancer};
+pub(crate) use load_balancer::{BACKENDS_FILE, HealthCheck, run_load_balancer};
 pub(crate) use main_loop::serve;
 pub(crate) use node_registration::is_node_ready;
 pub use protocol::{Call, CallResult, Reply, Request};
 pub use proxy::{CallAction, CallFault, CallStage};
 pub(crate) use remote_process::{ProcessEvent, RemoteProcess};
+pub(crate) use virtual_address::{VirtualAddress, run_virtual_address};
 
 pub use crate::sys::process::Pipe;
 

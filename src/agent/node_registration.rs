@@ -10,7 +10,7 @@ use rustls::pki_types::pem::PemObject;
 use serde_json::Value;
 use tokio::time::sleep;
 
-use super::http_client::{ApiClient, Method};
+use super::http_client::{ApiClient, ApiServer, Method};
 use super::protocol::Responder;
 use crate::event::Notice;
 use crate::sys::clock::Stamp;
@@ -20,12 +20,10 @@ const CERTIFICATE_POLL_INTERVAL: Duration = Duration::from_millis(100);
 const NODE_POLL_INTERVAL: Duration = Duration::from_millis(250);
 const KUBELET_CERTIFICATE: &str = "/var/lib/kubelet/pki/kubelet-client-current.pem";
 
-/// A control plane uses its local API server, whose certificate includes this address in joinder's configuration.
-const CONTROL_PLANE_CLIENT: ApiClient<'static> = ApiClient::admin(Some("https://127.0.0.1:6443"));
 /// A worker uses the kubelet's credentials, which can read only its own Node.
-const WORKER_CLIENT: ApiClient<'static> = ApiClient {
+const WORKER_CLIENT: ApiClient = ApiClient {
     kubeconfig: "/etc/kubernetes/kubelet.conf",
-    server: None,
+    server: ApiServer::OfKubeconfig,
 };
 
 const NODES_PATH: &str = "/api/v1/nodes";
@@ -148,12 +146,12 @@ async fn fetch_own_object(collection_path: &str, default_name: &str) -> Option<V
 }
 
 /// The client whose kubeconfig this node has. Only a control plane has the administrator's; a worker uses the kubelet's.
-fn api_client() -> ApiClient<'static> {
-    let has_admin_kubeconfig = Path::new(CONTROL_PLANE_CLIENT.kubeconfig).exists();
+fn api_client() -> ApiClient {
+    let has_admin_kubeconfig = Path::new(ApiClient::LOCAL_ADMIN.kubeconfig).exists();
     if !has_admin_kubeconfig && Path::new(WORKER_CLIENT.kubeconfig).exists() {
         WORKER_CLIENT
     } else {
-        CONTROL_PLANE_CLIENT
+        ApiClient::LOCAL_ADMIN
     }
 }
 

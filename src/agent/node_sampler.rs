@@ -11,14 +11,13 @@ use super::etcd_log::EtcdLog;
 use super::etcd_manifest::ManifestWatcher;
 use super::http_client::{self, HttpError, HttpResponse};
 use super::kubelet_log::follow_journal;
+use super::node_layout::NodeLayout;
 use super::node_registration::follow_registration;
 use super::procfs_reader::{Component, ProcFs};
 use super::protocol::{CallResult, Responder};
 use crate::event::{EtcdMetrics, Notice, ResourceUsage};
 use crate::sys::clock::Stamp;
 
-/// Where etcd serves its metrics in kubeadm's configuration. It answers even if the member serves no clients.
-const METRICS_ADDRESS: &str = "127.0.0.1:2381";
 /// The components that are measured separately.
 const COMPONENTS: [&str; 3] = ["etcd", "kube-apiserver", "kubelet"];
 const FILE_POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -40,7 +39,8 @@ pub(super) async fn sample_node(
 }
 
 pub(super) async fn fetch_etcd_metrics() -> Result<HttpResponse, HttpError> {
-    http_client::get_without_tls(METRICS_ADDRESS, "/metrics").await
+    let address = NodeLayout::of_this_node().etcd_metrics_address();
+    http_client::get_without_tls(&address.to_string(), "/metrics").await
 }
 
 /// Reports at each `interval`, forever, the resource usage of the node and of its components (etcd, API server, kubelet), etcd's

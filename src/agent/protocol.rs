@@ -47,10 +47,10 @@ pub enum Call {
     /// Asks the container runtime at a Unix socket for its version: [`CallResult::Done`] or [`CallResult::Failed`].
     #[serde(rename = "cri")]
     CheckCri { socket: String },
-    /// Asks an API server with the administrator's credentials in the node: [`CallResult::HttpResponse`].
+    /// Asks the node's API server with the administrator's credentials: [`CallResult::HttpResponse`].
     #[serde(rename = "get")]
     ApiGet {
-        /// `https://IP:PORT`.
+        /// `https://IP:PORT`, for the agent of a cluster that joinder 0.2.0 has created. Later ones read it from the manifest.
         server: String,
         /// For example `/readyz`.
         path: String,
@@ -106,7 +106,7 @@ pub enum Call {
     /// Is a process of this name running? [`CallResult::Done`] or [`CallResult::Failed`].
     #[serde(rename = "runs")]
     CheckDaemon { program: String },
-    /// The metrics of the member, from port 2381, which answers even if the member serves no clients: [`CallResult::HttpResponse`].
+    /// The metrics of the member, from the port that answers even if the member serves no clients: [`CallResult::HttpResponse`].
     Metrics,
     /// What the node has used: [`CallResult::Usage`].
     Usage,
@@ -123,7 +123,10 @@ pub enum Call {
     },
     /// Runs a proxy between the node's kubeadm and etcd until cancelled: [`CallResult::ProxyStarted`], then [`CallResult::ProxiedCall`] for each
     /// call and [`CallResult::FaultApplied`] for each call that a fault changes, then [`CallResult::Done`]. Also removes its `nft` rule.
-    Proxy,
+    Proxy {
+        /// Whether the members have IPv6 addresses.
+        ipv6: bool,
+    },
     /// Adds a fault to the node's proxy: [`CallResult::Done`].
     #[serde(rename = "disturb")]
     AddFault {

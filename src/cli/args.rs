@@ -3,12 +3,17 @@
 use std::io::IsTerminal;
 use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use clap::{Args, ValueEnum};
 
-use super::arg_parsers::{Partition, parse_assignment, parse_patience, parse_rounds, parse_seed};
-use crate::runner::NodeOptions;
-use crate::workflow::CaseFilter;
+use super::arg_parsers::{
+    Partition, parse_assignment, parse_path, parse_patience, parse_rounds, parse_seed,
+};
+use crate::config_file::ConfigFile;
+use crate::plan::ClusterFlags;
+use crate::runner::{LoadError, NodeOptions};
+use crate::workflow::{CaseFilter, Endpoint, IpFamily, name_of};
 
 #[derive(Debug, Args)]
 #[command(
@@ -128,10 +133,10 @@ pub(super) struct ExecArgs {
 
 #[derive(Debug, Default, Args)]
 #[command(
-    after_help = "Examples:\n  joinder run join/parallel\n  joinder run join/serial --kubeadm ./kubeadm\n  joinder run join/matrix --case order=parallel,controlPlanes=3 --var kubernetes=v1.37.2\n  joinder run my-workflows/ --list\n\nProgress and results go to standard error; the output of --list and --dry-run goes to standard output."
+    after_help = "Examples:\n  joinder run join/parallel\n  joinder run join/serial --kubeadm ./kubeadm\n  joinder run join/parallel --config kubeadm.yaml\n  joinder run join/matrix --case order=parallel,controlPlanes=3 --var kubernetes=v1.37.2\n  joinder run my-workflows/ --list\n\nProgress and results go to standard error; the output of --list and --dry-run goes to standard output."
 )]
 pub(super) struct RunArgs {
-    /// Workflow files, or folders that are searched for *.yaml and *.yml files
+    /// Workflow files, folders that are searched for *.yaml and *.yml files, or examples that `joinder get workflows` lists
     #[arg(required_unless_present = "rerun_failed", value_name = "FILE|DIR")]
     pub(super) files: Vec<PathBuf>,
     #[command(flatten)]
@@ -142,6 +147,8 @@ pub(super) struct RunArgs {
     pub(super) rounds: RoundArgs,
     #[command(flatten)]
     pub(super) nodes: NodeArgs,
+    #[command(flatten)]
+    pub(super) cluster: ClusterArgs,
     /// Node image that the last `upgrade` of a workflow goes to [default: by version]
     #[arg(long, value_name = "IMAGE")]
     pub(super) upgrade_image: Option<String>,
@@ -174,8 +181,8 @@ impl RunArgs {
     }
 
     /// Each flag that changes what runs in the nodes, whether it was given or not. A command that repeats a run needs the same ones.
-    pub(super) fn node_flags(&self) -> [NodeFlag; 8] {
-        let nodes = &self.nodes;
+    pub(super) fn node_flags(&self) -> [NodeFlag; 11] {
+        let Self { nodes, cluster, .. } = self;
         [
             NodeFlag::with_value("--name", nodes.name.as_ref()),
             NodeFlag::with_value("--image", nodes.image.as_ref()),
@@ -183,6 +190,9 @@ impl RunArgs {
             NodeFlag::with_value("--kubeadm", nodes.kubeadm.as_deref().map(Path::display)),
             NodeFlag::with_value("--kubelet", nodes.kubelet.as_deref().map(Path::display)),
             NodeFlag::with_value("--etcd", nodes.etcd.as_deref().map(Path::display)),
+            NodeFlag::with_value("--config", cluster.config.as_deref().map(Path::display)),
+            NodeFlag::with_value("--endpoint", cluster.endpoint.as_ref().map(name_of)),
+            NodeFlag::with_value("--ip-family", cluster.ip_family.as_ref().map(name_of)),
             NodeFlag::with_value("--patience", nodes.patience),
             NodeFlag::switch("--fast", nodes.fast),
         ]
@@ -301,5 +311,31 @@ impl NodeArgs {
             kubelet: self.kubelet.clone(),
             etcd: self.etcd.clone(),
         }
+    }
+}
+
+/// Changes to a workflow's `cluster`.
+#[derive(Clone, Debug, Default, Args)]
+pub(super) struct ClusterArgs {
+    /// A file of kubeadm or kind that configures the cluster; its addresses are replaced by those of the test cluster
+    #[arg(long, value_name = "FILE", value_parser = parse_path)]
+    pub(super) config: Option<PathBuf>,
+    /// Where nodes reach an API server [default: load-balancer with several control planes, else first-node]
+    #[arg(long, value_name = "KIND")]
+    pub(super) endpoint: Option<Endpoint>,
+    /// The addresses that nodes, pods and Services get [default: ipv4]
+    #[arg(long, value_name = "FAMILY")]
+    pub(super) ip_family: Option<IpFamily>,
+}
+
+impl ClusterArgs {
+    /// Reads the file of `--config`.
+    pub(super) fn load(&self) -> Result<ClusterFlags, LoadError> {
+        let config = self.config.as_deref().map(ConfigFile::read).transpose()?;
+        Ok(ClusterFlags {
+            config: config.map(Arc::new),
+            endpoint: self.endpoint,
+            ip_family: self.ip_family,
+        })
     }
 }

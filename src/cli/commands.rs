@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Parser, Subcommand};
 
+use super::agent::AgentArgs;
 use super::arg_parsers::parse_path;
 use super::args::{
     ExecArgs, NameArgs, OutputArgs, OutputFormat, RunArgs, VarArgs, WatchArgs, WatchOutput,
@@ -15,8 +16,10 @@ use super::fork::{ForkArgs, SaveArgs};
 use super::kinder::action::Do;
 use super::kinder::e2e::{E2eArgs, E2eKubeadmArgs};
 use super::kinder::variant::{ArtifactsArgs, VariantArgs};
+use super::load::LoadArgs;
 use super::migrate::MigrateArgs;
 use super::qualify::QualifyArgs;
+use super::scale::ScaleArgs;
 
 /// Creates real kubeadm clusters in containers, watches etcd while control planes join, and checks the result.
 #[derive(Debug, Parser)]
@@ -63,6 +66,10 @@ pub(super) enum Command {
     /// Create a cluster and keep it
     #[command(subcommand)]
     Create(Create),
+    /// Change the number of control planes and workers of a running cluster
+    Scale(ScaleArgs),
+    /// Load images of the container engine into the nodes of a cluster
+    Load(LoadArgs),
     /// Save a running cluster to a folder
     Save(SaveArgs),
     /// Start a copy of a saved cluster, without running kubeadm again
@@ -162,17 +169,7 @@ pub(super) enum Command {
     },
     /// Serve requests inside a node (internal)
     #[command(hide = true)]
-    Agent {
-        /// Run as PID 1 in a container without systemd
-        #[arg(long)]
-        idle: bool,
-        /// Like `--idle`, and forward connections on this port to the API servers
-        #[arg(long, value_name = "PORT")]
-        balance: Option<u16>,
-        /// Multiply time limits, as the host does
-        #[arg(long)]
-        patience: Option<u32>,
-    },
+    Agent(AgentArgs),
 }
 
 #[derive(Debug, Subcommand)]

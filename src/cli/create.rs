@@ -1,61 +1,65 @@
 //! `joinder create cluster`: a cluster that is kept until it is deleted.
 
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use anyhow::anyhow;
-use clap::{Args, ValueEnum};
+use clap::Args;
+use clap::builder::ArgPredicate::IsPresent;
 
 use super::arg_parsers::{parse_node_version, parse_path};
-use super::args::NodeArgs;
+use super::args::{ClusterArgs, NodeArgs};
 use super::exit::describe_error;
-use super::frontend::CliFrontend;
+use super::kept_cluster::{JoinOrder, KeptClusterRun, number_tasks, plan_kept_cluster, ready_task};
+use super::planned_addresses::{find_networks_in_the_way, print_config_changes};
 use super::run::RUN_ID_LENGTH;
 use super::{
     CommandResult, Exit, Failure, InvokedAs, Signals, doctor, dry_run, kinder, kubeconfig, stderr,
     stdout,
 };
-use crate::cluster::{self, ClusterImages, KinderOptions, Topology};
+use crate::cluster;
 use crate::engine::ContainerEngine;
-use crate::engine::label::Lifetime;
-use crate::expect::{Expectations, NodesReady};
 use crate::image::ImageProvider;
 use crate::image::version::{Version, VersionRequest};
-use crate::invariant::Invariants;
-use crate::plan::{Plan, Step, Task};
-use crate::report::{ArtifactsWriter, Reporter};
-use crate::runner::{
-    self, CasePaths, CaseResult, CaseStart, ConnectedEngine, ContextBuilder, NodeOptions,
-    Recording, RunFolder, ScheduledCase,
-};
+use crate::plan::{Plan, PlanOptions, Step, Task};
+use crate::runner::{self, CasePaths, RunFolder, ScheduledCase};
 use crate::state::Bus;
-use crate::step::{Create, Init, Join, Order};
+use crate::step::{Create, Init, Join};
 use crate::sys::clock::Stamp;
 use crate::sys::random;
 use crate::sys::shell::quoted;
 use crate::sys::stop::Stop;
 use crate::sys::wait::set_patience_factor;
 use crate::text::make_printable;
-use crate::workflow::{Bounds, ClusterSpec, DurationSpec, EtcdSpec, Load, NodeVersion};
-
-const STEP_TIMEOUT: Duration = Duration::from_mins(15);
+use crate::workflow::{ClusterSpec, EtcdSpec, NodeSettings, NodeVersion, Selector, SelectorTerm};
 
 #[expect(clippy::struct_excessive_bools, reason = "one flag each")]
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  joinder create cluster --control-plane-nodes 3\n  joinder create cluster --name b --control-plane-nodes 3 --worker-nodes 1 --order serial\n  kubectl get nodes"
+    after_help = "Examples:\n  joinder create cluster --control-plane-nodes 3\n  joinder create cluster --name b --control-plane-nodes 3 --worker-nodes 1 --order serial\n  joinder create cluster --config kubeadm.yaml\n  kubectl get nodes"
 )]
 pub(super) struct CreateArgs {
     #[command(flatten)]
     nodes: NodeArgs,
-    /// Number of control planes
-    #[arg(long, value_name = "N", default_value_t = 1)]
-    control_plane_nodes: u8,
-    /// Number of workers
-    #[arg(long, value_name = "N", default_value_t = 0)]
-    worker_nodes: u8,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+    /// Number of control planes, instead of those of --config
+    #[arg(
+        long,
+        value_name = "N",
+        default_value = "1",
+        default_value_if("config", IsPresent, None)
+    )]
+    control_plane_nodes: Option<u8>,
+    /// Number of workers, instead of those of --config
+    #[arg(
+        long,
+        value_name = "N",
+        default_value = "0",
+        default_value_if("config", IsPresent, None)
+    )]
+    worker_nodes: Option<u8>,
     /// Create a load balancer even for a single control plane
-    #[arg(long)]
+    #[arg(long, conflicts_with = "endpoint")]
     external_load_balancer: bool,
     /// Kubernetes version of the node image
     #[arg(long, value_name = "VERSION")]
@@ -95,14 +99,6 @@ pub(super) struct CreateArgs {
     verbose: bool,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum JoinOrder {
-    /// One after the other
-    Serial,
-    /// All in parallel
-    Parallel,
-}
-
 impl CreateArgs {
     /// If the program is called as `kinder`, sets kinder's defaults: only the containers are created, with kind's labels and the
     /// name `kind`, and an empty `--image` means the default.
@@ -128,8 +124,37 @@ impl CreateArgs {
         Ok(())
     }
 
-    /// The `cluster` section that a workflow would have for these flags.
-    fn cluster_spec(&self) -> ClusterSpec {
+    fn check_nodes_only(&self) -> Result<(), Failure> {
+        let flag_for_kubeadm = match (self.nodes.fast, &self.cluster.config) {
+            (true, _) => Some("--fast"),
+            (false, Some(_)) => Some("--config"),
+            (false, None) => None,
+        };
+
+        let mistake = match flag_for_kubeadm {
+            _ if self.external_etcd && !self.nodes_only => {
+                anyhow!("--external-etcd requires --nodes-only; then run `joinder do kubeadm-init`")
+            }
+            Some(flag) if self.nodes_only => {
+                anyhow!(
+                    "{flag} changes how kubeadm is run, but this command only creates the nodes; leave it out"
+                )
+            }
+            _ => return Ok(()),
+        };
+        Err(Exit::BadCommandLine.because(mistake))
+    }
+
+    /// The `cluster` section that a workflow would have for these flags. `options` has the file of `--config`.
+    fn cluster_spec(&self, options: &PlanOptions) -> ClusterSpec {
+        let file = options.cluster.config.as_ref();
+        let (control_planes, workers) = file
+            .map(|file| file.size(self.cluster.endpoint))
+            .unwrap_or_default();
+        let mounts = NodeSettings {
+            mounts: self.volume.clone(),
+            ..NodeSettings::for_nodes(Selector(vec![SelectorTerm::All]))
+        };
         let stacked_etcd_version = if self.external_etcd {
             None
         } else {
@@ -148,11 +173,15 @@ impl CreateArgs {
                 version: stacked_etcd_version,
                 ..EtcdSpec::default()
             },
-            control_planes: Some(self.control_plane_nodes),
-            workers: self.worker_nodes,
+            control_planes: Some(self.control_plane_nodes.unwrap_or(control_planes)),
+            workers: self.worker_nodes.unwrap_or(workers),
+            nodes: if self.volume.is_empty() {
+                Vec::new()
+            } else {
+                vec![mounts]
+            },
             load_balancer,
             versions: self.node_version.clone(),
-            fast: self.nodes.fast,
             ..ClusterSpec::default()
         }
     }
@@ -163,74 +192,42 @@ pub(super) async fn create_cluster(args: CreateArgs, invoked_as: InvokedAs) -> C
     let args = args.adapt_to(invoked_as);
     set_patience_factor(args.nodes.patience);
 
-    let plan = plan_cluster(&args)?;
+    args.check_versions()?;
+    let mut options = PlanOptions {
+        cluster_name: args.nodes.name.clone(),
+        fast: args.nodes.fast,
+        cluster: args.cluster.load()?,
+        ..PlanOptions::default()
+    };
+
+    let mut plan = plan_creation(&args, &options)?;
     if args.dry_run {
         let nodes = args.nodes.options();
         runner::check_replaced_programs(&plan, &nodes)?;
         return stdout::print_text(&make_printable(&dry_run::describe_plan(&plan, &nodes)));
     }
+    if let Some(networks) = find_networks_in_the_way(&[&plan]).await {
+        options.networks = networks;
+        plan = plan_creation(&args, &options)?;
+    }
+    print_config_changes(&[&plan]);
 
     let signals = Signals::listen();
-    let prepared = Creation::prepare(&args, plan, invoked_as, &signals).await;
-    let result = match prepared {
-        Ok(creation) => creation.run().await,
+    let result = match prepare_run(&args, plan, &signals).await {
+        Ok(run) => create_and_hand_over(&run, &args, invoked_as).await,
         Err(failure) => Err(failure),
     };
     signals.apply_to_result(result)
 }
 
 /// Turns the flags into a plan, as if they were a workflow that creates the cluster.
-fn plan_cluster(args: &CreateArgs) -> Result<Plan, Failure> {
-    args.check_versions()?;
-    let spec = args.cluster_spec();
-    let topology = plan_topology(args, &spec)?;
-    if args.external_etcd && !args.nodes_only {
-        return Err(Exit::BadCommandLine.because(anyhow!(
-            "--external-etcd requires --nodes-only; then run `joinder do kubeadm-init`"
-        )));
-    }
-    if args.nodes.fast && args.nodes_only {
-        return Err(Exit::BadCommandLine.because(anyhow!(
-            "--fast changes how kubeadm is run, but this command only creates the nodes; leave it out"
-        )));
-    }
+fn plan_creation(args: &CreateArgs, options: &PlanOptions) -> Result<Plan, Failure> {
+    let mut plan = plan_kept_cluster(args.cluster_spec(options), options)?;
+    args.check_nodes_only()?;
 
-    Ok(Plan {
-        // joinder's clients write nothing: a cluster for manual work should contain only what its user puts there.
-        load: Load {
-            off: true,
-            ..Load::default()
-        },
-        // This command creates a cluster, and does not test it.
-        invariants: Invariants::none(),
-        file: format!("cluster {}", topology.name),
-        tasks: plan_tasks(args, topology.nodes.len()),
-        cluster: spec,
-        topology,
-        ..Plan::default()
-    })
-}
-
-/// Plans the nodes, with their names and roles. Each problem with the flags is reported on a line of its own.
-fn plan_topology(args: &CreateArgs, spec: &ClusterSpec) -> Result<Topology, Failure> {
-    let mut topology =
-        Topology::from_spec(spec, args.nodes.name.as_deref()).map_err(|problems| {
-            let lines: Vec<String> = problems
-                .iter()
-                .map(|problem| format!("error: {problem}"))
-                .collect();
-            Failure {
-                exit: Exit::BadCommandLine,
-                message: lines.join("\n"),
-            }
-        })?;
-
-    topology.kinder = KinderOptions {
-        add_kind_labels: args.compat,
-        external_etcd_image: None,
-        binds: args.volume.clone(),
-    };
-    Ok(topology)
+    plan.topology.kinder.add_kind_labels = args.compat;
+    plan.tasks = plan_tasks(args, plan.topology.nodes.len());
+    Ok(plan)
 }
 
 /// The tasks that create the cluster: create the nodes and, unless `--nodes-only` is set, init, join, and wait until all are
@@ -244,190 +241,82 @@ fn plan_tasks(args: &CreateArgs, node_count: usize) -> Vec<Task> {
     if !args.nodes_only {
         tasks.push(Task::new("init", Step::Init(Init {})));
         if node_count > 1 {
-            tasks.push(join_task(args.order));
+            let join = Join {
+                order: args.order.into(),
+                ..Join::default()
+            };
+            tasks.push(Task::new("join", Step::Join(join)));
         }
         tasks.push(ready_task(node_count));
     }
-
-    for (task, index) in tasks.iter_mut().zip(1..) {
-        task.index = index;
-        task.timeout = DurationSpec(STEP_TIMEOUT);
-    }
-    tasks
+    number_tasks(tasks)
 }
 
-fn join_task(order: JoinOrder) -> Task {
-    let order = match order {
-        JoinOrder::Serial => Order::Serial,
-        JoinOrder::Parallel => Order::Parallel,
-    };
-    Task::new(
-        "join",
-        Step::Join(Join {
-            order,
-            ..Join::default()
-        }),
-    )
-}
-
-/// A task without a step, which only waits until all nodes are Ready.
-fn ready_task(node_count: usize) -> Task {
-    let all_ready = NodesReady {
-        ready: Bounds::exactly(node_count),
-        within: None,
-        when: None,
-    };
-    Task {
-        expect: Expectations {
-            nodes: Some(all_ready),
-            ..Expectations::default()
-        },
-        ..Task::new("ready", Step::Expect)
-    }
-}
-
-/// The creation of one cluster. It runs like the only case of a workflow, and so has the same events and artifacts.
-struct Creation<'a> {
-    args: &'a CreateArgs,
-    invoked_as: InvokedAs,
+/// Connects to the container engine and, with `--external-etcd`, gets etcd's image. No container is created yet.
+async fn prepare_run<'a>(
+    args: &CreateArgs,
+    mut plan: Plan,
     signals: &'a Signals,
-    node_options: NodeOptions,
-    events: Bus,
-    case: ScheduledCase,
-    run_id: String,
-    engine: ConnectedEngine,
+) -> Result<KeptClusterRun<'a>, Failure> {
+    let engine = signals.connect_engine().await?;
+    if args.external_etcd {
+        let image =
+            provide_external_etcd(args, &plan, engine.runtime.as_ref(), &signals.stop).await?;
+        plan.topology.kinder.external_etcd_image = Some(image);
+    }
+
+    Ok(KeptClusterRun {
+        signals,
+        engine,
+        events: Bus::new(),
+        case: ScheduledCase::single(plan, random::seed()?),
+        run_id: random::word(RUN_ID_LENGTH)?,
+        node_options: args.nodes.options(),
+        verbose: args.verbose,
+    })
 }
 
-impl<'a> Creation<'a> {
-    /// Prepares to create the planned cluster: connects to the container engine and, with `--external-etcd`, gets etcd's image. No
-    /// container is created yet.
-    async fn prepare(
-        args: &'a CreateArgs,
-        mut plan: Plan,
-        invoked_as: InvokedAs,
-        signals: &'a Signals,
-    ) -> Result<Self, Failure> {
-        let engine = signals.connect_engine().await?;
-        let run_id = random::word(RUN_ID_LENGTH)?;
-        let seed = random::seed()?;
-        if args.external_etcd {
-            let image =
-                provide_external_etcd(args, &plan, engine.runtime.as_ref(), &signals.stop).await?;
-            plan.topology.kinder.external_etcd_image = Some(image);
-        }
+/// Gets the images, creates the cluster while its progress is shown and recorded, and returns the exit code. If the cluster is
+/// complete, adds it to the user's kubeconfig, and prints how to use it.
+async fn create_and_hand_over(
+    run: &KeptClusterRun<'_>,
+    args: &CreateArgs,
+    invoked_as: InvokedAs,
+) -> CommandResult {
+    let plan = &run.case.plan;
+    // kinder writes no events, logs or reports, and keeps the kubeconfig in a place of its own.
+    let folder = (!invoked_as.is_kinder())
+        .then(|| RunFolder::choose(args.artifacts.as_deref(), &run.run_id));
+    let paths = match &folder {
+        Some(folder) => CasePaths::in_folder(folder.path()),
+        None => CasePaths {
+            logs: None,
+            kubeconfig: kinder::kubeconfig_file(&plan.topology.name),
+        },
+    };
+    let mut context = run
+        .context_builder()
+        .build(&run.case, paths.clone())
+        .await?;
 
-        Ok(Self {
-            args,
-            invoked_as,
-            signals,
-            node_options: args.nodes.options(),
-            events: Bus::new(),
-            case: ScheduledCase::single(plan, seed),
-            run_id,
-            engine,
-        })
-    }
-
-    /// Gets the images, creates the cluster while its progress is shown and recorded, and returns the exit code. If the cluster is
-    /// complete, adds it to the user's kubeconfig, and prints how to use it.
-    async fn run(&self) -> CommandResult {
-        let folder = self.artifacts_folder();
-        let paths = self.log_and_kubeconfig_paths(folder.as_ref());
-        let mut context = self
-            .context_builder()
-            .build(&self.case, paths.clone())
-            .await?;
-        let artifacts = match &folder {
-            Some(folder) => Some(create_artifacts(folder)?),
-            None => None,
-        };
-
-        let started = Stamp::now();
-        let recording = self.start_recording(artifacts, &context.images);
-        self.context_builder().warn_of_low_capacity(&context);
-
-        let plan = &self.case.plan;
-        let retain = self.args.nodes.retain;
-        let result =
-            runner::run_and_keep_on_success(plan, &mut context, &self.signals.stop, retain).await;
-        let exit = self.exit_code(&result.case);
-        recording
-            .finish(exit.code(), Stamp::now().since(started))
+    let started = Stamp::now();
+    let recording = run.start_recording(folder.as_ref(), &context.images)?;
+    run.context_builder().warn_of_low_capacity(&context);
+    let result =
+        runner::run_and_keep_on_success(plan, &mut context, &run.signals.stop, args.nodes.retain)
             .await;
+    let exit = run.finish(recording, &result.case, started).await;
 
-        if result.is_complete {
-            let kubeconfig = paths.kubeconfig.as_deref();
-            hand_over_cluster(self.args, &plan.topology.name, kubeconfig, self.invoked_as).await;
-        }
-        Ok(exit)
+    if result.is_complete {
+        hand_over_cluster(
+            args,
+            &plan.topology.name,
+            paths.kubeconfig.as_deref(),
+            invoked_as,
+        )
+        .await;
     }
-
-    /// The folder for the events, logs and reports; `None` if the program is called as `kinder`, which writes no such files.
-    fn artifacts_folder(&self) -> Option<RunFolder> {
-        match self.invoked_as {
-            InvokedAs::Joinder => Some(RunFolder::choose(
-                self.args.artifacts.as_deref(),
-                &self.run_id,
-            )),
-            InvokedAs::Kinder => None,
-        }
-    }
-
-    /// Where the nodes' logs and the cluster's own kubeconfig are written. Without a folder for artifacts, no logs are saved, and
-    /// the kubeconfig goes where kinder keeps it.
-    fn log_and_kubeconfig_paths(&self, folder: Option<&RunFolder>) -> CasePaths {
-        match folder {
-            Some(folder) => CasePaths::in_folder(folder.path()),
-            None => CasePaths {
-                logs: None,
-                kubeconfig: kinder::kubeconfig_file(&self.case.plan.topology.name),
-            },
-        }
-    }
-
-    /// The builder of the context in which the tasks run. The containers outlive this process, until the user deletes them.
-    fn context_builder(&self) -> ContextBuilder<'_> {
-        ContextBuilder {
-            run_id: &self.run_id,
-            nodes: &self.node_options,
-            lifetime: Lifetime::UntilDeleted,
-            engine: &self.engine,
-            events: &self.events,
-            stop: &self.signals.stop,
-            frontend: &CliFrontend,
-        }
-    }
-
-    /// Starts to show the events and to write them to `artifacts`, and publishes the start of the run and of its only case.
-    fn start_recording(
-        &self,
-        artifacts: Option<ArtifactsWriter>,
-        images: &ClusterImages,
-    ) -> Recording {
-        let reporter = Reporter::new(artifacts, self.args.verbose);
-        let recording = Recording::start(
-            reporter,
-            &self.events,
-            &self.run_id,
-            Some(&self.engine.info),
-        );
-
-        // There is no workflow file, and so there are no variables and no command that runs it again.
-        let case_start = CaseStart {
-            case: &self.case,
-            vars: &[],
-            images,
-            nodes: &self.node_options,
-            repeat_command: String::new(),
-        };
-        self.events.publish(case_start.into_event());
-        recording
-    }
-
-    fn exit_code(&self, result: &CaseResult) -> Exit {
-        let exit_without_signal = Exit::of_case(result, None);
-        self.signals.apply_to_exit(exit_without_signal)
-    }
+    Ok(exit)
 }
 
 /// Checks the machine, finds, pulls or builds the image for the external etcd, and returns the image's name.
@@ -442,13 +331,6 @@ async fn provide_external_etcd(
     let provider = ImageProvider::new(runtime, stop, &stderr::print)?;
     let version = args.etcd_version.as_deref();
     Ok(runner::external_etcd_image(plan, &args.nodes.options(), version, &provider).await?)
-}
-
-fn create_artifacts(folder: &RunFolder) -> anyhow::Result<ArtifactsWriter> {
-    folder.create_root()?;
-    let artifacts = ArtifactsWriter::create(folder.path())?;
-    folder.update_latest_link();
-    Ok(artifacts)
 }
 
 /// Adds the new cluster to the user's kubeconfig, and prints the commands to use and delete it. If adding fails, the commands use

@@ -11,14 +11,12 @@ use super::kinder::{action, e2e, test_workflow, variant};
 use super::pflag::is_help_or_version;
 use super::run::OutputStyle;
 use super::{
-    CommandResult, Exit, InvokedAs, advise, build, cp, create, delete, doctor, exec, export, fork,
-    gc, get, help, kinder, kubeconfig, lint, list_runs, migrate, parse, qualify, report, run,
-    schema, stderr, version, watch,
+    CommandResult, Exit, InvokedAs, advise, agent, build, cp, create, delete, doctor, exec, export,
+    fork, gc, get, help, kinder, kubeconfig, lint, list_runs, load, migrate, parse, qualify,
+    report, run, scale, schema, stderr, version, watch,
 };
-use crate::agent;
 use crate::report::sanitize_for_output;
 use crate::sys::secret;
-use crate::sys::wait::set_patience_factor;
 
 /// The threads of the async runtime. joinder mostly waits for other programs, which need the cores more.
 const WORKER_THREADS: usize = 2;
@@ -61,7 +59,7 @@ fn run_to_completion(cli: Cli, invoked_as: InvokedAs) -> CommandResult {
 
 /// An agent or a load balancer gets a single thread: its tasks are so short that waking a second one for them would cost more than they do.
 fn build_runtime(command: &Command) -> io::Result<Runtime> {
-    if matches!(command, Command::Agent { .. }) {
+    if matches!(command, Command::Agent(_)) {
         return runtime::Builder::new_current_thread().enable_all().build();
     }
     runtime::Builder::new_multi_thread()
@@ -137,6 +135,8 @@ async fn dispatch(command: Command, invoked_as: InvokedAs) -> CommandResult {
         Command::Test(command) => dispatch_test(command).await,
 
         Command::Create(Create::Cluster(args)) => create::create_cluster(args, invoked_as).await,
+        Command::Scale(args) => scale::scale(&args).await,
+        Command::Load(args) => load::load_images(&args).await,
         Command::Save(args) => fork::save(&args).await,
         Command::Fork(args) => fork::fork(&args, invoked_as).await,
         Command::Get(command) => dispatch_get(command, invoked_as).await,
@@ -154,14 +154,7 @@ async fn dispatch(command: Command, invoked_as: InvokedAs) -> CommandResult {
         Command::Version { output } => version::print_version(output).await,
         Command::Completion { shell } => help::print_completion(shell),
         Command::Man { dir } => help::write_man_pages(&dir),
-        Command::Agent {
-            idle,
-            balance: load_balancer_port,
-            patience,
-        } => {
-            set_patience_factor(patience);
-            run_agent(idle, load_balancer_port).await
-        }
+        Command::Agent(args) => agent::run_agent(&args).await,
     }
 }
 
@@ -236,21 +229,6 @@ async fn dispatch_build(command: Build, invoked_as: InvokedAs) -> CommandResult 
         Build::Base(_) => build::refuse_base_image(),
         Build::NodeImageVariant(args) => variant::build_variant(args, invoked_as).await,
     }
-}
-
-/// Runs joinder inside a container: as the load balancer if a port is given, as an init process that only waits if `idle` is set,
-/// and otherwise as the agent that serves requests on standard input.
-async fn run_agent(idle: bool, load_balancer_port: Option<u16>) -> CommandResult {
-    let result = match load_balancer_port {
-        Some(port) => agent::run_load_balancer(port).await,
-        None if idle => agent::run_init_process().await,
-        None => agent::serve().await,
-    };
-
-    result
-        .context("the agent failed")
-        .map_err(|error| Exit::Unexpected.because(error))?;
-    Ok(Exit::Passed)
 }
 
 #[cfg(test)]

@@ -2,13 +2,14 @@
 
 use std::fmt::Write;
 
+use super::planned_addresses::describe_changes;
 use crate::cluster::Topology;
 use crate::event::FAST_MODE_SUMMARY;
 use crate::image::default_versions;
 use crate::plan::{Language, Plan, Task};
 use crate::runner::NodeOptions;
 use crate::sys::clock::human_duration;
-use crate::workflow::{CaseFilter, Discovery, Load};
+use crate::workflow::{CaseFilter, Discovery, Load, NodeSettings, name_of};
 
 /// The text of `--dry-run` for one case: its cluster, warnings, known bugs and tasks. `nodes` has the images and programs of the
 /// command line.
@@ -71,12 +72,23 @@ fn write_cluster(plan: &Plan, nodes: &NodeOptions, text: &mut String) {
             let _ = writeln!(text, "  etcd --{flag}={value}");
         }
     }
-    if let Some(documents) = &plan.cluster.kubeadm {
-        let indented = documents.trim_end().replace('\n', "\n    ");
+    if let Some(network) = describe_network(&plan.topology) {
+        let _ = writeln!(text, "  network: {network}");
+    }
+    if let Some(report) = &plan.config {
         let _ = writeln!(
             text,
-            "  kubeadm's configuration, changed by:\n    {indented}"
+            "  {}",
+            describe_changes(report).trim_end().replace('\n', "\n  ")
         );
+    }
+    write_documents(
+        "kubeadm's configuration",
+        plan.cluster.kubeadm.as_deref(),
+        text,
+    );
+    for settings in &plan.cluster.nodes {
+        write_node_settings(settings, text);
     }
     if let Some(load) = describe_load(&plan.load) {
         let _ = writeln!(text, "  load: {load}");
@@ -90,6 +102,58 @@ fn write_cluster(plan: &Plan, nodes: &NodeOptions, text: &mut String) {
             .collect();
         let _ = writeln!(text, "  not judged: {}", titles.join(", "));
     }
+}
+
+/// `None` for the usual network.
+fn describe_network(topology: &Topology) -> Option<String> {
+    let network = topology.network;
+    if network.is_plain() {
+        return None;
+    }
+
+    let mut parts = vec![name_of(&network.ip_family)];
+    if !topology.is_etcd_only() {
+        parts.push(format!(
+            "endpoint {} at port {}",
+            name_of(&network.endpoint),
+            network.endpoint_port
+        ));
+    }
+    if network.second_interface.is_some() {
+        parts.push("a second interface".to_owned());
+    }
+    Some(parts.join(", "))
+}
+
+fn write_documents(subject: &str, documents: Option<&str>, text: &mut String) {
+    if let Some(documents) = documents {
+        let indented = documents.trim_end().replace('\n', "\n    ");
+        let _ = writeln!(text, "  {subject}, changed by:\n    {indented}");
+    }
+}
+
+/// Values of the environment and texts of files may be secret, and are left out.
+fn write_node_settings(settings: &NodeSettings, text: &mut String) {
+    let mut parts = Vec::new();
+    parts.extend(
+        settings
+            .hostname
+            .iter()
+            .map(|name| format!("host name {name}")),
+    );
+    parts.extend(settings.env.0.iter().map(|(name, _)| format!("${name}")));
+    parts.extend(settings.files.0.iter().map(|(path, _)| path.clone()));
+    parts.extend(settings.mounts.iter().map(|mount| format!("mount {mount}")));
+
+    let nodes = &settings.nodes;
+    if !parts.is_empty() {
+        let _ = writeln!(text, "  on {nodes}: {}", parts.join(", "));
+    }
+    write_documents(
+        &format!("kubeadm's configuration on {nodes}"),
+        settings.kubeadm.as_deref(),
+        text,
+    );
 }
 
 /// One line with the planned versions of Kubernetes and etcd, the image, and kubeadm's discovery mode. `image_flag` is the value of
@@ -144,7 +208,7 @@ fn container_names(topology: &Topology) -> String {
         .map(|node| node.name.as_str())
         .collect();
     let mut names = nodes.join(" ");
-    if topology.has_load_balancer {
+    if topology.has_load_balancer() {
         let _ = write!(names, " {}", topology.load_balancer_name());
     }
     names

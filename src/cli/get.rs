@@ -78,8 +78,7 @@ pub(super) async fn list_nodes(
 }
 
 fn node_row(node: &Container) -> [String; 4] {
-    let address = node
-        .address
+    let address = cluster::advertised_address(node)
         .map(|address| address.to_string())
         .unwrap_or_default();
     [
@@ -95,7 +94,7 @@ fn node_json(node: &Container) -> Value {
         "name": node.name,
         "role": node_role(node),
         "state": node.state,
-        "address": node.address,
+        "address": cluster::advertised_address(node),
         "image": node.image,
     })
 }

@@ -21,7 +21,8 @@ const GROUPS: &[(&str, &[&str])] = &[
     (
         "Clusters",
         &[
-            "create", "save", "fork", "get", "exec", "cp", "export", "delete", "do",
+            "create", "scale", "load", "save", "fork", "get", "exec", "cp", "export", "delete",
+            "do",
         ],
     ),
     ("Images", &["build"]),

@@ -1,17 +1,30 @@
 //! `joinder lint`: reports all mistakes in workflow files, and runs nothing.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use super::args::VarArgs;
+use super::args::{ClusterArgs, VarArgs};
+use super::kept_cluster::plan_kept_cluster;
 use super::{CommandResult, stderr, stdout};
+use crate::config_file::Format;
+use crate::plan::PlanOptions;
 use crate::runner::{WorkflowFile, base_plan_options, load_workflows};
+use crate::sys::shell::quoted;
 use crate::text::make_printable;
+use crate::workflow::ClusterSpec;
 
 /// Plans all cases of the workflows, which fails with their mistakes if there are any. Otherwise prints their warnings, and a
 /// summary line for each file.
 pub(super) fn lint(paths: &[PathBuf], vars: &VarArgs) -> CommandResult {
-    let files = load_workflows(paths, &base_plan_options(&vars.vars))?;
+    let (config_paths, workflow_paths): (Vec<PathBuf>, Vec<PathBuf>) = paths
+        .iter()
+        .cloned()
+        .partition(|path| Format::of_file(path).is_some());
+    for path in &config_paths {
+        lint_config_file(path)?;
+    }
+
+    let files = load_workflows(&workflow_paths, &base_plan_options(&vars.vars))?;
     for file in &files {
         print_warnings(file);
     }
@@ -27,6 +40,33 @@ pub(super) fn lint(paths: &[PathBuf], vars: &VarArgs) -> CommandResult {
         ));
     }
     print_result
+}
+
+/// Checks a file of kubeadm or kind by planning a cluster from it, and says how to use it.
+fn lint_config_file(path: &Path) -> CommandResult {
+    let args = ClusterArgs {
+        config: Some(path.to_owned()),
+        ..ClusterArgs::default()
+    };
+    let options = PlanOptions {
+        cluster: args.load()?,
+        ..PlanOptions::default()
+    };
+    let plan = plan_kept_cluster(ClusterSpec::default(), &options)?;
+    for warning in plan.warnings() {
+        stderr::warn(make_printable(warning));
+    }
+
+    let format = options
+        .cluster
+        .config
+        .map(|file| file.format.describe())
+        .unwrap_or_default();
+    let file = quoted(&path.display().to_string());
+    stdout::print_text(&format!(
+        "{}: {format}, which joinder can use:\n  joinder run join/serial --config {file}\n  joinder create cluster --config {file}\n",
+        path.display()
+    ))
 }
 
 /// Prints the warnings of a file's cases, each only once, and each with the line or the file that it is about.

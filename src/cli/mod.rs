@@ -1,6 +1,7 @@
 //! The command line: turns arguments into a call, and its result into an exit code. One file for each command.
 
 mod advise;
+mod agent;
 mod arg_parsers;
 mod args;
 mod build;
@@ -21,19 +22,23 @@ mod frontend;
 mod gc;
 mod get;
 mod help;
+mod kept_cluster;
 mod kinder;
 mod kubeconfig;
 mod lint;
 mod list_cases;
 mod list_runs;
+mod load;
 mod migrate;
 mod old_spellings;
 mod parse;
 mod pflag;
+mod planned_addresses;
 mod qualify;
 mod report;
 mod rerun;
 mod run;
+mod scale;
 mod schema;
 mod select_cases;
 mod select_nodes;

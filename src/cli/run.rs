@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use anyhow::anyhow;
 
-use super::args::{CountAs, RunArgs};
+use super::args::{CountAs, NodeFlag, RunArgs};
 use super::frontend::CliFrontend;
 use super::kinder::workflow_output::{self, KinderConsole};
+use super::planned_addresses::{find_networks_in_the_way, print_config_changes};
 use super::select_cases::load_selected_cases;
 use super::{
     CommandResult, Exit, Failure, InvokedAs, OutputFormat, Signals, dry_run, list_cases, rerun,
@@ -17,8 +18,8 @@ use super::{
 use crate::plan::{ArtifactsLocation, Language, Plan, PlanOptions};
 use crate::report::ArtifactsError;
 use crate::runner::{
-    ConnectedEngine, EndedRun, FolderLayout, InconclusivePolicy, LATEST_LINK, NodeOptions,
-    RoundOptions, Run, RunFolder, RunOptions, RunSummary, ScheduledCase, SeededCase,
+    ConnectedEngine, EndedRun, FolderLayout, InconclusivePolicy, LATEST_LINK, LoadError,
+    NodeOptions, RoundOptions, Run, RunFolder, RunOptions, RunSummary, ScheduledCase, SeededCase,
     base_plan_options, check_replaced_programs, schedule_rounds,
 };
 use crate::state::Bus;
@@ -46,10 +47,18 @@ pub(super) enum OutputStyle {
 pub(super) async fn run(args: &RunArgs, style: OutputStyle) -> CommandResult {
     set_patience_factor(args.nodes.patience);
     let run_id = random::word(RUN_ID_LENGTH)?;
-    let options = run_options(args, style, &run_id);
+    let mut options = run_options(args, style, &run_id)?;
 
-    let cases = load_cases(args, &options.plan_options)?;
-    let plans: Vec<&Plan> = cases.iter().map(|case| case.plan.as_ref()).collect();
+    let mut cases = load_cases(args, &options.plan_options)?;
+    if !args.list
+        && !args.dry_run
+        && let Some(networks) = find_networks_in_the_way(&plans_of(&cases)).await
+    {
+        options.plan_options.networks = networks;
+        cases = load_cases(args, &options.plan_options)?;
+    }
+
+    let plans = plans_of(&cases);
     if args.list {
         let format = args.output.unwrap_or_else(OutputFormat::default_for_stdout);
         return list_cases::list_cases(&plans, format);
@@ -59,14 +68,13 @@ pub(super) async fn run(args: &RunArgs, style: OutputStyle) -> CommandResult {
         stderr::print(&explain_empty_selection(args));
         return Ok(Exit::Passed);
     }
-    if args.nodes.fast {
-        warn_of_files_that_cannot_be_fast(&plans);
-    }
+    warn_of_flags_without_effect(args, &plans);
     if args.dry_run {
         return print_dry_run(&plans, &options.nodes, style);
     }
 
     let schedule = schedule_rounds(&cases, &options.rounds)?;
+    print_config_changes(&plans);
     let command = RunCommand {
         args,
         style,
@@ -78,11 +86,16 @@ pub(super) async fn run(args: &RunArgs, style: OutputStyle) -> CommandResult {
     command.signals.apply_to_result(result)
 }
 
-fn run_options(args: &RunArgs, style: OutputStyle, run_id: &str) -> RunOptions {
-    RunOptions {
+fn plans_of(cases: &[SeededCase]) -> Vec<&Plan> {
+    cases.iter().map(|case| case.plan.as_ref()).collect()
+}
+
+fn run_options(args: &RunArgs, style: OutputStyle, run_id: &str) -> Result<RunOptions, LoadError> {
+    Ok(RunOptions {
         plan_options: PlanOptions {
             cluster_name: args.nodes.name.clone(),
             fast: args.nodes.fast,
+            cluster: args.cluster.load()?,
             cases: args.select.cases.clone(),
             artifacts: artifacts_for_templates(args, style, run_id),
             ..base_plan_options(&args.vars.vars)
@@ -105,7 +118,7 @@ fn run_options(args: &RunArgs, style: OutputStyle, run_id: &str) -> RunOptions {
         },
         retain: args.nodes.retain,
         verbose: args.verbose,
-    }
+    })
 }
 
 /// The folder that a workflow in kinder's language sees as `ARTIFACTS`. A folder from the command line is `Fixed`. Any other is
@@ -147,17 +160,22 @@ fn load_cases(args: &RunArgs, request: &PlanOptions) -> Result<Vec<SeededCase>, 
         .collect())
 }
 
-fn warn_of_files_that_cannot_be_fast(plans: &[&Plan]) {
+fn warn_of_flags_without_effect(args: &RunArgs, plans: &[&Plan]) {
+    const FOR_KUBERNETES: [&str; 3] = ["--config", "--endpoint", "--fast"];
+
     let mut warned_files = BTreeSet::new();
-    for plan in plans {
-        if plan.cluster.fast || !warned_files.insert(&plan.file) {
-            continue;
-        }
-        let reason = match plan.language {
-            Language::V1 { .. } => "it is in kinder's language, and only runs commands",
-            Language::V2 => "its cluster is etcd alone",
+    for plan in plans.iter().filter(|plan| warned_files.insert(&plan.file)) {
+        let (is_kinders, reason) = match plan.language {
+            Language::V1 { .. } => (true, "it is in kinder's language, and only runs commands"),
+            Language::V2 if plan.topology.is_etcd_only() => (false, "its cluster is etcd alone"),
+            Language::V2 => continue,
         };
-        stderr::warn(format!("--fast changes nothing in {}: {reason}", plan.file));
+        for NodeFlag { name, is_given, .. } in args.node_flags() {
+            if is_given && (FOR_KUBERNETES.contains(&name) || (is_kinders && name == "--ip-family"))
+            {
+                stderr::warn(format!("{name} changes nothing in {}: {reason}", plan.file));
+            }
+        }
     }
 }
 

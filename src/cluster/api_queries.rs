@@ -1,6 +1,7 @@
 //! Questions to a cluster's API servers: whether they answer `/readyz`, and which Node objects are Ready.
 
 use std::fmt::Display;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -199,7 +200,7 @@ async fn get_body(node: &Node, path: &str) -> Result<String, ApiRequestError> {
 /// Lets the node's agent send a GET request to the API server on the same node.
 async fn send_get(node: &Node, url_path: &str) -> Result<CallResult, AgentError> {
     let call = Call::ApiGet {
-        server: format!("https://{}:{}", node.address, path::API_PORT),
+        server: format!("https://{}", SocketAddr::new(node.address, path::API_PORT)),
         path: url_path.to_owned(),
     };
     node.agent().request(call, REQUEST_TIMEOUT).await

@@ -63,8 +63,10 @@ impl NewControlPlane<'_> {
         } else {
             None
         };
+        let own_hostname = self.cluster.settings_of(self.node).hostname;
         let options = InspectOptions {
-            host_name: self.node.name.clone(),
+            host_name: own_hostname
+                .map_or_else(|| self.node.name.clone(), |name| name.to_lowercase()),
             address: self.node.address,
             config: path::KUBEADM_CONFIG.to_owned(),
             kubeadm_start: self.began.wall,

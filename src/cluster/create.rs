@@ -2,19 +2,19 @@
 
 use std::sync::Arc;
 
+use super::addresses::ClusterNetwork;
 use super::create_error::CreateError;
 use super::create_options::CreateOptions;
 use super::host_port::free_ports;
 use super::load_balancer::LoadBalancer;
 use super::name_clash::check_names_are_free;
-use super::node::{self, Node, NodeError, path};
+use super::node::{self, Node, NodeError};
 use super::pod_subnet::PodRanges;
 use super::provision::{Provisioner, join_nodes};
-use super::running::{ApiEndpoint, Cluster, Secrets, etcd_tag};
+use super::running::{Cluster, Secrets, etcd_tag};
 use super::topology::{PlannedNode, Topology};
 use super::{etcd_only, network, skew};
 use crate::agent::pki::{Authority, PkiError};
-use crate::engine::api::Subnet;
 use crate::engine::{EngineError, label};
 use crate::event::Operation;
 use crate::sys::clock::Stamp;
@@ -59,7 +59,8 @@ impl PartialCluster {
         let topology = options.topology;
         let mut cluster = self.cluster.clone();
 
-        let provisioner = Provisioner::new(options, cluster.subnet(), &self.cluster.pod_ranges);
+        let provisioner =
+            Provisioner::new(options, &self.cluster.network, &self.cluster.pod_ranges);
         let other_nodes = provisioner.create_nodes(&topology.nodes[1..]).await?;
         cluster.nodes.extend(other_nodes);
 
@@ -81,24 +82,25 @@ async fn create_with_nodes(
     check_agent_can_run(options).await?;
 
     let secrets = Secrets::random().map_err(CreateError::Random)?;
-    let subnet = create_network(options).await?;
+    let network = create_network(options).await?;
     let etcd_authority = create_etcd_authority(topology)?;
     let no_existing_ranges = PodRanges::new();
-    let pod_ranges = topology.pod_ranges(Some(subnet), &no_existing_ranges)?;
+    let pod_ranges = topology.pod_ranges(Some(network.subnet), &no_existing_ranges)?;
 
     let provisioner =
-        Provisioner::new(options, subnet, &pod_ranges).with_etcd_authority(etcd_authority);
+        Provisioner::new(options, &network, &pod_ranges).with_etcd_authority(etcd_authority);
     let containers = create_containers(nodes, &provisioner).await?;
     let kubernetes = find_kubernetes_version(options, &containers.nodes[0]).await?;
 
     Ok(assemble_cluster(
-        options, containers, kubernetes, secrets, pod_ranges,
+        options, network, containers, kubernetes, secrets, pod_ranges,
     ))
 }
 
 /// Builds the description of a cluster of this `kubernetes` version whose containers have just been created.
 fn assemble_cluster(
     options: &CreateOptions<'_>,
+    network: ClusterNetwork,
     containers: Containers,
     kubernetes: String,
     secrets: Secrets,
@@ -107,9 +109,11 @@ fn assemble_cluster(
     let topology = options.topology;
     Cluster {
         name: topology.name.clone(),
+        endpoint: network.endpoint(containers.nodes[0].index),
+        host_port: containers.host_port,
+        network,
         nodes: containers.nodes,
-        endpoint: format!("{}:{}", containers.endpoint.address, path::API_PORT),
-        host_port: containers.endpoint.host_port,
+        node_settings: topology.spec.nodes.clone(),
         kubernetes,
         // the nodes whose kubeadm has another version than the cluster
         skew: skew::versions_by_node(&topology.nodes),
@@ -150,17 +154,9 @@ async fn check_agent_can_run(options: &CreateOptions<'_>) -> Result<(), NodeErro
     result
 }
 
-/// Creates the cluster's own network in the engine, and returns its subnet.
-async fn create_network(options: &CreateOptions<'_>) -> Result<Subnet, EngineError> {
-    let topology = options.topology;
+async fn create_network(options: &CreateOptions<'_>) -> Result<ClusterNetwork, EngineError> {
     let labels = label::with_role(options.labels(), "network");
-    network::create(
-        options.engine.as_ref(),
-        &topology.name,
-        topology.subnet,
-        labels,
-    )
-    .await
+    network::create(options.engine.as_ref(), options.topology, labels).await
 }
 
 /// Creates the CA for a cluster of etcd without Kubernetes. Returns `None` for other clusters, where kubeadm makes etcd's certificates.
@@ -178,7 +174,8 @@ struct Containers {
     nodes: Vec<Arc<Node>>,
     load_balancer: Option<Arc<LoadBalancer>>,
     external_etcd_url: Option<String>,
-    endpoint: ApiEndpoint,
+    /// The port on the host that leads to the load balancer, or else to the first node.
+    host_port: u16,
 }
 
 /// Creates these nodes and, if the topology has them, the load balancer and the external etcd, all in parallel.
@@ -202,22 +199,16 @@ async fn create_containers(
     let external_etcd_url = external_etcd_result?;
 
     let first = nodes.first().ok_or(CreateError::Stopped)?;
-    let endpoint = match &load_balancer {
-        Some(started) => ApiEndpoint {
-            address: started.address,
-            host_port: started.host_port,
-        },
-        None => ApiEndpoint {
-            address: first.node.address,
-            host_port: first.host_port,
-        },
+    let host_port = match &load_balancer {
+        Some(started) => started.host_port,
+        None => first.host_port,
     };
 
     Ok(Containers {
         nodes: nodes.into_iter().map(|started| started.node).collect(),
         load_balancer: load_balancer.map(|started| started.load_balancer),
         external_etcd_url,
-        endpoint,
+        host_port,
     })
 }
 

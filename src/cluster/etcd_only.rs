@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 
+use super::addresses::url_host;
 use super::node::{NodeFile, path};
 use super::running::EtcdStart;
 use super::topology::EtcdOnlyOptions;
@@ -26,12 +27,12 @@ pub(super) fn create_authority(cluster_name: &str) -> Result<Authority, PkiError
 pub(super) fn issue_certificates(
     authority: &Authority,
     node: &str,
-    address: Ipv4Addr,
+    address: IpAddr,
 ) -> Result<Vec<NodeFile>, PkiError> {
     let expiry = Timestamp::now() + CERTIFICATE_VALIDITY;
     let server = authority.issue(&CertificateSpec {
         dns_names: vec![node.to_owned(), "localhost".to_owned()],
-        addresses: [address, Ipv4Addr::LOCALHOST].map(IpAddr::from).into(),
+        addresses: vec![address, Ipv4Addr::LOCALHOST.into()],
         not_after: expiry,
         ..CertificateSpec::new(node, KeyUsage::ServerAndClient)
     })?;
@@ -50,14 +51,14 @@ pub(super) fn issue_certificates(
 }
 
 /// The peer URL of the member on the node with this address.
-pub(crate) fn peer_url(address: Ipv4Addr) -> String {
-    format!("https://{address}:{}", path::ETCD_PEER_PORT)
+pub(crate) fn peer_url(address: IpAddr) -> String {
+    format!("https://{}:{}", url_host(address), path::ETCD_PEER_PORT)
 }
 
 impl EtcdOnlyOptions {
     /// The command line that starts etcd on the node with this name and address, in a cluster without Kubernetes.
-    pub fn command_line(&self, name: &str, address: Ipv4Addr, start: &EtcdStart) -> Vec<String> {
-        let client_url = format!("https://{address}:{}", path::ETCD_CLIENT_PORT);
+    pub fn command_line(&self, name: &str, address: IpAddr, start: &EtcdStart) -> Vec<String> {
+        let client_url = format!("https://{}:{}", url_host(address), path::ETCD_CLIENT_PORT);
         let peer_url = peer_url(address);
         // a founder is one of the members that the cluster begins with
         let cluster_state = if start.is_founder { "new" } else { "existing" };
@@ -124,7 +125,7 @@ mod tests {
             earlier_memberships: 1,
         };
 
-        let argv = etcd.command_line("a", Ipv4Addr::new(10, 213, 0, 11), &start);
+        let argv = etcd.command_line("a", [10, 213, 0, 11].into(), &start);
 
         assert_eq!(
             argv.last().map(String::as_str),
@@ -148,8 +149,8 @@ mod tests {
     fn each_node_has_certificates_of_one_authority() {
         let authority = create_authority("x").expect("made");
 
-        let files = issue_certificates(&authority, "x-etcd-1", Ipv4Addr::new(10, 213, 0, 11))
-            .expect("signed");
+        let files =
+            issue_certificates(&authority, "x-etcd-1", [10, 213, 0, 11].into()).expect("signed");
 
         let names: Vec<(&str, u32)> = files
             .iter()

@@ -15,10 +15,12 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use thiserror::Error;
 
+use super::addresses::NetworkOptions;
 use super::api_queries::ApiError;
 use super::cluster_images::ClusterImages;
 use super::fork_readiness::RestartedCluster;
 use super::node::{Node, NodeError, Role, copy_from_container, path, saved_file};
+use super::pod_subnet::PodSubnets;
 use super::running::{AbsentNode, Cluster};
 use super::topology::{PlannedNode, Topology};
 use super::{inventory, network};
@@ -32,10 +34,13 @@ use crate::sys::file::open_regular;
 use crate::sys::input;
 use crate::sys::stop::Stop;
 use crate::sys::wait::WaitError;
+use crate::workflow::ClusterSpec;
 
 const DESCRIPTION_FILE: &str = "cluster.json";
 /// Increase it if an older joinder would misread a saved cluster.
-const FORMAT_VERSION: u32 = 1;
+const FORMAT_VERSION: u32 = 2;
+/// For a cluster that an older joinder can fork without its `spec`.
+const FORMAT_WITHOUT_SPEC: u32 = 1;
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Fails if a node has not packed its files into the folder `$1`.
@@ -60,6 +65,9 @@ pub struct SavedCluster {
     network: Ipv4Addr,
     load_balancer: bool,
     nodes: Vec<SavedNode>,
+    /// The `cluster` of the workflow that it was created from; joinder 0.2.0 did not save it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    spec: Option<ClusterSpec>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -207,6 +215,7 @@ impl SavedCluster {
             .node_readiness()
             .await
             .map_err(|error| ForkError::cannot_save(cluster, SaveRefusal::NoApiServer(error)))?;
+        let spec = inventory::stored_spec(&first_container);
         let Some(image) = find_image(engine, first_container).await? else {
             return Err(ForkError::cannot_save(cluster, SaveRefusal::ImageRemoved));
         };
@@ -220,7 +229,7 @@ impl SavedCluster {
         let network_address = cluster.subnet().address(0);
 
         Ok(Self {
-            format: FORMAT_VERSION,
+            format: spec.as_ref().map_or(FORMAT_WITHOUT_SPEC, oldest_format_for),
             name: cluster.name.clone(),
             kubernetes: cluster.kubernetes.clone(),
             time: saved_at,
@@ -230,6 +239,7 @@ impl SavedCluster {
             network: network_address,
             load_balancer: cluster.load_balancer.is_some(),
             nodes,
+            spec,
         })
     }
 
@@ -344,10 +354,14 @@ impl SavedCluster {
         self.check_network_is_free(subnet, engine).await?;
         let image = self.find_node_image(engine).await?;
 
+        let spec = self.spec_of_fork();
+        let network = NetworkOptions::from_spec(&spec);
         let topology = Topology {
             name: self.name.clone(),
             nodes: self.nodes.iter().map(SavedNode::to_planned_node).collect(),
-            has_load_balancer: self.load_balancer,
+            network,
+            pod_subnets: PodSubnets::default_for(network.ip_family),
+            spec,
             subnet: Some(subnet),
             ..Topology::default()
         };
@@ -356,6 +370,18 @@ impl SavedCluster {
             ..ClusterImages::default()
         };
         Ok(ForkPlan { topology, images })
+    }
+
+    /// A saved cluster may come from anywhere, so its fork gets no folders of this machine.
+    fn spec_of_fork(&self) -> ClusterSpec {
+        let mut spec = self.spec.clone().unwrap_or_else(|| ClusterSpec {
+            load_balancer: Some(self.load_balancer),
+            ..ClusterSpec::default()
+        });
+        for settings in &mut spec.nodes {
+            settings.mounts.clear();
+        }
+        spec
     }
 
     async fn check_name_is_free(&self, engine: &dyn ContainerEngine) -> Result<()> {
@@ -404,6 +430,20 @@ impl SavedCluster {
             restarted_at: read_node_time(cluster).await?,
         };
         Ok(restarted.wait_until_ready(stop).await?)
+    }
+}
+
+/// The format in which a cluster is saved: the oldest whose readers create the right containers for it.
+fn oldest_format_for(spec: &ClusterSpec) -> u32 {
+    let has_plain_containers = spec
+        .nodes
+        .iter()
+        .all(|settings| settings.hostname.is_none() && settings.env.is_empty());
+
+    if has_plain_containers && NetworkOptions::from_spec(spec).is_plain() {
+        FORMAT_WITHOUT_SPEC
+    } else {
+        FORMAT_VERSION
     }
 }
 
@@ -525,7 +565,7 @@ mod tests {
 
         read_with(dir, 1, 1, 4).expect("complete");
         for (result, expected) in [
-            (read_with(dir, 2, 1, 4), "cluster.json: a newer joinder"),
+            (read_with(dir, 3, 1, 4), "cluster.json: a newer joinder"),
             (read_with(dir, 1, 250, 4), "cluster.json: its list of nodes"),
             (read_with(dir, 1, 2, 4), "node-2.tar: No such file"),
             (read_with(dir, 1, 1, 5), "node-1.tar: it has 4 bytes, but 5"),

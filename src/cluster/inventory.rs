@@ -1,18 +1,21 @@
 //! Finds the existing clusters, only by labels.
 
 use std::collections::BTreeMap;
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 use std::time::Duration;
 
 use thiserror::Error;
 
+use super::addresses::{ClusterNetwork, Host, NetworkOptions};
 use super::load_balancer::LoadBalancer;
 use super::node::{Node, NodeError, NodeIdentity, Role, path};
-use super::running::{AbsentNode, ApiEndpoint, Cluster, NodesByState, Secrets, etcd_tag};
+use super::running::{AbsentNode, Cluster, NodesByState, Secrets, etcd_tag};
 use super::topology::KubeadmSettings;
+use crate::engine::api::Subnet;
 use crate::engine::label::{self, Labels};
 use crate::engine::{Container, ContainerEngine, EngineError};
+use crate::workflow::{ClusterSpec, Endpoint, IpVersion};
 
 /// The role label of a load balancer, as in kind and kinder.
 pub(super) const LOAD_BALANCER_ROLE: &str = "external-load-balancer";
@@ -70,36 +73,45 @@ impl ExistingCluster {
         states.join(", ")
     }
 
-    /// Finds the address at which clients reach an API server, and the port on the host that leads there. That port is 0 if the container
-    /// does not publish one.
-    async fn find_api_endpoint(
-        &self,
-        first_node: &Node,
-        engine: &dyn ContainerEngine,
-    ) -> Result<ApiEndpoint, EngineError> {
-        let container = self.find_endpoint_container(first_node, engine).await?;
-        Ok(ApiEndpoint {
-            address: container.address.unwrap_or(first_node.address),
-            host_port: container.ports.get(&path::API_PORT).copied().unwrap_or(0),
-        })
+    /// The `cluster` of the workflow that it was created from. Of a cluster of joinder 0.2.0, only the load balancer is known.
+    pub(crate) fn spec(&self) -> ClusterSpec {
+        self.nodes
+            .first()
+            .and_then(stored_spec)
+            .unwrap_or_else(|| ClusterSpec {
+                load_balancer: Some(self.load_balancer.is_some()),
+                ..ClusterSpec::default()
+            })
     }
 
-    /// Inspects the container through which clients reach an API server: the load balancer if it has an address, or else the first node.
-    /// Unlike a listed container, the result has its address and ports.
-    async fn find_endpoint_container(
+    /// Finds the cluster's network, and the port on the host that leads to an API server. That port is 0 if the container does not
+    /// publish one.
+    async fn find_network_and_host_port(
         &self,
         first_node: &Node,
         engine: &dyn ContainerEngine,
-    ) -> Result<Container, EngineError> {
-        let node_container = engine.inspect_container(&first_node.name).await?;
+    ) -> Result<(ClusterNetwork, u16), EngineError> {
+        // Unlike a listed container, an inspected one has its address and ports.
+        let node = engine.inspect_container(&first_node.name).await?;
+        let mut network = ClusterNetwork {
+            name: self.name.clone(),
+            subnet: Subnet::containing(node.address.unwrap_or(Ipv4Addr::UNSPECIFIED)),
+            options: NetworkOptions::from_spec(&self.spec()),
+        };
 
-        if let Some(listed) = &self.load_balancer {
-            let load_balancer = engine.inspect_container(&listed.name).await?;
-            if load_balancer.address.is_some() {
-                return Ok(load_balancer);
-            }
+        let load_balancer = match &self.load_balancer {
+            Some(listed) => Some(engine.inspect_container(&listed.name).await?),
+            None => None,
+        };
+        let load_balancer = load_balancer.filter(|container| container.address.is_some());
+        if load_balancer.is_none() && network.options.endpoint.has_load_balancer() {
+            network.options.endpoint = Endpoint::FirstNode;
+            network.options.endpoint_port = network.options.api_port;
         }
-        Ok(node_container)
+
+        let ports = load_balancer.unwrap_or(node).ports;
+        let host_port = ports.get(&network.options.endpoint_port).copied();
+        Ok((network, host_port.unwrap_or(0)))
     }
 
     /// The tag of etcd's image, from a label of the node image. Returns `None` if that image was removed or has no such label.
@@ -113,22 +125,24 @@ impl ExistingCluster {
         let etcd_version = node_image.labels.get(label::ETCD);
         Ok(etcd_version.map(|version| etcd_tag(version)))
     }
-
-    /// The client URL of the cluster's external etcd. Returns `None` if there is no such container, or it has no address.
-    async fn find_external_etcd_url(
-        &self,
-        engine: &dyn ContainerEngine,
-    ) -> Result<Option<String>, EngineError> {
-        let Some(listed) = &self.external_etcd else {
-            return Ok(None);
-        };
-        let address = engine.inspect_container(&listed.name).await?.address;
-        Ok(address.map(external_etcd_url))
-    }
 }
 
-pub(super) fn external_etcd_url(address: Ipv4Addr) -> String {
+pub(super) fn external_etcd_url(network: &ClusterNetwork) -> String {
+    let address = Host::EXTERNAL_ETCD.address(network.subnet, IpVersion::V4);
     format!("http://{address}:{}", path::ETCD_CLIENT_PORT)
+}
+
+pub(super) fn stored_spec(node: &Container) -> Option<ClusterSpec> {
+    serde_json::from_str(node.labels.get(label::SPEC)?).ok()
+}
+
+/// The address by which the cluster knows a container: in a cluster that prefers IPv6, a node's IPv6 address.
+pub(crate) fn advertised_address(container: &Container) -> Option<IpAddr> {
+    let ipv4_address = container.address?;
+    let family = stored_spec(container).and_then(|spec| spec.ip_family);
+
+    let subnet = Subnet::containing(ipv4_address);
+    Some(Host::with_address(ipv4_address).address(subnet, family.unwrap_or_default().primary()))
 }
 
 /// Why a cluster cannot be used.
@@ -224,12 +238,17 @@ pub async fn attach(
         }
     };
 
-    let endpoint = existing
-        .find_api_endpoint(first_node, engine.as_ref())
+    let spec = existing.spec();
+    let (network, host_port) = existing
+        .find_network_and_host_port(first_node, engine.as_ref())
         .await?;
+    let endpoint = network.endpoint(first_node.index);
     let kubernetes = read_kubernetes_version_or_empty(first_node).await;
     let etcd_tag = existing.find_etcd_tag(engine.as_ref()).await?;
-    let external_etcd = existing.find_external_etcd_url(engine.as_ref()).await?;
+    let external_etcd = existing
+        .external_etcd
+        .as_ref()
+        .map(|_| external_etcd_url(&network));
     let load_balancer = existing
         .load_balancer
         .map(|container| Arc::new(LoadBalancer::existing(container.name, engine.clone())));
@@ -238,8 +257,11 @@ pub async fn attach(
         name: existing.name,
         nodes: running,
         absent,
-        endpoint: format!("{}:{}", endpoint.address, path::API_PORT),
-        host_port: endpoint.host_port,
+        network,
+        endpoint,
+        host_port,
+        kubeadm_settings: KubeadmSettings::from_spec(&spec),
+        node_settings: spec.nodes,
         kubernetes,
         etcd_tag,
         load_balancer,
@@ -247,7 +269,6 @@ pub async fn attach(
         // Only the process that created the cluster knew the rest. A later join makes new secrets with kubeadm.
         secrets: Secrets::default(),
         skew: BTreeMap::new(),
-        kubeadm_settings: KubeadmSettings::default(),
         etcd_starts: Arc::default(),
         pod_ranges: BTreeMap::new(),
     })
@@ -291,7 +312,7 @@ pub(super) async fn attach_node(
     limit: Duration,
 ) -> Result<Option<Node>, InventoryError> {
     let inspected = engine.inspect_container(&listed.name).await?;
-    let Some(address) = inspected.address else {
+    let Some(address) = advertised_address(&inspected) else {
         return Ok(None);
     };
 

@@ -49,9 +49,10 @@ impl Cluster {
             return Ok(text);
         }
 
-        let internal_url = format!("https://{}", self.endpoint);
-        let host_url = format!("https://127.0.0.1:{}", self.host_port);
-        Ok(text.replace(&internal_url, &host_url))
+        Ok(replace_server(
+            &text,
+            &format!("https://127.0.0.1:{}", self.host_port),
+        ))
     }
 
     /// Writes a kubeconfig for use on the host to `file`, readable only by its owner. Its first line names the run, so that the removal
@@ -65,6 +66,15 @@ impl Cluster {
             path: file.to_owned(),
             source,
         })
+    }
+}
+
+/// Gives the only cluster of kubeadm's kubeconfig another server.
+fn replace_server(kubeconfig: &str, url: &str) -> String {
+    let mut lines = kubeconfig.lines();
+    match lines.find_map(|line| line.trim_start().strip_prefix("server: ")) {
+        Some(old_url) => kubeconfig.replace(old_url, url),
+        None => kubeconfig.to_owned(),
     }
 }
 

@@ -4,21 +4,22 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::net::{Ipv4Addr, SocketAddrV4};
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use tokio::sync::Mutex;
 
-use super::node::path::API_PORT;
+use super::addresses::NetworkOptions;
 use super::node::{FileOverrides, NodeFile, archive_with_agent};
 use crate::agent::{self, BACKENDS_FILE};
 use crate::engine::{ContainerEngine, ContainerSpec, EngineError, EngineErrorKind, Tar, api};
+use crate::workflow::Endpoint;
 
 /// How often a change is repeated that another process overwrites.
 const MAX_ATTEMPTS: usize = 5;
 
-/// The addresses of the nodes that get connections, by name.
-pub(super) type Backends = BTreeMap<String, Ipv4Addr>;
+/// The API servers that get connections, by the names of their nodes.
+pub(super) type Backends = BTreeMap<String, SocketAddr>;
 
 /// A running load balancer.
 pub(super) struct LoadBalancer {
@@ -33,6 +34,7 @@ impl LoadBalancer {
     /// backends yet.
     pub(super) async fn create(
         mut spec: ContainerSpec,
+        network: NetworkOptions,
         overrides: &FileOverrides,
         engine: &Arc<dyn ContainerEngine>,
     ) -> Result<Self, EngineError> {
@@ -40,8 +42,11 @@ impl LoadBalancer {
             agent::PROGRAM_PATH.into(),
             agent::SUBCOMMAND.into(),
             "--balance".into(),
-            API_PORT.to_string(),
+            network.endpoint_port.to_string(),
         ];
+        if network.endpoint == Endpoint::TcpLoadBalancer {
+            spec.entrypoint.push("--tcp-checks".into());
+        }
         spec.stop_signal = Some("SIGTERM".into());
         engine.create_container(&spec).await?;
 
@@ -153,7 +158,7 @@ fn format_backends(backends: &Backends) -> String {
     text.extend(
         backends
             .iter()
-            .map(|(node, address)| format!("{address}:{API_PORT} {node}\n")),
+            .map(|(node, address)| format!("{address} {node}\n")),
     );
     text
 }
@@ -163,9 +168,9 @@ fn parse_backends(text: &str) -> Backends {
     let mut backends = Backends::new();
     for line in text.lines() {
         if let Some((socket, node)) = line.split_once(' ')
-            && let Ok(socket) = socket.parse::<SocketAddrV4>()
+            && let Ok(socket) = socket.parse()
         {
-            backends.insert(node.to_owned(), *socket.ip());
+            backends.insert(node.to_owned(), socket);
         }
     }
     backends
@@ -178,8 +183,8 @@ mod tests {
     #[test]
     fn the_file_of_backends_can_be_read_back() {
         let backends = BTreeMap::from([
-            ("b".into(), Ipv4Addr::new(10, 0, 0, 2)),
-            ("a".into(), Ipv4Addr::new(10, 0, 0, 1)),
+            ("b".into(), ([10, 0, 0, 2], 6443).into()),
+            ("a".into(), ([10, 0, 0, 1], 6443).into()),
         ]);
 
         let text = format_backends(&backends);

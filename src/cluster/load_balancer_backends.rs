@@ -1,13 +1,15 @@
 //! Decides which API servers get connections from the load balancer.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use super::api_queries::ReadyzError;
 use super::load_balancer::Backends;
-use super::node::{Node, NodeError, path};
+use super::node::{Node, NodeError, Role, path};
 use super::running::Cluster;
 use crate::agent::AgentError;
 use crate::sys::wait::{Attempt, WaitOptions, wait};
+use crate::workflow::Endpoint;
 
 impl Cluster {
     /// Waits until the node's API server is ready, then adds the node to the backends of the load balancer, if there is one.
@@ -19,10 +21,27 @@ impl Cluster {
         let condition = format!("API server of {}", node.name);
         wait(condition, wait_options, || self.poll_api_server(node)).await?;
 
+        if self.load_balancer.is_some() {
+            self.add_backend(node, node.layout().await?.api_port())
+                .await?;
+        }
+        Ok(())
+    }
+
+    /// A load balancer that only checks TCP gets a control plane before kubeadm runs there, as most people's do.
+    pub(crate) async fn add_backend_in_advance(&self, node: &Node) -> Result<(), NodeError> {
+        let options = self.network.options;
+        if options.endpoint == Endpoint::TcpLoadBalancer && node.role == Role::ControlPlane {
+            self.add_backend(node, options.api_port).await?;
+        }
+        Ok(())
+    }
+
+    async fn add_backend(&self, node: &Node, port: u16) -> Result<(), NodeError> {
         if let Some(load_balancer) = &self.load_balancer {
             load_balancer
                 .update_backends(|backends| {
-                    backends.insert(node.name.clone(), node.address);
+                    backends.insert(node.name.clone(), SocketAddr::new(node.address, port));
                 })
                 .await?;
         }
@@ -71,11 +90,11 @@ impl Cluster {
             return Ok(None);
         };
 
-        let nodes = self.nodes_with_api_server().await?;
-        let new_backends: Backends = nodes
-            .iter()
-            .map(|node| (node.name.clone(), node.address))
-            .collect();
+        let mut new_backends = Backends::new();
+        for node in self.nodes_with_api_server().await? {
+            let port = node.layout().await?.api_port();
+            new_backends.insert(node.name.clone(), SocketAddr::new(node.address, port));
+        }
         load_balancer
             .update_backends(|backends| backends.clone_from(&new_backends))
             .await?;

@@ -2,6 +2,7 @@
 //!
 //! Networks, addresses, load balancer and readiness belong here; what kubeadm does on the nodes does not.
 
+mod addresses;
 mod api_queries;
 mod cluster_images;
 mod control_plane_inspection;
@@ -23,8 +24,10 @@ mod load_balancer;
 mod load_balancer_backends;
 mod name_clash;
 mod network;
+mod network_files;
 pub mod node;
 mod node_objects;
+mod node_settings;
 pub(crate) mod observe;
 mod pod_routes;
 mod pod_subnet;
@@ -42,6 +45,7 @@ mod tracker;
 mod unfreeze;
 mod workload_status;
 
+pub(crate) use addresses::{ClusterNetwork, FIRST_NODE_INDEX, Host, NetworkOptions, url_host};
 pub(crate) use api_queries::{ApiError, has_api_server_loaded_objects};
 pub use cluster_images::ClusterImages;
 pub(crate) use cluster_images::UpgradeVersions;
@@ -55,12 +59,14 @@ pub use fork::SavedCluster;
 pub(crate) use fork::{ForkError, ForkPlan};
 pub use garbage::collect_garbage;
 pub(crate) use garbage::{GarbageReport, UncertainRun};
-pub(crate) use inventory::{ExistingCluster, list_clusters};
+pub(crate) use inventory::{ExistingCluster, advertised_address, list_clusters};
 pub use inventory::{InventoryError, attach, find_cluster};
 pub(crate) use kubeconfig::KubeconfigError;
 pub(crate) use name_clash::check_names_are_free;
-pub(crate) use network::{NETWORK_RANGE, count_free_subnets, parse_address_range};
-pub(crate) use pod_subnet::{PodRanges, PodSubnet, PodSubnetError};
+pub(crate) use network::{
+    NETWORK_RANGE, count_free_subnets, is_free, parse_address_range, preferred_subnet,
+};
+pub(crate) use pod_subnet::{PodRanges, PodSubnet, PodSubnetError, PodSubnets};
 pub(crate) use remove::{remove_by_labels, remove_node};
 pub(crate) use running::{AbsentNode, Cluster, Secrets, etcd_tag};
 pub(crate) use selector_plan::{EmptySelection, FIRST_CONTROL_PLANE, check_selector};

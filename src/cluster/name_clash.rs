@@ -1,5 +1,6 @@
 //! Checks that the names of a new cluster are free.
 
+use super::addresses::second_network_name;
 use super::create_error::CreateError;
 use super::topology::Topology;
 use crate::engine::label::{self, Labels};
@@ -28,7 +29,7 @@ pub(crate) async fn check_names_are_free(
     }
 
     for network in engine.list_networks(&[]).await? {
-        if network.name == *name {
+        if network.name == *name || network.name == second_network_name(name) {
             return Err(CreateError::NetworkExists {
                 name: network.name,
                 creator: describe_creator(&network.labels, &cluster_containers),

@@ -5,6 +5,8 @@ use std::ops::RangeInclusive;
 
 use sha2::{Digest, Sha256};
 
+use super::addresses::{ClusterNetwork, second_network_name};
+use super::topology::Topology;
 use crate::engine::api::Subnet;
 use crate::engine::label::{Labels, OWNER};
 use crate::engine::{ContainerEngine, EngineError, EngineErrorKind, Network, NetworkSpec};
@@ -29,7 +31,7 @@ pub(crate) fn count_free_subnets(networks: &[Network]) -> usize {
         .count()
 }
 
-fn is_free(subnet: Subnet, networks: &[Network]) -> bool {
+pub(crate) fn is_free(subnet: Subnet, networks: &[Network]) -> bool {
     !networks.iter().any(|network| overlaps(network, subnet))
 }
 
@@ -59,35 +61,56 @@ pub(crate) fn parse_address_range(cidr: &str) -> Option<RangeInclusive<u32>> {
     Some(first..=last)
 }
 
-/// Creates the network, in the requested subnet or else in the next free one.
+/// The subnet for a cluster whose addresses must be known before it exists. It depends on the name, so that it is the same each time
+/// unless one of these `networks` is in the way.
+pub(crate) fn preferred_subnet(name: &str, networks: &[Network]) -> Subnet {
+    let first_number = subnet_number_of_name(name);
+    let mut subnets = (0..=u8::MAX).map(|offset| nth_subnet(first_number.wrapping_add(offset)));
+    subnets
+        .find(|subnet| is_free(*subnet, networks))
+        .unwrap_or(nth_subnet(first_number))
+}
+
+/// Creates the cluster's network, in the requested subnet or else in the next free one, and its second network if it has one.
 ///
 /// # Errors
 /// [`EngineErrorKind::SubnetTaken`] if the requested subnet is taken, naming the network that has it, or if no subnet is free.
 pub(super) async fn create(
     engine: &dyn ContainerEngine,
-    name: &str,
-    requested: Option<Subnet>,
+    topology: &Topology,
     labels: Labels,
-) -> Result<Subnet, EngineError> {
-    match requested {
-        Some(subnet) => create_in_subnet(engine, name, subnet, labels).await,
-        None => create_in_free_subnet(engine, name, labels).await,
+) -> Result<ClusterNetwork, EngineError> {
+    let spec = NetworkSpec {
+        name: topology.name.clone(),
+        subnet: topology.subnet.unwrap_or(nth_subnet(0)),
+        has_ipv6: topology.network.ip_family.has_ipv6(),
+        labels,
+    };
+    let subnet = match topology.subnet {
+        Some(subnet) => create_in_subnet(engine, &spec, subnet).await?,
+        None => create_in_free_subnet(engine, &spec).await?,
+    };
+
+    let network = topology.network_in(subnet);
+    if let Some(second_subnet) = network.second_subnet() {
+        let name = second_network_name(&topology.name);
+        create_in_subnet(engine, &NetworkSpec { name, ..spec }, second_subnet).await?;
     }
+    Ok(network)
 }
 
 /// Creates the network in a free /24 of [`NETWORK_RANGE`], and returns that subnet. All 256 are tried in turn until the engine accepts
 /// one.
 async fn create_in_free_subnet(
     engine: &dyn ContainerEngine,
-    name: &str,
-    labels: Labels,
+    spec: &NetworkSpec,
 ) -> Result<Subnet, EngineError> {
     let networks = engine.list_networks(&[]).await?;
     let taken_subnets: Vec<String> = networks
         .into_iter()
         .filter_map(|network| network.subnet)
         .collect();
-    let first_number = first_subnet_to_try(name, &labels);
+    let first_number = first_subnet_to_try(&spec.name, &spec.labels);
 
     let mut last_error = None;
     for offset in 0..=u8::MAX {
@@ -96,14 +119,14 @@ async fn create_in_free_subnet(
             continue;
         }
 
-        match create_in_subnet(engine, name, subnet, labels.clone()).await {
+        match create_in_subnet(engine, spec, subnet).await {
             Ok(created) => return Ok(created),
             // another run took the subnet after the list was read, or it overlaps with a larger network
             Err(error) if error.has_kind(EngineErrorKind::SubnetTaken) => last_error = Some(error),
             Err(error) => return Err(error),
         }
     }
-    Err(last_error.unwrap_or_else(|| no_free_subnet_error(name)))
+    Err(last_error.unwrap_or_else(|| no_free_subnet_error(&spec.name)))
 }
 
 /// The third byte of the subnet at which the search for a free one begins.
@@ -114,8 +137,12 @@ fn first_subnet_to_try(name: &str, labels: &Labels) -> u8 {
     if labels.contains_key(OWNER) {
         0
     } else {
-        Sha256::digest(name)[0] | AVOID_LOWEST_SUBNETS
+        subnet_number_of_name(name)
     }
+}
+
+fn subnet_number_of_name(name: &str) -> u8 {
+    Sha256::digest(name)[0] | AVOID_LOWEST_SUBNETS
 }
 
 fn no_free_subnet_error(name: &str) -> EngineError {
@@ -133,14 +160,12 @@ fn no_free_subnet_error(name: &str) -> EngineError {
 /// Creates the network in exactly this subnet, and returns the subnet. If it is taken, the error also lists the subnets that are in use.
 async fn create_in_subnet(
     engine: &dyn ContainerEngine,
-    name: &str,
+    spec: &NetworkSpec,
     subnet: Subnet,
-    labels: Labels,
 ) -> Result<Subnet, EngineError> {
     let spec = NetworkSpec {
-        name: name.to_owned(),
         subnet,
-        labels,
+        ..spec.clone()
     };
     let Err(mut error) = engine.create_network(&spec).await else {
         return Ok(subnet);

@@ -1,6 +1,6 @@
 //! Which Node object belongs to which container. kubeadm's configuration can give a node any name.
 
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 
 use serde_json::Value;
 
@@ -11,7 +11,7 @@ use crate::agent::is_node_ready;
 pub(super) struct NodeObject {
     pub(super) name: String,
     pub(super) is_ready: bool,
-    addresses: Vec<Ipv4Addr>,
+    addresses: Vec<IpAddr>,
 }
 
 impl NodeObject {
@@ -21,7 +21,7 @@ impl NodeObject {
         Some(items.iter().filter_map(Self::parse).collect())
     }
 
-    /// Reads the name, the Ready condition and the IPv4 addresses of a Node object. Returns `None` if it has no name.
+    /// Reads the name, the Ready condition and the addresses of a Node object. Returns `None` if it has no name.
     fn parse(object: &Value) -> Option<Self> {
         let name = object["metadata"]["name"].as_str()?;
 
@@ -48,7 +48,7 @@ impl NodeObject {
     pub(super) fn find_for_container<'a>(
         objects: &'a [Self],
         container_name: &str,
-        address: Ipv4Addr,
+        address: IpAddr,
     ) -> Option<&'a Self> {
         // An object from an earlier join may have the same address: prefer one that is Ready, then one with the container's name.
         let by_address = objects
@@ -91,7 +91,7 @@ mod tests {
             ("cp-4", 4, None),
         ] {
             let object =
-                NodeObject::find_for_container(&objects, container, Ipv4Addr::new(10, 0, 0, host));
+                NodeObject::find_for_container(&objects, container, [10, 0, 0, host].into());
             assert_eq!(object.map(|object| object.name.as_str()), expected);
         }
     }

@@ -1,35 +1,26 @@
 //! Gives the nodes of a cluster their pods' ranges, and the routes to each other's.
 
-use std::net::Ipv4Addr;
-
 use futures_util::future::try_join_all;
 
+use super::addresses::Host;
 use super::node::{NodeError, PodNetwork, PodRoute};
-use super::pod_subnet::{PodRanges, PodSubnet, PodSubnetError};
+use super::pod_subnet::{PodRanges, PodSubnetError, PodSubnets};
 use super::running::Cluster;
+use crate::engine::api::Subnet;
+use crate::workflow::IpVersion;
 
-/// The address of the node with this index.
-pub(super) struct NodeAddress {
-    pub(super) index: u8,
-    pub(super) address: Ipv4Addr,
-}
-
-/// The pod network as the node with `own_index` needs it: the range of its own pods, and a route to the pods of each other node.
-pub(super) fn pod_network(own_index: u8, nodes: &[NodeAddress], ranges: &PodRanges) -> PodNetwork {
+/// The pod network as the node with `own_index` needs it: the ranges of its own pods, and routes to the pods of each other node.
+pub(super) fn pod_network(own_index: u8, subnet: Subnet, ranges: &PodRanges) -> PodNetwork {
     let mut routes = Vec::new();
-    for node in nodes {
-        if node.index != own_index
-            && let Some(&range) = ranges.get(&node.index)
-        {
-            routes.push(PodRoute {
-                range,
-                via: node.address,
-            });
+    for (&index, ranges_of_node) in ranges.iter().filter(|(index, _)| **index != own_index) {
+        for &range in ranges_of_node {
+            let via = Host::node(index).address(subnet, IpVersion::of(range.addr()));
+            routes.push(PodRoute { range, via });
         }
     }
 
     PodNetwork {
-        range: ranges.get(&own_index).copied().unwrap_or_default(),
+        ranges: ranges.get(&own_index).cloned().unwrap_or_default(),
         routes,
     }
 }
@@ -39,7 +30,7 @@ impl Cluster {
     ///
     /// # Errors
     /// If the subnet is unusable, or too small.
-    pub fn pod_ranges_from(&self, subnet: &PodSubnet) -> Result<PodRanges, PodSubnetError> {
+    pub fn pod_ranges_from(&self, subnet: &PodSubnets) -> Result<PodRanges, PodSubnetError> {
         let mut indexes: Vec<u8> = self.nodes.iter().map(|node| node.index).collect();
         indexes.extend(self.absent.iter().map(|node| node.index));
         indexes.sort_unstable();
@@ -47,20 +38,21 @@ impl Cluster {
         subnet.assign(&indexes, Some(self.subnet()), &PodRanges::new())
     }
 
+    /// Reads which ranges the nodes have, for a cluster that another process has created.
+    pub(crate) async fn read_pod_ranges(&mut self) -> Result<(), NodeError> {
+        for node in &self.nodes {
+            if let Some(ranges) = node.pod_ranges().await? {
+                self.pod_ranges.insert(node.index, ranges);
+            }
+        }
+        Ok(())
+    }
+
     /// Configures each node, in parallel, with the address range of its own pods and with routes to the pods of the other nodes.
     pub async fn route_pods(&self, ranges: &PodRanges) -> Result<(), NodeError> {
-        let addresses: Vec<NodeAddress> = self
-            .nodes
-            .iter()
-            .map(|node| NodeAddress {
-                index: node.index,
-                address: node.address,
-            })
-            .collect();
-
         let mut updates = Vec::new();
         for node in &self.nodes {
-            let network = pod_network(node.index, &addresses, ranges);
+            let network = pod_network(node.index, self.subnet(), ranges);
             updates.push(async move { node.set_pod_network(&network).await });
         }
         try_join_all(updates).await?;

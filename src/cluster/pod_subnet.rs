@@ -1,47 +1,109 @@
 //! Divides the pods' subnet into one range for each node. No I/O.
 
 use std::collections::BTreeMap;
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, Ipv6Addr};
 
-use ipnet::Ipv4Net;
+use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 use thiserror::Error;
 
+use super::addresses::subnet_range;
 use crate::engine::api::Subnet;
+use crate::workflow::{IpFamily, IpVersion};
 
-/// The longest prefix of a node's range: it needs an address for the gateway and one for a pod.
-const MAX_NODE_PREFIX: u8 = 30;
+/// A node's range needs an address for the gateway and one for a pod.
+const MIN_HOST_BITS: u8 = 2;
 /// kubeadm's limit for the difference between the prefixes of subnet and range (`PodSubnetNodeMaskMaxDiff`).
 const MAX_PREFIX_DIFFERENCE: u8 = 16;
 /// Addresses that Linux does not route: this host, loopback, link-local, multicast and reserved ones.
-const UNROUTABLE: [Ipv4Net; 4] = [
-    Ipv4Net::new_assert(Ipv4Addr::UNSPECIFIED, 8),
-    Ipv4Net::new_assert(Ipv4Addr::new(127, 0, 0, 0), 8),
-    Ipv4Net::new_assert(Ipv4Addr::new(169, 254, 0, 0), 16),
-    Ipv4Net::new_assert(Ipv4Addr::new(224, 0, 0, 0), 3),
+const UNROUTABLE: [IpNet; 6] = [
+    ipv4_net(Ipv4Addr::UNSPECIFIED, 8),
+    ipv4_net(Ipv4Addr::new(127, 0, 0, 0), 8),
+    ipv4_net(Ipv4Addr::new(169, 254, 0, 0), 16),
+    ipv4_net(Ipv4Addr::new(224, 0, 0, 0), 3),
+    ipv6_net(Ipv6Addr::UNSPECIFIED, 8),
+    ipv6_net(Ipv6Addr::new(0xfe00, 0, 0, 0, 0, 0, 0, 0), 7),
 ];
 
-/// The range of each node's pods, by the node's index.
-pub(crate) type PodRanges = BTreeMap<u8, Ipv4Net>;
+const fn ipv4_net(address: Ipv4Addr, prefix_len: u8) -> IpNet {
+    IpNet::V4(Ipv4Net::new_assert(address, prefix_len))
+}
 
-/// The settings of kubeadm's `ClusterConfiguration` that decide the pods' addresses.
+const fn ipv6_net(address: Ipv6Addr, prefix_len: u8) -> IpNet {
+    IpNet::V6(Ipv6Net::new_assert(address, prefix_len))
+}
+
+/// The ranges of each node's pods, by the node's index: one for each of the cluster's versions of IP, in their order.
+pub(crate) type PodRanges = BTreeMap<u8, Vec<IpNet>>;
+type RangesOfVersion = BTreeMap<u8, IpNet>;
+
+/// The subnets for each of a cluster's versions of IP, in their order.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PodSubnets(pub Vec<PodSubnet>);
+
+impl Default for PodSubnets {
+    fn default() -> Self {
+        Self::default_for(IpFamily::default())
+    }
+}
+
+impl PodSubnets {
+    pub(crate) fn default_for(family: IpFamily) -> Self {
+        Self(
+            family
+                .versions()
+                .iter()
+                .copied()
+                .map(PodSubnet::default_for)
+                .collect(),
+        )
+    }
+
+    /// As kubeadm's `podSubnet` lists them.
+    pub(crate) fn list_pods(&self) -> String {
+        join_ranges(self.0.iter().map(|subnet| subnet.pods))
+    }
+
+    /// As kubeadm's `serviceSubnet` lists them.
+    pub(crate) fn list_services(&self) -> String {
+        join_ranges(self.0.iter().map(|subnet| subnet.services))
+    }
+
+    /// As [`PodSubnet::assign`], for each version of IP.
+    pub fn assign(
+        &self,
+        node_indexes: &[u8],
+        node_network: Option<Subnet>,
+        existing: &PodRanges,
+    ) -> Result<PodRanges, PodSubnetError> {
+        let mut assigned = PodRanges::new();
+        for (position, subnet) in self.0.iter().enumerate() {
+            let existing_of_version = existing
+                .iter()
+                .filter_map(|(index, ranges)| Some((*index, *ranges.get(position)?)))
+                .collect();
+
+            for (index, range) in subnet.assign(node_indexes, node_network, &existing_of_version)? {
+                assigned.entry(index).or_default().push(range);
+            }
+        }
+        Ok(assigned)
+    }
+}
+
+pub(super) fn join_ranges(ranges: impl Iterator<Item = IpNet>) -> String {
+    let texts: Vec<String> = ranges.map(|range| range.to_string()).collect();
+    texts.join(",")
+}
+
+/// The settings of kubeadm's `ClusterConfiguration` that decide the pods' addresses of one version of IP.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PodSubnet {
     /// `networking.podSubnet`.
-    pub pods: Ipv4Net,
+    pub pods: IpNet,
     /// `networking.serviceSubnet`.
-    pub services: Ipv4Net,
+    pub services: IpNet,
     /// The prefix length of each node's range: the controller manager's `node-cidr-mask-size`.
     pub node_prefix: u8,
-}
-
-impl Default for PodSubnet {
-    fn default() -> Self {
-        Self {
-            pods: Ipv4Net::new_assert(Ipv4Addr::new(10, 244, 0, 0), 16),
-            services: Ipv4Net::new_assert(Ipv4Addr::new(10, 96, 0, 0), 12),
-            node_prefix: 24,
-        }
-    }
 }
 
 /// Why pods cannot get their addresses as the configuration says.
@@ -55,11 +117,13 @@ pub enum PodSubnetError {
         /// The value, as JSON.
         given: String,
     },
-    /// All of its subnets are IPv6.
+    /// It lacks a version of IP that the nodes have.
     #[error(
-        "networking.{key}: {given} has no IPv4 subnet, and joinder's nodes have only IPv4; add one"
+        "networking.{key}: {given} has no {} subnet, which the nodes need; add one, or change the cluster's ipFamily",
+        .version.name()
     )]
-    NoIpv4 {
+    MissingVersion {
+        version: IpVersion,
         /// `podSubnet` or `serviceSubnet`.
         key: &'static str,
         /// The value, as JSON.
@@ -69,12 +133,12 @@ pub enum PodSubnetError {
     #[error(
         "networking.podSubnet: {pods} overlaps with {reserved}, which cannot be routed; use a private subnet such as 10.244.0.0/16"
     )]
-    Unroutable { pods: Ipv4Net, reserved: Ipv4Net },
+    Unroutable { pods: IpNet, reserved: IpNet },
     /// The size of a node's range is no number, or leaves no address for a pod.
     #[error(
-        "node-cidr-mask-size: {0} is not a prefix length from 1 to {MAX_NODE_PREFIX}; the default is 24"
+        "node-cidr-mask-size: {given} is not a prefix length from 1 to {max}; leave it out to get the default"
     )]
-    BadNodePrefix(String),
+    BadNodePrefix { given: String, max: u8 },
     /// kubeadm refuses a subnet with that many ranges.
     #[error(
         "networking.podSubnet: kubeadm refuses to divide {} into ranges of /{}; use a subnet of /{} or smaller",
@@ -83,7 +147,7 @@ pub enum PodSubnetError {
     TooLarge(PodSubnet),
     /// There are fewer ranges than nodes.
     #[error(
-        "networking.podSubnet: {} is too small: each node needs a /{} of it, and it has {ranges} for {nodes}; use a larger subnet, or raise the controller manager's node-cidr-mask-size-ipv4",
+        "networking.podSubnet: {} is too small: each node needs a /{} of it, and it has {ranges} for {nodes}; use a larger subnet, or raise the controller manager's node-cidr-mask-size",
         .subnet.pods, .subnet.node_prefix
     )]
     TooSmall {
@@ -98,14 +162,33 @@ pub enum PodSubnetError {
         "networking.podSubnet: {pods} overlaps with {purpose} {other}, and too little of it is left for the nodes; change one of them"
     )]
     Overlap {
-        pods: Ipv4Net,
+        pods: IpNet,
         /// What the other subnet is for.
         purpose: &'static str,
-        other: Ipv4Net,
+        other: IpNet,
     },
 }
 
 impl PodSubnet {
+    pub(crate) fn default_for(version: IpVersion) -> Self {
+        match version {
+            IpVersion::V4 => Self {
+                pods: ipv4_net(Ipv4Addr::new(10, 244, 0, 0), 16),
+                services: ipv4_net(Ipv4Addr::new(10, 96, 0, 0), 12),
+                node_prefix: 24,
+            },
+            IpVersion::V6 => Self {
+                pods: ipv6_net(Ipv6Addr::new(0xfd00, 0x10, 0x244, 0, 0, 0, 0, 0), 56),
+                services: ipv6_net(Ipv6Addr::new(0xfd00, 0x10, 0x96, 0, 0, 0, 0, 0), 112),
+                node_prefix: 64,
+            },
+        }
+    }
+
+    pub(crate) fn max_node_prefix(&self) -> u8 {
+        self.pods.max_prefix_len() - MIN_HOST_BITS
+    }
+
     /// Divides the pod subnet into ranges, and gives one to each node with one of these indexes. Nodes in `existing` keep their ranges.
     ///
     /// Node N gets range N, so that a pod's address shows its node, or else the next free range. A range is not free if it overlaps with
@@ -113,12 +196,12 @@ impl PodSubnet {
     ///
     /// # Errors
     /// If the subnet is unusable, or has too few ranges.
-    pub fn assign(
+    fn assign(
         &self,
         node_indexes: &[u8],
         node_network: Option<Subnet>,
-        existing: &PodRanges,
-    ) -> Result<PodRanges, PodSubnetError> {
+        existing: &RangesOfVersion,
+    ) -> Result<RangesOfVersion, PodSubnetError> {
         self.validate()?;
 
         let all_ranges = self.split_into_ranges();
@@ -149,7 +232,7 @@ impl PodSubnet {
     }
 
     /// All ranges of one node's size in the pod subnet. The list is empty if the subnet is smaller than one range.
-    fn split_into_ranges(&self) -> Vec<Ipv4Net> {
+    fn split_into_ranges(&self) -> Vec<IpNet> {
         match self.pods.subnets(self.node_prefix) {
             Ok(ranges) => ranges.collect(),
             Err(_) => Vec::new(),
@@ -169,8 +252,10 @@ impl PodSubnet {
         }
 
         // a longer prefix leaves no address for a pod
-        if !(1..=MAX_NODE_PREFIX).contains(&self.node_prefix) {
-            return Err(PodSubnetError::BadNodePrefix(self.node_prefix.to_string()));
+        let max = self.max_node_prefix();
+        if !(1..=max).contains(&self.node_prefix) {
+            let given = self.node_prefix.to_string();
+            return Err(PodSubnetError::BadNodePrefix { given, max });
         }
 
         // kubeadm refuses a subnet that would be divided into too many ranges
@@ -181,7 +266,7 @@ impl PodSubnet {
         Ok(())
     }
 
-    fn is_free(&self, range: Ipv4Net, network: Option<Subnet>, assigned: &PodRanges) -> bool {
+    fn is_free(&self, range: IpNet, network: Option<Subnet>, assigned: &RangesOfVersion) -> bool {
         !overlaps(self.services, range)
             && overlapping_network(network, range).is_none()
             && !assigned.values().any(|used| *used == range)
@@ -210,14 +295,14 @@ impl PodSubnet {
 }
 
 /// Each of the ranges once, beginning with the one at position `start` and wrapping around at the end of the list, which must not be empty.
-fn wrapping_around_from(ranges: &[Ipv4Net], start: usize) -> impl Iterator<Item = Ipv4Net> {
+fn wrapping_around_from(ranges: &[IpNet], start: usize) -> impl Iterator<Item = IpNet> {
     let (before_start, from_start) = ranges.split_at(start % ranges.len());
     from_start.iter().chain(before_start).copied()
 }
 
-/// Returns the /24 of the node containers if it is known and overlaps with this range.
-fn overlapping_network(node_network: Option<Subnet>, range: Ipv4Net) -> Option<Ipv4Net> {
-    let node_addresses = Ipv4Net::new_assert(node_network?.address(0), 24);
+/// Returns the subnet of the node containers if it is known and overlaps with this range.
+fn overlapping_network(node_network: Option<Subnet>, range: IpNet) -> Option<IpNet> {
+    let node_addresses = subnet_range(node_network?, IpVersion::of(range.addr()));
     if overlaps(node_addresses, range) {
         Some(node_addresses)
     } else {
@@ -225,7 +310,7 @@ fn overlapping_network(node_network: Option<Subnet>, range: Ipv4Net) -> Option<I
     }
 }
 
-fn overlaps(a: Ipv4Net, b: Ipv4Net) -> bool {
+fn overlaps(a: IpNet, b: IpNet) -> bool {
     a.contains(&b) || b.contains(&a)
 }
 
@@ -239,11 +324,11 @@ mod tests {
         PodSubnet {
             pods: pods.parse().expect("a subnet"),
             node_prefix,
-            ..PodSubnet::default()
+            ..PodSubnet::default_for(IpVersion::V4)
         }
     }
 
-    fn describe(ranges: &PodRanges) -> String {
+    fn describe(ranges: &RangesOfVersion) -> String {
         ranges
             .values()
             .map(ToString::to_string)
@@ -286,17 +371,29 @@ mod tests {
             ),
         ] {
             let ranges = subnet(pods, node_prefix)
-                .assign(&[1, 2, 3, 4], NETWORK, &PodRanges::new())
+                .assign(&[1, 2, 3, 4], NETWORK, &RangesOfVersion::new())
                 .expect(pods);
             assert_eq!(describe(&ranges), expected);
         }
     }
 
     #[test]
+    fn with_dual_stack_each_node_gets_a_range_of_each_version_in_the_clusters_order() {
+        let ranges = PodSubnets::default_for(IpFamily::DualIpv6First)
+            .assign(&[1, 2], NETWORK, &PodRanges::new())
+            .expect("two fit");
+
+        assert_eq!(
+            format!("{:?}", ranges[&2]),
+            "[fd00:10:244:2::/64, 10.244.2.0/24]"
+        );
+    }
+
+    #[test]
     fn nodes_keep_their_ranges_and_a_new_one_gets_that_of_a_removed_one() {
         let subnet = subnet("172.29.0.0/23", 24);
         let before = subnet
-            .assign(&[1, 2], NETWORK, &PodRanges::new())
+            .assign(&[1, 2], NETWORK, &RangesOfVersion::new())
             .expect("two fit");
 
         let after = subnet.assign(&[1, 3], NETWORK, &before).expect("two fit");
@@ -333,7 +430,7 @@ mod tests {
             ),
         ] {
             let error = subnet(pods, node_prefix)
-                .assign(&[1, 2, 3], NETWORK, &PodRanges::new())
+                .assign(&[1, 2, 3], NETWORK, &RangesOfVersion::new())
                 .expect_err(pods)
                 .to_string();
             assert!(error.contains(expected), "{error}");

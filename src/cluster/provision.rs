@@ -1,33 +1,32 @@
 //! Creates and starts containers in a cluster's network: nodes, the load balancer, an external etcd.
 
-use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 use tempfile::TempDir;
 use tokio::task::JoinSet;
 
+use super::addresses::{ClusterNetwork, Host};
 use super::create_error::CreateError;
 use super::create_options::CreateOptions;
 use super::etcd_only;
 use super::host_port::{HostPort, free_ports};
 use super::inventory::{EXTERNAL_ETCD_ROLE, LOAD_BALANCER_ROLE, external_etcd_url};
 use super::load_balancer::LoadBalancer;
+use super::network_files::network_files;
 use super::node::{Node, NodeError, NodePlan, Role, path};
-use super::pod_routes::{NodeAddress, pod_network};
+use super::node_settings::MergedNodeSettings;
+use super::pod_routes::pod_network;
 use super::pod_subnet::PodRanges;
 use super::skew::SkewedImage;
-use super::topology::{PlannedNode, Topology};
+use super::topology::PlannedNode;
 use crate::agent::pki::Authority;
-use crate::engine::api::Subnet;
 use crate::engine::label::{self, Labels};
 use crate::engine::{ContainerEngine, ContainerSpec, NetworkAttachment};
 use crate::event::{Event, Operation};
 use crate::state::Bus;
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
-
-/// The last byte of the address that the engine gives to a network's gateway.
-const GATEWAY_LAST_BYTE: u8 = 1;
+use crate::workflow::IpVersion;
 
 pub(super) struct StartedNode {
     pub(super) node: Arc<Node>,
@@ -36,7 +35,6 @@ pub(super) struct StartedNode {
 
 pub(super) struct StartedLoadBalancer {
     pub(super) load_balancer: Arc<LoadBalancer>,
-    pub(super) address: Ipv4Addr,
     pub(super) host_port: u16,
 }
 
@@ -46,7 +44,7 @@ pub(super) type NodeTasks = JoinSet<Result<StartedNode, CreateError>>;
 pub(super) struct Provisioner<'a> {
     options: &'a CreateOptions<'a>,
     labels: Labels,
-    subnet: Subnet,
+    network: &'a ClusterNetwork,
     pod_ranges: &'a PodRanges,
     etcd_authority: Option<Authority>,
     role_label: Option<&'static str>,
@@ -55,13 +53,13 @@ pub(super) struct Provisioner<'a> {
 impl<'a> Provisioner<'a> {
     pub(super) fn new(
         options: &'a CreateOptions<'a>,
-        subnet: Subnet,
+        network: &'a ClusterNetwork,
         pod_ranges: &'a PodRanges,
     ) -> Self {
         Self {
             options,
             labels: options.labels(),
-            subnet,
+            network,
             pod_ranges,
             etcd_authority: None,
             role_label: None,
@@ -119,6 +117,7 @@ impl<'a> Provisioner<'a> {
     fn node_job(&self, node: &PlannedNode, host_port: u16) -> Result<NodeJob, CreateError> {
         Ok(NodeJob {
             plan: self.plan_node(node)?,
+            api_port: self.network.options.api_port,
             host_port: HostPort::new(host_port),
             skewed_image: SkewedImage::for_node(node, self.options.images),
             cluster_labels: self.labels.clone(),
@@ -132,61 +131,65 @@ impl<'a> Provisioner<'a> {
     ///
     /// Only a cluster of etcd without Kubernetes has an `etcd_authority`. No kubeadm makes certificates there, so they are issued here.
     fn plan_node(&self, node: &PlannedNode) -> Result<NodePlan, CreateError> {
-        let address = node.address(self.subnet);
-        let pods = pod_network(node.index, &self.node_addresses(), self.pod_ranges);
-        let certificate_files = match &self.etcd_authority {
-            Some(authority) => etcd_only::issue_certificates(authority, &node.name, address)?,
-            None => Vec::new(),
-        };
+        let address = self.network.address(node.host());
+        let entries = &self.options.topology.spec.nodes;
+        let settings = MergedNodeSettings::for_node(entries, &node.name, node.role);
+
+        let mut files = settings.node_files();
+        files.extend(network_files(self.network, node.host()));
+        if let Some(authority) = &self.etcd_authority {
+            files.extend(etcd_only::issue_certificates(
+                authority, &node.name, address,
+            )?);
+        }
 
         Ok(NodePlan {
             name: node.name.clone(),
             role: node.role,
             index: node.index,
             address,
-            gateway: self.subnet.address(GATEWAY_LAST_BYTE),
-            pods,
-            container: self.node_container(node),
+            gateway: Host::GATEWAY.address(self.network.subnet, IpVersion::V4),
+            pods: pod_network(node.index, self.network.subnet, self.pod_ranges),
+            container: self.node_container(node, settings),
             overrides: self.options.overrides.clone(),
-            files: certificate_files,
+            files,
         })
     }
 
-    /// The address that each node of the topology has in the cluster's subnet, whether it exists yet or not.
-    fn node_addresses(&self) -> Vec<NodeAddress> {
-        let nodes = &self.options.topology.nodes;
-        nodes
-            .iter()
-            .map(|node| NodeAddress {
-                index: node.index,
-                address: node.address(self.subnet),
-            })
-            .collect()
+    /// Connects a container to the cluster's own network, with fixed addresses.
+    fn first_attachment(&self, host: Host) -> Option<NetworkAttachment> {
+        self.network.attachments(host).into_iter().next()
     }
 
-    /// Connects a container to the cluster's network, with a fixed address.
-    fn network_attachment(&self, address: Ipv4Addr) -> NetworkAttachment {
-        NetworkAttachment {
-            network: self.options.topology.name.clone(),
-            address,
-        }
-    }
-
-    /// The name, image, labels and network of a node's container. What depends on its role is added when it is created.
-    fn node_container(&self, node: &PlannedNode) -> ContainerSpec {
-        let topology = self.options.topology;
+    /// The name, image, labels and networks of a node's container. What depends on its role is added when it is created.
+    fn node_container(&self, node: &PlannedNode, settings: MergedNodeSettings) -> ContainerSpec {
         let role_label = self.role_label.unwrap_or(node.role.as_str());
         let mut labels = self.container_labels(role_label);
         labels.insert(label::INDEX.into(), node.index.to_string());
+        if let Ok(spec) = serde_json::to_string(&self.options.topology.spec) {
+            labels.insert(label::SPEC.into(), spec);
+        }
 
+        // tells systemd that it runs in a container
+        let mut env = vec!["container=docker".to_owned()];
+        env.extend(
+            settings
+                .env
+                .iter()
+                .map(|(name, value)| format!("{name}={value}")),
+        );
+
+        let mut attachments = self.network.attachments(node.host()).into_iter();
         ContainerSpec {
             name: node.name.clone(),
+            hostname: settings.hostname,
+            hosts: self.network.hosts_entries(),
             image: self.options.images.for_nodes().to_owned(),
             labels,
-            // tells systemd that it runs in a container
-            env: vec!["container=docker".into()],
-            binds: topology.kinder.binds.clone(),
-            network: Some(self.network_attachment(node.address(self.subnet))),
+            env,
+            binds: settings.mounts,
+            network: attachments.next(),
+            second_network: attachments.next(),
             ..ContainerSpec::default()
         }
     }
@@ -213,8 +216,7 @@ impl<'a> Provisioner<'a> {
         };
 
         let name = topology.external_etcd_name();
-        let address = Topology::external_etcd_address(self.subnet);
-        let url = external_etcd_url(address);
+        let url = external_etcd_url(self.network);
 
         let spec = ContainerSpec {
             name: name.clone(),
@@ -231,7 +233,7 @@ impl<'a> Provisioner<'a> {
             ],
             labels: self.container_labels(EXTERNAL_ETCD_ROLE),
             volumes: vec![path::ETCD_DATA.into()],
-            network: Some(self.network_attachment(address)),
+            network: self.first_attachment(Host::EXTERNAL_ETCD),
             stop_signal: Some("SIGTERM".into()),
             ..ContainerSpec::default()
         };
@@ -248,17 +250,23 @@ impl<'a> Provisioner<'a> {
         preferred_port: u16,
     ) -> Result<Option<StartedLoadBalancer>, CreateError> {
         let options = self.options;
-        if !options.topology.has_load_balancer {
+        if !options.topology.has_load_balancer() {
             return Ok(None);
         }
 
         let name = options.topology.load_balancer_name();
-        let address = Topology::load_balancer_address(self.subnet);
         let mut host_port = HostPort::new(preferred_port);
 
         let load_balancer = loop {
-            let spec = self.load_balancer_container(address, host_port.number);
-            let error = match LoadBalancer::create(spec, options.overrides, options.engine).await {
+            let spec = self.load_balancer_container(host_port.number);
+            let error = match LoadBalancer::create(
+                spec,
+                self.network.options,
+                options.overrides,
+                options.engine,
+            )
+            .await
+            {
                 Ok(load_balancer) => break load_balancer,
                 Err(error) => error,
             };
@@ -269,19 +277,18 @@ impl<'a> Provisioner<'a> {
 
         Ok(Some(StartedLoadBalancer {
             load_balancer: Arc::new(load_balancer),
-            address,
             host_port: host_port.number,
         }))
     }
 
     /// Describes the load balancer's container, which uses the node image. Its port for the API servers is published as `host_port`.
-    fn load_balancer_container(&self, address: Ipv4Addr, host_port: u16) -> ContainerSpec {
+    fn load_balancer_container(&self, host_port: u16) -> ContainerSpec {
         ContainerSpec {
             name: self.options.topology.load_balancer_name(),
             image: self.options.images.node.clone(),
             labels: self.container_labels(LOAD_BALANCER_ROLE),
-            network: Some(self.network_attachment(address)),
-            ports: [(path::API_PORT, host_port)].into(),
+            network: self.first_attachment(Host::ENDPOINT),
+            ports: [(self.network.options.endpoint_port, host_port)].into(),
             ..ContainerSpec::default()
         }
     }
@@ -299,6 +306,7 @@ pub(super) async fn join_nodes(tasks: NodeTasks) -> Result<Vec<StartedNode>, Cre
 /// The work of creating one node. It owns all that it needs, so that it can be a task.
 struct NodeJob {
     plan: NodePlan,
+    api_port: u16,
     host_port: HostPort,
     skewed_image: Option<SkewedImage>,
     cluster_labels: Labels,
@@ -353,7 +361,7 @@ impl NodeJob {
         loop {
             // a node without Kubernetes has no API server whose port could be published
             if self.plan.role != Role::Etcd {
-                self.plan.container.ports = [(path::API_PORT, self.host_port.number)].into();
+                self.plan.container.ports = [(self.api_port, self.host_port.number)].into();
             }
 
             // Ctrl-C is only checked between attempts: the engine would finish an abandoned call, and create the container after all.

@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::addresses::{ClusterNetwork, NetworkOptions};
 use super::create_error::CreateError;
 use super::create_options::CreateOptions;
 use super::host_port::free_port;
-use super::node::{Node, Role, path};
-use super::pod_subnet::{PodRanges, PodSubnet};
+use super::node::{Node, Role};
+use super::pod_subnet::{PodRanges, PodSubnets};
 use super::provision::{Provisioner, StartedNode};
 use super::running::{Cluster, Secrets, etcd_tag};
 use super::skew;
@@ -28,7 +29,7 @@ impl Cluster {
         let pod_ranges = options
             .topology
             .pod_ranges(Some(subnet), &self.pod_ranges)?;
-        let provisioner = Provisioner::new(options, subnet, &pod_ranges);
+        let provisioner = Provisioner::new(options, &self.network, &pod_ranges);
         let created_nodes = provisioner.create_nodes(new_nodes).await?;
 
         let mut cluster = self.clone();
@@ -63,20 +64,25 @@ impl Cluster {
         let subnet = self.subnet();
         let no_existing_ranges = PodRanges::new();
         let pod_ranges =
-            PodSubnet::default().assign(&[planned.index], Some(subnet), &no_existing_ranges)?;
+            PodSubnets::default().assign(&[planned.index], Some(subnet), &no_existing_ranges)?;
 
         let provisioner =
-            Provisioner::new(options, subnet, &pod_ranges).with_role_label(role_label);
+            Provisioner::new(options, &self.network, &pod_ranges).with_role_label(role_label);
         let host_port = free_port().await?;
         let started = provisioner.create_node(&planned, host_port).await?;
 
-        Self::with_single_node(started, pod_ranges, options).await
+        let network = ClusterNetwork {
+            options: NetworkOptions::default(),
+            ..self.network.clone()
+        };
+        Self::with_single_node(started, network, pod_ranges, options).await
     }
 
     /// Builds the description of a new cluster whose only container is this control plane, after which it is named. It has new secrets and
     /// default settings.
     async fn with_single_node(
         started: StartedNode,
+        network: ClusterNetwork,
         pod_ranges: PodRanges,
         options: &CreateOptions<'_>,
     ) -> Result<Self, CreateError> {
@@ -85,7 +91,9 @@ impl Cluster {
 
         Ok(Self {
             name: node.name.clone(),
-            endpoint: format!("{}:{}", node.address, path::API_PORT),
+            endpoint: network.endpoint(node.index),
+            network,
+            node_settings: Vec::new(),
             host_port,
             kubernetes,
             etcd_tag: options.images.etcd.as_deref().map(etcd_tag),

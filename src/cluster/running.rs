@@ -1,16 +1,20 @@
 //! A running cluster.
 
 use std::collections::BTreeMap;
-use std::net::Ipv4Addr;
 use std::sync::{Arc, Mutex};
 use std::{fmt, io};
 
+use super::addresses::ClusterNetwork;
 use super::load_balancer::LoadBalancer;
 use super::node::{Node, Role};
+use super::node_settings::MergedNodeSettings;
 use super::pod_subnet::PodRanges;
 use super::topology::KubeadmSettings;
 use crate::engine::api::Subnet;
+use crate::event::Event;
+use crate::state::Bus;
 use crate::sys::{lock, random};
+use crate::workflow::NodeSettings;
 
 /// A running cluster.
 #[derive(Clone)]
@@ -18,9 +22,12 @@ pub struct Cluster {
     pub name: String,
     /// In the order of their indexes; the first one is a control plane.
     pub nodes: Vec<Arc<Node>>,
-    /// `IP:PORT` that leads to an API server: the load balancer's, or the first control plane's.
+    pub network: ClusterNetwork,
+    /// The workflow's `cluster.nodes`.
+    pub(super) node_settings: Vec<NodeSettings>,
+    /// `HOST:PORT` that leads to an API server.
     pub endpoint: String,
-    /// The same endpoint on the host's 127.0.0.1.
+    /// The port on the host's 127.0.0.1 that leads to the load balancer, or else to the first control plane.
     pub host_port: u16,
     /// The nodes' Kubernetes version.
     pub kubernetes: String,
@@ -41,13 +48,6 @@ pub struct Cluster {
     pub external_etcd: Option<String>,
 }
 
-/// Where clients reach an API server: at the load balancer, or else at the first node.
-pub(super) struct ApiEndpoint {
-    pub(super) address: Ipv4Addr,
-    /// The port on the host's 127.0.0.1 that leads there.
-    pub(super) host_port: u16,
-}
-
 /// A cluster's secrets; each cluster gets new ones.
 #[derive(Clone, Debug, Default)]
 pub struct Secrets {
@@ -58,7 +58,7 @@ pub struct Secrets {
 }
 
 impl Secrets {
-    pub(super) fn random() -> io::Result<Self> {
+    pub(crate) fn random() -> io::Result<Self> {
         Ok(Self {
             token: format!("{}.{}", random::word(6)?, random::word(16)?),
             certificate_key: random::hex(32)?,
@@ -110,7 +110,23 @@ impl Cluster {
 
     /// The subnet of the nodes' network.
     pub(super) fn subnet(&self) -> Subnet {
-        Subnet::containing(self.first_node().address)
+        self.network.subnet
+    }
+
+    /// Tells the readers of `events` of nodes that were started by another process.
+    pub(crate) fn announce_nodes(&self, events: &Bus) {
+        for node in &self.nodes {
+            events.publish(Event::NodeUp {
+                node: node.name.clone(),
+                address: node.address,
+                role: Some(node.role),
+            });
+        }
+    }
+
+    /// How a node differs from the others.
+    pub(crate) fn settings_of(&self, node: &Node) -> MergedNodeSettings {
+        MergedNodeSettings::for_node(&self.node_settings, &node.name, node.role)
     }
 
     /// The version of kubeadm on a node.

@@ -5,9 +5,10 @@ use std::fmt;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
+use super::addresses::{ClusterNetwork, Host, NetworkOptions};
 use super::etcd_flags::{self, Flag};
-use super::node::Role;
-use super::pod_subnet::{PodRanges, PodSubnet, PodSubnetError};
+use super::node::{Node, Role};
+use super::pod_subnet::{PodRanges, PodSubnetError, PodSubnets};
 use super::selector_term::{TermMatch, match_term};
 use super::topology_error::{NameFlaw, NodeVersionProblem, TopologyError, TopologyProblem};
 use crate::engine::api::Subnet;
@@ -18,29 +19,24 @@ pub(crate) const DEFAULT_CLUSTER_NAME: &str = "joinder";
 /// `sysconf(HOST_NAME_MAX)` is 64, a DNS label 63.
 const MAX_HOST_NAME_LENGTH: usize = 63;
 
-/// Last byte of the load balancer's address.
-const LOAD_BALANCER_HOST: u8 = 2;
-/// Last byte of an external etcd's address.
-const EXTERNAL_ETCD_HOST: u8 = 3;
-/// The last byte of a node's address is this plus its index. Lower addresses belong to the gateway and the load balancer.
-const NODE_HOST_OFFSET: u8 = 10;
-
 /// The plan of a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Topology {
     pub name: String,
     /// In the order of their indexes, control planes first.
     pub nodes: Vec<PlannedNode>,
-    pub has_load_balancer: bool,
+    pub network: NetworkOptions,
     /// Default: the next free one.
     pub subnet: Option<Subnet>,
-    pub pod_subnet: PodSubnet,
+    pub pod_subnets: PodSubnets,
     /// How joining nodes find the cluster.
     pub discovery: Discovery,
     /// Set if the cluster is etcd alone, without Kubernetes.
     pub etcd_only: Option<EtcdOnlyOptions>,
     pub kinder: KinderOptions,
     pub kubeadm_settings: KubeadmSettings,
+    /// What it was planned from. The nodes keep it in a label, for later commands.
+    pub spec: ClusterSpec,
     /// For the user.
     pub warnings: Vec<String>,
 }
@@ -59,8 +55,6 @@ pub struct KinderOptions {
     /// Add kind's and kinder's labels, so that their commands find the containers.
     pub add_kind_labels: bool,
     pub external_etcd_image: Option<String>,
-    /// Folders of the engine's machine that are mounted into the nodes.
-    pub binds: Vec<String>,
 }
 
 /// Settings for kubeadm, in addition to names and addresses.
@@ -78,7 +72,7 @@ pub struct KubeadmSettings {
 }
 
 impl KubeadmSettings {
-    fn from_spec(spec: &ClusterSpec) -> Self {
+    pub(super) fn from_spec(spec: &ClusterSpec) -> Self {
         let timeouts = &spec.timeouts;
         Self {
             etcd_api_call: timeouts.etcd_api_call.map(|timeout| timeout.0),
@@ -172,8 +166,18 @@ impl PlannedNode {
         }
     }
 
-    pub fn address(&self, subnet: Subnet) -> Ipv4Addr {
-        subnet.address(NODE_HOST_OFFSET + self.index)
+    /// A node that exists already.
+    pub(crate) fn from_node(node: &Node) -> Self {
+        Self {
+            name: node.name.clone(),
+            role: node.role,
+            index: node.index,
+            version: None,
+        }
+    }
+
+    pub(crate) fn host(&self) -> Host {
+        Host::node(self.index)
     }
 
     /// Gives the node its own version of kubeadm and the kubelet.
@@ -279,11 +283,13 @@ impl Topology {
             return Err(problems.into_iter().map(TopologyError::from).collect());
         }
 
-        let wants_load_balancer = spec.load_balancer.unwrap_or(counts.control_planes > 1);
+        let network = NetworkOptions::from_spec(spec);
         Ok(Self {
             name: name.to_owned(),
             nodes,
-            has_load_balancer: wants_load_balancer && etcd_only.is_none(),
+            network,
+            pod_subnets: PodSubnets::default_for(network.ip_family),
+            spec: spec.clone(),
             subnet,
             discovery: spec.discovery,
             etcd_only,
@@ -404,7 +410,7 @@ impl Topology {
         existing: &PodRanges,
     ) -> Result<PodRanges, PodSubnetError> {
         let indexes: Vec<u8> = self.nodes.iter().map(|node| node.index).collect();
-        self.pod_subnet.assign(&indexes, network, existing)
+        self.pod_subnets.assign(&indexes, network, existing)
     }
 
     /// How many learners etcd accepts at a time.
@@ -421,9 +427,9 @@ impl Topology {
     }
 
     /// The names of all containers of the cluster: nodes, load balancer and external etcd.
-    pub(super) fn container_names(&self) -> Vec<String> {
+    pub(crate) fn container_names(&self) -> Vec<String> {
         let mut names: Vec<String> = self.nodes.iter().map(|node| node.name.clone()).collect();
-        if self.has_load_balancer {
+        if self.has_load_balancer() {
             names.push(self.load_balancer_name());
         }
         if self.kinder.external_etcd_image.is_some() {
@@ -436,16 +442,21 @@ impl Topology {
         format!("{}-lb", self.name)
     }
 
-    pub fn load_balancer_address(subnet: Subnet) -> Ipv4Addr {
-        subnet.address(LOAD_BALANCER_HOST)
+    pub fn has_load_balancer(&self) -> bool {
+        self.network.endpoint.has_load_balancer()
+    }
+
+    /// The cluster's network, if it gets this subnet.
+    pub(crate) fn network_in(&self, subnet: Subnet) -> ClusterNetwork {
+        ClusterNetwork {
+            name: self.name.clone(),
+            subnet,
+            options: self.network,
+        }
     }
 
     pub fn external_etcd_name(&self) -> String {
         format!("{}-etcd", self.name)
-    }
-
-    pub fn external_etcd_address(subnet: Subnet) -> Ipv4Addr {
-        subnet.address(EXTERNAL_ETCD_HOST)
     }
 }
 
@@ -728,7 +739,13 @@ mod tests {
         let nodes: Vec<String> = topology
             .nodes
             .iter()
-            .map(|node| format!("{} {}", node.name, node.address(subnet)))
+            .map(|node| {
+                format!(
+                    "{} {}",
+                    node.name,
+                    topology.network_in(subnet).address(node.host())
+                )
+            })
             .collect();
         assert_eq!(
             nodes,
@@ -740,7 +757,7 @@ mod tests {
                 "joinder-worker-2 10.213.0.15",
             ]
         );
-        assert!(topology.has_load_balancer && topology.warnings.is_empty());
+        assert!(topology.has_load_balancer() && topology.warnings.is_empty());
     }
 
     #[test]
@@ -750,7 +767,7 @@ mod tests {
             names_and_indexes(&topology.nodes),
             "x-etcd-1=1 x-etcd-2=2 x-etcd-3=3"
         );
-        assert!(!topology.has_load_balancer && topology.warnings.is_empty());
+        assert!(!topology.has_load_balancer() && topology.warnings.is_empty());
         assert_eq!(plan(&etcd_spec(2, None), "x").nodes.len(), 2);
 
         assert_eq!(

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::io::Write;
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::path::Path;
 use std::pin::Pin;
 use std::time::Duration;
@@ -11,6 +11,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures_util::stream::BoxStream;
+use ipnet::{Ipv4Net, Ipv6Net};
 use tokio::io::AsyncWrite;
 
 use super::archive::Tar;
@@ -61,8 +62,11 @@ pub struct EngineHost {
 /// A container to create. Anything not set here uses the engine's defaults.
 #[derive(Clone, Debug, Default)]
 pub struct ContainerSpec {
-    /// Also its host name.
     pub name: String,
+    /// Default: its name.
+    pub hostname: Option<String>,
+    /// Further entries of its `/etc/hosts`.
+    pub hosts: BTreeMap<String, IpAddr>,
     /// Image name or id.
     pub image: String,
     /// Replaces the image's entry point when not empty.
@@ -90,6 +94,8 @@ pub struct ContainerSpec {
     pub stop_signal: Option<String>,
     /// Network and fixed address.
     pub network: Option<NetworkAttachment>,
+    /// The network of its second interface.
+    pub second_network: Option<NetworkAttachment>,
     /// Container ports, and the ports on 127.0.0.1 that lead to them.
     pub ports: BTreeMap<u16, u16>,
 }
@@ -100,6 +106,8 @@ pub struct NetworkAttachment {
     /// The name of the network.
     pub network: String,
     pub address: Ipv4Addr,
+    /// Only in a network with IPv6.
+    pub ipv6_address: Option<Ipv6Addr>,
 }
 
 /// An existing container.
@@ -126,10 +134,12 @@ pub struct Container {
 pub struct NetworkSpec {
     pub name: String,
     pub subnet: Subnet,
+    /// Whether it also has the IPv6 addresses of its subnet.
+    pub has_ipv6: bool,
     pub labels: Labels,
 }
 
-/// A /24 by its first three bytes.
+/// A /24 by its first three bytes, and the /64 that goes with it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Subnet(pub [u8; 3]);
 
@@ -143,6 +153,26 @@ impl Subnet {
         let [a, b, c] = self.0;
         Ipv4Addr::new(a, b, c, last_byte)
     }
+
+    /// The unique local address that reads like the IPv4 one: `fd00:10:213:7::11` for `10.213.7.11`.
+    pub fn ipv6_address(self, last_byte: u8) -> Ipv6Addr {
+        let [a, b, c] = self.0.map(with_same_digits_in_hex);
+        Ipv6Addr::new(0xfd00, a, b, c, 0, 0, 0, with_same_digits_in_hex(last_byte))
+    }
+
+    pub fn ipv4_range(self) -> Ipv4Net {
+        Ipv4Net::new_assert(self.address(0), 24)
+    }
+
+    pub fn ipv6_range(self) -> Ipv6Net {
+        Ipv6Net::new_assert(self.ipv6_address(0), 64)
+    }
+}
+
+/// 213 becomes 0x213.
+fn with_same_digits_in_hex(number: u8) -> u16 {
+    let number = u16::from(number);
+    (number / 100) * 0x100 + (number / 10 % 10) * 0x10 + number % 10
 }
 
 impl fmt::Display for Subnet {
@@ -287,6 +317,9 @@ pub trait ContainerEngine: Send + Sync {
 
     /// Loads a `docker save` archive from a file.
     async fn load_image(&self, archive: &Path) -> Result<()>;
+
+    /// Writes an image to `writer`, as `docker save` does.
+    async fn save_image(&self, name: &str, writer: &mut (dyn Write + Send)) -> Result<()>;
 
     /// Builds and names an image from a build context with a `Dockerfile`, using the engine's builder. Returns the builder's output.
     async fn build_image(&self, name: &str, context: Tar) -> Result<String>;

@@ -81,6 +81,15 @@ impl TarBuilder {
         Ok(())
     }
 
+    pub fn add_dir(&mut self, path: &str) -> io::Result<()> {
+        let with_one_slash = format!("{}/", path.trim_matches('/'));
+        if with_one_slash.matches('/').count() == 1 {
+            // `add_parent_dirs` skips top-level folders
+            return append_dir(&mut self.builder, path.trim_matches('/'));
+        }
+        self.add_parent_dirs(&with_one_slash)
+    }
+
     pub fn add_symlink(&mut self, path: &str, target: &str) -> io::Result<()> {
         let path = path.trim_start_matches('/');
         self.add_parent_dirs(path)?;

@@ -17,6 +17,8 @@ use async_trait::async_trait;
 use bollard::container::LogOutput;
 use bollard::errors::Error as ApiError;
 use bollard::{Docker, query_parameters as query};
+use bytes::Bytes;
+use futures_util::stream::BoxStream;
 use futures_util::{StreamExt, TryStreamExt};
 use tokio::fs::File;
 use tokio::net::UnixStream;
@@ -122,6 +124,22 @@ fn peer_pid(stream: &UnixStream) -> Option<i32> {
     stream.peer_cred().ok()?.pid().filter(|pid| *pid > 0)
 }
 
+/// Writes what the engine sends of `source`, a file or an image.
+async fn write_chunks(
+    mut chunks: BoxStream<'_, Result<Bytes, ApiError>>,
+    source: &str,
+    writer: &mut (dyn Write + Send),
+) -> Result<()> {
+    while let Some(chunk) = chunks.next().await {
+        let chunk = chunk.map_err(with_action("read", source))?;
+        if let Err(error) = writer.write_all(&chunk) {
+            let error = EngineError::new(EngineErrorKind::Other, error.to_string());
+            return Err(error.with_action("store the data read from", source));
+        }
+    }
+    Ok(())
+}
+
 #[async_trait]
 impl ContainerEngine for DockerEngine {
     async fn info(&self) -> Result<EngineInfo> {
@@ -169,6 +187,12 @@ impl ContainerEngine for DockerEngine {
         self.api
             .create_container(Some(options), request::container_body(spec))
             .await?;
+
+        // Before API 1.44, a container can only be created with one network.
+        if let Some(attachment) = &spec.second_network {
+            let body = request::connect_body(&spec.name, attachment);
+            self.api.connect_network(&attachment.network, body).await?;
+        }
         Ok(())
     }
 
@@ -257,19 +281,8 @@ impl ContainerEngine for DockerEngine {
         let options = query::DownloadFromContainerOptions {
             path: path.to_owned(),
         };
-        let mut chunks = self
-            .api
-            .download_from_container(name, Some(options))
-            .boxed();
-
-        while let Some(chunk) = chunks.next().await {
-            let chunk = chunk.map_err(with_action("read", &target))?;
-            if let Err(error) = writer.write_all(&chunk) {
-                let error = EngineError::new(EngineErrorKind::Other, error.to_string());
-                return Err(error.with_action("store the data read from", &target));
-            }
-        }
-        Ok(())
+        let chunks = self.api.download_from_container(name, Some(options));
+        write_chunks(chunks.boxed(), &target, writer).await
     }
 
     async fn exec(&self, name: &str, argv: &[String]) -> Result<Exec> {
@@ -362,6 +375,10 @@ impl ContainerEngine for DockerEngine {
             Some(message) => Err(EngineError::new(EngineErrorKind::Other, message)),
             None => Ok(()),
         }
+    }
+
+    async fn save_image(&self, name: &str, writer: &mut (dyn Write + Send)) -> Result<()> {
+        write_chunks(self.api.export_image(name).boxed(), name, writer).await
     }
 
     async fn build_image(&self, name: &str, context: Tar) -> Result<String> {

@@ -23,6 +23,8 @@ pub const OWNER: &str = "io.joinder.owner";
 pub const MACHINE: &str = "io.joinder.machine";
 /// The file on the host with the cluster's kubeconfig, which is removed with the cluster.
 pub const KUBECONFIG: &str = "io.joinder.kubeconfig";
+/// On a node: the `cluster` of the workflow that it was created from, as JSON. Missing on nodes of joinder 0.2.0.
+pub const SPEC: &str = "io.joinder.spec";
 /// Version of Kubernetes in a node image, `v1.36.3`.
 pub const KUBERNETES: &str = "io.joinder.kubernetes";
 /// Version of etcd in a node image, `3.6.16`.
@@ -89,6 +91,12 @@ pub fn with_kind_labels(mut labels: Labels, cluster: &str, role: &str) -> Labels
         labels.insert(role_key.to_owned(), role.to_owned());
     }
     labels
+}
+
+pub(crate) fn has_kind_labels(labels: &Labels) -> bool {
+    KIND_KEYS
+        .iter()
+        .any(|(cluster_key, _)| labels.contains_key(*cluster_key))
 }
 
 /// `None` if the label is missing or damaged.

@@ -219,6 +219,11 @@ impl ContainerEngine for TimeoutEngine {
         call_with_timeout(TRANSFER_TIMEOUT, "load image archive", &target, call).await
     }
 
+    async fn save_image(&self, name: &str, writer: &mut (dyn Write + Send)) -> Result<()> {
+        let call = self.inner.save_image(name, writer);
+        call_with_timeout(TRANSFER_TIMEOUT, "save image", name, call).await
+    }
+
     async fn build_image(&self, name: &str, context: Tar) -> Result<String> {
         let call = self.inner.build_image(name, context);
         call_with_timeout(TRANSFER_TIMEOUT, "build image", name, call).await

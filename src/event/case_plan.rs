@@ -25,6 +25,9 @@ pub struct CasePlan {
     /// Programs that the user provided instead of those in the image: `kubeadm`, `kubelet`, `etcd`.
     #[serde(rename = "replaced")]
     pub replaced_programs: Vec<String>,
+    /// What `--config`, `--endpoint` and `--ip-family` have changed in the workflow's cluster.
+    #[serde(rename = "changes", default, skip_serializing_if = "Vec::is_empty")]
+    pub changes_by_flags: Vec<String>,
     /// Whether the user named an image that is not a release, so that its versions do not say which bugs it has.
     #[serde(default)]
     #[serde(rename = "own_image")]

@@ -1,5 +1,6 @@
 //! Facts that joinder collects only to judge a task. Verdicts are based on these and on the other events.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -54,6 +55,11 @@ pub enum Evidence {
     Members {
         /// The list of the first voter that answered, or why none did.
         members: Collected<Vec<Member>>,
+    },
+    /// `members` with `on`.
+    MembersOnNodes {
+        /// The list of each selected node, or why it gave none; by the node's name.
+        lists: BTreeMap<String, Collected<Vec<Member>>>,
     },
     /// `nodes`.
     Nodes {

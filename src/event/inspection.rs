@@ -1,7 +1,7 @@
 //! What a control plane looks like after kubeadm has set it up. Keys and credentials are not part of it, only their fingerprints.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use jiff::Timestamp;
@@ -30,7 +30,7 @@ pub struct Inspection {
     /// The name that kubeadm has given to its Node object and its etcd member.
     pub name: String,
     /// The address of its container.
-    pub address: Ipv4Addr,
+    pub address: IpAddr,
     /// What kubeadm was asked to do.
     #[serde(rename = "inputs")]
     pub kubeadm_inputs: KubeadmInputs,

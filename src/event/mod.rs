@@ -33,7 +33,7 @@ pub(crate) use join_preconditions::{ExistingMembership, JoinPreconditions, JoinT
 pub use node::NodeChange;
 pub(crate) use node::Role;
 pub use notice::Notice;
-pub(crate) use observation::{EtcdMetrics, describe_members, parse_address};
+pub(crate) use observation::{EtcdMetrics, describe_members, parse_address, second_address};
 pub use observation::{EtcdSample, Member, MemberId, MemberStatus, ResourceUsage};
 pub use span::SpanKind;
 pub use types::{Event, EventRecord, MemberMilestone, Operation};

@@ -1,7 +1,7 @@
 //! What a member or a node reported at one moment.
 
 use std::fmt;
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
@@ -96,20 +96,15 @@ impl Member {
         !self.name.is_empty()
     }
 
-    /// Whether one of its peer URLs has this address.
-    pub fn has_address(&self, address: Ipv4Addr) -> bool {
-        self.peer_urls
-            .iter()
-            .any(|url| parse_address(url) == Some(address))
+    /// Whether one of its peer URLs leads to the node with this address, through either of the node's interfaces.
+    pub fn has_address(&self, address: IpAddr) -> bool {
+        let mut advertised = self.peer_urls.iter().filter_map(|url| parse_address(url));
+        advertised.any(|own| own == address || own == second_address(address))
     }
 
     /// Finds the member that runs on a node. The peer address decides, because a member can have any name. If no member has that
     /// address, the one that is named like the node's container is taken.
-    pub fn find_for_node<'a>(
-        members: &'a [Self],
-        node: &str,
-        address: Ipv4Addr,
-    ) -> Option<&'a Self> {
+    pub fn find_for_node<'a>(members: &'a [Self], node: &str, address: IpAddr) -> Option<&'a Self> {
         members
             .iter()
             .find(|member| member.has_address(address))
@@ -139,11 +134,31 @@ pub(crate) fn describe_members(members: &[Member]) -> String {
     descriptions.join(", ")
 }
 
-/// The IPv4 address in a URL such as `https://10.213.0.2:2380`, or in an endpoint such as `10.213.0.2:2379`.
-pub(crate) fn parse_address(url: &str) -> Option<Ipv4Addr> {
+/// The address in a URL such as `https://10.213.0.2:2380`, or in an endpoint such as `[fd00::2]:2379`.
+pub(crate) fn parse_address(url: &str) -> Option<IpAddr> {
     let without_scheme = url.split_once("://").map_or(url, |(_scheme, rest)| rest);
-    let host = without_scheme.split([':', '/']).next()?;
+    let host = match without_scheme.strip_prefix('[') {
+        Some(bracketed) => bracketed.split(']').next()?,
+        None => without_scheme.split([':', '/']).next()?,
+    };
     host.parse().ok()
+}
+
+/// The address that the node with this one has on its second interface, if it has two: 10.214.7.11 for 10.213.7.11.
+pub(crate) fn second_address(first: IpAddr) -> IpAddr {
+    match first {
+        IpAddr::V4(first) => {
+            let [_, range, subnet, host] = first.octets();
+            [10, if range == 214 { 215 } else { 214 }, subnet, host].into()
+        }
+        // It has the same digits.
+        IpAddr::V6(first) => {
+            let mut segments = first.segments();
+            segments[1] = 0x10;
+            segments[2] = if segments[2] == 0x214 { 0x215 } else { 0x214 };
+            segments.into()
+        }
+    }
 }
 
 /// A member's own status.

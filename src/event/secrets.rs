@@ -42,9 +42,19 @@ impl CasePlan {
     /// mask is replaced by a plain word.
     pub fn workflow_text(&self) -> String {
         let mut workflow = self.workflow.clone();
-        if let Some(Value::String(documents)) = workflow.pointer_mut("/cluster/kubeadm") {
-            *documents = documents.replace(MASK, "redacted");
-        }
+        replace_masks_in_documents(&mut workflow);
         workflow.to_string()
+    }
+}
+
+/// The cluster, single nodes and a `join` can each have documents, under the key `kubeadm`.
+fn replace_masks_in_documents(value: &mut Value) {
+    if let Some(Value::String(documents)) = value.get_mut("kubeadm") {
+        *documents = documents.replace(MASK, "redacted");
+    }
+    match value {
+        Value::Array(items) => items.iter_mut().for_each(replace_masks_in_documents),
+        Value::Object(entries) => entries.values_mut().for_each(replace_masks_in_documents),
+        _ => {}
     }
 }

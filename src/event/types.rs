@@ -1,6 +1,6 @@
 //! All events. Readers match on them; the line output and the artifacts put them into words.
 
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -155,7 +155,7 @@ pub enum Event {
     NodeUp {
         node: String,
         /// Its fixed address.
-        address: Ipv4Addr,
+        address: IpAddr,
         /// Its role; `None` in format 3.
         #[serde(default)]
         role: Option<Role>,

@@ -1,6 +1,7 @@
 //! What an expectation can do after its step: wait for the cluster, and query it.
 
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::time::Duration;
 
@@ -9,14 +10,15 @@ use thiserror::Error;
 use super::join_results::{are_all_join_spans_known, has_failed_join};
 use super::{JudgeContext, RunningVersions};
 use crate::cluster::node::Node;
-use crate::cluster::{ApiError, EtcdQueryError, member_list};
-use crate::event::{Event, Evidence, Member, NodeReadiness, NotCollected, Operation};
+use crate::cluster::{ApiError, EtcdQueryError, member_list, select_nodes};
+use crate::event::{Collected, Event, Evidence, Member, NodeReadiness, NotCollected, Operation};
 use crate::state::ClusterState;
 use crate::step::{CaseContext, StepError};
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
 use crate::sys::time_range::TimeRange;
 use crate::sys::wait::{WaitOptions, sample_until};
+use crate::workflow::Selector;
 
 /// How long etcd may need to settle after a step.
 pub(super) const SETTLE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -274,6 +276,27 @@ impl<'a> GatherContext<'a> {
     pub(super) async fn query_members(&self) -> Result<Vec<Member>, QueryError<EtcdQueryError>> {
         self.query_any_member(async |node| member_list(node, ANSWER_TIMEOUT).await)
             .await
+    }
+
+    /// Asks the member of each selected node for its own list. The result is empty if the nodes cannot be selected.
+    pub(super) async fn query_members_on(
+        &self,
+        nodes: &Selector,
+    ) -> BTreeMap<String, Collected<Vec<Member>>> {
+        let mut lists = BTreeMap::new();
+        let Ok(cluster) = self.case.cluster() else {
+            return lists;
+        };
+
+        let allow_empty = true;
+        for node in select_nodes(&cluster, nodes, allow_empty)
+            .await
+            .unwrap_or_default()
+        {
+            let list = member_list(&node, ANSWER_TIMEOUT).await;
+            lists.insert(node.name.clone(), list.map_err(NotCollected::from_error));
+        }
+        lists
     }
 
     /// Runs the query on the nodes with an etcd member, one after the other, and returns the first

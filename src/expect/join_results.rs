@@ -148,10 +148,7 @@ impl JudgeContext<'_> {
 /// voter. A member that has not started has no name, so the node's address is needed too.
 fn find_residue(state: &ClusterState, members: &[Member], node: &str) -> Residue {
     let address = state.nodes.get(node).and_then(|node| node.address);
-    let address = address
-        .map(|address| address.to_string())
-        .unwrap_or_default();
-    find_join_residue(members, node, &address)
+    find_join_residue(members, node, address)
 }
 
 /// Compares what a node's failed join has left in etcd's member list with what is expected.

@@ -1,16 +1,18 @@
 //! `members`: etcd's member list once it has settled.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::{CheckContext, Conclusion, Expectation, GatherContext, JudgeContext, SETTLE_TIMEOUT};
+use crate::cluster::{EmptySelection, check_selector};
 use crate::event::{
     Evidence, ExpectationKey, Judgement, Member, NotCollected, Verdict, describe_members,
 };
-use crate::workflow::{Bounds, DurationSpec, When};
+use crate::workflow::{Bounds, DurationSpec, Selector, When};
 
 /// What etcd's member list contains.
 ///
@@ -24,6 +26,8 @@ use crate::workflow::{Bounds, DurationSpec, When};
 ///
 /// joinder asks the first voter that answers, every 200 ms until the list is as expected or `within` is over. Inconclusive if no voter
 /// answers.
+///
+/// With `on`, each of those nodes is asked, so that a node that has founded a cluster of its own is noticed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Members {
@@ -35,6 +39,8 @@ pub struct Members {
     pub started: Option<Bounds<usize>>,
     /// The names of all members, in any order. A member that has not started has the name `""`.
     pub names: Option<Vec<String>>,
+    /// The nodes whose members must each return such a list. Default: the first voter that answers.
+    pub on: Option<Selector>,
     /// How long after the step this may take. Default: `10s`.
     pub within: Option<DurationSpec>,
     /// Judge it only with these versions. Default: any.
@@ -93,6 +99,10 @@ impl Members {
     /// Judges the first member list in the task's evidence, which is the one that this expectation
     /// has waited for. Later lists were queried to see what failed joins have left.
     fn conclude(&self, evidence: &[Evidence]) -> Conclusion {
+        if self.on.is_some() {
+            return self.conclude_for_each_node(evidence);
+        }
+
         let first_list = evidence.iter().find_map(|evidence| match evidence {
             Evidence::Members { members } => Some(members),
             _ => None,
@@ -103,6 +113,45 @@ impl Members {
             Some(Err(error)) => Conclusion::inconclusive(format!("no voter answered: {error}")),
             None => Conclusion::inconclusive("no voter answered: nobody asked"),
         }
+    }
+
+    fn conclude_for_each_node(&self, evidence: &[Evidence]) -> Conclusion {
+        let lists = evidence.iter().find_map(|evidence| match evidence {
+            Evidence::MembersOnNodes { lists } if !lists.is_empty() => Some(lists),
+            _ => None,
+        });
+        let Some(lists) = lists else {
+            return Conclusion::inconclusive("`on` selected no node");
+        };
+
+        let conclusions = lists.iter().map(|(node, list)| {
+            let conclusion = match list {
+                Ok(members) => self.judge_list(members),
+                Err(error) => Conclusion::inconclusive(format!("no answer: {error}")),
+            };
+            conclusion.with_subject(node)
+        });
+        Conclusion::combine(conclusions.collect(), "; ")
+    }
+
+    async fn gather_from_each_node(
+        &self,
+        nodes: &Selector,
+        timeout: Duration,
+        context: &GatherContext<'_>,
+    ) {
+        let lists = context
+            .sample_until(
+                timeout,
+                async || context.query_members_on(nodes).await,
+                |lists| {
+                    lists
+                        .values()
+                        .all(|list| list.as_ref().is_ok_and(|members| self.is_met_by(members)))
+                },
+            )
+            .await;
+        context.publish(Evidence::MembersOnNodes { lists });
     }
 }
 
@@ -129,6 +178,24 @@ impl Expectation for Members {
         for (key, count) in self.counts_by_key() {
             context.check_bounds(key, count);
         }
+
+        if let Some(nodes) = &self.on {
+            let path = context.path.key("on");
+            let selected = check_selector(
+                nodes,
+                context.topology,
+                EmptySelection::Never,
+                &path,
+                context.findings,
+            );
+            if selected.worker_count() > 0 {
+                context.findings.report_with_help(
+                    &path,
+                    "workers have no etcd",
+                    "select control planes only",
+                );
+            }
+        }
     }
 
     /// Describes the expected member list: `voters 3, learners 0`.
@@ -142,6 +209,9 @@ impl Expectation for Members {
         if let Some(names) = &self.names {
             parts.push(format!("names {}", names.join(" ")));
         }
+        if let Some(nodes) = &self.on {
+            parts.push(format!("on {nodes}"));
+        }
         parts.join(", ")
     }
 
@@ -149,6 +219,9 @@ impl Expectation for Members {
     /// answer as evidence.
     async fn gather(&self, context: &GatherContext<'_>) {
         let timeout = self.within.map_or(SETTLE_TIMEOUT, |within| within.0);
+        if let Some(nodes) = &self.on {
+            return self.gather_from_each_node(nodes, timeout, context).await;
+        }
 
         let last_answer = context
             .sample_until(

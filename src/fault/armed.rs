@@ -1,6 +1,7 @@
 //! The faults of one task, from before its step until after it.
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -523,7 +524,7 @@ fn proxy_rule(
         method: method.as_str().to_owned(),
         endpoints: called_nodes
             .iter()
-            .map(|node| format!("{}:{}", node.address, path::ETCD_CLIENT_PORT))
+            .map(|node| SocketAddr::new(node.address, path::ETCD_CLIENT_PORT).to_string())
             .collect(),
         nth: fault.on.occurrence(),
         times: disturbance.times,

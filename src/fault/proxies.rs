@@ -152,7 +152,8 @@ impl SharedProxy {
 /// Asks the node's agent to start a proxy between kubeadm and etcd, and waits for the first reply, which says that the proxy is ready.
 /// Returns the stream of the further replies, in which the proxy reports kubeadm's calls.
 async fn start_in_agent(node: &Node) -> Result<Replies, AgentError> {
-    let mut replies = node.agent().call(Call::Proxy);
+    let ipv6 = node.address.is_ipv6();
+    let mut replies = node.agent().call(Call::Proxy { ipv6 });
     let first_reply = timeout(START_OR_STOP_TIMEOUT, replies.next()).await;
 
     match first_reply {

@@ -95,6 +95,38 @@ impl<'a> ImageProvider<'a> {
         self.replace_etcd_if_needed(base, &etcd).await
     }
 
+    /// As [`Self::node_image`], but settles for another patch version if that one cannot be had.
+    pub(crate) async fn closest_node_image(
+        &self,
+        kubernetes: &str,
+        etcd: Option<&str>,
+    ) -> Result<Image, ImageError> {
+        let error = match self.node_image(Some(kubernetes), etcd).await {
+            Err(
+                error @ (ImageError::Missing { .. }
+                | ImageError::Pull { .. }
+                | ImageError::Release { .. }),
+            ) => error,
+            result => return result,
+        };
+        let Ok(VersionRequest::Exact(version)) = VersionRequest::parse(kubernetes) else {
+            return Err(error);
+        };
+
+        let minor = VersionRequest::same_minor_as(&version).to_string();
+        let Ok(image) = self.node_image(Some(&minor), etcd).await else {
+            (self.on_progress)(
+                "the version is that of the configuration file; `--image` runs it with another one",
+            );
+            return Err(error);
+        };
+        (self.on_progress)(&format!(
+            "warning: cannot get Kubernetes {kubernetes}, so the nodes have another patch version: {}",
+            local_images::image_reference(&image)
+        ));
+        Ok(image)
+    }
+
     /// Returns a node image with the requested version of Kubernetes, or the default node image if there is no request.
     async fn node_image_with_any_etcd(
         &self,

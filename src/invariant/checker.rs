@@ -12,6 +12,8 @@ pub struct InvariantChecker {
     /// Those that are enabled and have not been violated yet.
     rules: Vec<(Invariant, Box<dyn Rule>)>,
     setup: CaseSetup,
+    /// Those that the workflow expects to be violated.
+    expected_violations: Vec<Invariant>,
 }
 
 /// The verdict on an invariant.
@@ -30,20 +32,24 @@ impl InvariantChecker {
             .enabled()
             .map(|invariant| (invariant, invariant.new_rule()))
             .collect();
-        Self { rules, setup }
+        Self {
+            rules,
+            setup,
+            expected_violations: settings.violated.clone(),
+        }
     }
 
     /// Checks the next event against all invariants that still hold, and returns the verdicts on
     /// those that it violates. A violated invariant is not checked again. `state` must already
     /// include the event.
     pub fn apply(&mut self, record: &EventRecord, state: &ClusterState) -> Vec<InvariantVerdict> {
-        let context = RuleContext {
-            state,
-            setup: self.setup,
-        };
-
         let mut violated = Vec::new();
         self.rules.retain_mut(|(invariant, rule)| {
+            let context = RuleContext {
+                state,
+                setup: &self.setup,
+                excuses_expected_failures: !self.expected_violations.contains(invariant),
+            };
             let result = rule.check_event(record, &context);
             let still_holds = result.is_ok();
             if let Err(violation) = result {
@@ -51,25 +57,45 @@ impl InvariantChecker {
             }
             still_holds
         });
+
+        apply_expected_violations(&mut violated, &self.expected_violations);
         violated
     }
 
     /// Ends the case, and returns the verdicts on all invariants that no event has violated.
     pub fn finish(self, state: &ClusterState) -> Vec<InvariantVerdict> {
-        let context = RuleContext {
-            state,
-            setup: self.setup,
-        };
-
         let mut verdicts = Vec::new();
         for (invariant, rule) in self.rules {
+            let context = RuleContext {
+                state,
+                setup: &self.setup,
+                excuses_expected_failures: !self.expected_violations.contains(&invariant),
+            };
             let mut result = rule.final_result(&context);
             if invariant.info().needs_all_samples {
                 result = require_all_samples(result, &context);
             }
             verdicts.push(InvariantVerdict::from_result(invariant, result));
         }
+
+        apply_expected_violations(&mut verdicts, &self.expected_violations);
         verdicts
+    }
+}
+
+/// Reverses the verdicts on the invariants that the workflow expects to be violated. Without evidence, they stay inconclusive.
+fn apply_expected_violations(verdicts: &mut [InvariantVerdict], expected: &[Invariant]) {
+    for verdict in verdicts
+        .iter_mut()
+        .filter(|verdict| expected.contains(&verdict.invariant))
+    {
+        let judgement = &mut verdict.judgement;
+        judgement.expected = format!("a violation of: {}", judgement.expected);
+        judgement.verdict = match judgement.verdict {
+            Verdict::Fail => Verdict::Pass,
+            Verdict::Inconclusive => Verdict::Inconclusive,
+            _ => Verdict::Fail,
+        };
     }
 }
 

@@ -1,7 +1,7 @@
 //! I9: kubeadm only calls started voters. Requires a proxy between kubeadm and etcd.
 
 use std::collections::BTreeMap;
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 use std::time::Duration;
 
 use super::{InvariantInfo, Rule, RuleContext, RuleResult, Violation};
@@ -45,8 +45,8 @@ struct SuspectCall {
 /// When the members at each address were started voters.
 #[derive(Default)]
 struct VoterHistory {
-    voter_since: BTreeMap<Ipv4Addr, Stamp>,
-    former_voter_until: BTreeMap<Ipv4Addr, Stamp>,
+    voter_since: BTreeMap<IpAddr, Stamp>,
+    former_voter_until: BTreeMap<IpAddr, Stamp>,
 }
 
 impl Rule for Endpoints {
@@ -161,7 +161,7 @@ impl VoterHistory {
         let Some(list) = state.last_changed_member_list() else {
             return;
         };
-        let voter_addresses: Vec<Ipv4Addr> = list
+        let voter_addresses: Vec<IpAddr> = list
             .value
             .iter()
             .filter(|member| !member.is_learner && member.has_started())

@@ -11,7 +11,7 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     number: Some(12),
     requirement: "a kubeadm that fails names the cause, not the last symptom",
     evidence: "kubeadm's exit code and error line, and the member list: the error is not empty, not only the end of a wait, and does not blame the log of a member that never started",
-    tolerance: "judged once a command",
+    tolerance: "judged once a command; not for a join that the workflow expects to fail",
     origin: "kubernetes/kubeadm#3269",
     ends_tasks: false,
     excused_by_known_join_failure: true,
@@ -47,7 +47,15 @@ impl Rule for ErrorCause {
         }
 
         let reason = kubeadm::strip_phase(error.as_deref().unwrap_or_default().trim());
-        if let Some(statement) = describe_misleading_reason(reason, node, context.state) {
+        let last_run = context
+            .state
+            .nodes
+            .get(node)
+            .and_then(|node| node.kubeadm_runs.last());
+        let is_join = last_run.is_some_and(|run| run.command == "join");
+        if !(is_join && context.has_failed_as_expected(node))
+            && let Some(statement) = describe_misleading_reason(reason, node, context.state)
+        {
             let actual =
                 format!("kubeadm on {node} ended with exit code {code} and says {statement}");
             return Err(Violation::new(actual, [record.seq]).on_node(node));
@@ -116,6 +124,24 @@ mod tests {
         events
             .ends_kubeadm(2, Some(1), error)
             .judge(Invariant::Cause)
+    }
+
+    #[test]
+    fn an_expected_failure_of_a_join_does_not_excuse_a_later_command() {
+        let failed_join =
+            EventFixture::new(2)
+                .starts_kubeadm(2, "join")
+                .ends_kubeadm(2, Some(1), None);
+        let failed_reset =
+            failed_join
+                .clone()
+                .starts_kubeadm(2, "reset")
+                .ends_kubeadm(2, Some(1), None);
+
+        let verdicts = [failed_join, failed_reset]
+            .map(|events| events.verdict_if_failure_is_expected(2, Invariant::Cause, false));
+
+        assert_eq!(verdicts, [Verdict::NotApplicable, Verdict::Fail]);
     }
 
     #[test]

@@ -59,7 +59,7 @@ impl EventFixture {
         for node in 1..=node_count {
             events = events.publish(Event::NodeUp {
                 node: node_name(node.into()),
-                address: Ipv4Addr::new(10, 0, 0, node),
+                address: Ipv4Addr::new(10, 0, 0, node).into(),
                 role: None,
             });
         }
@@ -470,7 +470,29 @@ impl EventFixture {
             max_learners,
             ..CaseSetup::default()
         };
-        let mut checker = InvariantChecker::new(&settings_with_only(invariant), setup);
+        self.judge_with(&settings_with_only(invariant), setup)
+    }
+
+    /// The verdict if the workflow expects the join of this node to fail, and perhaps the invariant to be violated.
+    pub(super) fn verdict_if_failure_is_expected(
+        self,
+        node: u64,
+        invariant: Invariant,
+        expects_violation: bool,
+    ) -> Verdict {
+        let settings = Invariants {
+            violated: Vec::from_iter(expects_violation.then_some(invariant)),
+            ..settings_with_only(invariant)
+        };
+        let setup = CaseSetup {
+            nodes_expected_to_fail: [node_name(node)].into(),
+            ..CaseSetup::default()
+        };
+        self.judge_with(&settings, setup).0
+    }
+
+    fn judge_with(self, settings: &Invariants, setup: CaseSetup) -> (Verdict, String) {
+        let mut checker = InvariantChecker::new(settings, setup);
 
         let mut state = RunState::default();
         state.cluster.timeout_factor = self.patience;
@@ -495,7 +517,7 @@ fn settings_with_only(invariant: Invariant) -> Invariants {
         .into_iter()
         .filter(|other| *other != invariant);
     Invariants {
-        fail_fast: true,
         off: others.collect(),
+        ..Invariants::default()
     }
 }

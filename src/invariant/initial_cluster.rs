@@ -2,11 +2,11 @@
 //! may change later, and etcd does not read the setting again.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 
 use super::member_answers::describe_member_list;
 use super::{InvariantInfo, PassedChecks, Rule, RuleContext, RuleResult, Violation};
-use crate::event::{Event, EventRecord, Member, MemberId, Notice};
+use crate::event::{Event, EventRecord, Member, MemberId, Notice, parse_address};
 use crate::state::ClusterState;
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
@@ -43,7 +43,7 @@ struct FirstList {
 
 /// The member lists with which the manifest of a node is compared.
 struct ListsWithNode<'a> {
-    node_address: Ipv4Addr,
+    node_address: IpAddr,
     first: &'a FirstList,
     current: &'a [Member],
 }
@@ -221,7 +221,7 @@ impl Manifest {
     /// Describes the first thing that is wrong with this manifest's `--initial-cluster`; `None` if
     /// it is correct. Its entries must have distinct names, the entry at the node's own `address`
     /// must have the manifest's `--name`, and the URLs must be exactly the peer URLs of `members`.
-    fn find_flaw(&self, members: &[Member], address: Ipv4Addr) -> Option<String> {
+    fn find_flaw(&self, members: &[Member], address: IpAddr) -> Option<String> {
         let flag_value = self.entries.join(",");
         let peers: Vec<Peer<'_>> = self
             .entries
@@ -271,8 +271,8 @@ impl<'a> Peer<'a> {
         Self { name, url }
     }
 
-    fn is_at(&self, address: Ipv4Addr) -> bool {
-        self.url.contains(&format!("//{address}:"))
+    fn is_at(&self, address: IpAddr) -> bool {
+        parse_address(self.url) == Some(address)
     }
 }
 

@@ -12,7 +12,7 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     number: Some(3),
     requirement: "every member has a name 10s after its join has ended",
     evidence: "the list that changed last; a peer URL shows which node a member belongs to",
-    tolerance: "10 s after the node's `kubeadm join` has ended or the member was first seen, since the kubelet may still be starting it; without Kubernetes, 10 s after its process was seen to start",
+    tolerance: "10 s after the node's `kubeadm join` has ended or the member was first seen, since the kubelet may still be starting it; without Kubernetes, 10 s after its process was seen to start; not for a join that the workflow expects to fail",
     inconclusive_if: "no voter returned a list",
     origin: "kubernetes-sigs/cluster-api#13221, kubernetes/kubeadm#3269",
     excused_by_known_join_failure: true,
@@ -107,7 +107,7 @@ impl Rule for MembersStart {
         let still_nameless: Vec<&Member> = list
             .value
             .iter()
-            .filter(|member| !member.has_started())
+            .filter(|member| !member.has_started() && !is_left_by_expected_failure(member, context))
             .collect();
 
         // Forget the members that have started or were removed.
@@ -134,9 +134,21 @@ impl Rule for MembersStart {
             ));
         }
 
+        let last_list = context.state.last_changed_member_list();
+        if last_list.is_some_and(|list| !list.value.iter().all(Member::has_started)) {
+            return RuleResult::NotApplicable(
+                "a join that was expected to fail has left a member without a name".into(),
+            );
+        }
+
         let actual = format!("all of up to {} members have names", self.max_members);
         RuleResult::held(actual, [last_list_seq])
     }
+}
+
+fn is_left_by_expected_failure(member: &Member, context: &RuleContext) -> bool {
+    let node = context.state.node_of(member);
+    node.is_some_and(|node| context.has_failed_as_expected(node))
 }
 
 impl MembersStart {
@@ -218,6 +230,28 @@ mod tests {
                 "member 2 of cp-2 is without a name, and no join of it has run for 10.5s"
             )
         );
+    }
+
+    #[test]
+    fn an_expected_failure_excuses_only_its_own_node_and_no_expected_violation() {
+        let failed = joining()
+            .ends_kubeadm(2, Some(1), Some("etcd-join: timed out"))
+            .wait_ms(11_000)
+            .lists_new_learner(1, 2);
+
+        for (events, expected_to_fail, expects_violation, verdict) in [
+            (&failed, 2, false, Verdict::NotApplicable),
+            (&failed, 1, false, Verdict::Fail),
+            (&failed, 2, true, Verdict::Pass),
+            (&joining(), 2, true, Verdict::Fail),
+        ] {
+            let actual = events.clone().verdict_if_failure_is_expected(
+                expected_to_fail,
+                INVARIANT,
+                expects_violation,
+            );
+            assert_eq!(actual, verdict, "{expected_to_fail} {expects_violation}");
+        }
     }
 
     #[test]

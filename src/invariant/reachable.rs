@@ -72,7 +72,7 @@ fn find_wrong_node<'a>(
 
     for (name, node) in &join.context.state.nodes {
         let is_other_control_plane = name != join.node && node.has_member && !node.is_removed;
-        if is_other_control_plane && node.address.map(IpAddr::V4) == Some(address) {
+        if is_other_control_plane && node.address == Some(address) {
             return Some(name);
         }
     }

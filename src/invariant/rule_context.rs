@@ -1,5 +1,6 @@
 //! What invariants are judged by, in addition to the current event.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::RuleResult;
@@ -16,7 +17,7 @@ pub(super) const ONE_VOTER: &str = "there was one voter all the time";
 const TIME_TO_FIRST_EVIDENCE: Duration = Duration::from_secs(3);
 
 /// What the invariants need to know about a case, in addition to its events.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CaseSetup {
     /// etcd's `--max-learners`.
     pub max_learners: usize,
@@ -26,6 +27,8 @@ pub struct CaseSetup {
     pub has_external_etcd: bool,
     /// Whether kubeadm is to add members as learners. Up to 1.31, a feature gate turns that off.
     pub adds_learners: bool,
+    /// The nodes on which the workflow expects a join to fail. Its `joins` then judges the error, and what is left in etcd.
+    pub nodes_expected_to_fail: BTreeSet<String>,
 }
 
 impl Default for CaseSetup {
@@ -35,16 +38,33 @@ impl Default for CaseSetup {
             has_load: true,
             has_external_etcd: false,
             adds_learners: true,
+            nodes_expected_to_fail: BTreeSet::new(),
         }
     }
 }
 
 pub(super) struct RuleContext<'a> {
     pub(super) state: &'a ClusterState,
-    pub(super) setup: CaseSetup,
+    pub(super) setup: &'a CaseSetup,
+    /// False if the workflow wants to see this invariant violated.
+    pub(super) excuses_expected_failures: bool,
 }
 
 impl RuleContext<'_> {
+    /// Whether the last join of this node has failed, and the workflow expects that of the node.
+    pub(super) fn has_failed_as_expected(&self, node: &str) -> bool {
+        let Some(node_state) = self.state.nodes.get(node) else {
+            return false;
+        };
+        let last_join = node_state
+            .kubeadm_runs
+            .iter()
+            .rfind(|run| run.command == "join");
+        self.excuses_expected_failures
+            && self.setup.nodes_expected_to_fail.contains(node)
+            && last_join.is_some_and(|run| run.failure().is_some())
+    }
+
     /// Returns the result of an invariant that has got nothing to judge from etcd. That is
     /// inconclusive, with `reason` as its text, unless no answer could be expected: etcd is
     /// external, `init` never ran, or the case ended right after it.

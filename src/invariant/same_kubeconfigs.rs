@@ -3,8 +3,8 @@
 use super::comparison::{ControlPlanePair, describe_set_difference, short_path};
 use super::same_certificates::{compare_certificates, compare_subjects};
 use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, NoVerdict};
-use crate::event::Inspection;
 use crate::event::inspection::{CLUSTER_CA, FileContent, Kubeconfig};
+use crate::event::{Inspection, parse_address};
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "a joined control plane has kubeconfigs like the first one's",
@@ -18,6 +18,7 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
 
 const ADMIN_CONF: &str = "/etc/kubernetes/admin.conf";
 const KUBELET_CONF: &str = "/etc/kubernetes/kubelet.conf";
+const SCHEDULER_CONF: &str = "/etc/kubernetes/scheduler.conf";
 
 pub(super) type SameKubeconfigs = AfterJoin<Kubeconfigs>;
 
@@ -124,9 +125,11 @@ fn is_other_server_allowed(
 
     // In some versions, `init` leaves the kubelet with the cluster's endpoint, and `join` gives it
     // the local API server.
-    let local_server = format!("https://{}:6443", nodes.joined.address);
-    if path == KUBELET_CONF && (joined.server == *cluster_endpoint || joined.server == local_server)
-    {
+    // The scheduler's file shows its port.
+    let scheduler = find_kubeconfig(nodes.joined, SCHEDULER_CONF);
+    let is_local_server = parse_address(&joined.server) == Some(nodes.joined.address)
+        && scheduler.is_some_and(|scheduler| scheduler.server == joined.server);
+    if path == KUBELET_CONF && (joined.server == *cluster_endpoint || is_local_server) {
         return Ok(true);
     }
 

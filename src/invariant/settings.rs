@@ -18,6 +18,9 @@ pub struct Invariants {
     /// Invariants that are not checked.
     #[serde(default)]
     pub off: Vec<Invariant>,
+    /// Invariants that must be violated at some time: the case fails if one of them holds.
+    #[serde(default)]
+    pub violated: Vec<Invariant>,
 }
 
 fn default_fail_fast() -> bool {
@@ -29,6 +32,7 @@ impl Default for Invariants {
         Self {
             fail_fast: true,
             off: Vec::new(),
+            violated: Vec::new(),
         }
     }
 }
@@ -39,6 +43,7 @@ impl Invariants {
         Self {
             fail_fast: false,
             off: Invariant::ALL.to_vec(),
+            violated: Vec::new(),
         }
     }
 

@@ -1,6 +1,6 @@
 //! kubeadm's configuration documents.
 
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 use std::time::Duration;
 
 use serde_json::{Map, Value, json};
@@ -8,14 +8,15 @@ use thiserror::Error;
 
 use super::discovery::DiscoveryError;
 
-use super::overrides::{ALLOCATE_NODE_CIDRS, KubeadmOverrides};
+use super::overrides::{ALLOCATE_NODE_CIDRS, KubeadmOverrides, PatchError};
 use super::version_rules::{VersionError, VersionRules};
-use crate::cluster::node::path;
-use crate::cluster::{KubeadmSettings, PodSubnet, Secrets};
+use crate::cluster::node::{Node, path};
+use crate::cluster::{Cluster, Host, KubeadmSettings, NetworkOptions, PodSubnets, Secrets};
 use crate::event::JoinTimeouts;
+use crate::workflow::Endpoint;
 
 /// Preflight errors that a container cannot avoid.
-const IGNORED_PREFLIGHT_ERRORS: &[&str] = &[
+pub(crate) const IGNORED_PREFLIGHT_ERRORS: &[&str] = &[
     // wants to load the kernel's configuration from the host's module tree
     "SystemVerification",
     // br_netfilter is a module, and pods' packets are routed, not bridged
@@ -39,6 +40,8 @@ pub enum ConfigError {
     #[error(transparent)]
     Discovery(#[from] DiscoveryError),
     #[error(transparent)]
+    Patch(#[from] PatchError),
+    #[error(transparent)]
     Yaml(Box<serde_saphyr::SerializeError>),
 }
 
@@ -53,8 +56,9 @@ pub(crate) struct ClusterSettings {
     pub from_workflow: KubeadmSettings,
     /// The cluster's name.
     pub name: String,
-    /// `IP:PORT` of the load balancer or the first control plane.
+    /// `HOST:PORT` that leads to an API server.
     pub endpoint: String,
+    pub network: NetworkOptions,
     pub secrets: Secrets,
     /// URL of an etcd outside of the control planes.
     pub external_etcd: Option<String>,
@@ -70,36 +74,65 @@ impl ClusterSettings {
     }
 }
 
-/// The YAML of all documents that `kubeadm init` reads on the node with this name and address, with the user's patches applied.
+/// The settings of one node.
+#[derive(Clone, Debug)]
+pub(crate) struct ConfiguredNode {
+    /// `None`: kubeadm takes the host name.
+    name: Option<String>,
+    /// One for each version of IP; the first is advertised.
+    addresses: Vec<IpAddr>,
+    /// Texts with the user's changes for this node alone, which are applied last.
+    pub patches: Vec<String>,
+}
+
+impl ConfiguredNode {
+    pub(crate) fn new(cluster: &Cluster, node: &Node) -> Self {
+        let settings = cluster.settings_of(node);
+        Self {
+            name: settings.hostname.is_none().then(|| node.name.clone()),
+            addresses: cluster.network.addresses(Host::node(node.index)),
+            patches: settings.kubeadm,
+        }
+    }
+}
+
+/// The YAML of all documents that `kubeadm init` reads on this node, with the user's patches applied.
 ///
 /// # Errors
 /// If the workflow sets a timeout, and this version of kubeadm has no `timeouts`.
 pub(crate) fn init_documents(
     cluster_settings: &ClusterSettings,
     rules: &VersionRules,
-    node: &str,
-    address: Ipv4Addr,
+    node: &ConfiguredNode,
 ) -> Result<String, ConfigError> {
     let documents = vec![
         cluster_configuration(cluster_settings, rules),
-        init_configuration(cluster_settings, rules, node, address)?,
+        init_configuration(cluster_settings, rules, node)?,
         kubelet_configuration(rules),
         kube_proxy_configuration(),
     ];
-    render(cluster_settings, documents)
+    render(cluster_settings, &node.patches, documents)
 }
 
 /// Builds kubeadm's `ClusterConfiguration`, before the user's patches are applied.
 fn cluster_configuration(cluster_settings: &ClusterSettings, rules: &VersionRules) -> Value {
+    let network = cluster_settings.network;
+    let subnets = PodSubnets::default_for(network.ip_family);
     let mut cluster = json!({
         "apiVersion": rules.config_api_version(),
         "kind": "ClusterConfiguration",
         "clusterName": cluster_settings.name,
         "kubernetesVersion": cluster_settings.kubernetes,
-        "controlPlaneEndpoint": cluster_settings.endpoint,
-        "networking": {"podSubnet": PodSubnet::default().pods.to_string()},
+        "networking": {"podSubnet": subnets.list_pods()},
         "apiServer": {"certSANs": ["localhost", "127.0.0.1"]},
     });
+    if network.endpoint != Endpoint::None {
+        cluster["controlPlaneEndpoint"] = json!(cluster_settings.endpoint);
+    }
+    // kubeadm's default is for IPv4
+    if network.ip_family.has_ipv6() {
+        cluster["networking"]["serviceSubnet"] = json!(subnets.list_services());
+    }
 
     // RSA keys take kubeadm about 3 s in each node. The setting came with v1beta4.
     if cluster_settings.from_workflow.is_fast && rules.uses_v1beta4() {
@@ -145,20 +178,19 @@ fn lease_flags(cluster_settings: &ClusterSettings) -> Vec<(String, String)> {
     ]
 }
 
-/// Builds kubeadm's `InitConfiguration` for the node with this name and address, before the user's patches are applied.
+/// Builds kubeadm's `InitConfiguration` for this node, before the user's patches are applied.
 fn init_configuration(
     cluster_settings: &ClusterSettings,
     rules: &VersionRules,
-    node: &str,
-    address: Ipv4Addr,
+    node: &ConfiguredNode,
 ) -> Result<Value, VersionError> {
     let mut init = json!({
         "apiVersion": rules.config_api_version(),
         "kind": "InitConfiguration",
         "bootstrapTokens": [{"token": cluster_settings.secrets.token}],
         "certificateKey": cluster_settings.secrets.certificate_key,
-        "localAPIEndpoint": {"advertiseAddress": address, "bindPort": path::API_PORT},
-        "nodeRegistration": node_registration(rules, node, address),
+        "localAPIEndpoint": local_api_endpoint(cluster_settings, node),
+        "nodeRegistration": node_registration(rules, node),
     });
 
     set_timeouts(&mut init, cluster_settings, rules)?;
@@ -195,15 +227,14 @@ fn kube_proxy_configuration() -> Value {
     })
 }
 
-/// The YAML of the `JoinConfiguration` for the node with this name and address, with the user's patches applied.
+/// The YAML of the `JoinConfiguration` for this node, with the user's patches applied.
 ///
 /// # Errors
 /// If the workflow sets a timeout, and this version of kubeadm has no `timeouts`.
 pub(crate) fn join_document(
     cluster_settings: &ClusterSettings,
     rules: &VersionRules,
-    node: &str,
-    address: Ipv4Addr,
+    node: &ConfiguredNode,
     is_control_plane: bool,
     discovery: &Value,
 ) -> Result<String, ConfigError> {
@@ -211,18 +242,18 @@ pub(crate) fn join_document(
         "apiVersion": rules.config_api_version(),
         "kind": "JoinConfiguration",
         "discovery": discovery,
-        "nodeRegistration": node_registration(rules, node, address),
+        "nodeRegistration": node_registration(rules, node),
     });
     if is_control_plane {
         join["controlPlane"] = json!({
             "certificateKey": cluster_settings.secrets.certificate_key,
-            "localAPIEndpoint": {"advertiseAddress": address, "bindPort": path::API_PORT},
+            "localAPIEndpoint": local_api_endpoint(cluster_settings, node),
         });
     }
 
     set_timeouts(&mut join, cluster_settings, rules)?;
     set_patches_dir(&mut join, cluster_settings);
-    render(cluster_settings, vec![join])
+    render(cluster_settings, &node.patches, vec![join])
 }
 
 /// The YAML of the `UpgradeConfiguration` for an upgrade to `version`, with the user's patches applied. It exists since v1beta4, and has a
@@ -266,7 +297,7 @@ pub(crate) fn upgrade_document(
     }
 
     set_timeouts(&mut upgrade, cluster_settings, rules)?;
-    render(cluster_settings, vec![upgrade])
+    render(cluster_settings, &[], vec![upgrade])
 }
 
 /// Names the folder with joinder's own patches, which only nodes on slow machines have (`slow_machine_patches`).
@@ -347,14 +378,23 @@ fn list_timeouts(workflow: &KubeadmSettings) -> [KubeadmTimeout; 7] {
     ]
 }
 
-fn node_registration(rules: &VersionRules, node: &str, address: Ipv4Addr) -> Value {
-    let kubelet_flags = [("node-ip".to_owned(), address.to_string())];
-    json!({
-        "name": node,
+fn local_api_endpoint(cluster_settings: &ClusterSettings, node: &ConfiguredNode) -> Value {
+    json!({"advertiseAddress": node.addresses[0], "bindPort": cluster_settings.network.api_port})
+}
+
+fn node_registration(rules: &VersionRules, node: &ConfiguredNode) -> Value {
+    let addresses: Vec<String> = node.addresses.iter().map(ToString::to_string).collect();
+    let kubelet_flags = [("node-ip".to_owned(), addresses.join(","))];
+
+    let mut registration = json!({
         "criSocket": path::CRI_ENDPOINT,
         "ignorePreflightErrors": IGNORED_PREFLIGHT_ERRORS,
         "kubeletExtraArgs": extra_args(rules, &kubelet_flags),
-    })
+    });
+    if let Some(name) = &node.name {
+        registration["name"] = json!(name);
+    }
+    registration
 }
 
 /// Writes flags in the form of kubeadm's `extraArgs`: a list of names and values in v1beta4, and a map in v1beta3.
@@ -376,9 +416,14 @@ fn extra_args(rules: &VersionRules, flags: &[(String, String)]) -> Value {
 /// Applies the user's changes, and writes the documents as one YAML file.
 fn render(
     cluster_settings: &ClusterSettings,
+    node_patches: &[String],
     mut documents: Vec<Value>,
 ) -> Result<String, ConfigError> {
-    cluster_settings.kubeadm_overrides.apply(&mut documents);
+    let mut overrides = cluster_settings.kubeadm_overrides.clone();
+    for patches in node_patches {
+        overrides.add_documents(patches)?;
+    }
+    overrides.apply(&mut documents);
 
     let mut texts = Vec::new();
     for document in &documents {
@@ -393,7 +438,13 @@ fn render(
 mod tests {
     use super::*;
 
-    const ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 213, 0, 11);
+    fn node(name: &str) -> ConfiguredNode {
+        ConfiguredNode {
+            name: Some(name.to_owned()),
+            addresses: vec![[10, 213, 0, 11].into()],
+            patches: Vec::new(),
+        }
+    }
 
     fn cluster_settings() -> ClusterSettings {
         ClusterSettings {
@@ -402,6 +453,7 @@ mod tests {
             from_workflow: KubeadmSettings::default(),
             name: "joinder".into(),
             endpoint: "10.213.0.2:6443".into(),
+            network: NetworkOptions::default(),
             secrets: Secrets {
                 token: "abcdef.0123456789abcdef".into(),
                 certificate_key: "00".into(),
@@ -423,8 +475,7 @@ mod tests {
         join_document(
             cluster_settings,
             &rules(version),
-            "cp-2",
-            ADDRESS,
+            &node("cp-2"),
             true,
             &json!({}),
         )
@@ -462,7 +513,7 @@ mod tests {
         };
 
         let text =
-            init_documents(&cluster_settings, &rules("v1.36.3"), "cp-1", ADDRESS).expect("made");
+            init_documents(&cluster_settings, &rules("v1.36.3"), &node("cp-1")).expect("made");
         assert!(
             text.contains("    extraArgs:\n") && text.contains("name: max-learners"),
             "{text}"
@@ -510,7 +561,7 @@ mod tests {
         };
         assert!(join_timeouts(&slow_with_defaults, "v1.30.0").is_empty());
 
-        let text = init_documents(&slow, &rules("v1.36.3"), "cp-1", ADDRESS).expect("made");
+        let text = init_documents(&slow, &rules("v1.36.3"), &node("cp-1")).expect("made");
         assert_eq!(
             text.matches("leader-elect-renew-deadline\n").count(),
             2,
@@ -542,10 +593,10 @@ mod tests {
             let rules = rules(version);
             let name = version.replace('.', "_");
 
-            let text = init_documents(&cluster_settings, &rules, "cp-1", ADDRESS).expect("made");
+            let text = init_documents(&cluster_settings, &rules, &node("cp-1")).expect("made");
             insta::assert_snapshot!(format!("init_{name}"), text);
 
-            let text = join_document(&cluster_settings, &rules, "cp-2", ADDRESS, true, &discovery)
+            let text = join_document(&cluster_settings, &rules, &node("cp-2"), true, &discovery)
                 .expect("made");
             insta::assert_snapshot!(format!("join_{name}"), text);
         }

@@ -1,5 +1,6 @@
 //! Running kubeadm on a node: its configuration by version, its phases, and how joins will end.
 
+pub(crate) mod api_versions;
 pub(crate) mod config;
 pub(crate) mod discovery;
 mod execution;

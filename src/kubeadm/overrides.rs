@@ -1,10 +1,12 @@
 //! Changes to what joinder passes to kubeadm: kinder's flags, and patches of the configuration documents.
 
+use std::num::NonZeroU16;
 use std::str::FromStr;
 
 use serde_json::{Map, Value, json};
 use thiserror::Error;
 
+use super::api_versions::{CONTROL_PLANE_TIMEOUT, V1BETA3, V1BETA4, convert};
 use super::version_rules::{
     UnsupportedKeyAlgorithm, VersionError, VersionRules, check_key_algorithm,
 };
@@ -13,9 +15,9 @@ use crate::cluster::node::path;
 /// The controller manager's flag. It stays off: joinder gives each node a range and routes it, and the controller would choose others.
 pub(super) const ALLOCATE_NODE_CIDRS: &str = "allocate-node-cidrs";
 
-pub(super) const CLUSTER_CONFIGURATION: &str = "ClusterConfiguration";
-const INIT_CONFIGURATION: &str = "InitConfiguration";
-const JOIN_CONFIGURATION: &str = "JoinConfiguration";
+pub(crate) const CLUSTER_CONFIGURATION: &str = "ClusterConfiguration";
+pub(crate) const INIT_CONFIGURATION: &str = "InitConfiguration";
+pub(crate) const JOIN_CONFIGURATION: &str = "JoinConfiguration";
 const PATCHABLE_KINDS: &[&str] = &[
     CLUSTER_CONFIGURATION,
     INIT_CONFIGURATION,
@@ -143,6 +145,11 @@ pub enum PatchError {
     NoKind,
     #[error("{kind} is not one of kubeadm's documents: {}", PATCHABLE_KINDS.join(", "))]
     UnknownKind { kind: String },
+    #[error("only {} can be changed here; put {kind} into `cluster.kubeadm`", .allowed.join(" and "))]
+    WrongPlace {
+        kind: String,
+        allowed: &'static [&'static str],
+    },
     #[error(transparent)]
     KeyAlgorithm(#[from] UnsupportedKeyAlgorithm),
 }
@@ -200,6 +207,41 @@ impl KubeadmOverrides {
         last_value.filter(|value| !value.is_null())
     }
 
+    /// The `bindPort` that the user's patches give to the first API server.
+    pub(crate) fn bind_port(&self) -> Option<NonZeroU16> {
+        let port = self
+            .patches_of_kind(INIT_CONFIGURATION)
+            .rev()
+            .find_map(|patch| patch["localAPIEndpoint"]["bindPort"].as_u64())?;
+        NonZeroU16::new(u16::try_from(port).ok()?)
+    }
+
+    /// Whether kubeadm installs kube-proxy with the user's patches.
+    pub(crate) fn has_kube_proxy(&self) -> bool {
+        let is_disabled = self.cluster_setting("/proxy/disabled") == Some(&Value::Bool(true));
+        let is_skipped = self
+            .patches_of_kind(INIT_CONFIGURATION)
+            .filter_map(|patch| patch["skipPhases"].as_array())
+            .flatten()
+            .any(|phase| phase == "addon" || phase == "addon/kube-proxy");
+        !is_disabled && !is_skipped
+    }
+
+    /// Checks that there are only patches of these kinds, for a place at which no others have an effect.
+    pub(crate) fn check_kinds(&self, allowed: &'static [&'static str]) -> Result<(), PatchError> {
+        let mut kinds = self
+            .merges
+            .iter()
+            .filter_map(|patch| patch["kind"].as_str());
+        match kinds.find(|kind| !allowed.contains(kind)) {
+            Some(kind) => Err(PatchError::WrongPlace {
+                kind: kind.to_owned(),
+                allowed,
+            }),
+            None => Ok(()),
+        }
+    }
+
     pub(super) fn patches_of_kind(&self, kind: &str) -> impl DoubleEndedIterator<Item = &Value> {
         self.merges
             .iter()
@@ -246,7 +288,17 @@ impl KubeadmOverrides {
             remove_field(init, "certificateKey");
         }
         self.apply_node_settings(init);
+
+        let own_token = init["bootstrapTokens"][0]["token"].clone();
         self.merge_patches(init, INIT_CONFIGURATION);
+        // For an entry without a token kubeadm would make one up, which no joining node knows.
+        if let Some(Value::Array(entries)) = init.get_mut("bootstrapTokens")
+            && let Some(entry) = entries
+                .iter_mut()
+                .find(|entry| entry.is_object() && entry["token"].is_null())
+        {
+            entry["token"] = own_token;
+        }
     }
 
     /// Applies the user's flags, and then the user's patches, to a `JoinConfiguration`. `certificateKey` is removed unless kubeadm is to
@@ -272,6 +324,11 @@ impl KubeadmOverrides {
         }
         if self.has_patches_dir {
             document["patches"] = json!({"directory": path::PATCHES_DIR});
+        }
+        if document["apiVersion"] == V1BETA4
+            && let Some(timeout) = self.cluster_setting(CONTROL_PLANE_TIMEOUT)
+        {
+            document["timeouts"]["controlPlaneComponentHealthCheck"] = timeout.clone();
         }
     }
 
@@ -299,7 +356,7 @@ fn check_patch(patch: &Value) -> Result<(), PatchError> {
 
 /// The value of a flag in `extraArgs`, or null if the flag is not there. In v1beta3 `extraArgs` is a map; in v1beta4 it is a list of names
 /// and values, of which the last one counts.
-pub(super) fn flag_value<'a>(args: &'a Value, name: &str) -> &'a Value {
+pub(crate) fn flag_value<'a>(args: &'a Value, name: &str) -> &'a Value {
     let Some(list) = args.as_array() else {
         return &args[name];
     };
@@ -319,7 +376,7 @@ fn keep_node_cidr_allocation_off(cluster: &mut Value) {
     }
 
     // `extraArgs` is a map in v1beta3 and a list in v1beta4; if it exists, its form is kept
-    let is_v1beta3 = cluster["apiVersion"] == "kubeadm.k8s.io/v1beta3";
+    let is_v1beta3 = cluster["apiVersion"] == V1BETA3;
     let needs_map = args.is_object() || (args.is_null() && is_v1beta3);
     let flag = if needs_map {
         json!({ALLOCATE_NODE_CIDRS: "false"})
@@ -329,11 +386,15 @@ fn keep_node_cidr_allocation_off(cluster: &mut Value) {
     merge(cluster, &json!({"controllerManager": {"extraArgs": flag}}));
 }
 
-/// [`merge`], except that the document keeps its `kind` and `apiVersion`.
+/// [`merge`], except that the document keeps its `kind` and `apiVersion`, to which the patch is converted.
 fn merge_document(document: &mut Value, patch: &Value) {
     let mut patch = patch.clone();
     remove_field(&mut patch, "kind");
     remove_field(&mut patch, "apiVersion");
+    convert(
+        &mut patch,
+        document["apiVersion"].as_str().unwrap_or_default(),
+    );
     merge(document, &patch);
 }
 
@@ -341,7 +402,7 @@ fn merge_document(document: &mut Value, patch: &Value) {
 ///
 /// Unlike in the RFC, two lists whose entries all have a `name`, such as `extraArgs`, are merged too: the patch's entries are appended,
 /// and replace those of the same name.
-fn merge(target: &mut Value, patch: &Value) {
+pub(crate) fn merge(target: &mut Value, patch: &Value) {
     if let Value::Array(old_entries) = target
         && let Value::Array(new_entries) = patch
         && !new_entries.is_empty()

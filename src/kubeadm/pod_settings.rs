@@ -1,40 +1,84 @@
 //! What the user's `ClusterConfiguration` says about the addresses of pods.
 
-use ipnet::{IpNet, Ipv4Net, Ipv6Net};
+use ipnet::IpNet;
 
 use super::overrides::{ALLOCATE_NODE_CIDRS, CLUSTER_CONFIGURATION, KubeadmOverrides, flag_value};
-use crate::cluster::{PodSubnet, PodSubnetError};
+use crate::cluster::{PodSubnet, PodSubnetError, PodSubnets};
+use crate::workflow::{IpFamily, IpVersion};
 
 /// The user's settings for the addresses of pods.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PodSettings {
-    /// The subnet, with joinder's and kubeadm's defaults for what is not set.
-    pub subnet: PodSubnet,
+    /// With joinder's and kubeadm's defaults for what is not set.
+    pub subnets: PodSubnets,
     /// Settings that joinder does not follow.
     pub warnings: Vec<String>,
 }
 
-/// At most one subnet of each IP family.
-#[derive(Default)]
-struct DualStackSubnets {
-    ipv4: Option<Ipv4Net>,
-    ipv6: Option<Ipv6Net>,
+/// The value of `networking.podSubnet` or `networking.serviceSubnet`: at most one subnet for each version of IP.
+pub(crate) struct SubnetList {
+    key: &'static str,
+    /// As JSON.
+    given: String,
+    /// Empty if the key is not set.
+    pub(crate) subnets: Vec<IpNet>,
 }
 
-impl DualStackSubnets {
-    /// Parses a list such as `10.244.0.0/16,fd00::/56`. Returns `None` if an entry is not a subnet, or is the second one of its IP family,
-    /// which kubeadm refuses.
-    fn parse(list: &str) -> Option<Self> {
-        let mut subnets = Self::default();
+impl SubnetList {
+    /// Parses a list such as `10.244.0.0/16,fd00::/56`. Returns `None` if an entry is not a subnet, or is the second one of its version
+    /// of IP, which kubeadm refuses.
+    fn parse_subnets(list: &str) -> Option<Vec<IpNet>> {
+        let mut subnets: Vec<IpNet> = Vec::new();
         for entry in list.split(',') {
-            match entry.trim().parse() {
-                Ok(IpNet::V4(subnet)) if subnets.ipv4.is_none() => subnets.ipv4 = Some(subnet),
-                Ok(IpNet::V6(subnet)) if subnets.ipv6.is_none() => subnets.ipv6 = Some(subnet),
-                _ => return None,
+            let subnet: IpNet = entry.trim().parse().ok()?;
+            if subnets
+                .iter()
+                .any(|other| version_of(other) == version_of(&subnet))
+            {
+                return None;
             }
+            // `trunc` clears the host bits: 172.29.3.0/20 becomes 172.29.0.0/20
+            subnets.push(subnet.trunc());
         }
         Some(subnets)
     }
+
+    fn find(&self, version: IpVersion) -> Option<IpNet> {
+        self.subnets
+            .iter()
+            .copied()
+            .find(|subnet| version_of(subnet) == version)
+    }
+
+    /// Fails if the list is set, and lacks this version.
+    fn check_has(&self, version: IpVersion) -> Result<(), PodSubnetError> {
+        if self.subnets.is_empty() || self.find(version).is_some() {
+            return Ok(());
+        }
+        Err(PodSubnetError::MissingVersion {
+            version,
+            key: self.key,
+            given: self.given.clone(),
+        })
+    }
+
+    /// Warnings about subnets of a version that the nodes do not have.
+    fn describe_unrouted(&self, family: IpFamily) -> impl Iterator<Item = String> {
+        self.subnets
+            .iter()
+            .filter(move |subnet| !family.versions().contains(&version_of(subnet)))
+            .map(move |subnet| {
+                format!(
+                    "networking.{}: {subnet} is not routed: the nodes have only {}; `ipFamily: dual` gives them both",
+                    self.key,
+                    family.primary().name()
+                )
+            })
+    }
+}
+
+fn version_of(subnet: &IpNet) -> IpVersion {
+    IpVersion::of(subnet.addr())
 }
 
 impl KubeadmOverrides {
@@ -42,75 +86,79 @@ impl KubeadmOverrides {
     /// what they do not set. Settings that joinder does not follow give warnings.
     ///
     /// # Errors
-    /// If a value is invalid.
-    pub fn pod_settings(&self) -> Result<PodSettings, PodSubnetError> {
-        let default = PodSubnet::default();
-        let mut warnings = Vec::new();
+    /// If a value is invalid, or does not fit the nodes' `family`.
+    pub fn pod_settings(&self, family: IpFamily) -> Result<PodSettings, PodSubnetError> {
+        let pods = self.subnet_list("podSubnet")?;
+        let services = self.subnet_list("serviceSubnet")?;
+        // Services may have one version also with dual-stack.
+        services.check_has(family.primary())?;
 
-        let pods = self.ipv4_subnet("podSubnet", &mut warnings)?;
-        let services = self.ipv4_subnet("serviceSubnet", &mut warnings)?;
-        let subnet = PodSubnet {
-            pods: pods.unwrap_or(default.pods),
-            services: services.unwrap_or(default.services),
-            node_prefix: self.node_prefix()?.unwrap_or(default.node_prefix),
-        };
+        let mut subnets = PodSubnets(Vec::new());
+        for &version in family.versions() {
+            pods.check_has(version)?;
+            let default = PodSubnet::default_for(version);
+            subnets.0.push(PodSubnet {
+                pods: pods.find(version).unwrap_or(default.pods),
+                services: services.find(version).unwrap_or(default.services),
+                node_prefix: self.node_prefix(&default, family)?,
+            });
+        }
 
+        let mut warnings: Vec<String> = pods.describe_unrouted(family).collect();
+        warnings.extend(services.describe_unrouted(family));
         let allocate_node_cidrs = self.controller_manager_flag(ALLOCATE_NODE_CIDRS);
         if allocate_node_cidrs.is_some_and(|value| value != "false") {
             warnings.push(format!(
                 "{ALLOCATE_NODE_CIDRS} stays false: joinder gives each Node its podCIDR from {}",
-                subnet.pods
+                subnets.list_pods()
             ));
         }
 
-        Ok(PodSettings { subnet, warnings })
+        Ok(PodSettings { subnets, warnings })
     }
 
-    /// Reads the IPv4 subnet in `networking.KEY` of the user's patches of `ClusterConfiguration`; `None` if that is not set. The value may
-    /// also list an IPv6 subnet, which adds a warning.
+    /// Reads `networking.KEY` of the user's patches of `ClusterConfiguration`.
     ///
     /// # Errors
-    /// If the value is not a list of subnets, has two of one IP family, or has no IPv4 subnet.
-    fn ipv4_subnet(
-        &self,
-        key: &'static str,
-        warnings: &mut Vec<String>,
-    ) -> Result<Option<Ipv4Net>, PodSubnetError> {
+    /// If the value is not a list of subnets, or has two of one version of IP.
+    pub(crate) fn subnet_list(&self, key: &'static str) -> Result<SubnetList, PodSubnetError> {
+        let mut list = SubnetList {
+            key,
+            given: String::new(),
+            subnets: Vec::new(),
+        };
         let value = match self.cluster_setting(&format!("/networking/{key}")) {
             Some(value) if *value != "" => value,
-            _ => return Ok(None),
+            _ => return Ok(list),
         };
-        let given = value.to_string();
 
-        let Some(subnets) = value.as_str().and_then(DualStackSubnets::parse) else {
-            return Err(PodSubnetError::NotASubnet { key, given });
-        };
-        if let Some(ipv6) = subnets.ipv6 {
-            warnings.push(format!(
-                "networking.{key}: {ipv6} is not routed: joinder's nodes have only IPv4"
-            ));
+        list.given = value.to_string();
+        match value.as_str().and_then(SubnetList::parse_subnets) {
+            Some(subnets) => Ok(SubnetList { subnets, ..list }),
+            None => Err(PodSubnetError::NotASubnet {
+                key,
+                given: list.given,
+            }),
         }
-        let Some(ipv4) = subnets.ipv4 else {
-            return Err(PodSubnetError::NoIpv4 { key, given });
-        };
-
-        // `trunc` clears the host bits: 172.29.3.0/20 becomes 172.29.0.0/20
-        Ok(Some(ipv4.trunc()))
     }
 
-    /// The prefix length of each node's pod range, from the controller manager's flags in the user's patches; `None` if they do not set it.
-    fn node_prefix(&self) -> Result<Option<u8>, PodSubnetError> {
-        let flag_value = self
-            .controller_manager_flag("node-cidr-mask-size-ipv4")
-            .or_else(|| self.controller_manager_flag("node-cidr-mask-size"));
-        let Some(text) = flag_value else {
-            return Ok(None);
-        };
-
-        match text.parse() {
-            Ok(prefix) => Ok(Some(prefix)),
-            Err(_) => Err(PodSubnetError::BadNodePrefix(format!("{text:?}"))),
+    /// The prefix length of each node's pod range, from the controller manager's flags in the user's patches, or else that of `default`.
+    fn node_prefix(&self, default: &PodSubnet, family: IpFamily) -> Result<u8, PodSubnetError> {
+        let version = version_of(&default.pods).name().to_lowercase();
+        let mut flag_value =
+            self.controller_manager_flag(&format!("node-cidr-mask-size-{version}"));
+        // With dual-stack, the controller manager only reads the flags that name a version.
+        if flag_value.is_none() && family.versions().len() == 1 {
+            flag_value = self.controller_manager_flag("node-cidr-mask-size");
         }
+
+        let Some(text) = flag_value else {
+            return Ok(default.node_prefix);
+        };
+        text.parse().map_err(|_| PodSubnetError::BadNodePrefix {
+            given: format!("{text:?}"),
+            max: default.max_node_prefix(),
+        })
     }
 
     /// The value of a flag of the controller manager in the last of the user's patches that sets it. A YAML number or boolean becomes text.
@@ -169,10 +217,12 @@ mod tests {
                 0,
             ),
         ] {
-            let actual = overrides(settings).pod_settings().expect(settings);
+            let actual = overrides(settings)
+                .pod_settings(IpFamily::Ipv4)
+                .expect(settings);
 
-            assert_eq!(actual.subnet.pods.to_string(), pods);
-            assert_eq!(actual.subnet.node_prefix, node_prefix);
+            assert_eq!(actual.subnets.0[0].pods.to_string(), pods);
+            assert_eq!(actual.subnets.0[0].node_prefix, node_prefix);
             assert_eq!(actual.warnings.len(), warnings);
         }
     }
@@ -203,7 +253,7 @@ mod tests {
             ),
         ] {
             let error = overrides(settings)
-                .pod_settings()
+                .pod_settings(IpFamily::Ipv4)
                 .expect_err(settings)
                 .to_string();
             assert!(error.contains(expected), "{error}");

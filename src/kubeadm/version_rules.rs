@@ -3,6 +3,7 @@
 use semver::Version;
 use thiserror::Error;
 
+use super::api_versions::{V1BETA3, V1BETA4};
 use crate::event::upstream::etcd;
 
 /// The rules for one version of Kubernetes.
@@ -103,9 +104,9 @@ impl VersionRules {
     /// The `apiVersion` of kubeadm's documents.
     pub fn config_api_version(&self) -> &'static str {
         if self.uses_v1beta4() {
-            "kubeadm.k8s.io/v1beta4"
+            V1BETA4
         } else {
-            "kubeadm.k8s.io/v1beta3"
+            V1BETA3
         }
     }
 

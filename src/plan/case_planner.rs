@@ -4,14 +4,17 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use schemars::JsonSchema;
 use serde::Deserialize;
+use serde_json::{Value, json};
 
-use super::{Language, Plan, Step, Task, client_load, etcd_only, known_bad, task_checker};
-use crate::cluster::{PodRanges, PodSubnetError, Topology};
+use super::cluster_planner::{
+    ClusterError, ClusterInputs, ClusterPlan, plan_cluster, set_pod_subnets,
+};
+use super::{
+    Language, Plan, Step, Task, client_load, cluster_checks, etcd_only, known_bad, task_checker,
+};
 use crate::expect::KnownBad;
-use crate::image::ImageError;
-use crate::image::version::{Version, VersionRequest};
+use crate::image::version::VersionRequest;
 use crate::invariant::Invariants;
-use crate::kubeadm::overrides::KubeadmOverrides;
 use crate::workflow::file::{Problem, YamlNode, decode};
 use crate::workflow::{ClusterSpec, Findings, KeyPath, Load, OrderedMap, Scalar};
 
@@ -49,26 +52,11 @@ pub struct Workflow {
     pub tasks: Vec<Task>,
 }
 
-impl Workflow {
-    /// Makes a cluster with Kubernetes fast if the command line asks for it, and gives a fast cluster its lighter load.
-    fn apply_fast_mode(&mut self, is_flag_set: bool) {
-        let has_kubernetes = self.cluster.etcd.members.is_none();
-        self.cluster.fast |= is_flag_set && has_kubernetes;
-
-        if self.cluster.fast {
-            self.load.lower_default_rate();
-        }
-    }
-}
-
 /// The name of a case, and inputs that are not in its YAML.
 pub(super) struct CaseInputs<'a> {
     pub(super) file: &'a std::path::Path,
     pub(super) matrix_values: &'a [(String, String)],
-    /// Replaces the name in the file.
-    pub(super) cluster_name: Option<&'a str>,
-    /// Whether the command line asks for a fast cluster.
-    pub(super) fast: bool,
+    pub(super) cluster: ClusterInputs<'a>,
     /// The file's environment for `cmd` tasks.
     pub(super) env: Vec<(String, String)>,
     /// False if an error has removed something from the tree that the tasks could need.
@@ -108,10 +96,10 @@ pub(super) fn plan_case(
     let decoded = decode::<Workflow>(root, problems);
     let mut workflow = decoded.value.ok_or(NoPlan::Unreadable)?;
     let mut findings = Findings::new(root, problems);
-    workflow.apply_fast_mode(inputs.fast);
 
-    let topology = plan_topology(&workflow.cluster, inputs.cluster_name, &mut findings);
-    check_cluster_texts(&workflow.cluster, &mut findings);
+    let cluster = plan_and_check_cluster(&workflow.cluster, &inputs.cluster, &mut findings);
+    cluster_checks::check_settings(&workflow.cluster, &mut findings);
+    check_violated_are_judged(&workflow.invariants, &mut findings);
     etcd_only::check_ignored_settings(&workflow.cluster, &mut findings);
     client_load::check_load(&workflow.load, &mut findings);
 
@@ -121,38 +109,92 @@ pub(super) fn plan_case(
     }
 
     number_all_tasks(&mut workflow.tasks, &mut findings);
-    let Some(topology) = topology else {
+    let Some(ClusterPlan { topology, config }) = cluster else {
         return Err(NoPlan::TasksUnchecked);
     };
+    if topology.spec.fast {
+        workflow.load.lower_default_rate();
+    }
+    cluster_checks::check_selected_nodes(
+        &workflow.cluster,
+        &topology,
+        &workflow.tasks,
+        &mut findings,
+    );
     known_bad::check_entries(&workflow.known_bad, &workflow.tasks, &mut findings);
     task_checker::check_tasks(
         &workflow.tasks,
         &topology,
-        &workflow.cluster,
+        &topology.spec,
         &workflow.load,
         &mut findings,
     );
 
-    // The plan keeps the case as a workflow that can run by itself. Its templates are evaluated, so it has no use for their inputs.
-    let omitted_keys = ["vars", "env"];
     let plan = Plan {
-        workflow: root.to_json(&omitted_keys),
+        workflow: standalone_workflow(root, &workflow.cluster, &topology.spec),
         language: Language::V2,
         file: inputs.file.display().to_string(),
         case: inputs.case_name(),
         matrix_values: inputs.matrix_values.to_vec(),
         summary: workflow.summary,
         env: inputs.env,
-        cluster: workflow.cluster,
+        cluster: topology.spec.clone(),
         topology,
         load: workflow.load,
         known_bad: workflow.known_bad,
         invariants: workflow.invariants,
         tasks: workflow.tasks,
-        line_warnings: Vec::new(),
+        line_warnings: config
+            .iter()
+            .flat_map(|report| report.warnings.clone())
+            .collect(),
+        changes_by_flags: inputs.cluster.options.cluster.describe(),
+        config,
     };
     check_supported_by_kubernetes(&plan, &mut findings);
     Ok(plan)
+}
+
+/// The case as a workflow that can run by itself. Its templates are evaluated, so it has no use for their inputs. If flags or a
+/// configuration file have changed the cluster as `written`, it has the `planned` one.
+fn standalone_workflow(root: &YamlNode, written: &ClusterSpec, planned: &ClusterSpec) -> Value {
+    let mut workflow = root.to_json(&["vars", "env"]);
+
+    // A record says separately whether its cluster is fast.
+    let planned = ClusterSpec {
+        fast: written.fast,
+        ..planned.clone()
+    };
+    if planned != *written {
+        workflow["cluster"] = without_nulls(json!(planned));
+    }
+    workflow
+}
+
+fn without_nulls(value: Value) -> Value {
+    match value {
+        Value::Object(entries) => {
+            let set_entries = entries.into_iter().filter(|(_, value)| !value.is_null());
+            set_entries
+                .map(|(key, value)| (key, without_nulls(value)))
+                .collect()
+        }
+        Value::Array(items) => items.into_iter().map(without_nulls).collect(),
+        scalar => scalar,
+    }
+}
+
+fn check_violated_are_judged(invariants: &Invariants, findings: &mut Findings<'_>) {
+    let path = KeyPath::default().key("invariants").key("violated");
+    for (index, invariant) in invariants.violated.iter().enumerate() {
+        if invariants.off.contains(invariant) {
+            findings.report_with_help(
+                &path.index(index),
+                "this invariant is not judged",
+                "remove it from `off`",
+            );
+        }
+    }
 }
 
 /// Gives all tasks of a workflow their indexes. Reports a workflow without tasks, and names of tasks that are invalid or repeated.
@@ -241,42 +283,6 @@ impl TaskNumbering {
     }
 }
 
-/// Checks versions and kubeadm documents, whose format the types do not check.
-fn check_cluster_texts(spec: &ClusterSpec, findings: &mut Findings<'_>) {
-    let path = KeyPath::default().key("cluster");
-
-    if let Some(version) = &spec.kubernetes
-        && let Err(error) = VersionRequest::parse(version)
-    {
-        report_invalid_version(&error, &path.key("kubernetes"), findings);
-    }
-    if let Some(version) = &spec.etcd.version
-        && let Err(error) = Version::parse_etcd(version)
-    {
-        report_invalid_version(&error, &path.key("etcd").key("version"), findings);
-    }
-    if let Err(error) = KubeadmOverrides::from_documents(spec.kubeadm.as_deref()) {
-        findings.report(&path.key("kubeadm"), error.to_string());
-    }
-}
-
-/// Reports the error from parsing a version, with its example as advice. Parsing gives no other kind of [`ImageError`].
-fn report_invalid_version(error: &ImageError, path: &KeyPath, findings: &mut Findings<'_>) {
-    if let ImageError::InvalidVersionOrName {
-        subject,
-        given,
-        reason,
-        example,
-    } = error
-    {
-        findings.report_with_help(
-            path,
-            format!("{given:?} is not a valid {subject}: {reason}"),
-            format!("write it as in {example}"),
-        );
-    }
-}
-
 /// If the file names a version of Kubernetes, checks that the oldest release that fits it can carry out the plan. The version of etcd is
 /// not known before the image is.
 fn check_supported_by_kubernetes(plan: &Plan, findings: &mut Findings<'_>) {
@@ -290,49 +296,29 @@ fn check_supported_by_kubernetes(plan: &Plan, findings: &mut Findings<'_>) {
 }
 
 /// Lays out the cluster's nodes, with their names and addresses. Errors are reported; after one in the nodes, the result is `None`.
-fn plan_topology(
+fn plan_and_check_cluster(
     spec: &ClusterSpec,
-    cluster_name: Option<&str>,
+    inputs: &ClusterInputs<'_>,
     findings: &mut Findings<'_>,
-) -> Option<Topology> {
-    let mut topology = match Topology::from_spec(spec, cluster_name) {
-        Ok(topology) => topology,
-        Err(errors) => {
+) -> Option<ClusterPlan> {
+    let kubeadm_path = KeyPath::default().key("cluster").key("kubeadm");
+    match plan_cluster(spec.clone(), inputs) {
+        Ok(mut cluster) => {
+            if let Err(error) = set_pod_subnets(&mut cluster.topology) {
+                findings.report(&kubeadm_path, error.to_string());
+            }
+            return Some(cluster);
+        }
+        Err(ClusterError::Topology(errors)) => {
             for error in errors {
                 findings.report(&error.path, error.to_string());
             }
-            return None;
         }
-    };
-
-    if let Err(error) = set_pod_subnet(&mut topology, spec) {
-        findings.report(
-            &KeyPath::default().key("cluster").key("kubeadm"),
-            error.to_string(),
-        );
+        Err(ClusterError::ConfigFile(problems)) => {
+            findings.report_named_file(&kubeadm_path, &problems);
+        }
     }
-    Some(topology)
-}
-
-/// Copies the pod subnet from the workflow's kubeadm configuration into the topology. If the subnet cannot be divided into a range for
-/// each node, that is an error, and the topology stays as it is.
-fn set_pod_subnet(topology: &mut Topology, spec: &ClusterSpec) -> Result<(), PodSubnetError> {
-    // documents that cannot be read are reported by `check_cluster_texts`
-    let overrides = KubeadmOverrides::from_documents(spec.kubeadm.as_deref()).unwrap_or_default();
-    let settings = overrides.pod_settings()?;
-
-    let candidate = Topology {
-        pod_subnet: settings.subnet,
-        ..topology.clone()
-    };
-    // The ranges are computed only to see that this is possible. They must avoid the network of the node containers.
-    let node_network = candidate.subnet;
-    let assigned_ranges = PodRanges::new();
-    candidate.pod_ranges(node_network, &assigned_ranges)?;
-
-    *topology = candidate;
-    topology.warnings.extend(settings.warnings);
-    Ok(())
+    None
 }
 
 #[cfg(test)]

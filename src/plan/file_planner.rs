@@ -1,15 +1,19 @@
 //! Makes one plan for each case of a file.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use super::Step;
 use super::case_planner::{CaseInputs, NoPlan, plan_case};
+use super::cluster_planner::ClusterInputs;
+use super::cluster_values::find_cluster_values;
+use super::options::PlanOptions;
 use super::types::Plan;
+use crate::config_file::{Format, VersionSource};
 use crate::sys::secret;
 use crate::workflow::expand::{
-    self, CaseFilter, Combination, FlattenedFile, RawText, ReleaseLabels, ResolveOptions,
-    TemplateValues, UnknownNames,
+    self, CaseFilter, Combination, FlattenedFile, RawText, ResolveOptions, TemplateValues,
+    UnknownNames,
 };
 use crate::workflow::file::{
     self, Dialect, Position, Problem, Problems, Sources, YamlNode, YamlValue, should_stop_checking,
@@ -19,40 +23,6 @@ use crate::workflow::limits::{
 };
 
 const TOO_LARGE_HELP: &str = "split the file, or select fewer cases with --case or --var";
-
-/// What is given in addition to the file.
-#[derive(Clone, Debug, Default)]
-pub struct PlanOptions {
-    /// Replaces the cluster's name.
-    pub cluster_name: Option<String>,
-    /// `--fast`: as if each cluster with Kubernetes had `fast: true`.
-    pub fast: bool,
-    /// `--var`: these override the matrix and the file's vars.
-    pub vars: Vec<(String, String)>,
-    /// `--case`: plan only these; empty: all.
-    pub cases: Vec<CaseFilter>,
-    /// joinder's own environment.
-    pub env: BTreeMap<String, String>,
-    /// Looks versions up for `resolve`.
-    pub labels: ReleaseLabels,
-    /// Where artifacts go, for `.env.ARTIFACTS` in a file of version 1.
-    pub artifacts: ArtifactsLocation,
-}
-
-/// Where artifacts go.
-#[derive(Clone, Debug)]
-pub enum ArtifactsLocation {
-    /// To this folder, whatever the file says.
-    Fixed(PathBuf),
-    /// Where the environment or the file says; default: this folder.
-    Fallback(PathBuf),
-}
-
-impl Default for ArtifactsLocation {
-    fn default() -> Self {
-        Self::Fallback("_artifacts".into())
-    }
-}
 
 /// The result of planning a file.
 #[derive(Clone, Debug, Default)]
@@ -93,7 +63,19 @@ pub(crate) fn plan_file(
     other_language: OtherLanguage,
 ) -> Result<PlannedFile, Problems> {
     let text = file::read_workflow(path)?;
-    plan_text(path, &text, options, Some(other_language))
+    plan_text(path, &text, options, Some(other_language)).map_err(|problems| match Format::of_text(
+        &text,
+    ) {
+        Some(format) => explain_config_file(path, format).into(),
+        None => problems,
+    })
+}
+
+fn explain_config_file(path: &Path, format: Format) -> Problem {
+    let path = path.display();
+    Problem::without_position(format!("{path} is {}, not a workflow", format.describe())).with_help(
+        format!("test joins with it: joinder run join/parallel --config {path}"),
+    )
 }
 
 /// Plans each case of a workflow, whose text is treated as if it were in the file `path`. Any error makes the whole file fail, and all
@@ -332,7 +314,13 @@ impl MatrixPlanner<'_> {
         matrix_values: &[(String, String)],
         case_problems: &mut Vec<Problem>,
     ) -> Result<Plan, NoPlan> {
-        let root = expand::render_case(&self.workflow, values, self.sources, case_problems);
+        let cluster = ClusterInputs {
+            options: self.options,
+            folder: self.path.parent().unwrap_or(Path::new("")),
+            version_source: self.version_source(matrix_values),
+            needs_addresses: expand::uses_cluster_values(&self.workflow.root),
+        };
+        let root = self.render_case(values, &cluster, case_problems);
         if should_stop_checking(case_problems) {
             return Err(NoPlan::TasksUnchecked);
         }
@@ -342,12 +330,44 @@ impl MatrixPlanner<'_> {
         let inputs = CaseInputs {
             file: self.path,
             matrix_values,
-            cluster_name: self.options.cluster_name.as_deref(),
-            fast: self.options.fast,
+            cluster,
             env: self.env_of_file(values),
             is_tree_complete,
         };
         plan_case(&root, inputs, case_problems)
+    }
+
+    /// The version in `--config` replaces the workflow's, unless that was asked for by `--var` or is what the matrix varies.
+    fn version_source(&self, matrix_values: &[(String, String)]) -> VersionSource {
+        const VAR: &str = "kubernetes";
+
+        let is_axis = matrix_values.iter().any(|(axis, _)| axis == VAR);
+        if is_axis || self.var_overrides.contains_key(VAR) {
+            VersionSource::PreferWorkflow
+        } else {
+            VersionSource::PreferFile
+        }
+    }
+
+    /// Evaluates the templates. If they use the cluster's addresses, a first pass without them finds out what the cluster is.
+    fn render_case(
+        &self,
+        values: &TemplateValues,
+        cluster: &ClusterInputs<'_>,
+        problems: &mut Vec<Problem>,
+    ) -> YamlNode {
+        let mut values = values.clone();
+        if cluster.needs_addresses {
+            let reported_by_second_pass = &mut Vec::new();
+            let draft = expand::render_case(
+                &self.workflow,
+                &values,
+                self.sources,
+                reported_by_second_pass,
+            );
+            values.cluster = Some(find_cluster_values(&draft, cluster).unwrap_or_default());
+        }
+        expand::render_case(&self.workflow, &values, self.sources, problems)
     }
 
     /// The environment variables that the file defines, with their evaluated values. The others in `values` are inherited from

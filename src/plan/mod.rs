@@ -2,17 +2,26 @@
 
 mod case_planner;
 mod client_load;
+mod cluster_checks;
+mod cluster_planner;
+mod cluster_values;
 mod etcd_only;
 mod file_planner;
 mod known_bad;
+mod options;
 mod suggest;
 mod task;
 mod task_checker;
 mod types;
 
 pub use case_planner::Workflow;
-pub(crate) use file_planner::{ArtifactsLocation, OtherLanguage, plan_file, plan_text};
-pub use file_planner::{PlanOptions, PlannedFile};
+pub(crate) use cluster_planner::{
+    ClusterError, ClusterInputs, ClusterPlan, plan_cluster, set_pod_subnets,
+};
+pub use file_planner::PlannedFile;
+pub(crate) use file_planner::{OtherLanguage, plan_file, plan_text};
+pub use options::PlanOptions;
+pub(crate) use options::{ArtifactsLocation, ClusterFlags};
 pub use task::{Group, Step, Task};
 pub use types::Plan;
 pub(crate) use types::{Language, UnsupportedPlan};

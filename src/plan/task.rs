@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer};
 
 use crate::cluster::Topology;
-use crate::expect::{Expectations, StepKind};
+use crate::expect::{Expectations, Joins, StepKind};
 use crate::fault::{Fault, StepActivity};
 use crate::step::{
     self, CaseContext, ImageNeed, PlannedCluster, Prerequisite, RunStep, StepError, TaskContext,
@@ -81,6 +81,11 @@ impl Task {
             (Some(count), Some(expected_joins)) => expected_joins.allows_failed_joins(count),
             _ => false,
         }
+    }
+
+    /// Whether the task names joins that are to fail, or has them predicted.
+    pub(super) fn expects_failed_joins(&self) -> bool {
+        matches!(self.expect.joins, Some(Joins::Failing(_) | Joins::Oracle))
     }
 
     /// The tasks of its group; none if its step is not a group.

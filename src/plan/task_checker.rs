@@ -100,8 +100,10 @@ impl TaskChecker<'_> {
 
         // The run may go on although this task has failed or was skipped by its condition `when`. Later tasks then cannot count on the
         // nodes that it joins, so those are taken out again.
-        let may_fail_or_be_skipped =
-            task.ignore_error || !task.faults.is_empty() || task.when.is_some();
+        let may_fail_or_be_skipped = task.ignore_error
+            || !task.faults.is_empty()
+            || task.when.is_some()
+            || task.expects_failed_joins();
         if may_fail_or_be_skipped {
             self.cluster
                 .joined

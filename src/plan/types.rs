@@ -1,16 +1,18 @@
 //! A plan: one case, ready to run.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use super::{Step, Task};
 use crate::cluster::Topology;
+use crate::config_file::ConfigReport;
 use crate::event::TaskPlan;
-use crate::expect::KnownBad;
+use crate::expect::{Joins, KnownBad};
 use crate::invariant::{CaseSetup, Invariants};
 use crate::kubeadm::overrides::{KubeadmOverrides, PatchError};
 use crate::kubeadm::version_rules::VersionError;
 use crate::step::Order;
-use crate::workflow::{ClusterSpec, Load, Timeouts};
+use crate::workflow::{ClusterSpec, Load, Selector, SelectorTerm, Timeouts};
 
 /// The language of a workflow; it also decides by which rules the workflow runs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -80,6 +82,10 @@ pub struct Plan {
     pub workflow: serde_json::Value,
     /// Warnings about single lines of its files. Each begins with `FILE:LINE`.
     pub line_warnings: Vec<String>,
+    /// What flags have changed in the workflow's `cluster`, in a few words each.
+    pub changes_by_flags: Vec<String>,
+    /// How a user's configuration file was adapted, if the cluster has one.
+    pub config: Option<ConfigReport>,
 }
 
 impl Plan {
@@ -109,7 +115,29 @@ impl Plan {
             has_load: !self.load.off,
             has_external_etcd: patches.cluster_setting("/etcd/external").is_some(),
             adds_learners: !is_learner_mode_off,
+            nodes_expected_to_fail: self.nodes_expected_to_fail(),
         }
+    }
+
+    /// The nodes that some task's `joins` expects to fail. With `oracle` it may be any node.
+    fn nodes_expected_to_fail(&self) -> BTreeSet<String> {
+        let mut terms = Vec::new();
+        for task in self.all_tasks() {
+            match &task.expect.joins {
+                Some(Joins::Failing(failures)) => {
+                    terms.extend(failures.iter().map(|(node, _)| node.clone()));
+                }
+                Some(Joins::Oracle) => terms.push(SelectorTerm::All),
+                Some(Joins::Ok) | None => {}
+            }
+        }
+
+        let selected = self.topology.select(&Selector(terms)).nodes;
+        let nodes = self.topology.nodes.iter();
+        nodes
+            .filter(|node| selected.contains(&node.numbered()))
+            .map(|node| node.name.clone())
+            .collect()
     }
 
     /// Whether any join is delayed at random without a seed in the file, so that it depends on the seed of the round.

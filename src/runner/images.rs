@@ -190,10 +190,18 @@ async fn find_cluster_image(
 ) -> Result<Image, ImageError> {
     let kubernetes = plan.cluster.kubernetes.as_deref();
     let etcd = plan.cluster.etcd.version.as_deref();
-    match requested_image_name(plan, options) {
-        Some(name) => provider.named_image(name).await,
-        None if plan.topology.etcd_only.is_some() => provider.etcd_image(etcd).await,
-        None => provider.node_image(kubernetes, etcd).await,
+    let has_version_from_file = plan
+        .config
+        .as_ref()
+        .is_some_and(|config| config.has_chosen_version);
+
+    match (requested_image_name(plan, options), kubernetes) {
+        (Some(name), _) => provider.named_image(name).await,
+        _ if plan.topology.etcd_only.is_some() => provider.etcd_image(etcd).await,
+        (None, Some(version)) if has_version_from_file => {
+            provider.closest_node_image(version, etcd).await
+        }
+        (None, _) => provider.node_image(kubernetes, etcd).await,
     }
 }
 

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use tokio_util::sync::CancellationToken;
 
 use super::case_facts::CaseFacts;
-use crate::event::{CheckId, Event, EventRecord, INVARIANTS_TASK, Judgement};
+use crate::event::{CheckId, Event, EventRecord, INVARIANTS_TASK, Judgement, Verdict};
 use crate::invariant::{InvariantChecker, InvariantVerdict};
 use crate::plan::Plan;
 use crate::state::{Bus, RunState};
@@ -120,7 +120,10 @@ impl MonitorState {
             // Whether a known bug explains a violation can only be decided at the end of the case.
             let may_be_known_bug =
                 self.lists_known_bugs && violation.invariant.info().excused_by_known_join_failure;
-            if may_be_known_bug {
+            let is_expected = violation.judgement.verdict == Verdict::Pass;
+            if is_expected {
+                events.push(invariant_event(violation.judgement));
+            } else if may_be_known_bug {
                 self.postponed.push(violation);
             } else {
                 self.record_violation(&violation);

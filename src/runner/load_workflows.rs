@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use crate::config_file::Format;
 use crate::image;
 use crate::kinder;
 use crate::plan::{PlanOptions, PlannedFile};
@@ -33,6 +34,12 @@ pub(crate) enum FileProblem {
     EmptyFolder(PathBuf),
     #[error("{0}")]
     Mistakes(Problems),
+}
+
+impl From<Problems> for LoadError {
+    fn from(mistakes: Problems) -> Self {
+        Self::BadFiles(vec![FileProblem::Mistakes(mistakes)])
+    }
 }
 
 fn join_paragraphs(problems: &[FileProblem]) -> String {
@@ -115,8 +122,8 @@ pub(crate) fn suggest_name(unknown: &str, known: &BTreeSet<&str>) -> String {
     format!("; there are: {}", names.join(", "))
 }
 
-/// Finds all workflow files below `root`, sorted, except in hidden folders such as `.github`. An
-/// unreadable folder, or a `root` without any workflow, is added to `problems`.
+/// Finds all workflow files below `root`, sorted, except in hidden folders such as `.github`. Files of
+/// kubeadm and kind, which workflows may have next to them, are left out. An unreadable folder, or a `root` without any workflow, is added to `problems`.
 fn search_folder(root: &Path, problems: &mut Vec<FileProblem>) -> Vec<PathBuf> {
     let earlier_problems = problems.len();
     let mut files = Vec::new();
@@ -136,7 +143,10 @@ fn search_folder(root: &Path, problems: &mut Vec<FileProblem>) -> Vec<PathBuf> {
             let is_folder = entry.file_type().is_ok_and(|kind| kind.is_dir());
             if is_folder && !name.starts_with('.') {
                 pending_folders.push(entry.path());
-            } else if !is_folder && is_workflow_name(&name) {
+            } else if !is_folder
+                && is_workflow_name(&name)
+                && Format::of_file(&entry.path()).is_none()
+            {
                 files.push(entry.path());
             }
         }

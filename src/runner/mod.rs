@@ -6,6 +6,7 @@ mod case;
 mod case_facts;
 mod case_setup;
 mod decision;
+mod existing_cluster;
 mod frontend;
 mod images;
 mod invariant_monitor;
@@ -32,6 +33,7 @@ pub(crate) use case_setup::{
     CasePaths, ConnectedEngine, ContextBuilder, REMOVAL_TIMEOUT, check_replaced_programs,
 };
 pub(crate) use decision::{Conclusion, InconclusivePolicy};
+pub(crate) use existing_cluster::{adopt_cluster, adopt_programs, read_topology};
 pub(crate) use frontend::{Frontend, PreflightError};
 pub(crate) use images::{describe_node_image, external_etcd_image, unpublished_needs};
 pub(crate) use load_workflows::{

@@ -120,6 +120,7 @@ fn plan_for_record(plan: &Plan, images: &ClusterImages, nodes: &NodeOptions) -> 
         patience: patience_factor(),
         is_fast: plan.cluster.fast,
         replaced_programs: replaced_programs.collect(),
+        changes_by_flags: plan.changes_by_flags.clone(),
         has_custom_image: images.is_custom_build,
         node_image: images.used.clone().map(Box::new),
         upgrade_image: images.last_upgrade.clone().map(Box::new),

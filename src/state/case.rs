@@ -363,9 +363,10 @@ impl Case {
 }
 
 /// Lists what the user has changed that makes the results of a case differ from those of a standard run: programs that replace
-/// those of the node image, and time limits that `--patience` has multiplied.
+/// those of the node image, flags that change the cluster, and time limits that `--patience` has multiplied.
 fn describe_customizations(plan: &CasePlan) -> Vec<String> {
     let mut customizations = plan.replaced_programs.clone();
+    customizations.extend_from_slice(&plan.changes_by_flags);
     if plan.patience > 1 {
         customizations.push(format!("limits × {}", plan.patience));
     }

@@ -435,7 +435,7 @@ impl RunFixture {
             self.finish_operation(Operation::Boot, &node, boot_millis);
             self.publish(Event::NodeUp {
                 node,
-                address: node_address(number),
+                address: node_address(number).into(),
                 role: None,
             });
         }

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 use std::fmt;
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 use std::time::Duration;
 
 use super::bounded::push_bounded;
@@ -111,7 +111,7 @@ impl NodeMilestone {
 #[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own")]
 pub struct NodeState {
     /// Its fixed address.
-    pub address: Option<Ipv4Addr>,
+    pub address: Option<IpAddr>,
     /// When its container was created.
     pub(super) created: Option<Stamp>,
     /// When its container was running.
@@ -262,7 +262,7 @@ impl NodeState {
 
     /// Starts the state of a container that has just come up. An earlier container may have had the same name: its history is kept for
     /// the report, and what it last said about its etcd member is forgotten.
-    pub(super) fn replace_container(&mut self, address: Ipv4Addr, up_since: Stamp) {
+    pub(super) fn replace_container(&mut self, address: IpAddr, up_since: Stamp) {
         let old = std::mem::take(self);
         *self = Self {
             address: Some(address),

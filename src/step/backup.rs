@@ -17,8 +17,6 @@ use crate::workflow::{Findings, KeyPath, Selector};
 
 /// Where each control plane has the last backup.
 pub(super) const BACKUP_FILE: &str = "/var/lib/etcd-backup.db";
-/// In the member's data folder, the only one that its container can write to.
-const SNAPSHOT_FILE: &str = "/var/lib/etcd/backup.db";
 const MOVE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Saves etcd's data with `etcdctl snapshot save`, for [`restore`](#restore).
@@ -69,13 +67,11 @@ impl RunStep for Backup {
         let began = Stamp::now();
         let source = named_or_answering_voter(&cluster, self.via.as_ref()).await?;
 
-        run_etcdctl(&source, &["snapshot", "save", SNAPSHOT_FILE]).await?;
+        // The member's container can only write to its data folder.
+        let snapshot = format!("{}/backup.db", source.layout().await?.etcd_data_dir());
+        run_etcdctl(&source, &["snapshot", "save", &snapshot]).await?;
         source
-            .run_script(
-                r#"mv "$1" "$2""#,
-                &[SNAPSHOT_FILE, BACKUP_FILE],
-                MOVE_TIMEOUT,
-            )
+            .run_script(r#"mv "$1" "$2""#, &[&snapshot, BACKUP_FILE], MOVE_TIMEOUT)
             .await?;
         let backup = source.read_file(BACKUP_FILE).await?;
 

@@ -9,8 +9,8 @@ use super::{
     CaseContext, Concurrency, PlannedCluster, Prerequisite, Result, RunStep, TaskContext,
     for_each_node, select_at_least_one_node, with_prefix,
 };
-use crate::cluster::Cluster;
 use crate::cluster::node::Node;
+use crate::cluster::{Cluster, url_host};
 use crate::event::NodeChange;
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
@@ -24,13 +24,13 @@ const RENEW: &str = "kubeadm certs renew all 2>&1";
 /// Stops the containers, which the kubelet starts again.
 const STOP_STATIC_PODS: &str = "crictl --timeout 1m stop --timeout 10 $(crictl ps --name '^(etcd|kube-apiserver|kube-controller-manager|kube-scheduler)$' -q) 2>&1";
 /// Compares the certificates that servers present with the files.
-const CHECK_SERVED_CERTIFICATES: &str = r#"cd /etc/kubernetes/pki
-address=$1
-ports='6443 apiserver'
+const CHECK_SERVED_CERTIFICATES: &str = r#"address=$1
+cd "$2"
+ports="$3 apiserver"
 [ ! -e /etc/kubernetes/manifests/etcd.yaml ] || ports="$ports 2379 etcd/server 2380 etcd/peer"
 set -- $ports
 while [ $# -gt 0 ]; do
-  served=$(curl -sk -m 5 --cert etcd/peer.crt --key etcd/peer.key -o /dev/null -w '%{certs}' "https://$address:$1/" | sed -n '/BEGIN/,/END/p;/END/q')
+  served=$(curl -gsk -m 5 --cert etcd/peer.crt --key etcd/peer.key -o /dev/null -w '%{certs}' "https://$address:$1/" | sed -n '/BEGIN/,/END/p;/END/q')
   if [ -z "$served" ]; then echo "port $1 does not answer"; exit 1; fi
   if [ "$served" != "$(cat "$2.crt")" ]; then echo "port $1 presents another certificate than the file $2.crt"; exit 1; fi
   shift 2
@@ -125,10 +125,13 @@ async fn renew_certificates(
     stop_result?;
 
     let condition = format!("{} uses its new certificates", node.name);
-    let address = node.address.to_string();
+    let address = url_host(node.address);
+    let layout = node.layout().await?;
+    let api_port = layout.api_port().to_string();
+    let args = [&address, layout.pki_dir(), &api_port];
     context
         .wait_until(&condition, RESTART_TIMEOUT, stop, async || {
-            node.run_script(CHECK_SERVED_CERTIFICATES, &[&address], COMMAND_TIMEOUT)
+            node.run_script(CHECK_SERVED_CERTIFICATES, &args, COMMAND_TIMEOUT)
                 .await?;
             Ok(cluster.check_node_settled(node).await?)
         })

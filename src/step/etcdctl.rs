@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::{Result, StepError};
-use crate::cluster::node::{Node, Role, path};
+use crate::cluster::node::{Node, Role};
 
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -14,8 +14,8 @@ exec crictl exec "$(crictl ps --name '^etcd$' -q)" etcdctl "$@" 2>&1"#;
 /// Runs etcdctl in a node against the node's own member, and returns its output. A node with only etcd has the program itself; on
 /// other nodes a script also looks for it in etcd's container.
 pub(super) async fn run_etcdctl(node: &Node, args: &[&str]) -> Result<String> {
-    let access = node.etcd_access();
-    let endpoint = format!("https://{}", path::ETCD_ADDRESS);
+    let access = node.etcd_access().with_layout(&node.layout().await?);
+    let endpoint = format!("https://{}", access.address);
     let cert = access.cert.unwrap_or_default();
     let connection_flags = [
         "--endpoints",

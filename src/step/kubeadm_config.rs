@@ -25,8 +25,7 @@ pub(crate) fn kubeadm_init_config(
     config::init_documents(
         &kubeadm.settings,
         kubeadm.version_rules(node),
-        &node.name,
-        node.address,
+        &config::ConfiguredNode::new(cluster, node),
     )
     .map_err(|reason| config_error(&node.name, reason).into())
 }

@@ -129,6 +129,7 @@ fn cluster_settings(cluster: &Cluster, overrides: &KubeadmOverrides) -> ClusterS
         from_workflow: cluster.kubeadm_settings.clone(),
         name: cluster.name.clone(),
         endpoint: cluster.endpoint.clone(),
+        network: cluster.network.options,
         secrets: cluster.secrets.clone(),
         external_etcd: cluster.external_etcd.clone(),
         timeout_factor: patience_factor(),

@@ -234,9 +234,9 @@ impl PlannedCluster {
             ),
             Prerequisite::EtcdOnly if !is_etcd_only => (
                 format!(
-                    "`{key}` is for clusters with only etcd; in this one, kubeadm adds and removes members"
+                    "this `{key}` is for clusters with only etcd; in this one, the kubelet starts and stops etcd"
                 ),
-                "use `join`, `reset` or `scale`, or set `cluster: {etcd: {members: 1}}`",
+                "use `join`, `restart` or the fault `kill`, or set `cluster: {etcd: {members: 1}}`",
             ),
             Prerequisite::UnmanagedKubernetes if self.is_managed_by_cluster_api() => (
                 format!(

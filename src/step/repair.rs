@@ -161,11 +161,10 @@ async fn repair_control_plane(
     stop: &Stop,
 ) -> Result<()> {
     let via = voter_to_ask_about(cluster, node).await?;
-    let address = node.address.to_string();
     let members_before = list_members(&via)
         .await
         .map_err(|error| repair_error(node, error))?;
-    let member = find_member(&members_before, &node.name, &address);
+    let member = find_member(&members_before, &node.name, Some(node.address));
 
     // A voter is removed before the reset. After a failed join, `kubeadm reset` may delete etcd's data but leave the member in the
     // list, and a dead voter can cost the quorum (workflows/bugs/reset-takes-quorum.yaml). A dead learner cannot.
@@ -184,7 +183,7 @@ async fn repair_control_plane(
     let members_after = list_members(&via)
         .await
         .map_err(|error| repair_error(node, error))?;
-    if let Some(leftover) = find_member(&members_after, &node.name, &address) {
+    if let Some(leftover) = find_member(&members_after, &node.name, Some(node.address)) {
         remove_member(&via, leftover, &node.name, stop).await?;
         removed_id = Some(leftover.id);
     }
@@ -302,7 +301,7 @@ fn has_node(cluster: &Cluster, member: &Member) -> bool {
     let only_this_member = std::slice::from_ref(member);
     cluster
         .member_nodes()
-        .any(|node| find_member(only_this_member, &node.name, &node.address.to_string()).is_some())
+        .any(|node| find_member(only_this_member, &node.name, Some(node.address)).is_some())
 }
 
 /// Removes a member from etcd through the node `via`, with retries if etcd refuses temporarily. `label` names the member in

@@ -68,11 +68,11 @@ impl RunStep for Replace {
                 "remove workers with `scale`, and add new ones",
             );
         }
-        if selected.nodes.contains(&FIRST_CONTROL_PLANE) && !cluster.topology.has_load_balancer {
+        if selected.nodes.contains(&FIRST_CONTROL_PLANE) && !cluster.topology.has_load_balancer() {
             findings.report_with_help(
                 &nodes_path,
-                "without a load balancer, the cluster's address is that of cp1",
-                "set `loadBalancer: true` in `cluster`",
+                "without a load balancer, joinder reaches the cluster through cp1",
+                "set `endpoint: load-balancer` in `cluster`",
             );
         }
 

@@ -1,5 +1,6 @@
 //! `reset`: runs `kubeadm reset`, and does what that leaves out.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -159,7 +160,7 @@ fn check_not_listed(
     members: &[Member],
     source: &str,
 ) -> Result<()> {
-    match find_member(members, &node.name, &node.address.to_string()) {
+    match find_member(members, &node.name, Some(node.address)) {
         None => Ok(()),
         // Such a learner never had data, so the next join can reuse it. Until then it blocks etcd's only place for a learner.
         Some(member) if member.is_learner && !member.has_started() => {
@@ -190,7 +191,7 @@ async fn check_no_peer_has_data(
 ) -> Result<()> {
     let mut peers_with_data = Vec::new();
     for peer in peers {
-        if may_have_etcd_data(peer).await {
+        if may_have_etcd_data(context, peer).await {
             peers_with_data.push(peer.name.as_str());
         }
     }
@@ -207,9 +208,20 @@ async fn check_no_peer_has_data(
 }
 
 /// Whether the node has a data folder of etcd. Also true if the node cannot be checked.
-async fn may_have_etcd_data(node: &Node) -> bool {
+async fn may_have_etcd_data(context: &CaseContext, node: &Node) -> bool {
+    let Ok(layout) = node.layout().await else {
+        return true;
+    };
+    // A member that was stopped has no manifest.
+    let configured = context
+        .kubeadm_overrides
+        .cluster_setting("/etcd/local/dataDir");
+    let data_dir = configured
+        .and_then(serde_json::Value::as_str)
+        .unwrap_or(layout.etcd_data_dir());
+
     match node
-        .run_script(HAS_ETCD_DATA, &[path::ETCD_DATA], QUERY_TIMEOUT)
+        .run_script(HAS_ETCD_DATA, &[data_dir], QUERY_TIMEOUT)
         .await
     {
         Ok(output) => !output.trim().is_empty(),
@@ -241,7 +253,8 @@ async fn delete_node_object_via(via: &Node, cluster: &Cluster, node: &Node) -> R
         .await
         .map_err(|error| leftover_error(node, &format!("its Node object: {error}")))?;
 
-    let server = format!("https://{}:{}", via.address, path::API_PORT);
+    let port = via.layout().await?.api_port();
+    let server = format!("https://{}", SocketAddr::new(via.address, port));
     via.run_script(
         DELETE_NODE,
         &[path::ADMIN_CONF, &server, &object_name],

@@ -1,10 +1,16 @@
 //! Finds a node's member, and the remains of a failed join.
 
+use std::net::IpAddr;
+
 use crate::event::Member;
 use crate::workflow::Residue;
 
 /// What the member list has of the node with this name and address: nothing, a learner or a voter.
-pub(crate) fn find_join_residue(members: &[Member], node: &str, address: &str) -> Residue {
+pub(crate) fn find_join_residue(
+    members: &[Member],
+    node: &str,
+    address: Option<IpAddr>,
+) -> Residue {
     residue_of(find_member(members, node, address))
 }
 
@@ -22,11 +28,13 @@ pub(super) fn residue_of(member: Option<&Member>) -> Residue {
 pub(super) fn find_member<'a>(
     members: &'a [Member],
     node: &str,
-    address: &str,
+    address: Option<IpAddr>,
 ) -> Option<&'a Member> {
+    let is_at_address =
+        |member: &Member| address.is_some_and(|address| member.has_address(address));
     members
         .iter()
-        .find(|member| has_peer_host(member, address) || has_peer_host(member, node))
+        .find(|member| is_at_address(member) || has_peer_host(member, node))
         .or_else(|| members.iter().find(|member| member.name == node))
 }
 
@@ -56,7 +64,11 @@ mod tests {
     fn a_member_is_known_by_name_or_by_address() {
         let first = member("cp-1", "10.0.0.2", false);
         assert_eq!(
-            find_join_residue(std::slice::from_ref(&first), "cp-2", "10.0.0.3"),
+            find_join_residue(
+                std::slice::from_ref(&first),
+                "cp-2",
+                "10.0.0.3".parse().ok()
+            ),
             Residue::None
         );
 
@@ -68,7 +80,7 @@ mod tests {
         ] {
             let members = [first.clone(), second];
             assert_eq!(
-                find_join_residue(&members, "cp-2", "10.0.0.3"),
+                find_join_residue(&members, "cp-2", "10.0.0.3".parse().ok()),
                 expected,
                 "{members:?}"
             );

@@ -15,6 +15,7 @@ use super::{
     CaseContext, Concurrency, NotYet, PlannedCluster, Prerequisite, Result, RunStep, StepError,
     TaskContext, for_each_node, select_at_least_one_node, with_prefix,
 };
+use crate::agent::node_layout::{API_SERVER_MANIFEST_NAME, ETCD_MANIFEST_NAME, NodeLayout};
 use crate::cluster::node::{Node, path};
 use crate::cluster::{Cluster, member_status, peer_url};
 use crate::event::{Event, NodeChange};
@@ -42,8 +43,8 @@ const EFFECT_TIMEOUT: Duration = Duration::from_mins(3);
 /// Prints what a control plane has: an etcd member, and a backup of this time.
 const INSPECT: &str = r#"if [ -e /etc/kubernetes/manifests/etcd.yaml ] || [ -e "$2/etcd.yaml" ]; then echo member; fi
 if [ -e "$1" ]; then stat -c %Y "$1"; fi"#;
-/// Prints the name of the node's member, which kubeadm's configuration may have chosen.
-const PRINT_MEMBER_NAME: &str = r#"cat /etc/kubernetes/manifests/etcd.yaml "$1/etcd.yaml" 2>/dev/null | sed -n 's/^ *- --name=//p' | tail -n 1"#;
+/// Prints a manifest of the node, also while it is held.
+const PRINT_MANIFEST: &str = r#"cat "/etc/kubernetes/manifests/$2" "$1/$2" 2>/dev/null || true"#;
 /// Writes the data of the backup into a new folder, with the program in etcd's image. A backup contains the cluster's CA, because each
 /// namespace has it in a `ConfigMap`.
 ///
@@ -79,8 +80,8 @@ done"#;
 const LIST_ETCD_AND_API_SERVER: &str = "crictl ps --name '^(etcd|kube-apiserver)$' -q";
 /// Replaces the data, and lets etcd start.
 const SWAP_DATA: &str = r#"set -eu
-[ ! -e /var/lib/etcd/member ] || mv /var/lib/etcd/member "$(mktemp -d /var/lib/etcd-before-restore.XXXX)/"
-mv "$1/member" /var/lib/etcd/
+[ ! -e "$4/member" ] || mv "$4/member" "$(mktemp -d /var/lib/etcd-before-restore.XXXX)/"
+mv "$1/member" "$4/"
 rm -r "$1" "$2"
 mv "$3/etcd.yaml" /etc/kubernetes/manifests/"#;
 const START_API_SERVER: &str = r#"mv "$1/kube-apiserver.yaml" /etc/kubernetes/manifests/"#;
@@ -292,13 +293,37 @@ async fn read_newest_backup(control_planes: &[ControlPlane]) -> Result<Bytes> {
     }
 }
 
-/// The name of the node's etcd member, read from its static pod manifest. Without a manifest, the node's name.
-async fn member_name(node: &Node) -> Result<String> {
-    let output = node
-        .run_script(PRINT_MEMBER_NAME, &[HELD_MANIFESTS_DIR], COMMAND_TIMEOUT)
-        .await?;
-    let name = output.split_whitespace().next().unwrap_or(&node.name);
-    Ok(name.to_owned())
+/// As [`Node::layout`], but also while the manifests are held.
+async fn read_layout(node: &Node) -> Result<NodeLayout> {
+    Ok(NodeLayout {
+        api_server_manifest: read_manifest(node, API_SERVER_MANIFEST_NAME).await?,
+        etcd_manifest: read_manifest(node, ETCD_MANIFEST_NAME).await?,
+    })
+}
+
+async fn read_manifest(node: &Node, name: &str) -> Result<String> {
+    let args = [HELD_MANIFESTS_DIR, name];
+    Ok(node
+        .run_script(PRINT_MANIFEST, &args, COMMAND_TIMEOUT)
+        .await?)
+}
+
+/// A member of the restored cluster.
+struct RestoredMember {
+    name: String,
+    peer_url: String,
+}
+
+impl RestoredMember {
+    /// As the node's manifest describes it. Without a manifest, it has the node's name and address.
+    fn new(node: &Node, layout: &NodeLayout) -> Self {
+        Self {
+            name: layout.etcd_member_name().unwrap_or(&node.name).to_owned(),
+            peer_url: layout
+                .etcd_peer_url()
+                .map_or_else(|| peer_url(node.address), str::to_owned),
+        }
+    }
 }
 
 /// What all members of the restored cluster are told.
@@ -313,8 +338,9 @@ struct UnpackOptions {
 async fn unpack_backup_on(node: &Node, backup: &[u8], options: &UnpackOptions) -> Result<()> {
     node.write_file(BACKUP_COPY, 0o600, backup).await?;
 
-    let url = peer_url(node.address);
-    let name = member_name(node).await?;
+    let layout = read_layout(node).await?;
+    let member = RestoredMember::new(node, &layout);
+    let cluster_ca = layout.locate(path::CLUSTER_CA);
     // The script takes five paths: the backup, the new data folder, where etcd's manifest may have been moved, where to mount etcd's
     // image, and the CA that the backup must contain. It passes the flags after them on to `snapshot restore`.
     let mut args = vec![
@@ -322,12 +348,12 @@ async fn unpack_backup_on(node: &Node, backup: &[u8], options: &UnpackOptions) -
         RESTORED_DATA_DIR,
         HELD_MANIFESTS_DIR,
         IMAGE_ROOT,
-        path::CLUSTER_CA,
+        &cluster_ca,
     ];
-    args.extend(["--name", &name]);
+    args.extend(["--name", &member.name]);
     args.extend(["--initial-cluster", &options.initial_cluster]);
     args.extend(["--initial-cluster-token", &options.cluster_token]);
-    args.extend(["--initial-advertise-peer-urls", &url]);
+    args.extend(["--initial-advertise-peer-urls", &member.peer_url]);
     if options.bump_revision {
         // Without this, clients of the API server could take the restored objects for newer ones than those in their caches.
         args.extend(["--bump-revision", REVISION_BUMP, "--mark-compacted"]);
@@ -341,6 +367,18 @@ async fn unpack_backup_on(node: &Node, backup: &[u8], options: &UnpackOptions) -
             extract_error(&error.to_string())
         ))),
     }
+}
+
+async fn swap_data(node: &Node) -> Result<()> {
+    let layout = read_layout(node).await?;
+    let args = [
+        RESTORED_DATA_DIR,
+        BACKUP_COPY,
+        HELD_MANIFESTS_DIR,
+        layout.etcd_data_dir(),
+    ];
+    node.run_script(SWAP_DATA, &args, COMMAND_TIMEOUT).await?;
+    Ok(())
 }
 
 struct RestoreProcedure<'a> {
@@ -357,8 +395,8 @@ impl RestoreProcedure<'_> {
     async fn unpack_backup(&self, backup: &[u8], bump_revision: bool) -> Result<()> {
         let mut members = Vec::new();
         for node in self.nodes {
-            let name = member_name(node).await?;
-            members.push(format!("{name}={}", peer_url(node.address)));
+            let member = RestoredMember::new(node, &read_layout(node).await?);
+            members.push(format!("{}={}", member.name, member.peer_url));
         }
 
         let options = UnpackOptions {
@@ -401,8 +439,14 @@ impl RestoreProcedure<'_> {
 
     /// Replaces etcd's data on each node by the restored data. Then starts etcd, waits for a leader, and starts the API servers.
     async fn start_with_restored_data(&self) -> Result<()> {
-        let swap_args = [RESTORED_DATA_DIR, BACKUP_COPY, HELD_MANIFESTS_DIR];
-        self.run_script(self.nodes, SWAP_DATA, &swap_args).await?;
+        for_each_node(
+            STEP_NAME,
+            self.nodes,
+            Concurrency::Parallel,
+            self.stop,
+            async |node| swap_data(node).await,
+        )
+        .await?;
         for node in self.nodes {
             self.context
                 .publish_node_change(node, NodeChange::EtcdStarted);

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
+use super::join::renew_secrets_if_unknown;
 use super::reset::remove_from_cluster;
 use super::{
     CaseContext, Join, Order, PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext,
@@ -41,7 +42,7 @@ pub struct Scale {
 
 impl Scale {
     /// The nodes after scaling, and which of them are new.
-    fn resized(&self, topology: &Topology) -> Result<ResizedTopology> {
+    pub(crate) fn resized(&self, topology: &Topology) -> Result<ResizedTopology> {
         let control_planes = self
             .control_planes
             .unwrap_or_else(|| topology.count_nodes(Role::ControlPlane));
@@ -131,6 +132,7 @@ impl RunStep for Scale {
         if new_nodes.is_empty() {
             return Ok(());
         }
+        renew_secrets_if_unknown(context, task.stop).await?;
         add_and_join_nodes(context, resized, &new_nodes, self.order, task.stop).await
     }
 }

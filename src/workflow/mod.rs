@@ -11,9 +11,10 @@ mod value;
 pub(crate) use examples::{Example, find_example, list_examples};
 pub(crate) use expand::{ARTIFACTS_PLACEHOLDER, CaseFilter, ReleaseLabels};
 pub(crate) use file::{Findings, KeyPath, Problems, closest_name};
-pub(crate) use value::as_text;
 pub use value::{Bounds, DurationSpec, OrderedMap, Selector, When};
 pub(crate) use value::{
-    ClusterSpec, Comparable, Discovery, ErrorWithHelp, EtcdSpec, Load, NodeVersion, Percent,
-    Residue, Scalar, SelectorError, SelectorTerm, Size, Timeouts, VersionConstraint,
+    ClusterSpec, Comparable, Discovery, Endpoint, ErrorWithHelp, EtcdSpec, IpFamily, IpVersion,
+    Load, NodeSettings, NodeVersion, Percent, Residue, Scalar, SecondInterface, SelectorError,
+    SelectorTerm, Size, Timeouts, VersionConstraint,
 };
+pub(crate) use value::{as_text, name_of};

@@ -250,13 +250,14 @@ fn run_arguments_in(text: &str) -> BTreeSet<&str> {
 
 #[test]
 fn every_shown_run_of_an_example_can_be_planned() {
-    const FOLDERS: [&str; 8] = [
+    const FOLDERS: [&str; 9] = [
         "bugs/",
         "capi/",
         "cluster/",
         "etcd/",
         "faults/",
         "join/",
+        "mistakes/",
         "oracle/",
         "workflows/",
     ];
@@ -270,13 +271,11 @@ fn every_shown_run_of_an_example_can_be_planned() {
     for arguments in commands {
         let mut args = vec!["run"];
         for word in arguments.split_whitespace() {
-            // A program that the reader has built must exist, also in a dry run.
-            let is_readers_program =
-                matches!(args.last(), Some(&("--kubeadm" | "--kubelet" | "--etcd")));
-            args.push(if is_readers_program {
-                env!("CARGO_BIN_EXE_joinder")
-            } else {
-                word
+            // The reader's own files must exist, also in a dry run.
+            args.push(match args.last() {
+                Some(&("--kubeadm" | "--kubelet" | "--etcd")) => env!("CARGO_BIN_EXE_joinder"),
+                Some(&"--config") => "tests/data/configs/kubeadm-v1beta4.yaml",
+                _ => word,
             });
         }
         if !args.contains(&"--list") {
@@ -601,7 +600,8 @@ fn every_key_and_word_of_the_language_is_described() {
     collect_keys_and_words(&schema, &mut expected);
 
     assert!(expected.len() > 100, "{expected:?}");
-    let described = inline_code_words(&(read(REFERENCE) + &GENERATED_PAGES.map(read).concat()));
+    let written = read(REFERENCE) + &read("docs/reference/networks.md");
+    let described = inline_code_words(&(written + &GENERATED_PAGES.map(read).concat()));
     let missing: Vec<&String> = expected.difference(&described).collect();
     assert!(
         missing.is_empty(),

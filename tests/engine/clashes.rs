@@ -67,6 +67,7 @@ async fn the_name_of_a_cluster_that_is_there_is_refused_and_the_cluster_stays() 
 async fn a_foreign_network_of_the_clusters_name_is_refused_and_stays() {
     let rig = Rig::new();
     let foreign = NetworkSpec {
+        has_ipv6: false,
         name: "one".into(),
         subnet: Subnet([10, 1, 1]),
         labels: Labels::new(),
@@ -84,6 +85,7 @@ async fn a_foreign_network_of_the_clusters_name_is_refused_and_stays() {
 async fn the_next_free_subnet_is_taken_and_one_of_the_users_own_is_not_replaced() {
     let rig = Rig::new();
     let foreign = NetworkSpec {
+        has_ipv6: false,
         name: "other".into(),
         subnet: Subnet([10, 213, 0]),
         labels: Labels::new(),
@@ -92,7 +94,10 @@ async fn the_next_free_subnet_is_taken_and_one_of_the_users_own_is_not_replaced(
     let run = rig.run(&standard_plan("one", "parallel")).await;
     run.assert_passed();
     let first_address = run.events.iter().find_map(|event| match event {
-        Event::NodeUp { address, .. } => Some(address),
+        Event::NodeUp {
+            address: std::net::IpAddr::V4(address),
+            ..
+        } => Some(address),
         _ => None,
     });
     assert_eq!(first_address.expect("a node").octets()[2], 1);

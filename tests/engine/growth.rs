@@ -1,5 +1,6 @@
 //! Clusters that grow and shrink: reset, scale, joins in stages.
 
+use std::net::IpAddr;
 use std::time::Duration;
 
 use joinder::event::{Event, MemberMilestone, Outcome};
@@ -163,7 +164,12 @@ async fn a_reset_of_all_leaves_the_first_control_plane_to_the_end() {
 fn started_nodes(run: &FinishedRun) -> Vec<(&str, u8)> {
     let mut nodes = Vec::new();
     for event in &run.events {
-        if let Event::NodeUp { node, address, .. } = event {
+        if let Event::NodeUp {
+            node,
+            address: IpAddr::V4(address),
+            ..
+        } = event
+        {
             nodes.push((node.as_str(), address.octets()[3]));
         }
     }

@@ -155,6 +155,7 @@ fn labels_with_owner(run_id: &str, owner: &str) -> Labels {
 async fn create_network_and_container(rig: &Rig, number: u8, labels: Labels) {
     let name = format!("n{number}");
     let network = NetworkSpec {
+        has_ipv6: false,
         name: name.clone(),
         subnet: Subnet([10, 213, number]),
         labels: labels.clone(),
@@ -166,6 +167,7 @@ async fn create_network_and_container(rig: &Rig, number: u8, labels: Labels) {
         image: "node".into(),
         labels,
         network: Some(NetworkAttachment {
+            ipv6_address: None,
             network: name,
             address: network.subnet.address(11),
         }),

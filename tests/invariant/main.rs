@@ -41,6 +41,7 @@ fn each_is_found_broken_when_just_that_is_changed() {
             .filter(|other| *other != invariant)
             .collect();
         let enabled = Invariants {
+            violated: Vec::new(),
             off,
             ..Invariants::default()
         };

@@ -23,8 +23,8 @@ use crate::{
 const POD_SUBNET: &str = "{kind: ClusterConfiguration, networking: {podSubnet: 172.29.4.0/22}}";
 
 /// A cluster that outlives its run, and is deleted when this is dropped.
-struct KeptCluster {
-    name: &'static str,
+pub(crate) struct KeptCluster {
+    pub(crate) name: &'static str,
 }
 
 impl Drop for KeptCluster {
@@ -39,14 +39,14 @@ impl KeptCluster {
     }
 
     /// Runs a command in one of the cluster's nodes, by `joinder exec`.
-    fn exec(&self, node: &str, command: &[&str]) -> Output {
+    pub(crate) fn exec(&self, node: &str, command: &[&str]) -> Output {
         let mut args = vec!["exec", "--name", self.name, node, "--"];
         args.extend(command);
         run(&args)
     }
 
     /// Runs kubectl as the administrator in the first node.
-    fn kubectl(&self, args: &[&str]) -> Output {
+    pub(crate) fn kubectl(&self, args: &[&str]) -> Output {
         let mut command = vec!["kubectl", "--kubeconfig", "/etc/kubernetes/admin.conf"];
         command.extend(args);
         self.exec(&self.first_node(), &command)

@@ -16,6 +16,7 @@ mod engines;
 mod etcd;
 mod faults;
 mod kinder;
+mod own_config;
 mod steps;
 mod variant;
 

@@ -109,7 +109,7 @@ fn the_workflow_in_a_plan_gives_the_same_plan() {
     let mut cases = 0;
 
     for folder in [
-        "breaks", "bugs", "cluster", "etcd", "faults", "join", "oracle",
+        "breaks", "bugs", "cluster", "etcd", "faults", "join", "mistakes", "oracle",
     ] {
         for file in std::fs::read_dir(Path::new("workflows").join(folder)).expect("a folder") {
             let file = file.expect("an entry").path();

@@ -6,3 +6,4 @@ mod bugs;
 #[path = "../common/files.rs"]
 mod files;
 mod language;
+mod own_cluster;

@@ -9,8 +9,6 @@ cluster:
   kubernetes: "{{ .vars.kubernetes }}"
   controlPlanes: 2
   loadBalancer: false
-# the learner that cannot start is what this is about
-invariants: {off: [started, cause]}
 tasks:
 - name: init
   timeout: 4m

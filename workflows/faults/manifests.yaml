@@ -10,8 +10,6 @@ cluster:
   controlPlanes: 2
   loadBalancer: false
   timeouts: {etcdAPICall: 20s}
-# the learner that cannot start is what this is about
-invariants: {off: [started, cause]}
 tasks:
 - name: init
   timeout: 4m

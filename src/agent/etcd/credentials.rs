@@ -4,12 +4,13 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::agent::file_error::{FileError, read_file};
+use crate::agent::node_layout::NodeLayout;
 use crate::agent::pki::{Authority, CertificateSpec, KeyUsage, PkiError};
 
 /// The common name in the client's certificate, which appears in etcd's log.
 const CLIENT_NAME: &str = "joinder";
 
-/// How the node's member is reached.
+/// How the node's member is reached with kubeadm's default configuration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EtcdAccess {
     /// `IP:PORT`.
@@ -21,6 +22,24 @@ pub struct EtcdAccess {
     pub cert: Option<String>,
     /// Path of its key; without a certificate, of the CA's.
     pub key: String,
+}
+
+impl EtcdAccess {
+    /// The same access on a node whose configuration may have moved the certificates or the listeners.
+    pub(crate) fn with_layout(&self, layout: &NodeLayout) -> Self {
+        let listener = layout.local_etcd_address();
+        Self {
+            address: listener.map_or_else(|| self.address.clone(), |address| address.to_string()),
+            ca: layout.locate(&self.ca),
+            cert: self.cert.as_deref().map(|cert| layout.locate(cert)),
+            key: layout.locate(&self.key),
+        }
+    }
+
+    /// Follows the manifests as they are now: a call may have begun before kubeadm wrote them.
+    pub(in crate::agent) fn on_this_node(&self) -> Self {
+        self.with_layout(&NodeLayout::of_this_node())
+    }
 }
 
 #[derive(Debug, Error)]

@@ -7,7 +7,7 @@ use etcd_client::{Certificate, ConnectOptions, GetOptions, Identity, ResponseHea
 use super::call_error::EtcdError;
 use super::credentials::Credentials;
 use crate::event::upstream::etcd::CallFailure;
-use crate::event::{MemberId, MemberStatus, Notice};
+use crate::event::{MemberId, MemberStatus, Notice, parse_address};
 use crate::sys::wait::timeout;
 
 /// A linearizable read of it costs only a round trip to the leader.
@@ -32,9 +32,13 @@ impl EtcdClient {
         call_timeout: Duration,
     ) -> Result<Self, EtcdError> {
         let endpoint = format!("https://{address}");
-        let tls = TlsOptions::new()
+        let mut tls = TlsOptions::new()
             .ca_certificate(Certificate::from_pem(&credentials.ca))
             .identity(Identity::from_pem(&credentials.cert, &credentials.key));
+        // The gRPC client would take the brackets of an IPv6 address for a part of the server's name.
+        if let Some(host) = parse_address(address) {
+            tls = tls.domain_name(host.to_string());
+        }
         let options = ConnectOptions::new()
             .with_tls(tls)
             .with_connect_timeout(call_timeout);

@@ -19,6 +19,7 @@ use super::probe_connection::{connect_directly, with_probe_timeout};
 use super::{InspectError, kubeadm_files, retry};
 use crate::agent::api_credentials::{ADMIN_CONF, ApiAccess};
 use crate::agent::etcd::EtcdAccess;
+use crate::agent::node_layout::NodeLayout;
 use crate::agent::tls;
 use crate::event::Collected;
 use crate::event::inspection::{AdvertisedUrl, InspectedFile, NeighbourView, SHARED_KEYS, Service};
@@ -129,9 +130,11 @@ fn read_shared_keys() -> Result<BTreeMap<String, BTreeSet<String>>, InspectError
     // `read_entry` marks a file as new if it was written after this time. The mark is not used here.
     let never = Timestamp::MAX;
 
+    let layout = NodeLayout::of_this_node();
+
     let mut keys_by_path = BTreeMap::new();
     for path in SHARED_KEYS {
-        if let Some(file) = kubeadm_files::read_entry(path, never)? {
+        if let Some(file) = kubeadm_files::read_entry(&layout.locate(path), never)? {
             keys_by_path.insert(path.to_owned(), file.content.public_keys());
         }
     }
@@ -146,7 +149,7 @@ fn client_config(service: Service, etcd: &EtcdAccess) -> Result<Arc<ClientConfig
             let access = ApiAccess::load(ADMIN_CONF).map_err(InspectError::invalid_pem)?;
             Ok(access.tls)
         }
-        Service::Etcd => etcd_tls_config(etcd).map(Arc::new),
+        Service::Etcd => etcd_tls_config(&etcd.on_this_node()).map(Arc::new),
     }
 }
 

@@ -1,7 +1,6 @@
 //! Reads and writes objects through this node's API server, with this node's `admin.conf`.
 
 use std::collections::BTreeSet;
-use std::net::Ipv4Addr;
 
 use serde_json::{Value, json};
 
@@ -14,78 +13,60 @@ const CONFIG_MAPS_PATH: &str = "/api/v1/namespaces/kube-system/configmaps";
 /// The `ConfigMap` that is written to try an API server.
 const PROBE_CONFIG_MAP: &str = "joinder-probe";
 
-/// The API server of this node.
-pub(super) struct ApiServer {
-    url: String,
+/// Reads the YAML document that kubeadm has stored under `key` in a `ConfigMap` of `kube-system`.
+pub(super) async fn read_stored_config(config_map: &str, key: &str) -> Result<Value, InspectError> {
+    let path = format!("{CONFIG_MAPS_PATH}/{config_map}");
+    let object = request(Method::Get, &path).await?;
+
+    let text = object["data"][key]
+        .as_str()
+        .ok_or_else(|| InspectError::missing(format!("{key} in the ConfigMap {config_map}")))?;
+    Ok(serde_saphyr::from_str(text)?)
 }
 
-impl ApiServer {
-    pub(super) fn new(address: Ipv4Addr) -> Self {
-        Self {
-            url: format!("https://{address}:6443"),
-        }
+/// Reads the labels and taints of a Node object.
+pub(super) async fn read_node_object(name: &str) -> Result<NodeObject, InspectError> {
+    let path = format!("/api/v1/nodes/{name}");
+    let object = request(Method::Get, &path).await?;
+
+    let labels = object["metadata"].get("labels").cloned();
+    Ok(NodeObject {
+        labels: serde_json::from_value(labels.unwrap_or_else(|| json!({})))?,
+        taints: describe_taints(&object["spec"]["taints"]),
+    })
+}
+
+/// Tests that a write through this API server succeeds, by applying a `ConfigMap`. It contains the current time, because the
+/// API server would not store an unchanged object.
+pub(super) async fn write_probe(node: &str) -> Result<(), InspectError> {
+    let object = json!({
+        "apiVersion": "v1",
+        "kind": "ConfigMap",
+        "metadata": {"name": PROBE_CONFIG_MAP, "namespace": "kube-system"},
+        "data": {"node": node, "time": Stamp::now().wall},
+    });
+    let path = format!("{CONFIG_MAPS_PATH}/{PROBE_CONFIG_MAP}?fieldManager=joinder&force=true");
+
+    request(Method::Apply(object.to_string()), &path).await?;
+    Ok(())
+}
+
+/// Sends a request with the administrator's credentials, and returns the JSON of the response. A status other than 2xx is an
+/// error, with the API server's message.
+async fn request(method: Method, path: &str) -> Result<Value, InspectError> {
+    let client = ApiClient::LOCAL_ADMIN;
+    let HttpResponse { status, body } = client.request(method, path).await?;
+    if (200..300).contains(&status) {
+        return Ok(serde_json::from_str(&body)?);
     }
 
-    /// Reads the YAML document that kubeadm has stored under `key` in a `ConfigMap` of `kube-system`.
-    pub(super) async fn read_stored_config(
-        &self,
-        config_map: &str,
-        key: &str,
-    ) -> Result<Value, InspectError> {
-        let path = format!("{CONFIG_MAPS_PATH}/{config_map}");
-        let object = self.request(Method::Get, &path).await?;
-
-        let text = object["data"][key]
-            .as_str()
-            .ok_or_else(|| InspectError::missing(format!("{key} in the ConfigMap {config_map}")))?;
-        Ok(serde_saphyr::from_str(text)?)
-    }
-
-    /// Reads the labels and taints of a Node object.
-    pub(super) async fn read_node_object(&self, name: &str) -> Result<NodeObject, InspectError> {
-        let path = format!("/api/v1/nodes/{name}");
-        let object = self.request(Method::Get, &path).await?;
-
-        let labels = object["metadata"].get("labels").cloned();
-        Ok(NodeObject {
-            labels: serde_json::from_value(labels.unwrap_or_else(|| json!({})))?,
-            taints: describe_taints(&object["spec"]["taints"]),
-        })
-    }
-
-    /// Tests that a write through this API server succeeds, by applying a `ConfigMap`. It contains the current time, because the
-    /// API server would not store an unchanged object.
-    pub(super) async fn write_probe(&self, node: &str) -> Result<(), InspectError> {
-        let object = json!({
-            "apiVersion": "v1",
-            "kind": "ConfigMap",
-            "metadata": {"name": PROBE_CONFIG_MAP, "namespace": "kube-system"},
-            "data": {"node": node, "time": Stamp::now().wall},
-        });
-        let path = format!("{CONFIG_MAPS_PATH}/{PROBE_CONFIG_MAP}?fieldManager=joinder&force=true");
-
-        self.request(Method::Apply(object.to_string()), &path)
-            .await?;
-        Ok(())
-    }
-
-    /// Sends a request with the administrator's credentials, and returns the JSON of the response. A status other than 2xx is an
-    /// error, with the API server's message.
-    async fn request(&self, method: Method, path: &str) -> Result<Value, InspectError> {
-        let client = ApiClient::admin(Some(&self.url));
-        let HttpResponse { status, body } = client.request(method, path).await?;
-        if (200..300).contains(&status) {
-            return Ok(serde_json::from_str(&body)?);
-        }
-
-        let object: Value = serde_json::from_str(&body).unwrap_or_default();
-        let message = object["message"].as_str().unwrap_or(&body);
-        Err(InspectError::Status {
-            path: path.to_owned(),
-            status,
-            message: message.to_owned(),
-        })
-    }
+    let object: Value = serde_json::from_str(&body).unwrap_or_default();
+    let message = object["message"].as_str().unwrap_or(&body);
+    Err(InspectError::Status {
+        path: path.to_owned(),
+        status,
+        message: message.to_owned(),
+    })
 }
 
 /// Formats each taint of a JSON list as `KEY=VALUE:EFFECT`. The result is empty if the value is not a list.

@@ -1,7 +1,7 @@
 //! The inspection of this node, part by part.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 use std::time::Duration;
 
 use jiff::Timestamp;
@@ -9,10 +9,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::advertised_urls::collect_urls;
-use super::api_objects::ApiServer;
 use super::etcd_process::EtcdProcess;
 use super::kubeadm_inputs::{NodeConfig, kubeadm_version};
-use super::{InspectError, kubeadm_files, retry};
+use super::{InspectError, api_objects, kubeadm_files, retry};
 use crate::agent::etcd::{Credentials, EtcdAccess, EtcdClient};
 use crate::event::inspection::{
     AdvertisedUrl, InspectedFile, KubeadmInputs, Listener, ProbeResults, StoredFile,
@@ -29,7 +28,7 @@ const PROBE_KEY: &str = "joinder/probe";
 pub struct InspectOptions {
     /// The node's host name, which is its name unless the configuration gives another.
     pub host_name: String,
-    pub address: Ipv4Addr,
+    pub address: IpAddr,
     /// The file with the configuration that kubeadm was given.
     pub config: String,
     /// When kubeadm was started.
@@ -53,13 +52,12 @@ pub(in crate::agent) async fn inspect_node(
     let files = kubeadm_files::read_kubeadm_files(options.kubeadm_start)?;
 
     // These run in parallel, and repeat what fails. If a request keeps failing, its error becomes part of the inspection.
-    let api_server = ApiServer::new(options.address);
     let (version, stored_configs, node_object, etcd_storage, probes) = tokio::join!(
         kubeadm_version(),
-        read_stored_configs(&api_server, options.retry_for),
-        retry(options.retry_for, || api_server.read_node_object(&name)),
+        read_stored_configs(options.retry_for),
+        retry(options.retry_for, || api_objects::read_node_object(&name)),
         locate_etcd_storage(options),
-        run_probes(options, &api_server, &files)
+        run_probes(options, &files)
     );
 
     let kubeadm_inputs = KubeadmInputs {
@@ -88,12 +86,12 @@ struct StoredConfigs {
 
 /// Reads the cluster's and the kubelet's configuration from their `ConfigMap`s, in parallel. Failed requests are repeated for
 /// `retry_for`.
-async fn read_stored_configs(api_server: &ApiServer, retry_for: Duration) -> StoredConfigs {
+async fn read_stored_configs(retry_for: Duration) -> StoredConfigs {
     let read_cluster_config = retry(retry_for, || {
-        api_server.read_stored_config("kubeadm-config", "ClusterConfiguration")
+        api_objects::read_stored_config("kubeadm-config", "ClusterConfiguration")
     });
     let read_kubelet_config = retry(retry_for, || {
-        api_server.read_stored_config("kubelet-config", "kubelet")
+        api_objects::read_stored_config("kubelet-config", "kubelet")
     });
 
     let (cluster, kubelet) = tokio::join!(read_cluster_config, read_kubelet_config);
@@ -108,7 +106,6 @@ async fn locate_etcd_storage(options: &InspectOptions) -> Collected<Vec<StoredFi
 /// succeed. Also collects the URLs that the node advertises. `None` if the options do not ask for probes.
 async fn run_probes(
     options: &InspectOptions,
-    api_server: &ApiServer,
     files: &BTreeMap<String, InspectedFile>,
 ) -> Option<ProbeResults> {
     if !options.probes {
@@ -119,7 +116,7 @@ async fn run_probes(
     let (listeners, etcd_write, api_write, advertised) = tokio::join!(
         retry_with_etcd(options, |_| probe_etcd_listeners()),
         retry_with_etcd(options, |etcd| write_to_etcd(etcd, node)),
-        retry(options.retry_for, || api_server.write_probe(node)),
+        retry(options.retry_for, || api_objects::write_probe(node)),
         read_advertised_urls(options, files)
     );
 
@@ -179,6 +176,7 @@ async fn read_member_urls(etcd: &EtcdAccess) -> Result<Vec<String>, InspectError
 }
 
 async fn connect_to_etcd(etcd: &EtcdAccess) -> Result<EtcdClient, InspectError> {
-    let credentials = Credentials::load(etcd).map_err(InspectError::invalid_pem)?;
+    let etcd = etcd.on_this_node();
+    let credentials = Credentials::load(&etcd).map_err(InspectError::invalid_pem)?;
     Ok(EtcdClient::new(&etcd.address, &credentials, ETCD_TIMEOUT).await?)
 }

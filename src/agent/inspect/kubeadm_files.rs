@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 
 use super::certificate::{fingerprint_private_key, fingerprint_public_key, parse_certificates};
 use super::{InspectError, kubeconfig};
+use crate::agent::node_layout::NodeLayout;
 use crate::event::inspection::{
     FileContent, InspectedFile, KUBELET_CONFIGS, KUBELET_FLAGS, MANIFESTS_DIR,
 };
@@ -29,12 +30,16 @@ const PERMISSION_BITS: u32 = 0o7777;
 
 /// Reads the files and folders that kubeadm writes on a control plane, by path: kubeconfigs, manifests, certificates, the kubelet's
 /// settings, and etcd's data folder. Those that were written since `kubeadm_start` are marked as new.
+///
+/// Certificates are listed under their default paths, wherever the configuration has put them.
 pub(super) fn read_kubeadm_files(
     kubeadm_start: Timestamp,
 ) -> Result<BTreeMap<String, InspectedFile>, InspectError> {
+    let layout = NodeLayout::of_this_node();
+
     let mut files = BTreeMap::new();
-    for path in list_kubeadm_paths()? {
-        if let Some(file) = read_entry(&path, kubeadm_start)? {
+    for path in list_kubeadm_paths(&layout)? {
+        if let Some(file) = read_entry(&layout.locate(&path), kubeadm_start)? {
             files.insert(path, file);
         }
     }
@@ -47,14 +52,14 @@ pub(super) fn read_kubeadm_files(
     Ok(files)
 }
 
-/// The paths at which kubeadm writes files and folders on a control plane. Some of them may not exist.
-fn list_kubeadm_paths() -> Result<Vec<String>, InspectError> {
-    let mut paths = list_folder(KUBECONFIG_FOLDER)?;
+/// The default paths at which kubeadm writes files and folders on a control plane. Some of them may not exist.
+fn list_kubeadm_paths(layout: &NodeLayout) -> Result<Vec<String>, InspectError> {
+    let mut paths = list_folder(KUBECONFIG_FOLDER, layout)?;
     paths.retain(|path| extension(path) == "conf");
 
     for folder in KUBEADM_FOLDERS {
         paths.push(folder.to_owned());
-        paths.extend(list_folder(folder)?);
+        paths.extend(list_folder(folder, layout)?);
     }
 
     paths.extend(KUBELET_CONFIGS.map(str::to_owned));
@@ -90,14 +95,15 @@ pub(super) fn read_entry(
     }))
 }
 
-/// The paths of the entries of a folder; none if it does not exist.
-fn list_folder(folder: &str) -> Result<Vec<String>, InspectError> {
-    let entries = match fs::read_dir(folder) {
+/// The default paths of the entries of a folder; none if it does not exist.
+fn list_folder(default_path: &str, layout: &NodeLayout) -> Result<Vec<String>, InspectError> {
+    let folder = layout.locate(default_path);
+    let entries = match fs::read_dir(&folder) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
-        result => result.map_err(InspectError::reading(folder))?,
+        result => result.map_err(InspectError::reading(&folder))?,
     };
     entries
-        .map(|entry| Ok(entry?.path().to_string_lossy().into_owned()))
+        .map(|entry| Ok(format!("{default_path}/{}", entry?.file_name().display())))
         .collect()
 }
 

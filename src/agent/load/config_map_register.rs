@@ -6,7 +6,7 @@ use super::finished_call::{FinishedCall, NO_REVISION};
 use crate::agent::http_client::{ApiClient, Method};
 
 const CONFIG_MAPS_PATH: &str = "/api/v1/namespaces/kube-system/configmaps";
-const CLIENT: ApiClient<'static> = ApiClient::admin(None);
+const CLIENT: ApiClient = ApiClient::ADMIN;
 
 /// A `ConfigMap` that holds one number.
 pub(super) struct ConfigMapRegister {

@@ -117,10 +117,11 @@ impl MemberConnection {
             return Ok(current.clone());
         }
 
-        check_port(&self.access.address).await?;
         // The files are read again for each connection, because the CA may have been replaced.
-        let credentials = Credentials::load(&self.access)?;
-        let client = EtcdClient::new(&self.access.address, &credentials, CALL_TIMEOUT).await?;
+        let access = self.access.on_this_node();
+        check_port(&access.address).await?;
+        let credentials = Credentials::load(&access)?;
+        let client = EtcdClient::new(&access.address, &credentials, CALL_TIMEOUT).await?;
 
         state.opened_count += 1;
         let connection = NumberedClient {

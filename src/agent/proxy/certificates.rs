@@ -1,6 +1,6 @@
 //! Certificates with which kubeadm accepts the proxy as etcd, and etcd accepts it as kubeadm. They are signed by the cluster's etcd CA.
 
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -36,14 +36,14 @@ impl ProxyTls {
     /// `member_address`, and one with which it calls that member.
     ///
     /// They cannot be made in advance: kubeadm fetches the CA during the join, and after a reset it may be another cluster's.
-    pub(super) fn issue(ca_dir: &Path, member_address: Ipv4Addr) -> Result<Self, CertificateError> {
+    pub(super) fn issue(ca_dir: &Path, member_address: IpAddr) -> Result<Self, CertificateError> {
         let ca = read_file(ca_dir.join("ca.crt"))?;
         let ca_key = read_file(ca_dir.join("ca.key"))?;
         let authority = Authority::from_pem(&String::from_utf8_lossy(&ca), &ca_key)?;
 
         // Go sends no server name when it connects to an address, so each address needs its own certificate
         let member = authority.issue(&CertificateSpec {
-            addresses: vec![member_address.into()],
+            addresses: vec![member_address],
             ..CertificateSpec::new(COMMON_NAME, KeyUsage::ServerAndClient)
         })?;
         let client = authority.issue(&CertificateSpec::new(COMMON_NAME, KeyUsage::Client))?;

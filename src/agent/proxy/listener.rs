@@ -1,8 +1,8 @@
 //! Runs the proxy as a call of the agent: from adding its rule to the end of the last connection.
 
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
-use std::path::PathBuf;
+use std::net::{IpAddr, SocketAddr};
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use rustls::pki_types::ServerName;
@@ -19,10 +19,11 @@ use super::connection::forward_calls;
 use super::fault_rules::FaultRules;
 use super::proxied_call::Publisher;
 use super::redirect::{self, BYPASS_MARK, NftError};
+use crate::agent::node_layout::NodeLayout;
 use crate::agent::protocol::CallResult;
 use crate::sys::wait::timeout;
 
-/// Where kubeadm keeps etcd's CA.
+/// Where kubeadm keeps etcd's CA by default.
 const ETCD_CA_DIR: &str = "/etc/kubernetes/pki/etcd";
 /// Timeout for connecting to etcd and for the TLS handshakes. kubeadm gives up earlier.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -57,19 +58,22 @@ pub(super) enum ConnectionError {
     Http2(#[from] h2::Error),
 }
 
-/// Runs the proxy between this node's kubeadm and etcd until `stop` is cancelled: listens on a free port, and redirects connections
-/// to etcd there. At the end it removes the redirection and all faults.
+/// Runs the proxy between this node's kubeadm and etcd until `stop` is cancelled: listens on a free port of `loopback`, and redirects
+/// connections to etcd there that have the same version of IP. At the end it removes the redirection and all faults.
 pub(in crate::agent) async fn serve(
+    loopback: IpAddr,
     faults: FaultRules,
     publish: Publisher,
     stop: &CancellationToken,
 ) -> Result<(), ProxyError> {
-    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))
+    let listener = TcpListener::bind((loopback, 0))
         .await
         .map_err(ProxyError::Listen)?;
-    let port = listener.local_addr().map_err(ProxyError::Listen)?.port();
-    redirect::install(port).await?;
-    publish(CallResult::ProxyStarted { port });
+    let address = listener.local_addr().map_err(ProxyError::Listen)?;
+    redirect::install(address).await?;
+    publish(CallResult::ProxyStarted {
+        port: address.port(),
+    });
 
     let proxy = Proxy {
         ca_dir: ETCD_CA_DIR.into(),
@@ -82,7 +86,7 @@ pub(in crate::agent) async fn serve(
     };
 
     // The clean-up also runs after an error. The rule is removed first, so that new connections go to etcd itself.
-    let removal_result = redirect::remove().await;
+    let removal_result = redirect::remove(address).await;
     proxy.faults.clear();
 
     serving_result?;
@@ -131,7 +135,7 @@ impl Proxy {
     async fn forward_to_member(
         &self,
         kubeadm: TcpStream,
-        member: SocketAddrV4,
+        member: SocketAddr,
     ) -> Result<(), ConnectionError> {
         let _ = kubeadm.set_nodelay(true);
         let etcd = timeout(CONNECT_TIMEOUT, connect_without_redirect(member))
@@ -148,14 +152,15 @@ impl Proxy {
         &self,
         kubeadm: K,
         etcd: E,
-        member: SocketAddrV4,
+        member: SocketAddr,
     ) -> Result<(), ConnectionError>
     where
         K: AsyncRead + AsyncWrite + Unpin + Send + 'static,
         E: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
-        let tls = ProxyTls::issue(&self.ca_dir, *member.ip())?;
-        let handshakes = make_handshakes(tls, kubeadm, etcd, *member.ip());
+        let ca_dir = NodeLayout::of_this_node().locate(&self.ca_dir.to_string_lossy());
+        let tls = ProxyTls::issue(Path::new(&ca_dir), member.ip())?;
+        let handshakes = make_handshakes(tls, kubeadm, etcd, member.ip());
         let (kubeadm_tls, etcd_tls) = match timeout(CONNECT_TIMEOUT, handshakes).await {
             Ok(result) => result?,
             Err(_elapsed) => return Err(ConnectionError::HandshakeTimeout),
@@ -180,13 +185,13 @@ async fn make_handshakes<K, E>(
     tls: ProxyTls,
     kubeadm: K,
     etcd: E,
-    member_address: Ipv4Addr,
+    member_address: IpAddr,
 ) -> Result<(server::TlsStream<K>, client::TlsStream<E>), ConnectionError>
 where
     K: AsyncRead + AsyncWrite + Unpin,
     E: AsyncRead + AsyncWrite + Unpin,
 {
-    let member_name = ServerName::IpAddress(IpAddr::V4(member_address).into());
+    let member_name = ServerName::IpAddress(member_address.into());
     let etcd_tls = TlsConnector::from(tls.as_client)
         .connect(member_name, etcd)
         .await
@@ -200,17 +205,24 @@ where
 }
 
 /// The address that kubeadm tried to connect to.
-fn original_destination(stream: &TcpStream) -> Option<SocketAddrV4> {
-    let address = SockRef::from(stream).original_dst_v4().ok()?;
-    address.as_socket_ipv4()
+fn original_destination(stream: &TcpStream) -> Option<SocketAddr> {
+    let socket = SockRef::from(stream);
+    let destination = match stream.local_addr().ok()? {
+        SocketAddr::V4(_) => socket.original_dst_v4(),
+        SocketAddr::V6(_) => socket.original_dst_v6(),
+    };
+    destination.ok()?.as_socket()
 }
 
 /// Connects to a member with the mark that exempts the socket from the redirection to the proxy.
-async fn connect_without_redirect(address: SocketAddrV4) -> io::Result<TcpStream> {
-    let socket = TcpSocket::new_v4()?;
+async fn connect_without_redirect(address: SocketAddr) -> io::Result<TcpStream> {
+    let socket = match address {
+        SocketAddr::V4(_) => TcpSocket::new_v4()?,
+        SocketAddr::V6(_) => TcpSocket::new_v6()?,
+    };
     SockRef::from(&socket).set_mark(BYPASS_MARK)?;
 
-    let stream = socket.connect(address.into()).await?;
+    let stream = socket.connect(address).await?;
     stream.set_nodelay(true)?;
     Ok(stream)
 }

@@ -1,6 +1,7 @@
 //! The `nft` rule that redirects connections from etcd to the proxy. It exists only in the node's network namespace.
 
 use std::io;
+use std::net::SocketAddr;
 use std::process::{Output, Stdio};
 use std::time::Duration;
 
@@ -30,16 +31,24 @@ pub(in crate::agent) enum NftError {
     TimedOut,
 }
 
-/// Adds the nftables rule that redirects this node's outgoing connections to etcd's client port to the proxy on `port`. Connections
-/// to 127.0.0.0/8 and those with [`BYPASS_MARK`] are exempt. A rule that a killed agent has left is removed first.
-pub(super) async fn install(port: u16) -> Result<(), NftError> {
-    remove().await?;
+/// Adds the nftables rule that redirects this node's outgoing connections to etcd's client port to the proxy, which listens on a
+/// loopback address. Connections to loopback and those with [`BYPASS_MARK`] are exempt. A rule that a killed agent has left is removed
+/// first.
+pub(super) async fn install(proxy: SocketAddr) -> Result<(), NftError> {
+    remove(proxy).await?;
 
+    let family = nft_family(proxy);
+    let loopback = if proxy.is_ipv4() {
+        "127.0.0.0/8"
+    } else {
+        "::1"
+    };
+    let port = proxy.port();
     let rules = format!(
-        "table ip {TABLE} {{
+        "table {family} {TABLE} {{
            chain proxy {{
              type nat hook output priority -100
-             tcp dport {ETCD_CLIENT_PORT} ip daddr != 127.0.0.0/8 meta mark != {BYPASS_MARK} counter redirect to :{port}
+             tcp dport {ETCD_CLIENT_PORT} {family} daddr != {loopback} meta mark != {BYPASS_MARK} counter redirect to :{port}
            }}
          }}"
     );
@@ -47,9 +56,14 @@ pub(super) async fn install(port: u16) -> Result<(), NftError> {
 }
 
 /// Removes the table if it exists.
-pub(super) async fn remove() -> Result<(), NftError> {
+pub(super) async fn remove(proxy: SocketAddr) -> Result<(), NftError> {
+    let table = format!("table {} {TABLE}", nft_family(proxy));
     // add it first: deleting a table that does not exist is an error
-    apply_rules(&format!("add table ip {TABLE}\ndelete table ip {TABLE}\n")).await
+    apply_rules(&format!("add {table}\ndelete {table}\n")).await
+}
+
+fn nft_family(address: SocketAddr) -> &'static str {
+    if address.is_ipv4() { "ip" } else { "ip6" }
 }
 
 /// Runs `nft` with these rules as its input, and fails if it does not succeed in time.

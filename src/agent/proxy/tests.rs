@@ -529,7 +529,7 @@ fn kubeadm_connector(authority: &Authority) -> TlsConnector {
 #[test]
 fn a_missing_ca_is_named() {
     let ca_dir = tempfile::tempdir().expect("a folder");
-    let result = ProxyTls::issue(ca_dir.path(), Ipv4Addr::new(10, 0, 0, 2));
+    let result = ProxyTls::issue(ca_dir.path(), [10, 0, 0, 2].into());
     assert!(result.is_err_and(|error| error.to_string().contains("ca.crt")));
 }
 
@@ -560,7 +560,9 @@ async fn kubeadm_takes_the_proxy_for_etcd_and_etcd_takes_it_for_a_client() {
         publish,
     };
     tasks.spawn(async move {
-        let _ = proxy.forward_over_tls(to_kubeadm, to_etcd, member).await;
+        let _ = proxy
+            .forward_over_tls(to_kubeadm, to_etcd, member.into())
+            .await;
     });
 
     let name = ServerName::IpAddress(IpAddr::V4(*member.ip()).into());

@@ -1,7 +1,7 @@
 //! Starts a node, waits until containerd's CRI answers, and connects to its agent.
 
 use std::io;
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -39,8 +39,8 @@ pub struct NodePlan {
     pub role: Role,
     /// Position in the cluster, from 1.
     pub index: u8,
-    pub address: Ipv4Addr,
-    pub gateway: Ipv4Addr,
+    pub address: IpAddr,
+    pub gateway: IpAddr,
     pub pods: PodNetwork,
     /// Image, network, labels and ports; permissions and mounts are added here.
     pub container: ContainerSpec,

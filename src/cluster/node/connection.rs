@@ -1,7 +1,7 @@
 //! A running node, and the connection to its agent.
 
 use std::fmt;
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ pub struct Node {
     /// Position in the cluster, from 1.
     pub index: u8,
     /// Stays the same after a restart.
-    pub address: Ipv4Addr,
+    pub address: IpAddr,
     pub(super) engine: Arc<dyn ContainerEngine>,
     /// Replaced after each restart.
     agent: watch::Sender<Arc<Agent>>,
@@ -35,7 +35,7 @@ pub struct NodeIdentity {
     pub name: String,
     pub role: Role,
     pub index: u8,
-    pub address: Ipv4Addr,
+    pub address: IpAddr,
 }
 
 /// Why the container of a node does not run. Its text continues a sentence: `has exited with code 137`, `is paused`.

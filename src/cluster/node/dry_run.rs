@@ -263,6 +263,10 @@ impl ContainerEngine for DryRunEngine {
         unsupported()
     }
 
+    async fn save_image(&self, _: &str, _: &mut (dyn Write + Send)) -> Result<()> {
+        unsupported()
+    }
+
     async fn build_image(&self, _: &str, _: Tar) -> Result<String> {
         unsupported()
     }

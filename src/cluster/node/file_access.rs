@@ -1,11 +1,15 @@
 //! Reads and writes single files of a node, through the engine.
 
+use std::io::{self, Read};
+
 use bytes::Bytes;
 
 use super::connection::Node;
 use super::node_error::{NodeError, Result};
 use super::path;
+use crate::agent::node_layout::{API_SERVER_MANIFEST_NAME, ETCD_MANIFEST_NAME, NodeLayout};
 use crate::engine::{Tar, api};
+use crate::event::inspection::MANIFESTS_DIR;
 
 impl Node {
     /// Writes one file into the node. Paths on tmpfs (`/tmp`, `/run`) cannot be written.
@@ -47,9 +51,34 @@ impl Node {
         }
     }
 
+    /// Where kubeadm has put things on this node.
+    pub(crate) async fn layout(&self) -> Result<NodeLayout> {
+        let tar = match self.read_tar(MANIFESTS_DIR).await {
+            Ok(tar) => tar,
+            Err(error) if error.is_not_found() => return Ok(NodeLayout::default()),
+            Err(error) => return Err(error),
+        };
+        parse_layout(&tar).map_err(|source| NodeError::files(&self.name, source))
+    }
+
     /// The Kubernetes version of its image, `v1.36.3`.
     pub(crate) async fn read_kubernetes_version(&self) -> Result<String> {
         let bytes = self.read_file(path::VERSION_FILE).await?;
         Ok(String::from_utf8_lossy(&bytes).trim().to_owned())
     }
+}
+
+/// `tar` is an archive of the folder of manifests.
+fn parse_layout(tar: &[u8]) -> io::Result<NodeLayout> {
+    let mut layout = NodeLayout::default();
+    for entry in tar::Archive::new(tar).entries()? {
+        let mut entry = entry?;
+        let path = entry.path()?.into_owned();
+        if path.ends_with(API_SERVER_MANIFEST_NAME) {
+            entry.read_to_string(&mut layout.api_server_manifest)?;
+        } else if path.ends_with(ETCD_MANIFEST_NAME) {
+            entry.read_to_string(&mut layout.etcd_manifest)?;
+        }
+    }
+    Ok(layout)
 }

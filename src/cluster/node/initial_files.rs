@@ -1,7 +1,7 @@
 //! The files that are written into a node before it starts, in one archive.
 
 use std::io;
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use serde_json::json;
@@ -40,7 +40,7 @@ pub(crate) fn saved_file(dir: &Path, index: u8) -> PathBuf {
     dir.join(format!("node-{index}.tar"))
 }
 
-/// A file to write into a node.
+/// A file to write into a node. If its path ends with `/`, it is a folder.
 #[derive(Clone, Debug)]
 pub struct NodeFile {
     pub path: String,
@@ -62,7 +62,7 @@ impl NodeFile {
 /// pods' network, and the programs that replace those of the image.
 pub(super) fn kubernetes_node_archive(
     index: u8,
-    gateway: Ipv4Addr,
+    gateway: IpAddr,
     pods: &PodNetwork,
     overrides: &FileOverrides,
     extra_files: &[NodeFile],
@@ -112,7 +112,11 @@ fn base_archive(overrides: &FileOverrides, files: &[NodeFile]) -> io::Result<Tar
     let mut archive = TarBuilder::default();
     archive.add_local_file(agent::PROGRAM_PATH, 0o755, joinder)?;
     for file in files {
-        archive.add_file(&file.path, file.mode, &file.contents)?;
+        if file.path.ends_with('/') {
+            archive.add_dir(&file.path)?;
+        } else {
+            archive.add_file(&file.path, file.mode, &file.contents)?;
+        }
     }
     Ok(archive)
 }

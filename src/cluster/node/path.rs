@@ -1,4 +1,6 @@
 //! Paths and ports inside a node: joinder's own, kinder's and kubeadm's. Other code uses these constants.
+//!
+//! kubeadm's are its defaults. `Node::layout` says where a configuration has moved them.
 
 // kinder's paths
 
@@ -24,7 +26,9 @@ pub(crate) const START_SCRIPT: &str = "/kind/start";
 pub(crate) const PREPARE_SCRIPT: &str = "/kind/prepare";
 /// Sets the routes to the other nodes' pods, at each boot.
 pub(crate) const NETWORK_SCRIPT: &str = "/kind/network.sh";
-/// The range of the node's pods, one line.
+/// The gateway of the default route for each version of IP, one a line. Only nodes with two interfaces have it.
+pub(crate) const DEFAULT_GATEWAYS: &str = "/kind/default-gateways";
+/// The ranges of the node's pods, separated by a comma.
 pub(crate) const POD_RANGE: &str = "/kind/pod-range";
 /// Writes that range into the Node object, at each start of the kubelet.
 pub(crate) const SET_POD_CIDR_SCRIPT: &str = "/kind/set-pod-cidr";

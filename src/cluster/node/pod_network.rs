@@ -1,9 +1,9 @@
 //! The pods' network of one node: their addresses, the routes to the other nodes' pods, and the `podCIDR` of its Node object.
 
 use std::io;
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 
-use ipnet::Ipv4Net;
+use ipnet::IpNet;
 use serde_json::json;
 
 use super::path;
@@ -12,8 +12,8 @@ use crate::engine::TarBuilder;
 /// The pods' network as one node has it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PodNetwork {
-    /// The addresses of its own pods.
-    pub range: Ipv4Net,
+    /// The addresses of its own pods: a range for each version of IP.
+    pub ranges: Vec<IpNet>,
     /// One for every other node.
     pub routes: Vec<PodRoute>,
 }
@@ -21,20 +21,24 @@ pub struct PodNetwork {
 /// The pods in `range` are reached through the node with the address `via`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PodRoute {
-    pub range: Ipv4Net,
-    pub via: Ipv4Addr,
+    pub range: IpNet,
+    pub via: IpAddr,
 }
 
 impl PodNetwork {
     /// Adds the files that depend on the ranges.
     pub(super) fn add_files(&self, archive: &mut TarBuilder) -> io::Result<()> {
-        let range = format!("{}\n", self.range);
-        archive.add_file(path::POD_RANGE, 0o644, range.as_bytes())?;
+        let ranges = self.range_texts().join(",") + "\n";
+        archive.add_file(path::POD_RANGE, 0o644, ranges.as_bytes())?;
         archive.add_file(path::CNI_CONFIG, 0o644, self.cni_config().as_bytes())?;
         archive.add_file(path::NETWORK_SCRIPT, 0o755, self.script().as_bytes())
     }
 
-    /// Fills in the template of the shell script that sets up this node's pod network. `@RANGE@` becomes the addresses of its own pods, and
+    fn range_texts(&self) -> Vec<String> {
+        self.ranges.iter().map(ToString::to_string).collect()
+    }
+
+    /// Fills in the template of the shell script that sets up this node's pod network. `@RANGES@` becomes the addresses of its own pods, and
     /// `@ROUTES@` one line of arguments to `ip route` for the pods of each other node.
     fn script(&self) -> String {
         let route_lines: Vec<String> = self
@@ -45,7 +49,7 @@ impl PodNetwork {
 
         let template = include_str!("../../../images/node/network");
         template
-            .replace("@RANGE@", &self.range.to_string())
+            .replace("@RANGES@", &self.range_texts().join(" "))
             .replace("@ROUTES@", &route_lines.join("\n"))
     }
 
@@ -53,11 +57,19 @@ impl PodNetwork {
     ///
     /// It uses `ptp`, not a bridge: on a bridge, a pod reaches a Service on its own node only if the host has loaded `br_netfilter`.
     fn cni_config(&self) -> String {
-        let ipam = json!({
-            "type": "host-local",
-            "ranges": [[{"subnet": self.range.to_string()}]],
-            "routes": [{"dst": "0.0.0.0/0"}],
-        });
+        let mut ranges = Vec::new();
+        let mut routes = Vec::new();
+        for range in &self.ranges {
+            let everything = if range.addr().is_ipv4() {
+                "0.0.0.0/0"
+            } else {
+                "::/0"
+            };
+            ranges.push(json!([{"subnet": range.to_string()}]));
+            routes.push(json!({"dst": everything}));
+        }
+
+        let ipam = json!({"type": "host-local", "ranges": ranges, "routes": routes});
         let config = json!({
             "cniVersion": "1.0.0",
             "name": "pods",
@@ -120,8 +132,8 @@ mod tests {
 
     fn route_to_node(index: u8) -> PodRoute {
         PodRoute {
-            range: Ipv4Net::new_assert(Ipv4Addr::new(172, 29, index, 0), 26),
-            via: Ipv4Addr::new(10, 213, 0, 10 + index),
+            range: IpNet::new_assert([172, 29, index, 0].into(), 26),
+            via: [10, 213, 0, 10 + index].into(),
         }
     }
 
@@ -140,7 +152,7 @@ mod tests {
         }
 
         let network = PodNetwork {
-            range: "172.29.1.0/26".parse().expect("a range"),
+            ranges: vec!["172.29.1.0/26".parse().expect("a range")],
             routes: vec![route_to_node(2), route_to_node(3)],
         };
         let script = network

@@ -3,7 +3,7 @@
 use std::io;
 use std::time::Duration;
 
-use ipnet::Ipv4Net;
+use ipnet::IpNet;
 
 use super::boot::BOOT_TIMEOUT;
 use super::connection::Node;
@@ -36,13 +36,18 @@ impl Node {
         Ok(())
     }
 
-    /// Reads the address range of the node's pods from a file in the node. Returns `None` if the file is invalid or missing, as in a node
+    /// Reads the address ranges of the node's pods from a file in the node. Returns `None` if the file is invalid or missing, as in a node
     /// that an older joinder has created.
-    pub async fn pod_range(&self) -> Result<Option<Ipv4Net>> {
+    pub async fn pod_ranges(&self) -> Result<Option<Vec<IpNet>>> {
         let Some(bytes) = self.read_file_if_exists(path::POD_RANGE).await? else {
             return Ok(None);
         };
-        Ok(String::from_utf8_lossy(&bytes).trim().parse().ok())
+        let list = String::from_utf8_lossy(&bytes);
+        Ok(list
+            .trim()
+            .split(',')
+            .map(|range| range.parse().ok())
+            .collect())
     }
 
     /// Waits until a node whose kubelet runs has set the `podCIDR` of its Node object.

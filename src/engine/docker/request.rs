@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashMap};
 use bollard::models::{
     ContainerCreateBody, DeviceMapping, EndpointIpamConfig, EndpointSettings, HostConfig,
     HostConfigCgroupnsModeEnum, Ipam, IpamConfig, Mount, MountType, MountVolumeOptions,
-    NetworkCreateRequest, NetworkingConfig, PortBinding, PortMap,
+    NetworkConnectRequest, NetworkCreateRequest, NetworkingConfig, PortBinding, PortMap,
 };
 
 use crate::engine::api::{ContainerSpec, NetworkAttachment, NetworkSpec};
@@ -24,19 +24,27 @@ pub(super) fn network_body(
     spec: &NetworkSpec,
     options: Option<HashMap<String, String>>,
 ) -> NetworkCreateRequest {
-    let addresses = IpamConfig {
+    let mut pools = vec![IpamConfig {
         subnet: Some(spec.subnet.to_string()),
         gateway: Some(spec.subnet.address(1).to_string()),
         ..Default::default()
-    };
+    }];
+    if spec.has_ipv6 {
+        pools.push(IpamConfig {
+            subnet: Some(spec.subnet.ipv6_range().to_string()),
+            gateway: Some(spec.subnet.ipv6_address(1).to_string()),
+            ..Default::default()
+        });
+    }
 
     NetworkCreateRequest {
         name: spec.name.clone(),
         driver: Some("bridge".into()),
         ipam: Some(Ipam {
-            config: Some(vec![addresses]),
+            config: Some(pools),
             ..Default::default()
         }),
+        enable_ipv6: spec.has_ipv6.then_some(true),
         labels: Some(label_map(&spec.labels)),
         options,
         ..Default::default()
@@ -45,10 +53,14 @@ pub(super) fn network_body(
 
 /// The request that creates a container.
 pub(super) fn container_body(spec: &ContainerSpec) -> ContainerCreateBody {
-    let networking_config = spec.network.as_ref().map(fixed_address);
+    let networking_config = spec.network.as_ref().map(networking_config);
+    let hostname = match &spec.hostname {
+        Some(hostname) => hostname.clone(),
+        None => spec.name.chars().take(MAX_HOSTNAME_CHARS).collect(),
+    };
 
     ContainerCreateBody {
-        hostname: Some(spec.name.chars().take(MAX_HOSTNAME_CHARS).collect()),
+        hostname: Some(hostname),
         image: Some(spec.image.clone()),
         entrypoint: non_empty(&spec.entrypoint),
         cmd: non_empty(&spec.cmd),
@@ -75,8 +87,14 @@ fn host_config(spec: &ContainerSpec) -> HostConfig {
         .volumes
         .iter()
         .map(|path| anonymous_volume(path, &spec.labels));
+    let hosts: Vec<String> = spec
+        .hosts
+        .iter()
+        .map(|(name, address)| format!("{name}:{address}"))
+        .collect();
 
     HostConfig {
+        extra_hosts: non_empty(&hosts),
         cap_add: non_empty(&spec.capabilities),
         devices: Some(devices.collect()),
         tmpfs: Some(tmpfs_without_options.collect()),
@@ -148,18 +166,34 @@ fn loopback_bindings(ports: &BTreeMap<u16, u16>) -> PortMap {
     bindings
 }
 
-/// The settings that connect a container to a network with a fixed address.
-fn fixed_address(attachment: &NetworkAttachment) -> NetworkingConfig {
+/// The request that connects an existing container to one more network.
+pub(super) fn connect_body(
+    container: &str,
+    attachment: &NetworkAttachment,
+) -> NetworkConnectRequest {
+    NetworkConnectRequest {
+        container: container.to_owned(),
+        endpoint_config: Some(fixed_addresses(attachment)),
+    }
+}
+
+/// The settings that connect a new container to its first network.
+fn networking_config(attachment: &NetworkAttachment) -> NetworkingConfig {
+    let endpoints = [(attachment.network.clone(), fixed_addresses(attachment))];
+    NetworkingConfig {
+        endpoints_config: Some(HashMap::from(endpoints)),
+    }
+}
+
+fn fixed_addresses(attachment: &NetworkAttachment) -> EndpointSettings {
     let ipam_config = EndpointIpamConfig {
         ipv4_address: Some(attachment.address.to_string()),
+        ipv6_address: attachment.ipv6_address.map(|address| address.to_string()),
         ..Default::default()
     };
-    let endpoint = EndpointSettings {
+    EndpointSettings {
         ipam_config: Some(ipam_config),
         ..Default::default()
-    };
-    NetworkingConfig {
-        endpoints_config: Some(HashMap::from([(attachment.network.clone(), endpoint)])),
     }
 }
 

@@ -135,10 +135,10 @@ fn first_host_port(bindings: &[PortBinding]) -> Option<u16> {
     bindings.first()?.host_port.as_ref()?.parse().ok()
 }
 
-/// The container's address in the first network in which it has one. The configured address is preferred, because a stopped
+/// The container's address in the first network, by name, in which it has one. The configured address is preferred, because a stopped
 /// container has no active one.
 fn first_address(networks: HashMap<String, EndpointSettings>) -> Option<Ipv4Addr> {
-    networks
+    BTreeMap::from_iter(networks)
         .into_values()
         .find_map(|endpoint| configured_address(&endpoint).or_else(|| active_address(&endpoint)))
 }
@@ -155,10 +155,11 @@ fn active_address(endpoint: &EndpointSettings) -> Option<Ipv4Addr> {
 impl From<models::Network> for Network {
     fn from(network: models::Network) -> Self {
         let pools = network.ipam.and_then(|ipam| ipam.config);
+        let mut subnets = pools.into_iter().flatten().filter_map(|pool| pool.subnet);
         Self {
             name: network.name.unwrap_or_default(),
             labels: sorted_labels(network.labels),
-            subnet: pools.into_iter().flatten().find_map(|pool| pool.subnet),
+            subnet: subnets.find(|subnet| !subnet.contains(':')),
         }
     }
 }

@@ -1,6 +1,6 @@
 //! `certificate`: an invalid certificate, signed by etcd's CA. etcd reads its files at each handshake; open connections are not affected.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::net::{Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,6 +10,7 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
+use crate::agent::node_layout::NodeLayout;
 use crate::agent::pki::{Authority, CertificateSpec, IssuedCertificate, KeyUsage, PkiError};
 use crate::cluster::node::{Node, NodeError, path};
 use crate::fault::scripts::run_proof;
@@ -80,12 +81,12 @@ impl Certificate {
         }
     }
 
-    fn cert_path(self) -> String {
-        format!("{}/{}.crt", path::PKI_DIR, self.file_stem())
+    fn cert_path(self, layout: &NodeLayout) -> String {
+        format!("{}/{}.crt", layout.pki_dir(), self.file_stem())
     }
 
-    fn key_path(self) -> String {
-        format!("{}/{}.key", path::PKI_DIR, self.file_stem())
+    fn key_path(self, layout: &NodeLayout) -> String {
+        format!("{}/{}.key", layout.pki_dir(), self.file_stem())
     }
 
     fn lock_path(self) -> String {
@@ -169,6 +170,8 @@ impl FaultAction for BadCertificate {
             certificate: self.of,
             flaw: self.flaw,
             injected_at: Timestamp::now(),
+            // All nodes use the same folder.
+            layout: cluster.first_node().layout().await?,
             originals: Vec::new(),
             control_planes: cluster.control_planes().cloned().collect(),
         };
@@ -186,6 +189,7 @@ struct ReplacedCertificates {
     certificate: Certificate,
     flaw: Flaw,
     injected_at: Timestamp,
+    layout: NodeLayout,
     originals: Vec<OriginalFiles>,
     /// The nodes whose logs may show the flaw.
     control_planes: Vec<Arc<Node>>,
@@ -204,12 +208,12 @@ impl ReplacedCertificates {
     async fn replace_on(&mut self, node: Arc<Node>) -> Result<(), InjectError> {
         let original = OriginalFiles {
             node: node.clone(),
-            cert: read_required_file(&node, &self.certificate.cert_path()).await?,
-            key: read_required_file(&node, &self.certificate.key_path()).await?,
+            cert: read_required_file(&node, &self.certificate.cert_path(&self.layout)).await?,
+            key: read_required_file(&node, &self.certificate.key_path(&self.layout)).await?,
         };
 
-        let ca_cert = read_required_file(&node, path::ETCD_CA).await?;
-        let ca_key = read_required_file(&node, path::ETCD_CA_KEY).await?;
+        let ca_cert = read_required_file(&node, &self.layout.locate(path::ETCD_CA)).await?;
+        let ca_key = read_required_file(&node, &self.layout.locate(path::ETCD_CA_KEY)).await?;
         let flawed = Authority::from_pem(&String::from_utf8_lossy(&ca_cert), &ca_key)
             .and_then(|authority| self.issue_flawed_certificate(&node, &authority))
             .map_err(|source| InjectError::Certificate {
@@ -235,7 +239,7 @@ impl ReplacedCertificates {
         let mut spec = CertificateSpec::new(&node.name, self.certificate.usage());
         spec.dns_names = vec![node.name.clone(), "localhost".to_owned()];
         spec.addresses = vec![
-            IpAddr::V4(node.address),
+            node.address,
             Ipv4Addr::LOCALHOST.into(),
             Ipv6Addr::LOCALHOST.into(),
         ];
@@ -267,7 +271,7 @@ impl ReplacedCertificates {
 
         // if `kubeadm reset` has removed the certificate in the meantime, it stays removed
         let current_cert = node
-            .read_file_if_exists(&self.certificate.cert_path())
+            .read_file_if_exists(&self.certificate.cert_path(&self.layout))
             .await?;
         if current_cert.is_some() {
             self.write_files(node, &original.cert, &original.key)
@@ -280,9 +284,9 @@ impl ReplacedCertificates {
     }
 
     async fn write_files(&self, node: &Node, cert: &[u8], key: &[u8]) -> Result<(), NodeError> {
-        node.write_file(&self.certificate.key_path(), 0o600, key)
+        node.write_file(&self.certificate.key_path(&self.layout), 0o600, key)
             .await?;
-        node.write_file(&self.certificate.cert_path(), 0o644, cert)
+        node.write_file(&self.certificate.cert_path(&self.layout), 0o644, cert)
             .await
     }
 }

@@ -9,9 +9,9 @@ use crate::fault::{FaultAction, FaultContext, Guard, InjectError, ScriptFailure,
 use crate::workflow::Selector;
 
 const SCRIPTS: Scripts = Scripts {
-    // less than etcd's first log segment, which is 64 MB
+    // `$2`: the data folder. Its new size is less than etcd's first log segment, which is 64 MB
     inject: r#"set -eu
-dir=/var/lib/etcd
+dir=$2
 [ -z "$(ls -A "$dir" 2>/dev/null)" ] || { echo "etcd has its data already, on the disk that all nodes share"; exit 3; }
 mkdir -p -m 700 "$dir"
 mount -t tmpfs -o size=16m,mode=0700 joinder-full "$dir" 2>&1"#,
@@ -19,8 +19,8 @@ mount -t tmpfs -o size=16m,mode=0700 joinder-full "$dir" 2>&1"#,
     prove: r#"cat /var/log/pods/kube-system_etcd-*/etcd/*.log | awk -v since="$1" '$1 > since' | grep -q 'no space left on device' &&
 echo 'etcd logs that no space is left'"#,
     // etcd's open files are released when its process ends
-    heal: r"grep -q '^joinder-full ' /proc/mounts || exit 0
-umount -l /var/lib/etcd 2>&1",
+    heal: r#"grep -q '^joinder-full ' /proc/mounts || exit 0
+umount -l "$2" 2>&1"#,
     failure_means: ScriptFailure::NotApplicable,
 };
 
@@ -56,8 +56,11 @@ impl FaultAction for DiskFull {
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
         let now = Timestamp::now().to_string();
         let nodes = context.select_nodes(&self.nodes).await?;
+        // These nodes have no manifest of etcd yet, but all members use the same folder.
+        let layout = context.shared.cluster.first_node().layout().await?;
+        let data_dir = layout.etcd_data_dir().to_owned();
 
-        let guard = SCRIPTS.inject_on(nodes, vec![now]).await?;
+        let guard = SCRIPTS.inject_on(nodes, vec![now, data_dir]).await?;
         Ok(Box::new(guard))
     }
 }

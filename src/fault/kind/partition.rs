@@ -1,27 +1,32 @@
 //! `partition`: `nft` rules in the nodes drop and count packets. joinder samples members from inside their nodes, so sampling continues.
 
+use std::fmt::Write as _;
+use std::net::IpAddr;
+use std::num::NonZeroU16;
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use crate::cluster::node::Node;
+use crate::cluster::Host;
+use crate::cluster::node::{Node, path};
 use crate::fault::fault_context::node_names;
 use crate::fault::{
     CheckContext, FaultAction, FaultContext, Guard, InjectError, Outage, ScriptFailure, Scripts,
     Target,
 };
+use crate::text::style::surround_nonempty;
 use crate::workflow::{Findings, Selector};
 
 /// `$1`: the table; `$2`: its rules.
 const SCRIPTS: Scripts = Scripts {
     inject: r#"command -v nft >/dev/null || { echo "there is no nft in this image"; exit 3; }
-printf 'table ip %s {\n%s}\n' "$1" "$2" | nft -f - 2>&1"#,
-    prove: r#"nft list table ip "$1" |
+printf 'table inet %s {\n%s}\n' "$1" "$2" | nft -f - 2>&1"#,
+    prove: r#"nft list table inet "$1" |
 awk '{ for (i = 1; i < NF; i++) if ($i == "packets") n += $(i + 1) } END { if (n) print n " packets dropped" }'"#,
     // a restarted node has no table any more
-    heal: r#"! command -v nft >/dev/null || printf 'add table ip %s\ndelete table ip %s\n' "$1" "$1" | nft -f - 2>&1"#,
+    heal: r#"! command -v nft >/dev/null || printf 'add table inet %s\ndelete table inet %s\n' "$1" "$1" | nft -f - 2>&1"#,
     failure_means: ScriptFailure::NotApplicable,
 };
 
@@ -32,10 +37,12 @@ awk '{ for (i = 1; i < NF; i++) if ($i == "packets") n += $(i + 1) } END { if (n
 ///   join: {nodes: cp2}
 ///   faults:
 ///   - {id: split, on: {after: 5s}, do: {partition: {from: leader, to: followers, oneWay: true}}, until: 10s}
+/// - {name: firewall, fault: {id: peers, do: {partition: {from: cp2, to: cp1, ports: [2380], reject: true}}}}
 /// ```
 ///
-/// `nft` rules in the nodes of `from` drop the packets, including those of pods. Traffic through the load balancer still arrives, because
-/// that is another machine. joinder samples members from inside their nodes, so sampling continues.
+/// `nft` rules in the nodes of `from` drop the packets, including those of pods. With `ports` they are a firewall, and with `reject`
+/// one that answers. Traffic to the load balancer still arrives; a virtual address can end up on both sides. joinder samples members
+/// from inside their nodes, so sampling continues.
 ///
 /// Proof: the number of dropped packets. Does not apply if the image has no `nft`.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
@@ -48,13 +55,24 @@ pub struct Partition {
     /// Packets in the other direction still arrive.
     #[serde(default)]
     pub one_way: bool,
+    /// Only packets to these TCP ports, as with a firewall. Default: all packets.
+    #[serde(default)]
+    pub ports: Vec<NonZeroU16>,
+    /// Refuse connections at once. Otherwise they get no answer.
+    #[serde(default)]
+    pub reject: bool,
 }
 
 #[async_trait]
 impl FaultAction for Partition {
     fn describe(&self) -> String {
         let and_back = if self.one_way { "" } else { " and back" };
-        format!("drop packets from {} to {}{and_back}", self.from, self.to)
+        let verb = if self.reject { "reject" } else { "drop" };
+        let ports = surround_nonempty(" for port ", &join_with_commas(&self.ports), "");
+        format!(
+            "{verb} packets{ports} from {} to {}{and_back}",
+            self.from, self.to
+        )
     }
 
     fn targets(&self) -> Vec<Target> {
@@ -76,7 +94,16 @@ impl FaultAction for Partition {
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
         let sources = context.select_nodes(&self.from).await?;
         let destinations = context.select_nodes(&self.to).await?;
-        let outage = outage_of_smaller_side(&sources, &destinations);
+        let cuts_members_off = self.ports.is_empty()
+            || self
+                .ports
+                .iter()
+                .any(|port| port.get() == path::ETCD_PEER_PORT);
+        let outage = if cuts_members_off {
+            outage_of_smaller_side(&sources, &destinations)
+        } else {
+            Outage::default()
+        };
 
         // a node is never cut off from itself, so it only needs rules if another node is a destination
         let nodes_with_rules: Vec<Arc<Node>> = sources
@@ -87,11 +114,12 @@ impl FaultAction for Partition {
             return Err(InjectError::PartitionOfOneNode);
         }
 
-        let addresses: Vec<String> = destinations
+        let network = &context.shared.cluster.network;
+        let addresses: Vec<IpAddr> = destinations
             .iter()
-            .map(|node| node.address.to_string())
+            .flat_map(|node| network.interface_addresses(Host::node(node.index)))
             .collect();
-        let rules = nft_rules(&addresses.join(", "), self.one_way);
+        let rules = self.nft_rules(&addresses);
         let table_name = context.name_in_nodes();
         let guard = SCRIPTS
             .inject_on(nodes_with_rules, vec![table_name, rules])
@@ -114,22 +142,67 @@ fn outage_of_smaller_side(first: &[Arc<Node>], second: &[Arc<Node>]) -> Outage {
     }
 }
 
-/// The rules that drop packets to these addresses, and unless `one_way` also those from them.
-fn nft_rules(addresses: &str, one_way: bool) -> String {
-    let mut rules = dropping_chain("output", "oifname", "daddr", addresses);
-    // the packets of pods are forwarded by their node
-    rules += &dropping_chain("forward", "oifname", "daddr", addresses);
-    if !one_way {
-        rules += &dropping_chain("input", "iifname", "saddr", addresses);
+impl Partition {
+    /// The rules that stop packets to these addresses, and unless `one_way` also those from them.
+    fn nft_rules(&self, addresses: &[IpAddr]) -> String {
+        let mut rules = self.chain("output", "oifname", "daddr", addresses);
+        // the packets of pods are forwarded by their node
+        rules += &self.chain("forward", "oifname", "daddr", addresses);
+        if !self.one_way {
+            rules += &self.chain("input", "iifname", "saddr", addresses);
+        }
+        rules
     }
-    rules
+
+    /// A chain with the highest priority. It spares `lo`, which carries the packets from a node to its own address.
+    fn chain(
+        &self,
+        hook: &str,
+        interface_key: &str,
+        address_key: &str,
+        addresses: &[IpAddr],
+    ) -> String {
+        let (ipv4, ipv6): (Vec<IpAddr>, Vec<IpAddr>) =
+            addresses.iter().partition(|address| address.is_ipv4());
+
+        let mut chain = format!("chain {hook} {{\n type filter hook {hook} priority -300\n");
+        for (family, addresses) in [("ip", ipv4), ("ip6", ipv6)] {
+            if addresses.is_empty() {
+                continue;
+            }
+            let peers = format!(
+                "{interface_key} != \"lo\" {family} {address_key} {{ {} }}",
+                join_with_commas(&addresses)
+            );
+            for ending in self.rule_endings() {
+                let _ = writeln!(chain, " {peers} {ending}");
+            }
+        }
+        chain + "}\n"
+    }
+
+    /// Which of the packets between the nodes are stopped, and how: one text for each rule.
+    fn rule_endings(&self) -> Vec<String> {
+        let ports = surround_nonempty("tcp dport { ", &join_with_commas(&self.ports), " } ");
+        if !self.reject {
+            return vec![format!("{ports}counter drop")];
+        }
+
+        // A reset must pass, or the other side would not learn that it is refused.
+        let mut endings = vec![
+            "tcp flags & rst == rst accept".to_owned(),
+            format!("meta l4proto tcp {ports}counter reject with tcp reset"),
+        ];
+        if self.ports.is_empty() {
+            endings.push("counter drop".to_owned());
+        }
+        endings
+    }
 }
 
-/// A chain with the highest priority. It spares `lo`, which carries the packets from a node to its own address.
-fn dropping_chain(hook: &str, interface_key: &str, address_key: &str, addresses: &str) -> String {
-    format!(
-        "chain {hook} {{\n type filter hook {hook} priority -300\n {interface_key} != \"lo\" ip {address_key} {{ {addresses} }} counter drop\n}}\n"
-    )
+fn join_with_commas(items: &[impl ToString]) -> String {
+    let texts: Vec<String> = items.iter().map(ToString::to_string).collect();
+    texts.join(", ")
 }
 
 #[cfg(test)]
@@ -137,15 +210,42 @@ mod tests {
     use super::*;
     use crate::fault::scripts::run_locally;
 
+    fn nft_rules(settings: &str, addresses: &[&str]) -> String {
+        let partition: Partition =
+            serde_saphyr::from_str(&format!("{{from: cp1, to: cp2, {settings}}}"))
+                .expect("a fault");
+        let addresses: Vec<IpAddr> = addresses
+            .iter()
+            .map(|text| text.parse().expect("an address"))
+            .collect();
+        partition.nft_rules(&addresses)
+    }
+
+    #[test]
+    fn a_firewall_stops_only_its_ports_with_each_version_of_ip() {
+        let rules = nft_rules(
+            "ports: [2379, 2380], reject: true",
+            &["10.0.0.2", "fd00::2"],
+        );
+
+        for peer in ["ip daddr { 10.0.0.2 }", "ip6 saddr { fd00::2 }"] {
+            let rule = format!(
+                "{peer} meta l4proto tcp tcp dport {{ 2379, 2380 }} counter reject with tcp reset"
+            );
+            assert!(rules.contains(&rule), "{rules}");
+        }
+        assert!(!rules.contains("drop"), "{rules}");
+    }
+
     #[test]
     fn one_way_accepts_the_packets_of_the_others() {
-        let two_way = nft_rules("10.0.0.2, 10.0.0.3", false);
+        let two_way = nft_rules("oneWay: false", &["10.0.0.2", "10.0.0.3"]);
         assert!(two_way.contains("hook output priority -300\n oifname != \"lo\" ip daddr { 10.0.0.2, 10.0.0.3 } counter drop"), "{two_way}");
         assert!(
             two_way.contains("hook input priority -300\n iifname != \"lo\" ip saddr"),
             "{two_way}"
         );
-        assert!(!nft_rules("10.0.0.2", true).contains("hook input"));
+        assert!(!nft_rules("oneWay: true", &["10.0.0.2"]).contains("hook input"));
     }
 
     fn proof_with_table(table: &str) -> String {

@@ -382,21 +382,14 @@ fn new_step_context(
 
 /// Describes an existing cluster in the form in which a workflow plans one.
 fn topology(existing: &ExistingCluster, cluster: &Cluster) -> Topology {
-    let nodes = cluster
-        .nodes
-        .iter()
-        .map(|node| PlannedNode {
-            name: node.name.clone(),
-            role: node.role,
-            index: node.index,
-            version: None,
-        })
-        .collect();
-
     Topology {
         name: existing.name.clone(),
-        nodes,
-        has_load_balancer: existing.load_balancer.is_some(),
+        nodes: cluster
+            .nodes
+            .iter()
+            .map(|node| PlannedNode::from_node(node))
+            .collect(),
+        network: cluster.network.options,
         discovery: Discovery::Token,
         ..Topology::default()
     }

@@ -1,14 +1,17 @@
 //! Moves the pods' ranges into the subnet of `--config-patch`. The nodes were created before it was known.
 
 use super::{ActionContext, ActionError, Refusal, Result};
-use crate::cluster::{Cluster, PodRanges, PodSubnet};
+use crate::cluster::{Cluster, PodRanges, PodSubnets};
 
 /// Gives each node its range of pod addresses from the pod subnet that `kubeadm init` is going to get. The nodes were
 /// created with ranges of the default subnet, before `--config-patch` could name another one.
 pub(super) async fn assign_pod_ranges(context: &ActionContext) -> Result<()> {
     let cluster = &context.cluster;
-    let settings = context.options.kubeadm_overrides.pod_settings()?;
-    let ranges = cluster.pod_ranges_from(&settings.subnet)?;
+    let settings = context
+        .options
+        .kubeadm_overrides
+        .pod_settings(cluster.network.options.ip_family)?;
+    let ranges = cluster.pod_ranges_from(&settings.subnets)?;
     for warning in settings.warnings {
         context.warn(warning);
     }
@@ -25,22 +28,26 @@ pub(super) async fn assign_pod_ranges(context: &ActionContext) -> Result<()> {
     if let Some(node) = cluster.absent.first() {
         return Err(ActionError::Refused(Refusal::AbsentNodeNeedsPodRange {
             node: node.clone(),
-            subnet: settings.subnet.pods.to_string(),
+            subnet: settings.subnets.list_pods(),
         }));
     }
 
     cluster.route_pods(&ranges).await?;
-    context.note(format!("pods get addresses of {}", settings.subnet.pods));
+    context.note(format!(
+        "pods get addresses of {}",
+        settings.subnets.list_pods()
+    ));
     Ok(())
 }
 
 /// Whether each node already has its `expected` range of pod addresses. A node without a recorded range has that of
 /// the default subnet.
 async fn nodes_have_ranges(cluster: &Cluster, expected: &PodRanges) -> Result<bool> {
-    let default_ranges = cluster.pod_ranges_from(&PodSubnet::default())?;
+    let default_ranges =
+        cluster.pod_ranges_from(&PodSubnets::default_for(cluster.network.options.ip_family))?;
 
     for node in &cluster.nodes {
-        let recorded_range = node.pod_range().await?;
+        let recorded_range = node.pod_ranges().await?;
         let current_range = recorded_range.as_ref().or(default_ranges.get(&node.index));
         if current_range != expected.get(&node.index) {
             return Ok(false);

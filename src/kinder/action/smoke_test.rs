@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::{ActionContext, Result, SmokeFailure};
 use crate::cluster::deployment::{APPLY_SCRIPT, REMOVE_SCRIPT};
 use crate::cluster::node::{Node, path};
+use crate::cluster::url_host;
 use crate::sys::wait::{Attempt, WaitOptions, wait};
 
 const SCRIPT_TIMEOUT: Duration = Duration::from_secs(30);
@@ -112,7 +113,7 @@ impl SmokeTest<'_> {
 
     /// Waits until the pod's health check answers through the Service's node port on this node.
     async fn check_service_on(&self, node: &Node, port: &str) -> Result<()> {
-        let url = format!("http://{}:{port}/health", node.address);
+        let url = format!("http://{}:{port}/health", url_host(node.address));
         let curl = ["curl", "-fsS", "--max-time", "5", &url];
         let wait_options = WaitOptions {
             limit: SERVICE_TIMEOUT,

@@ -1,7 +1,7 @@
 //! What is known of a cluster before a join.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 
 use super::prediction::Prediction;
 use super::predictor::predict;
@@ -35,7 +35,7 @@ pub(crate) struct Situation {
 pub(crate) struct ControlPlaneProbe {
     pub name: String,
     /// `None` if its container does not run.
-    pub address: Option<Ipv4Addr>,
+    pub address: Option<IpAddr>,
     pub reply: MemberReply,
     /// Its etcd's `--max-learners`, 1 by default.
     pub max_learners: Result<usize, UnknownLearnerLimit>,

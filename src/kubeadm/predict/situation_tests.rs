@@ -33,7 +33,7 @@ const FOREIGN_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 9, 9, 9);
 fn new_node(id: u64) -> ControlPlaneProbe {
     ControlPlaneProbe {
         name: format!("cp-{id}"),
-        address: Some(address(id)),
+        address: Some(address(id).into()),
         reply: MemberReply::NoAnswer("no etcd certificates".into()),
         max_learners: Ok(1),
         kubeadm_runs: false,

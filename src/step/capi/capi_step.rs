@@ -200,11 +200,17 @@ impl Capi {
         cluster: &PlannedCluster,
         findings: &mut Findings<'_>,
     ) {
-        if !cluster.topology.has_load_balancer {
+        if !cluster.topology.has_load_balancer() {
             findings.report_with_help(
                 path,
                 "Cluster API needs an address that no control plane owns",
                 "set `loadBalancer: true` in `cluster`",
+            );
+        } else if !cluster.topology.network.is_plain() {
+            findings.report_with_help(
+                path,
+                "joinder's provider for Cluster API only knows the default network",
+                "remove `endpoint`, `ports`, `ipFamily` and `secondInterface` from `cluster`",
             );
         }
 

@@ -195,6 +195,7 @@ impl ManagementCluster {
             from_workflow: KubeadmSettings::default(),
             name: cluster.name.clone(),
             endpoint: cluster.endpoint.clone(),
+            network: cluster.network.options,
             secrets: cluster.secrets.clone(),
             external_etcd: None,
             timeout_factor: patience_factor(),
@@ -203,8 +204,12 @@ impl ManagementCluster {
 
         let rules = VersionRules::for_version(&cluster.kubernetes)
             .map_err(|reason| config_error(&node.name, reason))?;
-        let config = config::init_documents(&settings, &rules, &node.name, node.address)
-            .map_err(|reason| config_error(&node.name, reason))?;
+        let config = config::init_documents(
+            &settings,
+            &rules,
+            &config::ConfiguredNode::new(cluster, node),
+        )
+        .map_err(|reason| config_error(&node.name, reason))?;
         Ok(config)
     }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::{Map, Value, json};
 
-use crate::cluster::{Cluster, PodSubnet};
+use crate::cluster::{Cluster, PodSubnets};
 use crate::step::{CaseContext, Result, StepError, kubeadm_init_config};
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
@@ -71,7 +71,7 @@ pub(super) fn cluster_objects(
             CORE_API,
             "Cluster",
             name,
-            &cluster_spec(name, &context.topology.pod_subnet),
+            &cluster_spec(name, &context.topology.pod_subnets),
         ),
     ];
     if let Some(timeout) = settings.remediate_after {
@@ -132,12 +132,12 @@ fn control_plane_spec(
     spec
 }
 
-fn cluster_spec(name: &str, subnets: &PodSubnet) -> Value {
+fn cluster_spec(name: &str, subnets: &PodSubnets) -> Value {
     json!({
         "paused": false,
         "clusterNetwork": {
-            "pods": {"cidrBlocks": [subnets.pods.to_string()]},
-            "services": {"cidrBlocks": [subnets.services.to_string()]},
+            "pods": {"cidrBlocks": [subnets.list_pods()]},
+            "services": {"cidrBlocks": [subnets.list_services()]},
         },
         "controlPlaneRef": reference(CONTROL_PLANE_API, "KubeadmControlPlane", name),
         "infrastructureRef": reference(INFRASTRUCTURE_API, "JoinderCluster", name),

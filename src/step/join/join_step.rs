@@ -6,6 +6,7 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
+use super::joiner::JoinChanges;
 use super::parallel::{self, Jitter};
 use super::{Joiner, serial, staged};
 use crate::cluster::node::Node;
@@ -15,14 +16,15 @@ use crate::cluster::{
 use crate::event::Operation;
 use crate::fault::EtcdMethod::{MemberAdd, MemberList, MemberPromote, Status};
 use crate::fault::StepActivity;
+use crate::kubeadm::overrides::{JOIN_CONFIGURATION, KubeadmOverrides};
 use crate::step::{
     CaseContext, KubeadmContext, PlannedCluster, Prerequisite, Result, RunStep, StepError,
     TaskContext, with_prefix,
 };
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
-use crate::sys::string_enum;
 use crate::sys::wait::pause;
+use crate::sys::{shell, string_enum};
 use crate::workflow::{DurationSpec, Findings, KeyPath, Selector};
 
 /// Runs `kubeadm join` on nodes that have not joined yet.
@@ -55,6 +57,11 @@ pub struct Join {
     /// Put a proxy between kubeadm and etcd, and record each call. Faults that wait for a call enable this anyway.
     #[serde(default)]
     pub watch_calls: bool,
+    /// Changes to the `JoinConfiguration` for these joins only, after those of `cluster`.
+    pub kubeadm: Option<String>,
+    /// Further arguments of `kubeadm join`, such as `--ignore-preflight-errors=DirAvailable--var-lib-etcd`.
+    #[serde(default)]
+    pub args: Vec<String>,
 }
 
 /// How long machines take to arrive. For different delays, put several joins into a `group`.
@@ -106,8 +113,11 @@ impl RunStep for Join {
         } else {
             ""
         };
+        let changes = self.describe_changes();
 
-        format!("kubeadm join of {nodes}, {order}{in_flight}{provision}{jitter}{seed}{calls}")
+        format!(
+            "kubeadm join of {nodes}, {order}{in_flight}{provision}{jitter}{seed}{calls}{changes}"
+        )
     }
 
     /// How long the step takes at least. With the key `provision`, it simulates machines that need time to arrive, and that time is
@@ -149,6 +159,7 @@ impl RunStep for Join {
     /// Reports nodes that cannot join, and keys that only have a meaning for parallel joins.
     fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
         self.check_nodes(&path.key("nodes"), cluster, findings);
+        self.check_changes(path, findings);
 
         if self.order != Order::Parallel {
             for (key, is_set) in [
@@ -201,6 +212,33 @@ impl Provision {
 impl Join {
     fn selector(&self) -> Selector {
         self.nodes.clone().unwrap_or_else(Selector::all)
+    }
+
+    fn describe_changes(&self) -> String {
+        let mut text = String::new();
+        if self.kubeadm.is_some() {
+            text += ", with its own configuration";
+        }
+        if !self.args.is_empty() {
+            text += ", with ";
+            text += &shell::abbreviated_command_line(&self.args);
+        }
+        text
+    }
+
+    fn check_changes(&self, path: &KeyPath, findings: &mut Findings<'_>) {
+        let patches = KubeadmOverrides::from_documents(self.kubeadm.as_deref());
+        if let Err(error) = patches.and_then(|patches| patches.check_kinds(&[JOIN_CONFIGURATION])) {
+            findings.report(&path.key("kubeadm"), error.to_string());
+        }
+
+        if self.order == Order::Staged && !self.args.is_empty() {
+            findings.report_with_help(
+                &path.key("args"),
+                "`order: staged` runs kubeadm three times, with different arguments",
+                "use another order, or put the setting into `kubeadm`",
+            );
+        }
     }
 
     /// Decides where the delay of `provision` is waited for: once before all joins, or before each node's join.
@@ -281,7 +319,10 @@ impl Join {
     ) -> Result<()> {
         let kubeadm = KubeadmContext::new(context, cluster, stop)?;
         let joiner = Joiner::prepare(cluster.clone(), kubeadm, context.topology.discovery).await?;
-        let joiner = Arc::new(joiner);
+        let joiner = Arc::new(joiner.with_changes(JoinChanges {
+            documents: self.kubeadm.clone(),
+            args: self.args.clone(),
+        }));
 
         let began = Stamp::now();
         let delays = self.provisioning_delays();

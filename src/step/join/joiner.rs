@@ -25,6 +25,16 @@ pub(in crate::step) struct Joiner {
     cluster: Arc<Cluster>,
     kubeadm: KubeadmContext,
     discovery: Discovery,
+    changes: JoinChanges,
+}
+
+/// What one step changes about `kubeadm join`.
+#[derive(Clone, Debug, Default)]
+pub(super) struct JoinChanges {
+    /// Changes to the `JoinConfiguration`.
+    pub(super) documents: Option<String>,
+    /// Further arguments.
+    pub(super) args: Vec<String>,
 }
 
 impl Joiner {
@@ -49,7 +59,8 @@ impl Joiner {
             .unwrap_or(cluster.first_node());
         // A caller may ask for the configuration of a join before the cluster has a CA.
         let may_be_missing = overrides.allow_no_ca;
-        let ca = read_file(source, path::CLUSTER_CA, may_be_missing).await?;
+        let ca_path = source.layout().await?.locate(path::CLUSTER_CA);
+        let ca = read_file(source, &ca_path, may_be_missing).await?;
         let admin_conf = if mode.needs_admin_kubeconfig() {
             read_file(source, path::ADMIN_CONF, may_be_missing).await?
         } else {
@@ -68,7 +79,12 @@ impl Joiner {
             cluster,
             kubeadm,
             discovery,
+            changes: JoinChanges::default(),
         })
+    }
+
+    pub(super) fn with_changes(self, changes: JoinChanges) -> Self {
+        Self { changes, ..self }
     }
 
     /// Cancelled when ordinary work should stop.
@@ -89,6 +105,7 @@ impl Joiner {
     pub(super) async fn join(&self, node: &Node) -> Result<()> {
         let began = Stamp::now();
         let config = self.prepare_node(node).await?;
+        self.announce_node(node).await?;
 
         let settings = &self.kubeadm.settings;
         let is_control_plane = node.role == Role::ControlPlane;
@@ -108,6 +125,11 @@ impl Joiner {
         self.with_kubelet_restart(node, run_commands).await?;
 
         self.finish_join(node, began).await
+    }
+
+    /// Tells the load balancer of a node that is about to join, if it is of the kind that knows nodes in advance.
+    pub(super) async fn announce_node(&self, node: &Node) -> Result<()> {
+        Ok(self.cluster.add_backend_in_advance(node).await?)
     }
 
     /// Awaits the kubeadm `commands` of a node's join. In a fast cluster, a control plane's kubelet is restarted once meanwhile.
@@ -143,9 +165,12 @@ impl Joiner {
         config: &str,
         args: &[&str],
     ) -> Result<()> {
+        let mut all_args = args.to_vec();
+        all_args.extend(self.changes.args.iter().map(String::as_str));
+
         self.kubeadm
             .runner
-            .run_with_config(node, command, config, args)
+            .run_with_config(node, command, config, &all_args)
             .await?;
         Ok(())
     }
@@ -153,11 +178,13 @@ impl Joiner {
     /// Writes the files that the node needs to find the cluster; returns kubeadm's configuration.
     pub(in crate::step) async fn prepare_node(&self, node: &Node) -> Result<String> {
         let is_control_plane = node.role == Role::ControlPlane;
+        let mut configured = config::ConfiguredNode::new(&self.cluster, node);
+        configured.patches.extend(self.changes.documents.clone());
+
         let config = config::join_document(
             &self.kubeadm.settings,
             self.kubeadm.version_rules(node),
-            &node.name,
-            node.address,
+            &configured,
             is_control_plane,
             &self.discovery.document,
         )

@@ -4,8 +4,10 @@ mod join_step;
 mod joiner;
 mod kubelet_restart;
 mod parallel;
+mod secrets;
 mod serial;
 mod staged;
 
 pub use join_step::{Join, Order};
 pub(super) use joiner::Joiner;
+pub(super) use secrets::renew_secrets_if_unknown;

@@ -51,6 +51,7 @@ async fn join_control_plane(
 ) -> Result<()> {
     let began = Stamp::now();
     let config = joiner.prepare_node(node).await?;
+    joiner.announce_node(node).await?;
 
     let run_stages = async {
         let before_etcd = ["--skip-phases", SKIPPED_BEFORE_ETCD];

@@ -9,7 +9,7 @@ use serde::Deserialize;
 use super::request::{ChangeRequest, list_members, voter_to_ask_about};
 use crate::agent::MemberChange;
 use crate::cluster::node::Node;
-use crate::cluster::{peer_url, select_one_node};
+use crate::cluster::select_one_node;
 use crate::event::{Member, MemberId};
 use crate::step::{CaseContext, Result, StepError, with_prefix};
 use crate::sys::clock::{Stamp, human_duration};
@@ -155,7 +155,7 @@ impl ChangeMember {
         let members = list_members(&via)
             .await
             .map_err(|error| StepError::failed(&description, error))?;
-        let member = find_by_name_or_peer_url(&members, &node)
+        let member = Member::find_for_node(&members, &node.name, node.address)
             .ok_or_else(|| StepError::failed(&description, "it is not in the member list"))?;
 
         let began = Stamp::now();
@@ -177,12 +177,4 @@ impl ChangeMember {
         ));
         Ok(node)
     }
-}
-
-/// Finds the node's member. One that has not started has no name yet, and is recognized by its peer URL.
-fn find_by_name_or_peer_url<'a>(members: &'a [Member], node: &Node) -> Option<&'a Member> {
-    let url = peer_url(node.address);
-    members
-        .iter()
-        .find(|member| member.name == node.name || member.peer_urls.contains(&url))
 }

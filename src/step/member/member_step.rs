@@ -16,7 +16,7 @@ use crate::step::{
     CaseContext, ImageNeed, PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext,
 };
 
-/// Changes the members of a cluster with only etcd, without Kubernetes.
+/// Changes etcd's members, as `etcdctl member` does. `start` and `stop` are for a cluster with only etcd.
 ///
 /// ```yaml
 /// version: 2
@@ -78,7 +78,11 @@ impl Member {
 
 impl RunStep for Member {
     fn prerequisite(&self) -> Prerequisite {
-        Prerequisite::EtcdOnly
+        match self.change {
+            // With Kubernetes, the kubelet starts and stops etcd.
+            Change::Start(_) | Change::Stop(_) => Prerequisite::EtcdOnly,
+            _ => Prerequisite::InitializedCluster,
+        }
     }
 
     fn image_needs(&self, _: &Topology) -> Vec<ImageNeed<'_>> {

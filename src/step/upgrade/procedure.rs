@@ -33,8 +33,8 @@ const LINK_PROGRAMS: &str = r#"set -eu
 dir=$1; shift
 for name in "$@"; do [ -x "$dir/$name" ] || { echo "$dir/$name is not there"; exit 1; }; ln -sf "$dir/$name" "/usr/bin/$name"; done"#;
 const RESTART_KUBELET: &str = "systemctl daemon-reload && systemctl restart kubelet";
-/// With the kubelet's credentials, which kubeadm uses on the other nodes.
-const CAN_READ_CONFIG_MAPS: &str = r#"for map in kubelet-config kube-proxy; do
+/// With the kubelet's credentials, which kubeadm uses on the other nodes. The arguments are the names of the `ConfigMap`s.
+const CAN_READ_CONFIG_MAPS: &str = r#"for map in "$@"; do
 kubectl --kubeconfig /etc/kubernetes/kubelet.conf auth can-i get "configmaps/$map" -n kube-system; done 2>&1"#;
 const DRAIN: &str = r#"kubectl --kubeconfig "$1" drain "$2" --ignore-daemonsets --delete-emptydir-data --timeout 2m 2>&1"#;
 const UNCORDON: &str = r#"kubectl --kubeconfig "$1" uncordon "$2" 2>&1"#;
@@ -151,8 +151,10 @@ impl UpgradeProcedure<'_> {
         } else {
             // `kubeadm upgrade node` reads its configuration from the cluster, and fails if the permission is not in effect yet.
             let condition = format!("{} may read kubeadm's configuration", node.name);
-            self.wait_for_effect(&condition, || check_can_read_config(node))
-                .await?;
+            self.wait_for_effect(&condition, || {
+                check_can_read_config(node, self.context.kubeadm_overrides.has_kube_proxy())
+            })
+            .await?;
             self.run_kubeadm(node, "upgrade node", config.as_deref(), &[])
                 .await?;
         }
@@ -297,15 +299,19 @@ impl UpgradeProcedure<'_> {
     }
 }
 
-/// Checks that the node's kubelet credentials may read the two `ConfigMap`s that `kubeadm upgrade node` needs. The script prints
-/// `yes` for each.
-async fn check_can_read_config(node: &Node) -> Result<(), NotYet> {
+/// Checks that the node's kubelet credentials may read the `ConfigMap`s that `kubeadm upgrade node` needs. The script prints `yes` for
+/// each.
+async fn check_can_read_config(node: &Node, has_kube_proxy: bool) -> Result<(), NotYet> {
+    let mut config_maps = vec!["kubelet-config"];
+    if has_kube_proxy {
+        config_maps.push("kube-proxy");
+    }
     let output = node
-        .run_script(CAN_READ_CONFIG_MAPS, &[], COMMAND_TIMEOUT)
+        .run_script(CAN_READ_CONFIG_MAPS, &config_maps, COMMAND_TIMEOUT)
         .await?;
 
-    let can_read_both = output.lines().filter(|line| *line == "yes").count() == 2;
-    if can_read_both {
+    let can_read_all = output.lines().filter(|line| *line == "yes").count() >= config_maps.len();
+    if can_read_all {
         Ok(())
     } else {
         Err(output.trim().into())

@@ -1,5 +1,6 @@
 //! Prepares a file's tree for reading: resolves imports and vars, evaluates templates, and creates the cases of the matrix.
 
+mod cluster_values;
 mod comparison;
 mod import;
 mod labels;
@@ -12,10 +13,11 @@ mod template_values;
 mod unknown_name;
 mod vars;
 
+pub(crate) use cluster_values::uses_cluster_values;
 pub(crate) use import::{FlattenedFile, resolve_imports};
 pub(crate) use labels::ReleaseLabels;
 pub(crate) use matrix::{CaseFilter, Combination, combine_axes, read_axes};
 pub(crate) use render_tree::{ARTIFACTS_PLACEHOLDER, render_case};
 pub(crate) use template::render_template;
-pub(crate) use template_values::{TemplateValues, UnknownNames};
+pub(crate) use template_values::{ClusterValues, TemplateValues, UnknownNames};
 pub(crate) use vars::{RawText, ResolveOptions, resolve_values};

@@ -2,11 +2,13 @@
 //!
 //! Names are checked before a template is evaluated, since the engine writes `<no value>` for unknown ones.
 
+use std::borrow::Cow;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use gtmpl_ng::{Context, FuncError, Function, Limits, Template, Value};
 
+use super::cluster_values::insert_cluster_values;
 use super::comparison::add_comparisons;
 use super::references::{
     Action, Namespace, QuoteTracker, Reference, contains_template, find_indexed_names,
@@ -67,6 +69,17 @@ fn evaluate(source: TemplateSource<'_>, values: &TemplateValues) -> Result<Strin
     if is_too_deep(source.text) {
         return Err(vec![TEMPLATE_DEPTH_LIMIT.exceeded_at(source.position)]);
     }
+
+    let text = match &values.cluster {
+        Some(cluster) => {
+            Cow::Owned(insert_cluster_values(source, cluster).map_err(|problem| vec![problem])?)
+        }
+        None => Cow::Borrowed(source.text),
+    };
+    let source = TemplateSource {
+        text: &text,
+        ..source
+    };
 
     let output = match substitute_names(source.text, values) {
         Some(output) => output,
@@ -479,6 +492,7 @@ mod tests {
                 .expect("JSON");
         assert!(rows.len() > 100);
         let values = TemplateValues {
+            cluster: None,
             vars: string_map(&[
                 ("a", "1"),
                 ("b", "two"),

@@ -5,10 +5,15 @@ use std::collections::BTreeMap;
 use super::ReleaseLabels;
 use super::references::Namespace;
 
+/// By what follows `.cluster.`, such as `cp2.address`.
+pub(crate) type ClusterValues = BTreeMap<String, String>;
+
 #[derive(Clone, Debug, Default)]
 pub(crate) struct TemplateValues {
     pub(crate) vars: BTreeMap<String, String>,
     pub(crate) env: BTreeMap<String, String>,
+    /// `None` until the cluster is planned, and if no template uses it.
+    pub(crate) cluster: Option<ClusterValues>,
     /// Looks up versions for `resolve`.
     pub(crate) labels: ReleaseLabels,
     pub(crate) unknown_names: UnknownNames,

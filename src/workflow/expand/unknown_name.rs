@@ -78,7 +78,7 @@ impl TemplateSource<'_> {
     ///
     /// The reference only knows its offset in the template's text after YAML has removed quotes, escapes and indentation. So the name
     /// is searched for in the file: its nth occurrence in that text is taken to be the nth after the template's start.
-    fn locate(self, reference: &Reference) -> Position {
+    pub(super) fn locate(self, reference: &Reference) -> Position {
         let file_text = self.sources.text(self.position.file);
         let Some(rest_of_file) = file_text.get(self.position.start..) else {
             return self.position;
@@ -106,6 +106,8 @@ impl TemplateSource<'_> {
 fn advise_on_missing_namespace(name: &str, values: &TemplateValues) -> String {
     if values.vars.contains_key(name) {
         format!("write `.vars.{name}`")
+    } else if name == "cluster" {
+        "`vars`, `env` and `matrix` cannot use it: the cluster depends on them".into()
     } else {
         "use `.vars.NAME` or `.env.NAME`; put braces that are meant for another program \
          into backquotes: {{ `{{ .items }}` }}"

@@ -59,6 +59,7 @@ pub(crate) fn resolve_values(
     let initial_values = TemplateValues {
         vars: BTreeMap::new(),
         env: inherited_env,
+        cluster: None,
         labels: options.labels,
         unknown_names: options.unknown_names,
     };

@@ -129,6 +129,11 @@ impl<'de> de::Deserializer<'de> for NodeDeserializer<'_> {
         self.locate(visitor.visit_u8(number))
     }
 
+    fn deserialize_u16<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, DecodeError> {
+        let number = self.read_number("a whole number up to 65535")?;
+        self.locate(visitor.visit_u16(number))
+    }
+
     fn deserialize_u32<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, DecodeError> {
         let number = self.read_number("a whole number, 0 or more")?;
         self.locate(visitor.visit_u32(number))
@@ -201,7 +206,7 @@ impl<'de> de::Deserializer<'de> for NodeDeserializer<'_> {
 
     // usize is read as u64; no type of a workflow needs the others
     forward_to_deserialize_any! {
-        i8 i16 i32 i64 i128 u16 u128 f32 f64 char str string bytes byte_buf unit unit_struct seq
+        i8 i16 i32 i64 i128 u128 f32 f64 char str string bytes byte_buf unit unit_struct seq
         tuple tuple_struct identifier
     }
 }

@@ -77,24 +77,17 @@ impl Problems {
 
     /// One error in the style of rustc: the message, the source line with a caret, advice, and the other places that have the same error.
     fn render(&self, problem: &DistinctProblem<'_>) -> String {
-        let mut group =
-            Group::with_title(Level::ERROR.primary_title(problem.first.message.as_str()));
-
-        if let Some(position) = problem.first.position {
-            let snippet = Snippet::source(self.sources.text(position.file))
-                .path(self.sources.name(position.file))
-                .annotation(AnnotationKind::Primary.span(position.start..position.end));
-            group = group.element(snippet);
-        }
-        if let Some(help) = &problem.first.help {
-            group = group.element(Level::HELP.message(help.as_str()));
-        }
+        let mut group = annotate(Level::ERROR, problem.first, &self.sources);
         if !problem.repetitions.is_empty() {
             let note = self.describe_repetitions(&problem.repetitions);
             group = group.element(Level::NOTE.message(note));
         }
 
-        Renderer::plain().render(&[group])
+        let text = Renderer::plain().render(&[group]);
+        match &problem.first.errors_in_named_file {
+            Some(errors) => format!("{text}\n\n{errors}"),
+            None => text,
+        }
     }
 
     /// `also at w.yaml:3:9, w.yaml:5:1`, shortened if there are too many.
@@ -111,6 +104,26 @@ impl Problems {
             hidden => format!("also at {list} and {hidden} more"),
         }
     }
+}
+
+/// A warning with its line and a caret, but without the word `warning`, which its reader adds.
+pub(crate) fn render_warning(warning: &Problem, sources: &Sources) -> String {
+    Renderer::plain().render(&[annotate(Level::WARNING.no_name(), warning, sources)])
+}
+
+/// The message, the source line with a caret, and the advice.
+fn annotate<'a>(level: Level<'a>, problem: &'a Problem, sources: &'a Sources) -> Group<'a> {
+    let mut group = Group::with_title(level.primary_title(problem.message.as_str()));
+    if let Some(position) = problem.position {
+        let snippet = Snippet::source(sources.text(position.file))
+            .path(sources.name(position.file))
+            .annotation(AnnotationKind::Primary.span(position.start..position.end));
+        group = group.element(snippet);
+    }
+    if let Some(help) = &problem.help {
+        group = group.element(Level::HELP.message(help.as_str()));
+    }
+    group
 }
 
 impl From<Problem> for Problems {

@@ -1,5 +1,7 @@
 //! Collects errors, each with its position in the file.
 
+use std::fmt::Display;
+
 use super::{KeyPath, Problem, YamlNode};
 
 /// Collects the errors that checks find in a file.
@@ -28,6 +30,14 @@ impl<'a> Findings<'a> {
     ) {
         self.problems
             .push(Problem::at(self.root.position_of(path), message).with_help(help));
+    }
+
+    /// Reports the errors of another file, which the value at a path names.
+    pub(crate) fn report_named_file(&mut self, path: &KeyPath, errors: &impl Display) {
+        self.problems.push(Problem {
+            errors_in_named_file: Some(errors.to_string().into()),
+            ..Problem::at(self.root.position_of(path), "this file cannot be used")
+        });
     }
 
     /// Whether the value at a path comes from an imported file.

@@ -4,6 +4,7 @@ mod decode_all;
 mod decode_error;
 mod deserializer;
 mod diagnostics;
+mod embedding;
 mod findings;
 mod parse;
 mod position;
@@ -14,7 +15,7 @@ mod tree;
 mod yaml11;
 
 pub(crate) use decode_all::decode;
-pub(crate) use diagnostics::{Problems, should_stop_checking};
+pub(crate) use diagnostics::{Problems, render_warning, should_stop_checking};
 pub(crate) use findings::Findings;
 pub(crate) use position::Position;
 pub(crate) use problem::{Problem, closest_name};

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::ops::Range;
 
-use granit_parser::{Event, Parser, Span};
+use granit_parser::{Event, Parser, ScanError, Span};
 
 use super::syntax_advice::explain_syntax_error;
 use super::tree::TreeSize;
@@ -143,10 +143,7 @@ pub(super) fn parse_document(
 
     let mut has_first_document_begun = false;
     for parsed in Parser::new_from_str(text) {
-        let (event, span) = parsed.map_err(|error| {
-            let offset = error.marker().byte_offset().unwrap_or(0).min(text.len());
-            explain_syntax_error(&error.info(), Position::at_offset(file, offset), text)
-        })?;
+        let (event, span) = parsed.map_err(|error| syntax_problem(&error, file, text))?;
         let position = builder.position_of(&span);
 
         if let Event::DocumentStart(..) = event {
@@ -160,6 +157,38 @@ pub(super) fn parse_document(
     }
 
     builder.finish()
+}
+
+/// Parses each document of a text that is meant for another program, and leaves out empty ones. Keys stay as they are written, also
+/// repeated ones, and tags are ignored.
+///
+/// # Errors
+/// A syntax error or an exceeded limit.
+pub(super) fn parse_all_documents(
+    file: usize,
+    text: &str,
+    total_size: &mut TreeSize,
+) -> Result<Vec<YamlNode>, Problem> {
+    let first_node_id = 0;
+    let mut builder = TreeBuilder::new(file, text, first_node_id, total_size);
+
+    let mut documents = Vec::new();
+    for parsed in Parser::new_from_str(text) {
+        let (event, span) = parsed.map_err(|error| syntax_problem(&error, file, text))?;
+        if let Event::DocumentEnd = event {
+            documents.extend(builder.root.take());
+        }
+        let position = builder.position_of(&span);
+        builder.add_event(event, position)?;
+    }
+
+    documents.retain(|root| !root.as_scalar().is_some_and(YamlScalar::is_null));
+    Ok(documents)
+}
+
+fn syntax_problem(error: &ScanError, file: usize, text: &str) -> Problem {
+    let offset = error.marker().byte_offset().unwrap_or(0).min(text.len());
+    explain_syntax_error(&error.info(), Position::at_offset(file, offset), text)
 }
 
 struct TreeBuilder<'a> {

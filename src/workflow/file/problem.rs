@@ -1,5 +1,7 @@
 //! An error in a file: what is wrong, where, and how to fix it.
 
+use std::sync::Arc;
+
 use super::Position;
 
 /// Names are only suggested if their Jaro-Winkler similarity, from 0 to 1, is above this.
@@ -10,6 +12,8 @@ pub(crate) struct Problem {
     pub(crate) position: Option<Position>,
     pub(crate) message: String,
     pub(crate) help: Option<String>,
+    /// The errors of the other file that this position names, as they are displayed. A thin pointer keeps each `Result` small.
+    pub(crate) errors_in_named_file: Option<Arc<String>>,
     /// The name of the var, if the error is that a template uses one that does not exist.
     pub(crate) missing_var: Option<String>,
     /// Whether the error is that the file is above a limit.
@@ -29,6 +33,7 @@ impl Problem {
             position: None,
             message: message.into(),
             help: None,
+            errors_in_named_file: None,
             missing_var: None,
             exceeds_limit: false,
         }

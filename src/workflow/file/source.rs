@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use super::parse::{Document, parse_document};
+use super::embedding::Embedding;
+use super::parse::{Document, parse_all_documents, parse_document};
 use super::tree::TreeSize;
 use super::{Dialect, Position, Problem, YamlNode, syntax_advice};
 use crate::sys::input;
@@ -156,6 +157,47 @@ impl Sources {
             self.has_exceeded_total_limit = true;
         }
         result
+    }
+
+    /// Adds the text of another program's file to the sources, and parses each of its documents.
+    ///
+    /// # Errors
+    /// If it is not YAML, or above a size limit.
+    pub(crate) fn parse_documents(
+        &mut self,
+        path: &Path,
+        text: &str,
+    ) -> Result<Vec<YamlNode>, Problem> {
+        let text = input::replace_cr_line_ends(text);
+        let result = parse_all_documents(self.files.len(), &text, &mut self.total_size);
+        self.files.push(SourceFile {
+            path: path.to_owned(),
+            text,
+        });
+        result
+    }
+
+    /// Parses the YAML inside the `text` at `position`, such as the data of a `ConfigMap`. All positions point into the outer file.
+    pub(crate) fn parse_embedded(
+        &mut self,
+        text: &str,
+        position: Position,
+    ) -> Result<Vec<YamlNode>, Problem> {
+        let result = parse_all_documents(position.file, text, &mut self.total_size);
+        let embedding = Embedding::find(text, position, self.text(position.file));
+
+        match result {
+            Ok(mut documents) => {
+                for document in &mut documents {
+                    embedding.translate_tree(document);
+                }
+                Ok(documents)
+            }
+            Err(mut problem) => {
+                problem.position = problem.position.map(|inner| embedding.translate(inner));
+                Err(problem)
+            }
+        }
     }
 
     /// Checks that the file at `path` exists, and that importing it at `position` makes no circle and exceeds no limit. `import_chain` has the

@@ -95,7 +95,7 @@ pub(crate) struct MapEntry {
 
 impl MapEntry {
     /// Where to point for an error in its value: at a scalar itself, otherwise at the key.
-    fn error_position(&self) -> Position {
+    pub(crate) fn error_position(&self) -> Position {
         match self.node.as_scalar() {
             Some(scalar) if !scalar.is_null() => self.node.position,
             _ => self.key_position,

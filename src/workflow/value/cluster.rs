@@ -3,10 +3,12 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{DurationSpec, OrderedMap, Scalar, Selector};
+use super::{
+    DurationSpec, Endpoint, IpFamily, OrderedMap, Ports, Scalar, SecondInterface, Selector,
+};
 
 /// The cluster to create.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct ClusterSpec {
     /// The cluster's name. `--name` overrides it. Default: `joinder`.
@@ -15,15 +17,24 @@ pub struct ClusterSpec {
     /// published by kind. Default: any patch version of joinder's default minor version.
     pub kubernetes: Option<String>,
     /// Settings of etcd.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub etcd: EtcdSpec,
     /// The number of control planes. Default: 1.
     pub control_planes: Option<u8>,
     /// The number of workers.
     #[serde(default)]
     pub workers: u8,
-    /// A load balancer in front of the API servers. Default: only with more than one control plane.
+    /// Short for `endpoint`: `true` is `load-balancer`, and `false` is `first-node`.
     pub load_balancer: Option<bool>,
+    /// Where nodes reach an API server: kubeadm's `controlPlaneEndpoint`. Default: `load-balancer` with more than one control plane,
+    /// else `first-node`.
+    pub endpoint: Option<Endpoint>,
+    /// The ports of the API servers and of the endpoint.
+    pub ports: Option<Ports>,
+    /// The addresses that nodes, pods and Services get. Default: `ipv4`.
+    pub ip_family: Option<IpFamily>,
+    /// Connects each node to a second network, as `eth1`. Default: only `eth0`.
+    pub second_interface: Option<SecondInterface>,
     /// The name of the node image, instead of choosing one by version.
     pub image: Option<String>,
     /// How joining nodes find the cluster.
@@ -32,22 +43,64 @@ pub struct ClusterSpec {
     /// A custom /24 subnet, such as `10.213.7.0/24`. Default: the next free one.
     pub subnet: Option<String>,
     /// kubeadm's own timeouts.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub timeouts: Timeouts,
     /// Changes to kubeadm's configuration, as YAML documents of the kinds `ClusterConfiguration`, `InitConfiguration`, `JoinConfiguration`,
     /// `KubeletConfiguration` and `KubeProxyConfiguration`. Their keys replace joinder's own, lists as a whole (RFC 7386), but
-    /// `extraArgs` by name.
+    /// `extraArgs` by name. Or the path of [a configuration file](config-files.md), relative to the workflow.
     pub kubeadm: Option<String>,
+    /// Settings for some of the nodes. If several entries select a node, the later one wins.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub nodes: Vec<NodeSettings>,
     /// Nodes with another version of kubeadm and kubelet than the cluster.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub versions: Vec<NodeVersion>,
     /// Shortens the waits around kubeadm's joins, as `--fast` does. It leaves RSA keys and the kubelet's own retries untested.
     #[serde(default)]
     pub fast: bool,
 }
 
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}
+
+/// How some nodes differ from the others.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct NodeSettings {
+    /// The nodes, also those that `scale` adds later.
+    pub nodes: Selector,
+    /// The host name, from which kubeadm takes the names of the Node and of its etcd member. Default: the container's name.
+    pub hostname: Option<String>,
+    /// Environment of kubeadm, of the kubelet and containerd, and of `exec`.
+    #[serde(default, skip_serializing_if = "OrderedMap::is_empty")]
+    pub env: OrderedMap<Scalar>,
+    /// Files that exist before the node boots: the text for each absolute path. A path that ends with `/` is an empty folder.
+    #[serde(default, skip_serializing_if = "OrderedMap::is_empty")]
+    pub files: OrderedMap<Scalar>,
+    /// Files or folders of the engine's machine, as `FROM:TO` or `FROM:TO:ro`. If `FROM` begins with `.`, it is relative to the workflow.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub mounts: Vec<String>,
+    /// Changes to their `InitConfiguration` or `JoinConfiguration`, after those of the cluster.
+    pub kubeadm: Option<String>,
+}
+
+impl NodeSettings {
+    /// An entry for these nodes that changes nothing yet.
+    pub(crate) fn for_nodes(nodes: Selector) -> Self {
+        Self {
+            nodes,
+            hostname: None,
+            env: OrderedMap::default(),
+            files: OrderedMap::default(),
+            mounts: Vec::new(),
+            kubeadm: None,
+        }
+    }
+}
+
 /// The version of kubeadm and kubelet on some nodes.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NodeVersion {
     /// The nodes. The first control plane always has the cluster's version.
@@ -57,7 +110,7 @@ pub struct NodeVersion {
 }
 
 /// kubeadm's timeouts, with kubeadm's names.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Timeouts {
     /// How long it retries each call to etcd. Default: 2m.
@@ -71,7 +124,7 @@ pub struct Timeouts {
 }
 
 /// Settings of etcd.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct EtcdSpec {
     /// The version, such as `3.6.16`. It selects the image. Default, also if it is empty: that of the node image, or joinder's default.
@@ -82,10 +135,10 @@ pub struct EtcdSpec {
     /// For etcd without Kubernetes: the number of nodes, some of which may become members later. Default: as many as `members`.
     pub nodes: Option<u8>,
     /// Flags of every member, without the dashes: `snapshot-count: 100`. With Kubernetes, they are set as kubeadm's `extraArgs`.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "OrderedMap::is_empty")]
     pub args: OrderedMap<Scalar>,
     /// For etcd without Kubernetes: environment variables of every member.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "OrderedMap::is_empty")]
     pub env: OrderedMap<Scalar>,
 }
 

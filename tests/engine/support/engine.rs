@@ -475,6 +475,12 @@ impl ContainerEngine for FakeEngine {
         .await
     }
 
+    async fn save_image(&self, name: &str, writer: &mut (dyn std::io::Write + Send)) -> Result<()> {
+        self.call("save image", name, |_, _| Ok(())).await?;
+        writer.write_all(name.as_bytes()).expect("written");
+        Ok(())
+    }
+
     async fn load_image(&self, archive: &Path) -> Result<()> {
         let name = archive.file_stem().unwrap_or_default().to_string_lossy();
         self.call("load image", &name, |state, name| {

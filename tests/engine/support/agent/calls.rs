@@ -100,7 +100,7 @@ impl CallHandler {
             Call::Usage => CallResult::Usage {
                 usage: ResourceUsage::default(),
             },
-            Call::Proxy => self.run_proxy().await,
+            Call::Proxy { .. } => self.run_proxy().await,
             Call::AddFault { fault } => self.add_call_fault(fault),
             Call::RemoveFault { key } => self.remove_call_fault(&key),
             Call::Inspect { options } => CallResult::Inspected {

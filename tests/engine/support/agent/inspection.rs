@@ -1,7 +1,7 @@
 //! Fake inspections: each is a copy of the first control plane of a real run, with its own name and address.
 
 use std::collections::BTreeSet;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::IpAddr;
 use std::sync::LazyLock;
 
 use joinder::agent::InspectOptions;
@@ -52,7 +52,7 @@ pub(super) fn inspect(options: &InspectOptions) -> Box<Inspection> {
     inspection
 }
 
-fn successful_probes(address: Ipv4Addr) -> ProbeResults {
+fn successful_probes(address: IpAddr) -> ProbeResults {
     let advertised = [AdvertisedUrl {
         service: Service::Etcd,
         url: format!("https://{address}:2379"),

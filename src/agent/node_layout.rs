@@ -1,0 +1,226 @@
+//! Where kubeadm has put things on a control plane: certificates, etcd's data, and the addresses that the servers listen on.
+//!
+//! A configuration can move each of them, so they are read from the manifests. What no manifest says has kubeadm's default.
+
+use std::fs;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+
+use crate::event::inspection::MANIFESTS_DIR;
+use crate::event::parse_address;
+
+pub(crate) const API_SERVER_MANIFEST_NAME: &str = "kube-apiserver.yaml";
+pub(crate) const ETCD_MANIFEST_NAME: &str = "etcd.yaml";
+
+const DEFAULT_PKI_DIR: &str = "/etc/kubernetes/pki";
+const DEFAULT_ETCD_DATA_DIR: &str = "/var/lib/etcd";
+const DEFAULT_API_PORT: u16 = 6443;
+const DEFAULT_METRICS_PORT: u16 = 2381;
+const LOCALHOST: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
+
+/// The manifests of a node's API server and etcd. Each is empty until kubeadm has written it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct NodeLayout {
+    pub(crate) api_server_manifest: String,
+    pub(crate) etcd_manifest: String,
+}
+
+impl NodeLayout {
+    /// For the agent. The host has `Node::layout`.
+    pub(super) fn of_this_node() -> Self {
+        Self {
+            api_server_manifest: read_manifest(API_SERVER_MANIFEST_NAME),
+            etcd_manifest: read_manifest(ETCD_MANIFEST_NAME),
+        }
+    }
+
+    /// kubeadm's `certificatesDir`. Either manifest tells it, because a restore takes them away at different times.
+    pub(crate) fn pki_dir(&self) -> &str {
+        let of_etcd = find_flag(&self.etcd_manifest, "peer-key-file")
+            .and_then(|key| key.strip_suffix("/etcd/peer.key"));
+        let of_api_server = find_flag(&self.api_server_manifest, "kubelet-client-key")
+            .and_then(|key| key.strip_suffix("/apiserver-kubelet-client.key"));
+        of_etcd.or(of_api_server).unwrap_or(DEFAULT_PKI_DIR)
+    }
+
+    /// Where the file is that has `default_path` in kubeadm's default configuration.
+    pub(crate) fn locate(&self, default_path: &str) -> String {
+        match default_path.strip_prefix(DEFAULT_PKI_DIR) {
+            Some(rest) => format!("{}{rest}", self.pki_dir()),
+            None => default_path.to_owned(),
+        }
+    }
+
+    pub(crate) fn etcd_data_dir(&self) -> &str {
+        find_flag(&self.etcd_manifest, "data-dir").unwrap_or(DEFAULT_ETCD_DATA_DIR)
+    }
+
+    pub(crate) fn etcd_member_name(&self) -> Option<&str> {
+        find_flag(&self.etcd_manifest, "name")
+    }
+
+    /// The URL at which other members reach this node's member; `None` without a manifest.
+    pub(crate) fn etcd_peer_url(&self) -> Option<&str> {
+        let urls = find_flag(&self.etcd_manifest, "initial-advertise-peer-urls")?;
+        urls.split(',').next()
+    }
+
+    pub(crate) fn api_port(&self) -> u16 {
+        find_flag(&self.api_server_manifest, "secure-port")
+            .and_then(|port| port.parse().ok())
+            .unwrap_or(DEFAULT_API_PORT)
+    }
+
+    /// Where a client on this node reaches its API server.
+    pub(super) fn api_server_address(&self) -> SocketAddr {
+        let bound = find_flag(&self.api_server_manifest, "bind-address");
+        let address = bound
+            .and_then(|address| self.as_local_address(address.parse().ok()?))
+            .unwrap_or(LOCALHOST);
+        SocketAddr::new(address, self.api_port())
+    }
+
+    /// Where a client on this node reaches its etcd member; `None` without a manifest.
+    pub(crate) fn local_etcd_address(&self) -> Option<SocketAddr> {
+        self.find_etcd_listener("listen-client-urls", "https://")
+    }
+
+    /// Where etcd serves its metrics, also while it serves no clients.
+    pub(super) fn etcd_metrics_address(&self) -> SocketAddr {
+        self.find_etcd_listener("listen-metrics-urls", "http://")
+            .unwrap_or(SocketAddr::new(LOCALHOST, DEFAULT_METRICS_PORT))
+    }
+
+    /// Of the URLs in one of etcd's flags, one with this scheme that leads to this node. Loopback is preferred, because no fault
+    /// disturbs it.
+    fn find_etcd_listener(&self, flag: &str, scheme: &str) -> Option<SocketAddr> {
+        let urls = find_flag(&self.etcd_manifest, flag)?.split(',');
+        urls.filter_map(|url| self.parse_local_listener(url.strip_prefix(scheme)?))
+            .min_by_key(|listener| !listener.ip().is_loopback())
+    }
+
+    fn parse_local_listener(&self, host_and_port: &str) -> Option<SocketAddr> {
+        let (host, port) = host_and_port.trim_end_matches('/').rsplit_once(':')?;
+        let address = match host {
+            "localhost" => LOCALHOST,
+            _ => self.as_local_address(parse_address(host_and_port)?)?,
+        };
+        Some(SocketAddr::new(address, port.parse().ok()?))
+    }
+
+    /// The address at which this node reaches a server that is told to listen on `address`. `None` for the address of another node,
+    /// which a setting for the whole cluster may name: asking there would describe the wrong server.
+    fn as_local_address(&self, address: IpAddr) -> Option<IpAddr> {
+        if address.is_unspecified() {
+            return Some(LOCALHOST);
+        }
+
+        let advertised = find_flag(&self.api_server_manifest, "advertise-address");
+        let is_own = advertised.and_then(|own| own.parse().ok()) == Some(address);
+        (address.is_loopback() || is_own).then_some(address)
+    }
+}
+
+fn read_manifest(name: &str) -> String {
+    fs::read_to_string(format!("{MANIFESTS_DIR}/{name}")).unwrap_or_default()
+}
+
+/// The value of a flag in a manifest; of a repeated flag, the last one. A last line without a newline is ignored, because kubeadm may
+/// still be writing it.
+pub(super) fn find_flag<'a>(manifest: &'a str, name: &str) -> Option<&'a str> {
+    let complete_lines = manifest
+        .split_inclusive('\n')
+        .filter(|line| line.ends_with('\n'));
+
+    complete_lines.rev().find_map(|line| {
+        let argument = line.trim().strip_prefix("- ")?.trim_matches(['\'', '"']);
+        let (flag, value) = argument.strip_prefix("--")?.split_once('=')?;
+        (flag == name).then_some(value)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn manifest(flags: &[&str]) -> String {
+        flags
+            .iter()
+            .fold(String::new(), |text, flag| text + "    - " + flag + "\n")
+    }
+
+    fn layout(api_server: &[&str], etcd: &[&str]) -> NodeLayout {
+        NodeLayout {
+            api_server_manifest: manifest(api_server),
+            etcd_manifest: manifest(etcd),
+        }
+    }
+
+    #[test]
+    fn without_manifests_everything_has_kubeadms_default() {
+        let layout = NodeLayout::default();
+
+        assert_eq!(layout.pki_dir(), "/etc/kubernetes/pki");
+        assert_eq!(layout.etcd_data_dir(), "/var/lib/etcd");
+        assert_eq!(layout.api_server_address().to_string(), "127.0.0.1:6443");
+        assert_eq!(layout.etcd_metrics_address().to_string(), "127.0.0.1:2381");
+        assert_eq!(layout.local_etcd_address(), None);
+    }
+
+    #[test]
+    fn folders_and_ports_are_those_of_the_manifests() {
+        let layout = layout(
+            &[
+                "--kubelet-client-key=/etc/ssl/cluster/apiserver-kubelet-client.key",
+                "--secure-port=8443",
+                "'--bind-address=::'",
+            ],
+            &[
+                "--data-dir=/var/data/etcd",
+                "--listen-metrics-urls=http://127.0.0.1:2381",
+                "--listen-metrics-urls=http://0.0.0.0:2391",
+            ],
+        );
+
+        assert_eq!(
+            layout.locate("/etc/kubernetes/pki/etcd/ca.crt"),
+            "/etc/ssl/cluster/etcd/ca.crt"
+        );
+        assert_eq!(
+            layout.locate("/etc/etcd/pki/ca.crt"),
+            "/etc/etcd/pki/ca.crt"
+        );
+        assert_eq!(layout.etcd_data_dir(), "/var/data/etcd");
+        assert_eq!(layout.api_server_address().to_string(), "127.0.0.1:8443");
+        assert_eq!(layout.etcd_metrics_address().to_string(), "127.0.0.1:2391");
+    }
+
+    #[test]
+    fn certificates_are_found_while_the_api_server_has_no_manifest() {
+        let layout = layout(&[], &["--peer-key-file=/etc/ssl/cluster/etcd/peer.key"]);
+
+        assert_eq!(layout.pki_dir(), "/etc/ssl/cluster");
+    }
+
+    #[test]
+    fn etcd_is_never_asked_at_the_address_of_another_node() {
+        for (urls, expected) in [
+            (
+                "https://10.0.0.2:2379,https://[::1]:2379",
+                Some("[::1]:2379"),
+            ),
+            (
+                "https://10.0.0.1:2379,https://10.0.0.2:12379",
+                Some("10.0.0.2:12379"),
+            ),
+            ("https://10.0.0.1:2379", None),
+        ] {
+            let flag = format!("--listen-client-urls={urls}");
+            let address = layout(&["--advertise-address=10.0.0.2"], &[&flag]).local_etcd_address();
+
+            assert_eq!(
+                address.map(|address| address.to_string()).as_deref(),
+                expected
+            );
+        }
+    }
+}

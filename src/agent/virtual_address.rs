@@ -1,0 +1,248 @@
+//! The endpoint `virtual-address`: one control plane with a ready API server has the cluster's address, as with keepalived.
+//!
+//! This runs on every node. The holder announces itself by broadcast. When the announcements end, the nodes whose API servers are ready
+//! take the address, and all but the one with the lowest number give it up again. A holder is never displaced while it is ready.
+
+use std::cell::Cell;
+use std::io;
+use std::net::{IpAddr, Ipv4Addr};
+use std::time::Duration;
+
+use ipnet::IpNet;
+use tokio::net::UdpSocket;
+use tokio::process::Command;
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
+
+use super::http_client::{ApiClient, Method};
+
+const ANNOUNCEMENT_PORT: u16 = 2130;
+const ANNOUNCEMENT_INTERVAL: Duration = Duration::from_millis(250);
+/// After this time without an announcement, the holder counts as gone.
+const TAKEOVER_DELAY: Duration = Duration::from_secs(2);
+const HEALTH_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// A ready API server counts as not ready after this many failed checks in a row.
+const FAILURE_THRESHOLD: u32 = 3;
+const INTERFACE: &str = "eth0";
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct VirtualAddress {
+    pub(crate) address: IpAddr,
+    /// The node's own IPv4 address, in a /24.
+    pub(crate) node_address: Ipv4Addr,
+}
+
+/// What a node has to do after an announcement, or after some time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Action {
+    Take,
+    Announce,
+    Release,
+    /// The address has moved, so the link address that the kernel remembers for it is wrong.
+    ForgetNeighbour,
+}
+
+/// What one node knows about the holder. Nodes are numbered by the last byte of their addresses.
+struct Election {
+    own_number: u8,
+    holder: Option<u8>,
+    last_announcement: Instant,
+}
+
+impl Election {
+    fn is_holder(&self) -> bool {
+        self.holder == Some(self.own_number)
+    }
+
+    fn on_announcement(&mut self, sender: u8, now: Instant) -> Option<Action> {
+        let was_holder = self.is_holder();
+        // A node also receives its own broadcasts.
+        if sender == self.own_number || (was_holder && sender > self.own_number) {
+            return None;
+        }
+
+        self.last_announcement = now;
+        let previous_holder = self.holder.replace(sender);
+        if was_holder {
+            Some(Action::Release)
+        } else {
+            (previous_holder != Some(sender)).then_some(Action::ForgetNeighbour)
+        }
+    }
+
+    fn on_tick(&mut self, is_ready: bool, now: Instant) -> Option<Action> {
+        let is_holder_gone = now - self.last_announcement > TAKEOVER_DELAY;
+        match (self.is_holder(), is_ready) {
+            (true, true) => Some(Action::Announce),
+            (true, false) => {
+                self.holder = None;
+                self.last_announcement = now;
+                Some(Action::Release)
+            }
+            (false, true) if is_holder_gone => {
+                self.holder = Some(self.own_number);
+                Some(Action::Take)
+            }
+            (false, _) => None,
+        }
+    }
+}
+
+/// Takes part in the election until the process is ended.
+///
+/// # Errors
+/// If it cannot use the network. systemd then starts it again.
+pub(crate) async fn run_virtual_address(virtual_address: VirtualAddress) -> io::Result<()> {
+    let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, ANNOUNCEMENT_PORT)).await?;
+    socket.set_broadcast(true)?;
+    // An earlier process may have had the address.
+    virtual_address.perform(Action::Release, &socket).await?;
+
+    let is_ready = Cell::new(false);
+    tokio::select! {
+        () = follow_api_server(&is_ready) => Ok(()),
+        result = virtual_address.run_election(&socket, &is_ready) => result,
+    }
+}
+
+/// Keeps `is_ready` up to date, forever. On a worker it stays false.
+async fn follow_api_server(is_ready: &Cell<bool>) {
+    let mut failures_in_a_row: u32 = 0;
+    loop {
+        let response = ApiClient::LOCAL_ADMIN.request(Method::Get, "/readyz").await;
+        if response.is_ok_and(|response| response.status == 200) {
+            failures_in_a_row = 0;
+            is_ready.set(true);
+        } else {
+            failures_in_a_row = failures_in_a_row.saturating_add(1);
+            if failures_in_a_row >= FAILURE_THRESHOLD {
+                is_ready.set(false);
+            }
+        }
+        sleep(HEALTH_CHECK_INTERVAL).await;
+    }
+}
+
+impl VirtualAddress {
+    fn own_number(self) -> u8 {
+        self.node_address.octets()[3]
+    }
+
+    async fn run_election(self, socket: &UdpSocket, is_ready: &Cell<bool>) -> io::Result<()> {
+        let mut election = Election {
+            own_number: self.own_number(),
+            holder: None,
+            last_announcement: Instant::now(),
+        };
+        let mut ticks = interval(ANNOUNCEMENT_INTERVAL);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+
+        let mut sender = [0];
+        loop {
+            let action = tokio::select! {
+                // After a pause of this process, waiting announcements show that the holder is not gone.
+                biased;
+                received = socket.recv(&mut sender) => {
+                    received?;
+                    election.on_announcement(sender[0], Instant::now())
+                }
+                _ = ticks.tick() => election.on_tick(is_ready.get(), Instant::now()),
+            };
+            if let Some(action) = action {
+                self.perform(action, socket).await?;
+            }
+        }
+    }
+
+    async fn perform(self, action: Action, socket: &UdpSocket) -> io::Result<()> {
+        let address = self.address.to_string();
+        let host_route = IpNet::from(self.address).to_string();
+        match action {
+            Action::Take => {
+                // Without a preferred lifetime, the node's own connections never come from this address.
+                let mut args = vec!["address", "replace", &host_route, "preferred_lft", "0"];
+                if self.address.is_ipv6() {
+                    args.push("nodad");
+                }
+                run_ip(&args).await
+            }
+            Action::Announce => {
+                let [a, b, c, _] = self.node_address.octets();
+                let broadcast = (Ipv4Addr::new(a, b, c, u8::MAX), ANNOUNCEMENT_PORT);
+                // A fault may drop the packet; the others then see what they would see of a real one.
+                let _ = socket.send_to(&[self.own_number()], broadcast).await;
+                Ok(())
+            }
+            Action::Release => {
+                run_ip(&["address", "flush", "to", &host_route]).await?;
+                run_ip(&["neighbour", "flush", "to", &address]).await
+            }
+            Action::ForgetNeighbour => run_ip(&["neighbour", "flush", "to", &address]).await,
+        }
+    }
+}
+
+/// Runs `ip` for the node's first interface.
+async fn run_ip(args: &[&str]) -> io::Result<()> {
+    let status = Command::new("ip")
+        .args(args)
+        .args(["dev", INTERFACE])
+        .status()
+        .await?;
+    if !status.success() {
+        return Err(io::Error::other(format!("ip {}: {status}", args.join(" "))));
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const LATER: Duration = Duration::from_secs(3);
+
+    fn election_of_node_12(start: Instant) -> Election {
+        Election {
+            own_number: 12,
+            holder: None,
+            last_announcement: start,
+        }
+    }
+
+    #[test]
+    fn only_a_ready_node_takes_over_and_only_after_the_holder_is_silent() {
+        let start = Instant::now();
+        let mut election = election_of_node_12(start);
+
+        assert_eq!(
+            election.on_announcement(13, start),
+            Some(Action::ForgetNeighbour)
+        );
+        assert_eq!(election.on_announcement(13, start), None);
+        assert_eq!(election.on_tick(true, start + TAKEOVER_DELAY), None);
+        assert_eq!(election.on_tick(false, start + LATER), None);
+        assert_eq!(election.on_tick(true, start + LATER), Some(Action::Take));
+        assert_eq!(
+            election.on_tick(true, start + LATER),
+            Some(Action::Announce)
+        );
+        assert_eq!(
+            election.on_tick(false, start + LATER),
+            Some(Action::Release)
+        );
+    }
+
+    #[test]
+    fn of_two_holders_the_one_with_the_lower_number_stays() {
+        let start = Instant::now();
+        let mut election = election_of_node_12(start);
+        election.on_tick(true, start + LATER);
+
+        assert_eq!(election.on_announcement(12, start + LATER), None);
+        assert_eq!(election.on_announcement(13, start + LATER), None);
+        assert_eq!(
+            election.on_announcement(11, start + LATER),
+            Some(Action::Release)
+        );
+        assert_eq!(election.on_tick(true, start + LATER), None);
+    }
+}

@@ -1,0 +1,61 @@
+//! `joinder agent`: joinder inside a container. Only joinder itself calls this.
+
+use std::net::{IpAddr, Ipv4Addr};
+
+use anyhow::Context;
+use clap::Args;
+
+use super::{CommandResult, Exit};
+use crate::agent::{self, HealthCheck, VirtualAddress};
+use crate::sys::wait::set_patience_factor;
+
+#[derive(Debug, Args)]
+pub(super) struct AgentArgs {
+    /// Run as PID 1 in a container without systemd
+    #[arg(long)]
+    idle: bool,
+    /// Like `--idle`, and forward connections on this port to the API servers
+    #[arg(long, value_name = "PORT")]
+    balance: Option<u16>,
+    /// Only check that the API servers accept connections
+    #[arg(long, requires = "balance")]
+    tcp_checks: bool,
+    /// Hold this address whenever it is this node's turn
+    #[arg(long, value_name = "ADDRESS", requires = "node_address")]
+    virtual_address: Option<IpAddr>,
+    /// The node's own address
+    #[arg(long, value_name = "ADDRESS", requires = "virtual_address")]
+    node_address: Option<Ipv4Addr>,
+    /// Multiply time limits, as the host does
+    #[arg(long)]
+    patience: Option<u32>,
+}
+
+/// Runs what the flags ask for; without any, the agent that serves requests on standard input.
+pub(super) async fn run_agent(args: &AgentArgs) -> CommandResult {
+    set_patience_factor(args.patience);
+
+    let result = if let Some(port) = args.balance {
+        let check = if args.tcp_checks {
+            HealthCheck::Tcp
+        } else {
+            HealthCheck::Readyz
+        };
+        agent::run_load_balancer(port, check).await
+    } else if let Some((address, node_address)) = args.virtual_address.zip(args.node_address) {
+        agent::run_virtual_address(VirtualAddress {
+            address,
+            node_address,
+        })
+        .await
+    } else if args.idle {
+        agent::run_init_process().await
+    } else {
+        agent::serve().await
+    };
+
+    result
+        .context("the agent failed")
+        .map_err(|error| Exit::Unexpected.because(error))?;
+    Ok(Exit::Passed)
+}

@@ -1,0 +1,198 @@
+//! What `create cluster` and `scale` share. Each runs like the only case of a workflow, and so has the same events and artifacts.
+
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::anyhow;
+use clap::ValueEnum;
+
+use super::frontend::CliFrontend;
+use super::{Exit, Failure, Signals};
+use crate::cluster::{ClusterImages, Topology};
+use crate::config_file::VersionSource;
+use crate::engine::label::Lifetime;
+use crate::expect::{Expectations, NodesReady};
+use crate::invariant::Invariants;
+use crate::plan::{
+    ClusterError, ClusterInputs, ClusterPlan, Plan, PlanOptions, Step, Task, plan_cluster,
+    set_pod_subnets,
+};
+use crate::report::{ArtifactsWriter, Reporter};
+use crate::runner::{
+    CaseResult, CaseStart, ConnectedEngine, ContextBuilder, LoadError, NodeOptions, Recording,
+    RunFolder, ScheduledCase,
+};
+use crate::state::Bus;
+use crate::step::Order;
+use crate::sys::clock::Stamp;
+use crate::workflow::{Bounds, ClusterSpec, DurationSpec, Load};
+
+const STEP_TIMEOUT: Duration = Duration::from_mins(15);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(super) enum JoinOrder {
+    /// One after the other
+    Serial,
+    /// All in parallel
+    Parallel,
+}
+
+impl From<JoinOrder> for Order {
+    fn from(order: JoinOrder) -> Self {
+        match order {
+            JoinOrder::Serial => Self::Serial,
+            JoinOrder::Parallel => Self::Parallel,
+        }
+    }
+}
+
+/// Plans a cluster from flags, which `spec` has as a workflow would. The plan has no tasks yet.
+pub(super) fn plan_kept_cluster(spec: ClusterSpec, options: &PlanOptions) -> Result<Plan, Failure> {
+    let inputs = ClusterInputs {
+        options,
+        folder: Path::new(""),
+        version_source: VersionSource::PreferWorkflow,
+        needs_addresses: false,
+    };
+    let ClusterPlan {
+        mut topology,
+        config,
+    } = plan_cluster(spec, &inputs).map_err(|error| match error {
+        ClusterError::ConfigFile(problems) => LoadError::from(problems).into(),
+        ClusterError::Topology(problems) => {
+            let lines: Vec<String> = problems
+                .iter()
+                .map(|problem| format!("error: {problem}"))
+                .collect();
+            Failure {
+                exit: Exit::BadCommandLine,
+                message: lines.join("\n"),
+            }
+        }
+    })?;
+    set_pod_subnets(&mut topology).map_err(|error| Exit::BadCommandLine.because(anyhow!(error)))?;
+
+    Ok(Plan {
+        line_warnings: config
+            .iter()
+            .flat_map(|report| report.warnings.clone())
+            .collect(),
+        changes_by_flags: options.cluster.describe(),
+        config,
+        ..plan_without_tasks(topology)
+    })
+}
+
+pub(super) fn plan_without_tasks(topology: Topology) -> Plan {
+    Plan {
+        // joinder's clients write nothing: a cluster for manual work should contain only what its user puts there.
+        load: Load {
+            off: true,
+            ..Load::default()
+        },
+        // These commands change a cluster, and do not test it.
+        invariants: Invariants::none(),
+        file: format!("cluster {}", topology.name),
+        cluster: topology.spec.clone(),
+        topology,
+        ..Plan::default()
+    }
+}
+
+/// Gives the tasks their indexes and time limits.
+pub(super) fn number_tasks(mut tasks: Vec<Task>) -> Vec<Task> {
+    for (task, index) in tasks.iter_mut().zip(1..) {
+        task.index = index;
+        task.timeout = DurationSpec(STEP_TIMEOUT);
+    }
+    tasks
+}
+
+/// A task without a step, which only waits until all nodes are Ready.
+pub(super) fn ready_task(node_count: usize) -> Task {
+    let all_ready = NodesReady {
+        ready: Bounds::exactly(node_count),
+        within: None,
+        when: None,
+    };
+    Task {
+        expect: Expectations {
+            nodes: Some(all_ready),
+            ..Expectations::default()
+        },
+        ..Task::new("ready", Step::Expect)
+    }
+}
+
+/// The run of one plan on a cluster that outlives this process.
+pub(super) struct KeptClusterRun<'a> {
+    pub(super) signals: &'a Signals,
+    pub(super) engine: ConnectedEngine,
+    pub(super) events: Bus,
+    pub(super) case: ScheduledCase,
+    pub(super) run_id: String,
+    pub(super) node_options: NodeOptions,
+    pub(super) verbose: bool,
+}
+
+impl KeptClusterRun<'_> {
+    /// The builder of the context in which the tasks run.
+    pub(super) fn context_builder(&self) -> ContextBuilder<'_> {
+        ContextBuilder {
+            run_id: &self.run_id,
+            nodes: &self.node_options,
+            lifetime: Lifetime::UntilDeleted,
+            engine: &self.engine,
+            events: &self.events,
+            stop: &self.signals.stop,
+            frontend: &CliFrontend,
+        }
+    }
+
+    /// Starts to show the events and to write them into `folder`, and publishes the start of the run and of its only case.
+    pub(super) fn start_recording(
+        &self,
+        folder: Option<&RunFolder>,
+        images: &ClusterImages,
+    ) -> anyhow::Result<Recording> {
+        let reporter = Reporter::new(folder.map(create_artifacts).transpose()?, self.verbose);
+        let recording = Recording::start(
+            reporter,
+            &self.events,
+            &self.run_id,
+            Some(&self.engine.info),
+        );
+
+        // There is no workflow file, and so there are no variables and no command that runs it again.
+        let case_start = CaseStart {
+            case: &self.case,
+            vars: &[],
+            images,
+            nodes: &self.node_options,
+            repeat_command: String::new(),
+        };
+        self.events.publish(case_start.into_event());
+        Ok(recording)
+    }
+
+    /// Ends the recording of a case that began at `started`, and returns the exit code.
+    pub(super) async fn finish(
+        &self,
+        recording: Recording,
+        result: &CaseResult,
+        started: Stamp,
+    ) -> Exit {
+        let exit = self.signals.apply_to_exit(Exit::of_case(result, None));
+        recording
+            .finish(exit.code(), Stamp::now().since(started))
+            .await;
+        exit
+    }
+}
+
+fn create_artifacts(folder: &RunFolder) -> anyhow::Result<ArtifactsWriter> {
+    folder.create_root()?;
+    let artifacts = ArtifactsWriter::create(folder.path())?;
+    folder.update_latest_link();
+    Ok(artifacts)
+}

@@ -1,0 +1,137 @@
+//! `joinder load`: copies images into the nodes of a cluster, whose pods can then use them without a registry.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, anyhow, bail};
+use clap::Args;
+use futures_util::future::try_join_all;
+
+use super::args::NameArgs;
+use super::connect::attach_cluster;
+use super::select_nodes::select_nodes;
+use super::{CommandResult, EnvironmentError, Exit, Signals, stderr};
+use crate::cluster::node::Node;
+use crate::engine::ContainerEngine;
+use crate::sys::random;
+
+/// `kind load` has one of them before its images.
+const KIND_SUBCOMMANDS: [&str; 2] = ["docker-image", "image-archive"];
+const IMPORT_TIMEOUT: Duration = Duration::from_mins(10);
+const ARCHIVE_NAME_LENGTH: usize = 8;
+/// containerd 2 needs `--local` to unpack with the node's snapshotter, and containerd 1.6 does not know that flag.
+const IMPORT_SCRIPT: &str = r#"trap 'rm -f "$1"' EXIT
+ctr -n k8s.io images import --local "$1" >/dev/null 2>&1 || CONTAINERD_SUPPRESS_DEPRECATION_WARNINGS=1 ctr -n k8s.io images import "$1" 2>&1"#;
+
+#[derive(Debug, Args)]
+#[command(
+    after_help = "A pod only uses a loaded image if its imagePullPolicy is not Always, which is the default for the tag `latest`.\n\nExamples:\n  joinder load my-operator:dev\n  joinder load --name b --nodes workers my-app:1.2 images.tar"
+)]
+pub(super) struct LoadArgs {
+    #[command(flatten)]
+    cluster: NameArgs,
+    /// The nodes that get the images, as in `joinder exec`
+    #[arg(long, default_value = "all")]
+    nodes: String,
+    /// Images in the container engine, or files that `docker save` has written
+    #[arg(required = true, value_name = "IMAGE|FILE")]
+    images: Vec<String>,
+}
+
+impl LoadArgs {
+    fn images(&self) -> &[String] {
+        match &self.images[..] {
+            [first, rest @ ..]
+                if !rest.is_empty() && KIND_SUBCOMMANDS.contains(&first.as_str()) =>
+            {
+                rest
+            }
+            all => all,
+        }
+    }
+}
+
+pub(super) async fn load_images(args: &LoadArgs) -> CommandResult {
+    let signals = Signals::listen();
+    let runtime = signals.connect_runtime().await?;
+
+    let result = tokio::select! {
+        result = load_each(args, &runtime) => result,
+        () = signals.stop.soft.cancelled() => Err(anyhow!("stopped; some nodes may lack an image")),
+    };
+    signals.apply_to_result(result)?;
+    Ok(Exit::Passed)
+}
+
+async fn load_each(args: &LoadArgs, runtime: &Arc<dyn ContainerEngine>) -> anyhow::Result<()> {
+    let nodes = find_nodes(args, runtime).await?;
+    for image in args.images() {
+        check_exists(image, runtime.as_ref()).await?;
+    }
+
+    let names: Vec<&str> = nodes.iter().map(|node| node.name.as_str()).collect();
+    for image in args.images() {
+        if Path::new(image).is_file() {
+            import_into_each(&nodes, Path::new(image), image).await?;
+        } else {
+            let mut archive =
+                tempfile::NamedTempFile::new().context("cannot create a temporary file")?;
+            runtime.save_image(image, archive.as_file_mut()).await?;
+            import_into_each(&nodes, archive.path(), image).await?;
+        }
+        stderr::print(&format!("loaded {image} into {}", names.join(", ")));
+    }
+    Ok(())
+}
+
+async fn check_exists(image: &str, runtime: &dyn ContainerEngine) -> anyhow::Result<()> {
+    let path = Path::new(image);
+    if path.is_file() {
+        return Ok(());
+    }
+
+    let problem = if path.is_dir() {
+        "is a folder; name an image, or a file of `docker save`"
+    } else if runtime.inspect_image(image).await?.is_none() {
+        "is neither a file nor an image in the container engine; `docker images` lists those, with their tags"
+    } else {
+        return Ok(());
+    };
+    bail!(EnvironmentError(format!("{image} {problem}")))
+}
+
+async fn find_nodes(
+    args: &LoadArgs,
+    runtime: &Arc<dyn ContainerEngine>,
+) -> anyhow::Result<Vec<Arc<Node>>> {
+    let cluster = attach_cluster(runtime, &args.cluster.name).await?;
+    if cluster.is_etcd_only() {
+        bail!(EnvironmentError(format!(
+            "cluster {:?} is etcd alone, and runs no images",
+            cluster.name
+        )));
+    }
+
+    let nodes = select_nodes(&cluster, &args.nodes).await?;
+    if let Some(absent) = nodes.absent.first() {
+        bail!(EnvironmentError(format!(
+            "{absent}; start it, or leave it out with --nodes"
+        )));
+    }
+    Ok(nodes.running)
+}
+
+/// `image` is the user's name for the archive.
+async fn import_into_each(nodes: &[Arc<Node>], archive: &Path, image: &str) -> anyhow::Result<()> {
+    let in_node = &format!("/var/tmp/image-{}.tar", random::word(ARCHIVE_NAME_LENGTH)?);
+    let imports = nodes.iter().map(|node| async move {
+        let failure = || format!("cannot load {image} into {}", node.name);
+        node.copy_in(archive, in_node).await.with_context(failure)?;
+        node.run_script(IMPORT_SCRIPT, &[in_node], IMPORT_TIMEOUT)
+            .await
+            .with_context(failure)
+    });
+    try_join_all(imports).await?;
+    Ok(())
+}

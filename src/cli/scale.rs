@@ -1,0 +1,184 @@
+//! `joinder scale`: adds nodes to a cluster that is kept, or removes some.
+
+use std::path::PathBuf;
+
+use anyhow::anyhow;
+use clap::{ArgGroup, Args};
+
+use super::arg_parsers::parse_patience;
+use super::args::NameArgs;
+use super::connect::attach_cluster;
+use super::kept_cluster::{
+    JoinOrder, KeptClusterRun, number_tasks, plan_without_tasks, ready_task,
+};
+use super::run::RUN_ID_LENGTH;
+use super::{CommandResult, EnvironmentError, Exit, Failure, Signals, stderr};
+use crate::cluster::node::Role;
+use crate::cluster::{self, Cluster, ExistingCluster, Topology};
+use crate::plan::{Plan, Step, Task};
+use crate::runner::{self, CasePaths, NodeOptions, RunFolder, ScheduledCase};
+use crate::state::Bus;
+use crate::step::Scale;
+use crate::sys::clock::Stamp;
+use crate::sys::random;
+use crate::sys::wait::set_patience_factor;
+
+#[derive(Debug, Args)]
+#[command(
+    group = ArgGroup::new("size").required(true).multiple(true),
+    after_help = "New nodes get the image, the programs and the configuration of the cluster, but not the images of `joinder load`. Those with the highest numbers leave first: each is reset without being drained, and its container is removed.\n\nExamples:\n  joinder scale --control-plane-nodes 5 --worker-nodes 2\n  joinder scale --name b --worker-nodes 0"
+)]
+pub(super) struct ScaleArgs {
+    #[command(flatten)]
+    cluster: NameArgs,
+    /// Number of control planes [default: unchanged]
+    #[arg(long, value_name = "N", group = "size")]
+    control_plane_nodes: Option<u8>,
+    /// Number of workers [default: unchanged]
+    #[arg(long, value_name = "N", group = "size")]
+    worker_nodes: Option<u8>,
+    /// Order in which new nodes join
+    #[arg(long, value_enum, default_value_t = JoinOrder::Parallel)]
+    order: JoinOrder,
+    /// On a slow machine, multiply all time limits by N, also those of kubeadm and etcd
+    #[arg(long, value_name = "N", value_parser = parse_patience)]
+    patience: Option<u32>,
+    /// Folder for events and the logs of failures [default: $ARTIFACTS, else ./_artifacts/RUN]
+    #[arg(long, value_name = "DIR")]
+    artifacts: Option<PathBuf>,
+    /// Also show the phases and times of each node
+    #[arg(long, short)]
+    verbose: bool,
+}
+
+impl ScaleArgs {
+    fn adds_nodes_to(&self, topology: &Topology) -> bool {
+        self.control_plane_nodes > Some(topology.count_nodes(Role::ControlPlane))
+            || self.worker_nodes > Some(topology.count_nodes(Role::Worker))
+    }
+}
+
+pub(super) async fn scale(args: &ScaleArgs) -> CommandResult {
+    set_patience_factor(args.patience);
+    let signals = Signals::listen();
+    let result = plan_and_run(args, &signals).await;
+    signals.apply_to_result(result)
+}
+
+async fn plan_and_run(args: &ScaleArgs, signals: &Signals) -> CommandResult {
+    let engine = signals.connect_engine().await?;
+    let name = &args.cluster.name;
+    let containers = cluster::find_cluster(engine.runtime.as_ref(), name).await?;
+    let cluster = attach_cluster(&engine.runtime, name).await?;
+    check_can_scale(&containers, &cluster).await?;
+
+    let topology = runner::read_topology(&containers, &cluster).await?;
+    let size_before = size_flags(&topology);
+    let Some(plan) = plan_scaling(args, topology)? else {
+        stderr::print(&format!("cluster {name} has this size already"));
+        return Ok(Exit::Passed);
+    };
+
+    let run = KeptClusterRun {
+        signals,
+        engine,
+        events: Bus::new(),
+        case: ScheduledCase::single(plan, random::seed()?),
+        run_id: random::word(RUN_ID_LENGTH)?,
+        node_options: NodeOptions::default(),
+        verbose: args.verbose,
+    };
+    let exit = run_on_cluster(&run, args, &containers, cluster).await?;
+    if exit != Exit::Passed {
+        stderr::print(&format!(
+            "\nThe cluster is left as it is now. To go back: joinder scale --name {name} {size_before}"
+        ));
+    }
+    Ok(exit)
+}
+
+async fn check_can_scale(
+    containers: &ExistingCluster,
+    cluster: &Cluster,
+) -> Result<(), EnvironmentError> {
+    let reason = if containers.owner.is_some() {
+        "it belongs to a run, which removes it at its end".to_owned()
+    } else if cluster.is_etcd_only() {
+        "it is etcd alone".to_owned()
+    } else if let Some(node) = cluster.absent.first() {
+        format!("{node}; start its container first")
+    } else if let Err(error) = cluster.first_ready_control_plane().await {
+        error.to_string()
+    } else {
+        return Ok(());
+    };
+    Err(EnvironmentError(format!(
+        "cannot scale cluster {:?}: {reason}",
+        cluster.name
+    )))
+}
+
+fn size_flags(topology: &Topology) -> String {
+    let control_planes = topology.count_nodes(Role::ControlPlane);
+    format!(
+        "--control-plane-nodes {control_planes} --worker-nodes {}",
+        topology.count_nodes(Role::Worker)
+    )
+}
+
+/// `None` if nothing would change.
+fn plan_scaling(args: &ScaleArgs, topology: Topology) -> Result<Option<Plan>, Failure> {
+    let scale = Scale {
+        control_planes: args.control_plane_nodes,
+        workers: args.worker_nodes,
+        order: args.order.into(),
+    };
+    let resized = scale
+        .resized(&topology)
+        .map_err(|error| Exit::BadCommandLine.because(anyhow!(error)))?
+        .topology;
+    if resized.nodes == topology.nodes {
+        return Ok(None);
+    }
+
+    Ok(Some(Plan {
+        tasks: number_tasks(vec![
+            Task::new("scale", Step::Scale(scale)),
+            ready_task(resized.nodes.len()),
+        ]),
+        ..plan_without_tasks(topology)
+    }))
+}
+
+async fn run_on_cluster(
+    run: &KeptClusterRun<'_>,
+    args: &ScaleArgs,
+    containers: &ExistingCluster,
+    cluster: Cluster,
+) -> CommandResult {
+    let folder = RunFolder::choose(args.artifacts.as_deref(), &run.run_id);
+    let paths = CasePaths {
+        kubeconfig: None,
+        ..CasePaths::in_folder(folder.path())
+    };
+    let mut context = run.context_builder().build(&run.case, paths).await?;
+    runner::adopt_cluster(&mut context, containers, cluster).await?;
+    let _programs = if args.adds_nodes_to(&context.topology) {
+        Some(runner::adopt_programs(&mut context).await?)
+    } else {
+        None
+    };
+
+    let started = Stamp::now();
+    let recording = run.start_recording(Some(&folder), &context.images)?;
+    context.cluster()?.announce_nodes(&run.events);
+    let keeps_cluster = true;
+    let result = runner::run_case(
+        &run.case.plan,
+        &mut context,
+        &run.signals.stop,
+        keeps_cluster,
+    )
+    .await;
+    Ok(run.finish(recording, &result, started).await)
+}

@@ -1,0 +1,303 @@
+//! The addresses of a cluster's nodes and of its endpoint. They follow from its subnet, so they are known before the containers exist.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::num::NonZeroU16;
+
+use ipnet::IpNet;
+
+use super::node::path;
+use crate::engine::NetworkAttachment;
+use crate::engine::api::Subnet;
+use crate::event::second_address;
+use crate::workflow::{ClusterSpec, Endpoint, IpFamily, IpVersion, SecondInterface};
+
+/// The index of the node on which a cluster begins.
+pub(crate) const FIRST_NODE_INDEX: u8 = 1;
+
+/// What a workflow says about the network, with the defaults.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct NetworkOptions {
+    pub ip_family: IpFamily,
+    pub second_interface: Option<SecondInterface>,
+    pub endpoint: Endpoint,
+    pub endpoint_port: u16,
+    /// The port of each API server.
+    pub api_port: u16,
+}
+
+impl Default for NetworkOptions {
+    fn default() -> Self {
+        Self::from_spec(&ClusterSpec::default())
+    }
+}
+
+impl NetworkOptions {
+    pub(crate) fn from_spec(spec: &ClusterSpec) -> Self {
+        let has_several_control_planes = spec.control_planes.is_some_and(|count| count > 1);
+        let wants_load_balancer = spec.load_balancer.unwrap_or(has_several_control_planes);
+        let endpoint = match spec.endpoint {
+            _ if spec.etcd.members.is_some() => Endpoint::FirstNode,
+            Some(endpoint) => endpoint,
+            None if wants_load_balancer => Endpoint::LoadBalancer,
+            None => Endpoint::FirstNode,
+        };
+
+        let ports = spec.ports.unwrap_or_default();
+        let api_port = ports.api_server.map_or(path::API_PORT, NonZeroU16::get);
+        let endpoint_port = match ports.endpoint {
+            Some(port) if endpoint.has_load_balancer() => port.get(),
+            _ => api_port,
+        };
+
+        Self {
+            ip_family: spec.ip_family.unwrap_or_default(),
+            second_interface: spec.second_interface,
+            endpoint,
+            endpoint_port,
+            api_port,
+        }
+    }
+
+    /// Whether the network has nothing but IPv4, the usual ports, and joinder's usual endpoints.
+    pub(crate) fn is_plain(self) -> bool {
+        let plain = Self {
+            endpoint: self.endpoint,
+            ..Self::default()
+        };
+        self == plain && matches!(self.endpoint, Endpoint::LoadBalancer | Endpoint::FirstNode)
+    }
+}
+
+/// A machine in a cluster's network, by the last byte of its addresses.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Host(u8);
+
+impl Host {
+    pub(crate) const GATEWAY: Self = Self(1);
+    /// The load balancer, or the virtual address.
+    pub(crate) const ENDPOINT: Self = Self(2);
+    pub(crate) const EXTERNAL_ETCD: Self = Self(3);
+
+    const NODE_OFFSET: u8 = 10;
+    const HIGHEST: u8 = 254;
+
+    pub(crate) fn node(index: u8) -> Self {
+        Self(Self::NODE_OFFSET.saturating_add(index))
+    }
+
+    /// Counted from 1. They have the highest addresses, which only the nodes of a huge cluster would need.
+    pub(crate) fn unused(number: u8) -> Self {
+        Self(Self::HIGHEST.saturating_sub(number - 1))
+    }
+
+    /// The machine with this address.
+    pub(crate) fn with_address(address: std::net::Ipv4Addr) -> Self {
+        Self(address.octets()[3])
+    }
+
+    pub(crate) fn address(self, subnet: Subnet, version: IpVersion) -> IpAddr {
+        match version {
+            IpVersion::V4 => subnet.address(self.0).into(),
+            IpVersion::V6 => subnet.ipv6_address(self.0).into(),
+        }
+    }
+}
+
+/// The network of a cluster whose subnet is chosen.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ClusterNetwork {
+    /// That of the cluster, and of its network in the engine.
+    pub name: String,
+    pub subnet: Subnet,
+    pub options: NetworkOptions,
+}
+
+impl ClusterNetwork {
+    /// The address that etcd and the API server advertise on this machine.
+    pub(crate) fn address(&self, host: Host) -> IpAddr {
+        host.address(self.subnet, self.options.ip_family.primary())
+    }
+
+    /// The addresses that Kubernetes knows this machine by: two with dual-stack.
+    pub(crate) fn addresses(&self, host: Host) -> Vec<IpAddr> {
+        let versions = self.options.ip_family.versions().iter();
+        versions
+            .map(|version| host.address(self.subnet, *version))
+            .collect()
+    }
+
+    /// The addresses of all of its interfaces. The engine gives each an IPv4 address, also in a cluster with only IPv6.
+    pub(crate) fn interface_addresses(&self, host: Host) -> Vec<IpAddr> {
+        let mut addresses = Vec::new();
+        for attachment in self.attachments(host) {
+            addresses.push(attachment.address.into());
+            addresses.extend(attachment.ipv6_address.map(IpAddr::V6));
+        }
+        addresses
+    }
+
+    pub(crate) fn range(&self, version: IpVersion) -> IpNet {
+        subnet_range(self.subnet, version)
+    }
+
+    /// The subnet of the nodes' second interfaces, if they have any: `10.214.7.0/24` next to `10.213.7.0/24`.
+    pub(crate) fn second_subnet(&self) -> Option<Subnet> {
+        self.options.second_interface?;
+        match second_address(self.subnet.address(0).into()) {
+            IpAddr::V4(address) => Some(Subnet::containing(address)),
+            IpAddr::V6(_) => None,
+        }
+    }
+
+    /// How a machine is connected to the engine's networks: to the cluster's own, then to the second one, if there is one.
+    pub(super) fn attachments(&self, host: Host) -> Vec<NetworkAttachment> {
+        let mut networks = vec![(self.name.clone(), self.subnet)];
+        if let Some(subnet) = self.second_subnet() {
+            networks.push((second_network_name(&self.name), subnet));
+        }
+
+        let has_ipv6 = self.options.ip_family.has_ipv6();
+        networks
+            .into_iter()
+            .map(|(network, subnet)| NetworkAttachment {
+                network,
+                address: subnet.address(host.0),
+                ipv6_address: has_ipv6.then(|| subnet.ipv6_address(host.0)),
+            })
+            .collect()
+    }
+
+    /// A name in the cluster's own domain. `.test` is reserved, so nobody else answers for it.
+    pub(crate) fn dns_name(&self, label: &str) -> String {
+        format!("{label}.{}.test", self.name)
+    }
+
+    /// The machine at which nodes reach an API server. `first_node` is the index of the first control plane.
+    pub(crate) fn endpoint_machine(&self, first_node: u8) -> Host {
+        match self.options.endpoint {
+            Endpoint::FirstNode | Endpoint::None => Host::node(first_node),
+            _ => Host::ENDPOINT,
+        }
+    }
+
+    /// The endpoint's name if it has one, else its address, as it stands in a URL.
+    pub(crate) fn endpoint_host(&self, first_node: u8) -> String {
+        match self.endpoint_name() {
+            Some(name) => name,
+            None => url_host(self.address(self.endpoint_machine(first_node))),
+        }
+    }
+
+    /// `HOST:PORT`.
+    pub(crate) fn endpoint(&self, first_node: u8) -> String {
+        format!(
+            "{}:{}",
+            self.endpoint_host(first_node),
+            self.options.endpoint_port
+        )
+    }
+
+    fn endpoint_name(&self) -> Option<String> {
+        (self.options.endpoint == Endpoint::DnsName).then(|| self.dns_name("api"))
+    }
+
+    /// What each node has in its `/etc/hosts`. Pods in the node's network, such as kube-proxy, get a copy of that file, but cannot ask
+    /// the engine's name server.
+    pub(super) fn hosts_entries(&self) -> BTreeMap<String, IpAddr> {
+        let entry = self
+            .endpoint_name()
+            .map(|name| (name, self.address(Host::ENDPOINT)));
+        entry.into_iter().collect()
+    }
+}
+
+/// It sorts after the cluster's own network, which the engine therefore uses for the default route.
+pub(super) fn second_network_name(cluster: &str) -> String {
+    format!("{cluster}.second")
+}
+
+pub(super) fn subnet_range(subnet: Subnet, version: IpVersion) -> IpNet {
+    match version {
+        IpVersion::V4 => subnet.ipv4_range().into(),
+        IpVersion::V6 => subnet.ipv6_range().into(),
+    }
+}
+
+/// An address as it stands before a port: one of IPv6 has brackets.
+pub(crate) fn url_host(address: IpAddr) -> String {
+    match address {
+        IpAddr::V4(address) => address.to_string(),
+        IpAddr::V6(address) => format!("[{address}]"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn network(spec: &str) -> ClusterNetwork {
+        let spec: ClusterSpec = serde_saphyr::from_str(spec).expect("a cluster");
+        ClusterNetwork {
+            name: "lab".into(),
+            subnet: Subnet([10, 213, 7]),
+            options: NetworkOptions::from_spec(&spec),
+        }
+    }
+
+    #[test]
+    fn the_endpoint_follows_from_its_kind_the_family_and_the_ports() {
+        for (spec, expected) in [
+            ("{controlPlanes: 1}", "10.213.7.11:6443"),
+            ("{controlPlanes: 3}", "10.213.7.2:6443"),
+            (
+                "{controlPlanes: 3, loadBalancer: false}",
+                "10.213.7.11:6443",
+            ),
+            (
+                "{endpoint: dns-name, ports: {endpoint: 8443}}",
+                "api.lab.test:8443",
+            ),
+            (
+                "{endpoint: virtual-address, ipFamily: ipv6}",
+                "[fd00:10:213:7::2]:6443",
+            ),
+            (
+                "{endpoint: none, ipFamily: dual, ports: {apiServer: 443}}",
+                "10.213.7.11:443",
+            ),
+        ] {
+            assert_eq!(network(spec).endpoint(FIRST_NODE_INDEX), expected, "{spec}");
+        }
+    }
+
+    #[test]
+    fn a_member_that_advertises_the_second_interface_is_known_as_that_nodes() {
+        for family in ["ipv4", "ipv6"] {
+            let network = network(&format!("{{ipFamily: {family}, secondInterface: {{}}}}"));
+            let subnet = network.second_subnet().expect("a subnet");
+            let advertised = Host::node(2).address(subnet, network.options.ip_family.primary());
+            let member = crate::event::Member {
+                peer_urls: vec![format!("https://{}:2380", url_host(advertised))],
+                ..Default::default()
+            };
+
+            assert!(member.has_address(network.address(Host::node(2))));
+            assert!(!member.has_address(network.address(Host::node(1))));
+        }
+    }
+
+    #[test]
+    fn a_node_has_an_address_of_each_version_on_each_interface() {
+        let network = network("{ipFamily: dual-ipv6-first, secondInterface: {}}");
+
+        assert_eq!(
+            format!("{:?}", network.addresses(Host::node(2))),
+            "[fd00:10:213:7::12, 10.213.7.12]"
+        );
+        assert_eq!(
+            format!("{:?}", network.interface_addresses(Host::node(2))),
+            "[10.213.7.12, fd00:10:213:7::12, 10.214.7.12, fd00:10:214:7::12]"
+        );
+    }
+}

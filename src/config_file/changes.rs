@@ -1,0 +1,48 @@
+//! What joinder has changed in a user's file, for the user to read.
+
+use std::path::PathBuf;
+
+/// How a file has become the configuration of a test cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ConfigReport {
+    pub(crate) file: PathBuf,
+    pub(crate) changes: Vec<Change>,
+    /// Whether the cluster has its version of Kubernetes from the file.
+    pub(crate) has_chosen_version: bool,
+    pub(crate) warnings: Vec<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Change {
+    /// A setting, or whose address it is.
+    pub(crate) subject: String,
+    /// Never a secret.
+    pub(crate) in_file: String,
+    pub(crate) in_cluster: String,
+}
+
+impl ConfigReport {
+    /// Records a change, once.
+    pub(super) fn add(
+        &mut self,
+        subject: impl Into<String>,
+        in_file: impl Into<String>,
+        in_cluster: impl Into<String>,
+    ) {
+        let change = Change {
+            subject: subject.into(),
+            in_file: in_file.into(),
+            in_cluster: in_cluster.into(),
+        };
+        if change.in_file != change.in_cluster && !self.changes.contains(&change) {
+            self.changes.push(change);
+        }
+    }
+
+    pub(super) fn warn(&mut self, warning: &str) {
+        let warning = format!("{}: {warning}", self.file.display());
+        if !self.warnings.contains(&warning) {
+            self.warnings.push(warning);
+        }
+    }
+}

@@ -1,0 +1,26 @@
+//! The files that people have of their own clusters: kubeadm's configuration, and kind's. They become a workflow's `cluster`.
+//!
+//! `read` checks a file. `translate` then gives it the addresses of a test cluster, and takes out what cannot work in one.
+
+mod address_map;
+mod changes;
+mod container_settings;
+mod document;
+mod hidden_mistakes;
+mod host_scanner;
+mod inline;
+mod kind_cluster;
+mod kubeadm_shapes;
+mod needed_files;
+mod read;
+mod reader;
+mod shape;
+#[cfg(test)]
+mod tests;
+mod topology_settings;
+mod translate;
+
+pub(crate) use changes::ConfigReport;
+pub(crate) use inline::{find_foreign_hosts, is_path};
+pub(crate) use read::{ConfigFile, Format};
+pub(crate) use topology_settings::VersionSource;

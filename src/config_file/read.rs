@@ -1,0 +1,195 @@
+//! Reads a file of kubeadm or of kind, and reports its mistakes.
+
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+
+use super::document::Document;
+use super::hidden_mistakes::warn_of_hidden_mistakes;
+use super::kind_cluster::{is_kind_cluster, read_kind_cluster};
+use super::reader::{Reader, items_of, text_of};
+use crate::kubeadm::overrides::CLUSTER_CONFIGURATION;
+use crate::sys::input;
+use crate::workflow::file::{Problem, Sources, YamlNode};
+use crate::workflow::limits::FILE_SIZE_LIMIT;
+use crate::workflow::{ClusterSpec, Problems};
+
+/// The keys under which kubeadm stores its documents in `ConfigMap`s.
+const STORED_DOCUMENTS: [&str; 3] = [CLUSTER_CONFIGURATION, "kubelet", "config.conf"];
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Format {
+    Kubeadm,
+    Kind,
+}
+
+impl Format {
+    /// Which program's file this is, by its documents; `None` if it is neither's, as with a workflow.
+    pub(crate) fn of_text(text: &str) -> Option<Self> {
+        match Sources::default().parse_documents(Path::new(""), text) {
+            Ok(documents) => documents.iter().find_map(Self::of_document),
+            // A workflow may have kubeadm's documents in it, but never without indentation.
+            Err(_) => text.lines().find_map(Self::of_top_level_line),
+        }
+    }
+
+    /// As [`Format::of_text`]; `None` also if the file cannot be read, or only once.
+    pub(crate) fn of_file(path: &Path) -> Option<Self> {
+        if input::is_pipe(path) {
+            return None;
+        }
+        Self::of_text(&input::read_to_string(path, FILE_SIZE_LIMIT.max as u64).ok()?)
+    }
+
+    fn of_document(document: &YamlNode) -> Option<Self> {
+        if is_kind_cluster(document) {
+            return Some(Self::Kind);
+        }
+
+        let kind = text_of(document, "kind")?;
+        let is_kubeadms = Document::find_kubeadms_kind(kind).is_some()
+            || text_of(document, "apiVersion")
+                .is_some_and(|version| version.starts_with("kubeadm.k8s.io/"))
+            || !stored_documents(document).is_empty();
+        is_kubeadms.then_some(Self::Kubeadm)
+    }
+
+    fn of_top_level_line(line: &str) -> Option<Self> {
+        let group = line.strip_prefix("apiVersion: ")?.split('/').next()?;
+        match group {
+            "kubeadm.k8s.io" => Some(Self::Kubeadm),
+            "kind.x-k8s.io" => Some(Self::Kind),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn describe(self) -> &'static str {
+        match self {
+            Self::Kubeadm => "a configuration of kubeadm",
+            Self::Kind => "a cluster of kind",
+        }
+    }
+}
+
+/// A file without mistakes, still with the addresses of its own cluster.
+#[derive(Clone, Debug)]
+pub(crate) struct ConfigFile {
+    pub(crate) path: PathBuf,
+    pub(crate) format: Format,
+    pub(super) documents: Vec<Document>,
+    /// What a file of kind says about its nodes and their network.
+    pub(super) cluster: ClusterSpec,
+    pub(super) warnings: Vec<Problem>,
+    pub(super) sources: Sources,
+}
+
+impl ConfigFile {
+    pub(crate) fn read(path: &Path) -> Result<Self, Problems> {
+        let text = input::read_to_string(path, FILE_SIZE_LIMIT.max as u64).map_err(|error| {
+            let problem = Problem::without_position(format!(
+                "cannot read the configuration {}: {error}",
+                path.display()
+            ));
+            match error.kind() {
+                ErrorKind::NotFound => problem.with_help("name a file of kubeadm or of kind"),
+                _ => problem,
+            }
+        })?;
+        Self::parse(path, &text)
+    }
+
+    pub(crate) fn parse(path: &Path, text: &str) -> Result<Self, Problems> {
+        let mut reader = Reader::default();
+        let roots = reader
+            .sources
+            .parse_documents(path, text)
+            .unwrap_or_else(|problem| {
+                reader.errors.push(problem);
+                Vec::new()
+            });
+
+        let format = roots.iter().find_map(Format::of_document);
+        let (cluster, documents) = match (roots.iter().find(|root| is_kind_cluster(root)), format) {
+            (Some(root), _) => read_kind_cluster(root, &mut reader),
+            (None, Some(_)) => (
+                ClusterSpec::default(),
+                read_kubeadm_documents(&roots, &mut reader),
+            ),
+            (None, None) => Default::default(),
+        };
+
+        for document in &documents {
+            warn_of_hidden_mistakes(document, &mut reader);
+        }
+
+        match format {
+            _ if !reader.errors.is_empty() => {
+                Err(Problems::new(reader.sources, reader.errors, false))
+            }
+            None => Err(unknown_format(path, &roots).into()),
+            Some(format) => Ok(Self {
+                path: path.to_owned(),
+                format,
+                documents,
+                cluster,
+                warnings: reader.warnings,
+                sources: reader.sources,
+            }),
+        }
+    }
+
+    /// The last document of this kind that has a text at this JSON pointer, and that text.
+    pub(super) fn find_text(&self, kind: &str, pointer: &str) -> Option<(&Document, &str)> {
+        let of_kind = self
+            .documents
+            .iter()
+            .filter(|document| document.kind == kind);
+        of_kind
+            .rev()
+            .find_map(|document| Some((document, document.text(pointer)?)))
+    }
+
+    pub(super) fn error(&self, problem: Problem) -> Problems {
+        Problems::new(self.sources.clone(), vec![problem], false)
+    }
+}
+
+fn read_kubeadm_documents(roots: &[YamlNode], reader: &mut Reader) -> Vec<Document> {
+    let mut sources = Vec::new();
+    for root in roots {
+        let stored = stored_documents(root);
+        if stored.is_empty() {
+            sources.push(root.clone());
+        }
+        for text in stored {
+            sources.extend(reader.parse_embedded(text));
+        }
+    }
+
+    sources
+        .iter()
+        .filter_map(|source| Document::read(source, reader))
+        .collect()
+}
+
+/// The texts of kubeadm's documents in what `kubectl get configmap -o yaml` prints: a `ConfigMap`, or a `List` of them.
+fn stored_documents(root: &YamlNode) -> Vec<&YamlNode> {
+    let objects = std::iter::once(root).chain(items_of(root, "items"));
+    let data = objects
+        .filter(|object| text_of(object, "kind") == Some("ConfigMap"))
+        .filter_map(|config_map| config_map.get("data"));
+    data.flat_map(|data| STORED_DOCUMENTS.iter().filter_map(|key| data.get(key)))
+        .collect()
+}
+
+fn unknown_format(path: &Path, roots: &[YamlNode]) -> Problem {
+    let path = path.display();
+    if roots.iter().any(|root| root.get("tasks").is_some()) {
+        return Problem::without_position(format!("{path} is a workflow, not a configuration"))
+            .with_help(format!("run it: joinder run {path}"));
+    }
+
+    Problem::without_position(format!("{path} has no configuration of kubeadm or kind")).with_help(
+        "it needs a document such as `kind: ClusterConfiguration`. A cluster prints its own with: \
+         kubectl get configmap kubeadm-config -n kube-system -o yaml",
+    )
+}

@@ -1,0 +1,120 @@
+//! The differences between v1beta3 and v1beta4 of kubeadm's configuration. A user's document is converted to the version of joinder's own
+//! before the two are merged.
+
+use serde_json::{Map, Value, json};
+
+pub(crate) const V1BETA3: &str = "kubeadm.k8s.io/v1beta3";
+pub(crate) const V1BETA4: &str = "kubeadm.k8s.io/v1beta4";
+
+/// Where kubeadm's documents have flags, as JSON pointers.
+pub(crate) const FLAG_LISTS: [&str; 5] = [
+    "/apiServer/extraArgs",
+    "/controllerManager/extraArgs",
+    "/scheduler/extraArgs",
+    "/etcd/local/extraArgs",
+    "/nodeRegistration/kubeletExtraArgs",
+];
+
+/// In the `ClusterConfiguration` of v1beta3. v1beta4 has it for each node, as `timeouts.controlPlaneComponentHealthCheck`.
+pub(super) const CONTROL_PLANE_TIMEOUT: &str = "/apiServer/timeoutForControlPlane";
+
+/// Writes a document in this version. What v1beta3 lacks stays, so that kubeadm warns of it.
+pub(super) fn convert(document: &mut Value, api_version: &str) {
+    match api_version {
+        V1BETA3 => write_flags_as_maps(document),
+        V1BETA4 => {
+            write_flags_as_lists(document);
+            remove_value(document, CONTROL_PLANE_TIMEOUT);
+            if let Some(timeout) = remove_value(document, "/discovery/timeout") {
+                set_value(document, "/timeouts/discovery", timeout);
+            }
+        }
+        _ => {}
+    }
+}
+
+/// As in v1beta4: a list of names and values.
+pub(crate) fn write_flags_as_lists(document: &mut Value) {
+    for pointer in FLAG_LISTS {
+        let Some(Value::Object(map)) = document.pointer(pointer) else {
+            continue;
+        };
+
+        let flags = map.iter().filter(|(_, value)| !value.is_null());
+        let list: Vec<Value> = flags
+            .map(|(name, value)| json!({"name": name, "value": value}))
+            .collect();
+        if list.is_empty() {
+            // An empty map changes nothing in a patch, but an empty list would remove all flags.
+            remove_value(document, pointer);
+        } else {
+            set_value(document, pointer, list.into());
+        }
+    }
+}
+
+/// As in v1beta3. Of a repeated flag, the last value stays.
+pub(crate) fn write_flags_as_maps(document: &mut Value) {
+    for pointer in FLAG_LISTS {
+        let Some(Value::Array(list)) = document.pointer(pointer) else {
+            continue;
+        };
+
+        let map: Map<String, Value> = list
+            .iter()
+            .filter_map(|flag| Some((flag["name"].as_str()?.to_owned(), flag["value"].clone())))
+            .collect();
+        set_value(document, pointer, map.into());
+    }
+}
+
+/// Removes the key at a JSON pointer, and returns its value.
+pub(crate) fn remove_value(document: &mut Value, pointer: &str) -> Option<Value> {
+    let (parent, key) = pointer.rsplit_once('/')?;
+    document.pointer_mut(parent)?.as_object_mut()?.remove(key)
+}
+
+/// Sets the key at a JSON pointer. What is above it becomes a map, if it is something else.
+pub(crate) fn set_value(document: &mut Value, pointer: &str, value: Value) {
+    let mut target = document;
+    for key in pointer.split('/').skip(1) {
+        if !target.is_object() {
+            *target = json!({});
+        }
+        target = &mut target[key];
+    }
+    *target = value;
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn flags_and_timeouts_move_to_their_places_in_v1beta4() {
+        let mut document = json!({
+            "apiServer": {"extraArgs": {"v": "2"}, "timeoutForControlPlane": "1m"},
+            "scheduler": {"extraArgs": {}},
+            "discovery": {"timeout": "20s"},
+        });
+
+        convert(&mut document, V1BETA4);
+
+        let expected = json!({
+            "apiServer": {"extraArgs": [{"name": "v", "value": "2"}]},
+            "scheduler": {},
+            "discovery": {},
+            "timeouts": {"discovery": "20s"},
+        });
+        assert_eq!(document, expected);
+    }
+
+    #[test]
+    fn flags_become_a_map_in_v1beta3() {
+        let mut document = json!({"etcd": {"local": {"extraArgs": [{"name": "v", "value": "2"}]}}});
+
+        convert(&mut document, V1BETA3);
+
+        assert_eq!(document["etcd"]["local"]["extraArgs"], json!({"v": "2"}));
+    }
+}

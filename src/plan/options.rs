@@ -1,0 +1,70 @@
+//! What a plan depends on besides its file.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use crate::config_file::ConfigFile;
+use crate::engine::Network;
+use crate::workflow::{CaseFilter, Endpoint, IpFamily, ReleaseLabels, name_of};
+
+/// What is given in addition to the file.
+#[derive(Clone, Debug, Default)]
+pub struct PlanOptions {
+    /// Replaces the cluster's name.
+    pub cluster_name: Option<String>,
+    /// `--fast`: as if each cluster with Kubernetes had `fast: true`.
+    pub fast: bool,
+    pub cluster: ClusterFlags,
+    /// The engine's networks. A subnet that is chosen while planning avoids them.
+    pub networks: Vec<Network>,
+    /// `--var`: these override the matrix and the file's vars.
+    pub vars: Vec<(String, String)>,
+    /// `--case`: plan only these; empty: all.
+    pub cases: Vec<CaseFilter>,
+    /// joinder's own environment.
+    pub env: BTreeMap<String, String>,
+    /// Looks versions up for `resolve`.
+    pub labels: ReleaseLabels,
+    /// Where artifacts go, for `.env.ARTIFACTS` in a file of version 1.
+    pub artifacts: ArtifactsLocation,
+}
+
+/// Flags that change a workflow's `cluster`.
+#[derive(Clone, Debug, Default)]
+pub struct ClusterFlags {
+    /// Replaces a path in `cluster.kubeadm`.
+    pub(crate) config: Option<Arc<ConfigFile>>,
+    pub(crate) endpoint: Option<Endpoint>,
+    pub(crate) ip_family: Option<IpFamily>,
+}
+
+impl ClusterFlags {
+    /// What the given flags change, for reports: `config kubeadm.yaml`, `ipFamily ipv6`.
+    pub(crate) fn describe(&self) -> Vec<String> {
+        let file_name = self.config.as_ref().and_then(|file| file.path.file_name());
+        let changes = [
+            file_name.map(|name| format!("config {}", name.display())),
+            self.endpoint
+                .map(|endpoint| format!("endpoint {}", name_of(&endpoint))),
+            self.ip_family
+                .map(|family| format!("ipFamily {}", name_of(&family))),
+        ];
+        changes.into_iter().flatten().collect()
+    }
+}
+
+/// Where artifacts go.
+#[derive(Clone, Debug)]
+pub enum ArtifactsLocation {
+    /// To this folder, whatever the file says.
+    Fixed(PathBuf),
+    /// Where the environment or the file says; default: this folder.
+    Fallback(PathBuf),
+}
+
+impl Default for ArtifactsLocation {
+    fn default() -> Self {
+        Self::Fallback("_artifacts".into())
+    }
+}

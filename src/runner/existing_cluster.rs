@@ -1,0 +1,115 @@
+//! Lets steps run on a cluster that another process has created.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use anyhow::Context;
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::cluster::node::{FileOverrides, Node, path};
+use crate::cluster::{
+    Cluster, ClusterImages, ExistingCluster, KinderOptions, PlannedNode, PodSubnets, Topology,
+};
+use crate::engine::label;
+use crate::kubeadm::overrides::{CLUSTER_CONFIGURATION, KubeadmOverrides};
+use crate::step::CaseContext;
+
+const KUBEADM_CONFIG_MAP: &str = "/api/v1/namespaces/kube-system/configmaps/kubeadm-config";
+
+/// The cluster as it is now, with the settings that it was created with.
+pub(crate) async fn read_topology(
+    containers: &ExistingCluster,
+    cluster: &Cluster,
+) -> anyhow::Result<Topology> {
+    let spec = containers.spec();
+    Ok(Topology {
+        name: cluster.name.clone(),
+        nodes: cluster
+            .nodes
+            .iter()
+            .map(|node| PlannedNode::from_node(node))
+            .collect(),
+        network: cluster.network.options,
+        subnet: Some(cluster.network.subnet),
+        pod_subnets: read_pod_subnets(cluster)
+            .await
+            .context("cannot read kubeadm's configuration from the cluster")?,
+        discovery: spec.discovery,
+        kinder: KinderOptions {
+            add_kind_labels: label::has_kind_labels(&containers.nodes[0].labels),
+            external_etcd_image: None,
+        },
+        kubeadm_settings: cluster.kubeadm_settings.clone(),
+        spec,
+        ..Topology::default()
+    })
+}
+
+async fn read_pod_subnets(cluster: &Cluster) -> anyhow::Result<PodSubnets> {
+    let config_map: Value = serde_json::from_str(&cluster.get_from_api(KUBEADM_CONFIG_MAP).await?)?;
+    let stored =
+        KubeadmOverrides::from_documents(config_map["data"][CLUSTER_CONFIGURATION].as_str())?;
+    Ok(stored
+        .pod_settings(cluster.network.options.ip_family)?
+        .subnets)
+}
+
+/// Makes `cluster` that of the context. Nodes that steps add get the image and the labels of its first node.
+pub(crate) async fn adopt_cluster(
+    context: &mut CaseContext,
+    containers: &ExistingCluster,
+    mut cluster: Cluster,
+) -> anyhow::Result<()> {
+    cluster.read_pod_ranges().await?;
+
+    context.images = ClusterImages {
+        node: containers.nodes[0].image.clone(),
+        kubernetes: Some(cluster.kubernetes.clone()),
+        etcd: cluster
+            .etcd_tag
+            .as_deref()
+            .map(|tag| tag.trim_end_matches("-0").to_owned()),
+        ..ClusterImages::default()
+    };
+    context.run_id.clone_from(&containers.run_id);
+    context.cluster = Some(Arc::new(cluster));
+    Ok(())
+}
+
+/// Gives new nodes the programs of the first one, which the user may have replaced. They are in the returned folder, which must exist
+/// until the nodes do.
+pub(crate) async fn adopt_programs(context: &mut CaseContext) -> anyhow::Result<TempDir> {
+    let first = context.cluster()?.first_node().clone();
+    let folder = tempfile::tempdir().context("cannot create a temporary folder")?;
+
+    context.overrides = copy_programs(&first, folder.path())
+        .await
+        .with_context(|| {
+            format!(
+                "cannot copy the programs of {}; a cluster that was upgraded cannot grow",
+                first.name
+            )
+        })?;
+    Ok(folder)
+}
+
+async fn copy_programs(node: &Node, folder: &Path) -> anyhow::Result<FileOverrides> {
+    let copy = async |name: &str, program: &str| {
+        let file = folder.join(name);
+        match node.read_file_if_exists(program).await? {
+            Some(bytes) => tokio::fs::write(&file, bytes)
+                .await
+                .with_context(|| format!("cannot write {}", file.display()))?,
+            None => return Ok(None),
+        }
+        anyhow::Ok(Some(file))
+    };
+
+    Ok(FileOverrides {
+        kubeadm: copy("kubeadm", path::KUBEADM).await?,
+        kubelet: copy("kubelet", path::KUBELET).await?,
+        etcd: copy("etcd", path::ETCD_OVERRIDE).await?,
+        ..FileOverrides::default()
+    })
+}

@@ -1,0 +1,122 @@
+//! The network of a workflow's cluster.
+
+use std::num::NonZeroU16;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::sys::string_enum;
+
+string_enum! {
+    /// Where nodes reach an API server.
+    #[derive(clap::ValueEnum)]
+    Endpoint {
+        /// A load balancer that gets an API server once it is ready, and checks `/readyz`.
+        LoadBalancer = "load-balancer",
+        /// A load balancer that knows all control planes in advance, and only checks that their port is open.
+        TcpLoadBalancer = "tcp-load-balancer",
+        /// The name `api.CLUSTER.test`, which leads to the load balancer.
+        DnsName = "dns-name",
+        /// An address that one control plane has. It moves when that one's API server is not ready.
+        VirtualAddress = "virtual-address",
+        /// The address of the first control plane.
+        FirstNode = "first-node",
+        /// No `controlPlaneEndpoint`, so that kubeadm refuses a second control plane.
+        None = "none",
+    }
+}
+
+impl Endpoint {
+    pub(crate) fn has_load_balancer(self) -> bool {
+        matches!(
+            self,
+            Self::LoadBalancer | Self::TcpLoadBalancer | Self::DnsName
+        )
+    }
+}
+
+string_enum! {
+    /// The addresses that nodes, pods and Services get.
+    #[derive(Default, clap::ValueEnum)]
+    IpFamily {
+        /// IPv4.
+        #[default]
+        Ipv4 = "ipv4",
+        /// IPv6, with unique local addresses.
+        Ipv6 = "ipv6",
+        /// Both; etcd and the API servers advertise IPv4.
+        Dual = "dual",
+        /// Both; etcd and the API servers advertise IPv6.
+        DualIpv6First = "dual-ipv6-first",
+    }
+}
+
+impl IpFamily {
+    /// Its versions of IP. etcd and the API servers advertise the first.
+    pub(crate) fn versions(self) -> &'static [IpVersion] {
+        match self {
+            Self::Ipv4 => &[IpVersion::V4],
+            Self::Ipv6 => &[IpVersion::V6],
+            Self::Dual => &[IpVersion::V4, IpVersion::V6],
+            Self::DualIpv6First => &[IpVersion::V6, IpVersion::V4],
+        }
+    }
+
+    pub(crate) fn primary(self) -> IpVersion {
+        self.versions()[0]
+    }
+
+    pub(crate) fn has_ipv6(self) -> bool {
+        self != Self::Ipv4
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum IpVersion {
+    V4,
+    V6,
+}
+
+impl IpVersion {
+    pub(crate) fn of(address: std::net::IpAddr) -> Self {
+        if address.is_ipv4() {
+            Self::V4
+        } else {
+            Self::V6
+        }
+    }
+
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::V4 => "IPv4",
+            Self::V6 => "IPv6",
+        }
+    }
+}
+
+/// The ports of the API servers and of the endpoint.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct Ports {
+    /// kubeadm's `bindPort`. Default: that of the `InitConfiguration`, or 6443.
+    pub api_server: Option<NonZeroU16>,
+    /// The port of a load balancer. Default: that of the API servers.
+    pub endpoint: Option<NonZeroU16>,
+}
+
+/// A second network interface on each node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct SecondInterface {
+    /// The default route leads through `eth1`. kubeadm and the kubelet choose its address where the configuration names no address.
+    #[serde(default)]
+    pub default_route: bool,
+}
+
+/// An [`Endpoint`] or an [`IpFamily`], as files and flags spell it.
+pub(crate) fn name_of(value: &impl clap::ValueEnum) -> String {
+    let possible_value = value.to_possible_value();
+    possible_value
+        .map(|value| value.get_name().to_owned())
+        .unwrap_or_default()
+}

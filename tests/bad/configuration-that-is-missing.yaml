@@ -1,0 +1,4 @@
+version: 2
+cluster: {kubeadm: parts/mine.yaml}
+tasks:
+- {name: init, init: {}}

@@ -1,0 +1,115 @@
+//! Workflows with a configuration file, with templates for addresses, and with another network.
+
+use std::path::Path;
+
+use joinder::kinder::plan_workflow_text;
+use joinder::plan::{Plan, PlanOptions, Step};
+
+use crate::assertions::assert_contains;
+
+const INIT: &str = "{name: init, init: {}}";
+
+/// As if the workflow were next to the configuration files of the tests.
+fn try_plan(text: &str) -> Result<Plan, String> {
+    match plan_workflow_text(
+        Path::new("tests/data/configs/x.yaml"),
+        text,
+        &PlanOptions::default(),
+    ) {
+        Ok(mut planned) => Ok(planned.plans.remove(0)),
+        Err(problems) => Err(problems.to_string()),
+    }
+}
+
+fn plan(cluster: &str, task: &str) -> Plan {
+    try_plan(&format!(
+        "{{version: 2, cluster: {cluster}, tasks: [{task}]}}"
+    ))
+    .unwrap_or_else(|error| panic!("{error}"))
+}
+
+#[test]
+fn the_record_of_a_case_with_a_file_stands_alone_and_has_no_foreign_address() {
+    let original = plan("{kubeadm: kubeadm-v1beta4.yaml}", INIT);
+
+    let recorded = original.workflow.to_string();
+    assert!(
+        !recorded.contains("192.0.2.") && !recorded.contains(".yaml"),
+        "{recorded}"
+    );
+    let again = try_plan(&recorded).expect("a plan");
+    assert_eq!(again.cluster, original.cluster);
+    assert_eq!(again.topology.nodes.len(), 3);
+}
+
+#[test]
+fn the_workflows_own_settings_win_over_its_file() {
+    let cluster = plan(
+        "{kubeadm: kubeadm-v1beta4.yaml, kubernetes: v1.36, controlPlanes: 2}",
+        INIT,
+    )
+    .cluster;
+
+    assert_eq!(
+        (cluster.kubernetes.as_deref(), cluster.control_planes),
+        (Some("v1.36"), Some(2))
+    );
+}
+
+#[test]
+fn templates_have_the_addresses_of_nodes_and_of_the_endpoint() {
+    let plan = plan(
+        "{controlPlanes: 2, subnet: 10.213.9.0/24, ipFamily: dual-ipv6-first, endpoint: dns-name}",
+        "{name: say, cmd: echo, args: ['{{ .cluster.cp2.host }} {{ .cluster.cp2.ipv4 }} {{ .cluster.endpoint.host }}']}",
+    );
+
+    let Step::Cmd(cmd) = &plan.tasks[0].step else {
+        panic!("no command")
+    };
+    assert_eq!(
+        cmd.args,
+        ["[fd00:10:213:9::12] 10.213.9.12 api.joinder.test"]
+    );
+}
+
+#[test]
+fn a_cluster_gets_the_subnet_that_its_templates_were_given() {
+    let plan = plan("{etcd: {args: {name: '{{ .cluster.cp1.address }}'}}}", INIT);
+
+    let subnet = plan.cluster.subnet.expect("a subnet");
+    assert_eq!(
+        plan.cluster.etcd.args.0[0].1.0,
+        subnet.replace(".0/24", ".11")
+    );
+}
+
+#[test]
+fn documents_inside_a_workflow_keep_their_addresses_and_get_a_warning() {
+    let plan = plan(
+        "{kubeadm: '{kind: ClusterConfiguration, controlPlaneEndpoint: 203.0.113.5}'}",
+        INIT,
+    );
+
+    assert_contains(
+        plan.cluster.kubeadm.as_deref().unwrap_or_default(),
+        "203.0.113.5",
+    );
+    assert_contains(&plan.topology.warnings.concat(), "may call: 203.0.113.5");
+}
+
+#[test]
+fn a_configuration_file_is_refused_as_a_workflow_with_the_way_to_use_it() {
+    let path = Path::new("tests/data/configs/kind.yaml");
+
+    let problems = joinder::kinder::plan_workflow_file(path, &PlanOptions::default())
+        .expect_err("no workflow");
+
+    assert_contains(
+        &problems.to_string(),
+        "is a cluster of kind, not a workflow",
+    );
+    assert_contains(
+        &problems.to_string(),
+        "--config tests/data/configs/kind.yaml",
+    );
+}

@@ -1,0 +1,20 @@
+# yaml-language-server: $schema=../../schema/workflow.v2.json
+# All control planes share one ClusterConfiguration. If it has the first node's address in a flag of etcd, `kubeadm init` works, and etcd
+# cannot start on any other node. Leave the flag out, or listen on 0.0.0.0.
+version: 2
+summary: etcd on the second control plane is told to listen on the first one's address
+cluster:
+  kubernetes: v1.36
+  controlPlanes: 2
+  endpoint: first-node
+  timeouts: {etcdAPICall: 20s}
+  etcd:
+    args: {listen-client-urls: "https://127.0.0.1:2379,https://{{ .cluster.cp1.host }}:2379"}
+tasks:
+- {name: init, timeout: 4m, init: {}}
+- name: join
+  timeout: 3m
+  join: {nodes: cp2}
+  expect:
+    joins: {cp2: {fails: is not started, residue: unnamed-learner}}
+    logs: {etcd: {some: [cannot assign requested address]}}

@@ -1,0 +1,24 @@
+# yaml-language-server: $schema=../../schema/workflow.v2.json
+# Without an `advertiseAddress`, kubeadm takes the address of the interface with the default route. The members then reach each other
+# from addresses that are not in their certificates, and etcd refuses such peers.
+version: 2
+summary: The second control plane advertises the address of another network than the first
+cluster:
+  kubernetes: v1.36
+  controlPlanes: 2
+  endpoint: first-node
+  secondInterface: {defaultRoute: true}
+  timeouts: {etcdAPICall: 25s}
+tasks:
+- {name: init, timeout: 4m, init: {}}
+- name: join
+  timeout: 3m
+  join:
+    nodes: cp2
+    kubeadm: |
+      kind: JoinConfiguration
+      controlPlane:
+        localAPIEndpoint: {advertiseAddress: null}
+  expect:
+    joins: {cp2: {fails: is not started, residue: unnamed-learner}}
+    logs: {etcd: {some: [does not match any of DNSNames]}}
