@@ -9,7 +9,7 @@ use super::load_balancer::LoadBalancer;
 use super::node::{Node, Role};
 use super::node_settings::MergedNodeSettings;
 use super::pod_subnet::PodRanges;
-use super::topology::KubeadmSettings;
+use super::topology::{KubeadmSettings, PlannedNode, Topology};
 use crate::engine::api::Subnet;
 use crate::event::Event;
 use crate::state::Bus;
@@ -111,6 +111,17 @@ impl Cluster {
     /// The subnet of the nodes' network.
     pub(super) fn subnet(&self) -> Subnet {
         self.network.subnet
+    }
+
+    /// Its name, nodes and network, in the form in which a workflow plans them. All else has its default.
+    pub(crate) fn as_topology(&self) -> Topology {
+        let nodes = self.nodes.iter().map(|node| PlannedNode::from_node(node));
+        Topology {
+            name: self.name.clone(),
+            nodes: nodes.collect(),
+            network: self.network.options,
+            ..Topology::default()
+        }
     }
 
     /// Tells the readers of `events` of nodes that were started by another process.

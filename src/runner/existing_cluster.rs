@@ -9,7 +9,7 @@ use tempfile::TempDir;
 
 use crate::cluster::node::{FileOverrides, Node, path};
 use crate::cluster::{
-    Cluster, ClusterImages, ExistingCluster, KinderOptions, PlannedNode, PodSubnets, Topology,
+    Cluster, ClusterImages, ExistingCluster, KinderOptions, PodSubnets, Topology,
 };
 use crate::engine::label;
 use crate::kubeadm::overrides::{CLUSTER_CONFIGURATION, KubeadmOverrides};
@@ -24,13 +24,6 @@ pub(crate) async fn read_topology(
 ) -> anyhow::Result<Topology> {
     let spec = containers.spec();
     Ok(Topology {
-        name: cluster.name.clone(),
-        nodes: cluster
-            .nodes
-            .iter()
-            .map(|node| PlannedNode::from_node(node))
-            .collect(),
-        network: cluster.network.options,
         subnet: Some(cluster.network.subnet),
         pod_subnets: read_pod_subnets(cluster)
             .await
@@ -42,7 +35,7 @@ pub(crate) async fn read_topology(
         },
         kubeadm_settings: cluster.kubeadm_settings.clone(),
         spec,
-        ..Topology::default()
+        ..cluster.as_topology()
     })
 }
 

@@ -10,7 +10,7 @@ use crate::agent::{Pipe, ProcessEvent};
 use crate::cluster::node::{
     DryRunEngine, FileOverrides, Node, PatchFile, Role, path, slow_machine_patches,
 };
-use crate::cluster::{self, Cluster, ClusterImages, ExistingCluster, PlannedNode, Topology};
+use crate::cluster::{self, Cluster, ClusterImages, ExistingCluster, Topology};
 use crate::engine::ContainerEngine;
 use crate::engine::label::{self, Lifetime};
 use crate::event::Event;
@@ -353,7 +353,10 @@ fn new_step_context(
     };
 
     CaseContext {
-        topology: topology(existing, cluster),
+        topology: Topology {
+            discovery: Discovery::Token,
+            ..cluster.as_topology()
+        },
         images: ClusterImages {
             kubernetes: Some(cluster.kubernetes.clone()),
             ..ClusterImages::default()
@@ -377,21 +380,6 @@ fn new_step_context(
         observer: None,
         inspects_nodes: false,
         faults: FaultManager::default(),
-    }
-}
-
-/// Describes an existing cluster in the form in which a workflow plans one.
-fn topology(existing: &ExistingCluster, cluster: &Cluster) -> Topology {
-    Topology {
-        name: existing.name.clone(),
-        nodes: cluster
-            .nodes
-            .iter()
-            .map(|node| PlannedNode::from_node(node))
-            .collect(),
-        network: cluster.network.options,
-        discovery: Discovery::Token,
-        ..Topology::default()
     }
 }
 
