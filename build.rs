@@ -57,6 +57,12 @@ fn main() {
     if let Err(e) = examples().and_then(|text| pack(text.as_bytes(), &out.join("examples.z"))) {
         println!("cargo::error=cannot pack the example workflows: {e}");
     }
+    println!("cargo::rerun-if-changed=causes");
+    let causes = yaml_files(Path::new("causes"), "");
+    if let Err(e) = causes.and_then(|text| pack(text.as_bytes(), &out.join("causes.z"))) {
+        println!("cargo::error=cannot pack the causes: {e}");
+    }
+
     // A debug build is not built anew for each commit.
     if var("PROFILE") != "release" {
         return;
@@ -91,26 +97,35 @@ fn main() {
     }
 }
 
-/// Names and texts of the examples, each ended by a zero byte.
 fn examples() -> io::Result<String> {
     let mut all = String::new();
     for folder in EXAMPLES {
-        let mut files: Vec<PathBuf> = std::fs::read_dir(Path::new("workflows").join(folder))?
-            .flatten()
-            .map(|file| file.path())
-            .collect();
-        files.sort();
-        for file in files {
-            let text = std::fs::read_to_string(&file)?;
-            // the schema's relative path is only right in the repository
-            let text = if text.starts_with("# yaml-language-server") {
-                text.split_once('\n').map_or("", |(_, rest)| rest)
-            } else {
-                &text
-            };
-            let name = file.file_stem().unwrap_or_default().to_string_lossy();
-            all.extend([folder, "/", &name, "\0", text, "\0"]);
-        }
+        all += &yaml_files(&Path::new("workflows").join(folder), &format!("{folder}/"))?;
+    }
+    Ok(all)
+}
+
+/// Names and texts of the YAML files in a folder, each ended by a zero byte. `prefix` is put before each name.
+fn yaml_files(folder: &Path, prefix: &str) -> io::Result<String> {
+    let mut files: Vec<PathBuf> = std::fs::read_dir(folder)?
+        .flatten()
+        .map(|file| file.path())
+        .filter(|path| path.extension().is_some_and(|ending| ending == "yaml"))
+        .collect();
+    files.sort();
+
+    let mut all = String::new();
+    for file in files {
+        let text = std::fs::read_to_string(&file)?;
+        // the schema's relative path is only right in the repository
+        let text = if text.starts_with("# yaml-language-server") {
+            text.split_once('\n').map_or("", |(_, rest)| rest)
+        } else {
+            &text
+        };
+
+        let name = file.file_stem().unwrap_or_default().to_string_lossy();
+        all.extend([prefix, &name, "\0", text, "\0"]);
     }
     Ok(all)
 }

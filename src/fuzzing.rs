@@ -9,6 +9,7 @@
 use std::fs;
 use std::path::Path;
 
+use crate::cause::{Clues, Source, diagnose};
 use crate::event::upstream::kubeadm;
 use crate::plan::PlanOptions;
 use crate::runner::Replay;
@@ -62,7 +63,7 @@ pub fn protocol(input: &[u8]) {
 }
 
 /// Takes the input as kubeadm's standard error: splits it into lines, removes secrets, and searches
-/// it for phases and the final error. Most results are dropped, because only a panic matters.
+/// it for phases, the final error and its cause. Most results are dropped, because only a panic matters.
 pub fn kubeadm_output(input: &[u8]) {
     let redactor = Redactor::default();
     let mut redacted_lines = redactor.lines();
@@ -83,6 +84,12 @@ pub fn kubeadm_output(input: &[u8]) {
         kubeadm::failed_phase(&error);
         assert!(error.ends_with(kubeadm::strip_phase(&error)));
     }
+
+    let mut clues = Clues::default();
+    clues
+        .read_text(Source::File("input".into()), input)
+        .expect("bytes can be read");
+    assert!(!diagnose(&clues).rows().is_empty());
 }
 
 /// etcd's log, metrics and errors, and the kubelet's journal.

@@ -10,6 +10,7 @@
 extern crate self as joinder;
 
 pub mod agent;
+mod cause;
 pub mod cli;
 pub mod cluster;
 mod config_file;

@@ -10,9 +10,10 @@ use std::path::Path;
 use crate::files::files_below;
 
 /// The folders below `src/`, lowest first: each imports only from those above it in this list.
-const FOLDERS: [&str; 23] = [
+const FOLDERS: [&str; 24] = [
     "sys",
     "event",
+    "cause",
     "state",
     "text",
     "workflow",

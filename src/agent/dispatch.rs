@@ -110,6 +110,15 @@ impl CallHandler {
             Call::ApiGet { path, .. } => return get_from_api_server(&path).await,
             Call::Usage => return read_node_usage(),
             Call::Inspect { options } => return inspect_node(&options).await,
+            Call::CollectFailureFacts {
+                kubeadm_start,
+                targets,
+                etcd,
+            } => {
+                let collect = inspect::collect_node_facts(kubeadm_start, &targets, &etcd);
+                let facts = Box::new(Box::pin(collect).await);
+                return Ok(CallResult::FailureFacts { facts });
+            }
             Call::Reach {
                 urls,
                 etcd,

@@ -11,7 +11,7 @@ use crate::event::upstream::etcd::LOG_PATTERNS;
 use crate::event::{MemberId, Notice};
 use crate::sys::clock::Stamp;
 
-const POD_LOGS_DIR: &str = "/var/log/pods";
+pub(super) const POD_LOGS_DIR: &str = "/var/log/pods";
 const ETCD_POD_PREFIX: &str = "kube-system_etcd-";
 const MAX_READ_BYTES: u64 = 256 << 10;
 
@@ -140,14 +140,14 @@ fn folder_modified(log: &Path) -> Option<SystemTime> {
 }
 
 /// Empty if the folder cannot be read.
-fn list_dir(dir: &Path) -> Vec<PathBuf> {
+pub(super) fn list_dir(dir: &Path) -> Vec<PathBuf> {
     let Ok(entries) = fs::read_dir(dir) else {
         return Vec::new();
     };
     entries.flatten().map(|entry| entry.path()).collect()
 }
 
-fn file_name(path: &Path) -> String {
+pub(super) fn file_name(path: &Path) -> String {
     path.file_name()
         .unwrap_or_default()
         .to_string_lossy()

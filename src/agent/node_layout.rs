@@ -64,6 +64,13 @@ impl NodeLayout {
         urls.split(',').next()
     }
 
+    /// The address that the API server and etcd advertise; `None` without a manifest.
+    pub(super) fn advertised_address(&self) -> Option<IpAddr> {
+        find_flag(&self.api_server_manifest, "advertise-address")?
+            .parse()
+            .ok()
+    }
+
     pub(crate) fn api_port(&self) -> u16 {
         find_flag(&self.api_server_manifest, "secure-port")
             .and_then(|port| port.parse().ok())
@@ -114,8 +121,7 @@ impl NodeLayout {
             return Some(LOCALHOST);
         }
 
-        let advertised = find_flag(&self.api_server_manifest, "advertise-address");
-        let is_own = advertised.and_then(|own| own.parse().ok()) == Some(address);
+        let is_own = self.advertised_address() == Some(address);
         (address.is_loopback() || is_own).then_some(address)
     }
 }

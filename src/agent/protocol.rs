@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::time::Duration;
 
+use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncWrite, AsyncWriteExt};
 use tokio::sync::mpsc;
@@ -12,6 +13,7 @@ use super::etcd::{EtcdAccess, MemberChange};
 use super::inspect::InspectOptions;
 use super::load::LoadSpec;
 use super::proxy::CallFault;
+use crate::event::failure::{ConnectionTarget, NodeFacts};
 use crate::event::inspection::{AdvertisedUrl, Inspection, NeighbourView};
 use crate::event::upstream::etcd::CallFailure;
 use crate::event::{
@@ -154,6 +156,13 @@ pub enum Call {
     },
     /// Inspects this control plane after kubeadm has set it up: [`CallResult::Inspected`].
     Inspect { options: InspectOptions },
+    /// Collects what can show why kubeadm has failed: [`CallResult::FailureFacts`].
+    CollectFailureFacts {
+        /// When the failed command began.
+        kubeadm_start: Timestamp,
+        targets: Vec<ConnectionTarget>,
+        etcd: EtcdAccess,
+    },
     /// Connects to the URLs of another control plane: [`CallResult::Reached`].
     Reach {
         urls: BTreeSet<AdvertisedUrl>,
@@ -273,6 +282,8 @@ pub enum CallResult {
     },
     /// The inspection of this node.
     Inspected { inspection: Box<Inspection> },
+    /// What this node knows about a failure of kubeadm.
+    FailureFacts { facts: Box<NodeFacts> },
     /// What this node sees of another one.
     Reached { neighbour: NeighbourView },
     /// The call has succeeded.
@@ -313,6 +324,7 @@ impl CallResult {
             | Self::Usage { .. }
             | Self::FinalRead { .. }
             | Self::Inspected { .. }
+            | Self::FailureFacts { .. }
             | Self::Reached { .. }
             | Self::Done
             | Self::Failed { .. } => true,

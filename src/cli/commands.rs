@@ -12,6 +12,7 @@ use super::args::{
 };
 use super::build::{BaseImageArgs, CapiManagersArgs, EtcdImageArgs, NodeImageArgs};
 use super::create::CreateArgs;
+use super::explain::ExplainArgs;
 use super::fork::{ForkArgs, SaveArgs};
 use super::kinder::action::Do;
 use super::kinder::e2e::{E2eArgs, E2eKubeadmArgs};
@@ -102,6 +103,8 @@ pub(super) enum Command {
     /// Export logs to a folder, or merge a cluster's kubeconfig into yours
     #[command(subcommand)]
     Export(Export),
+    /// Name the cause of a failed join, from kubeadm's output, logs, a member list or a configuration
+    Explain(ExplainArgs),
     /// Watch a running cluster: members, leader, learner, resource use
     Watch(WatchArgs),
     /// Check whether another control plane can join a cluster now

@@ -11,9 +11,9 @@ use super::kinder::{action, e2e, test_workflow, variant};
 use super::pflag::is_help_or_version;
 use super::run::OutputStyle;
 use super::{
-    CommandResult, Exit, InvokedAs, advise, agent, build, cp, create, delete, doctor, exec, export,
-    fork, gc, get, help, kinder, kubeconfig, lint, list_runs, load, migrate, parse, qualify,
-    report, run, scale, schema, stderr, version, watch,
+    CommandResult, Exit, InvokedAs, advise, agent, build, cp, create, delete, doctor, exec,
+    explain, export, fork, gc, get, help, kinder, kubeconfig, lint, list_runs, load, migrate,
+    parse, qualify, report, run, scale, schema, stderr, version, watch,
 };
 use crate::report::sanitize_for_output;
 use crate::sys::secret;
@@ -130,6 +130,7 @@ async fn dispatch(command: Command, invoked_as: InvokedAs) -> CommandResult {
             Some(dir) if issue => report::print_issue(&dir),
             Some(dir) => report::rebuild_report(&dir, compare.as_deref()),
         },
+        Command::Explain(args) => explain::explain(&args),
         Command::Watch(args) => watch::watch(&args).await,
         Command::Advise { cluster, output } => advise::advise(&cluster.name, output).await,
         Command::Test(command) => dispatch_test(command).await,

@@ -13,7 +13,8 @@ use crate::cluster::{self, ExistingCluster};
 use crate::engine::{Container, label};
 use crate::image::PublishedImages;
 use crate::runner::{base_plan_options, load_workflows, unpublished_needs};
-use crate::workflow::{self, find_example, list_examples};
+use crate::sys::packed::PackedFile;
+use crate::workflow::{find_example, list_examples};
 
 pub(super) async fn list_clusters(format: OutputFormat) -> CommandResult {
     let runtime = connect_runtime().await?;
@@ -162,7 +163,7 @@ fn load_examples() -> anyhow::Result<Vec<Example>> {
     let request = base_plan_options(&[]);
 
     let mut loaded = Vec::new();
-    for workflow::Example { name, text } in list_examples() {
+    for PackedFile { name, text } in list_examples() {
         let summary = text.lines().find_map(|line| line.strip_prefix("summary: "));
         let files = load_workflows(&[name.clone().into()], &request)?;
         let plans = files.iter().flat_map(|file| &file.contents.plans);

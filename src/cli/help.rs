@@ -15,7 +15,7 @@ const GROUPS: &[(&str, &[&str])] = &[
     (
         "Runs",
         &[
-            "run", "qualify", "lint", "schema", "report", "watch", "advise", "test",
+            "run", "qualify", "lint", "schema", "report", "explain", "watch", "advise", "test",
         ],
     ),
     (

@@ -16,6 +16,7 @@ mod dry_run;
 mod exec;
 mod exec_interactive;
 mod exit;
+mod explain;
 mod export;
 mod fork;
 mod frontend;

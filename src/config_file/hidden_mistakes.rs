@@ -54,7 +54,7 @@ pub(super) fn warn_of_hidden_mistakes(document: &Document, reader: &mut Reader) 
     }
 }
 
-fn is_endpoint(text: &str) -> bool {
+pub(super) fn is_endpoint(text: &str) -> bool {
     let (host, port) = split_endpoint(text);
     let is_host = match Mention::of_host(host) {
         Mention::Name(name) => name

@@ -153,7 +153,7 @@ impl ConfigFile {
         Some(text)
     }
 
-    fn has_cluster_configuration(&self) -> bool {
+    pub(crate) fn has_cluster_configuration(&self) -> bool {
         self.documents
             .iter()
             .any(|document| document.kind == CLUSTER_CONFIGURATION)

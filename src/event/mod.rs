@@ -6,6 +6,7 @@ mod call;
 mod case_plan;
 mod check_id;
 mod evidence;
+pub mod failure;
 mod fault;
 pub mod inspection;
 mod join_preconditions;

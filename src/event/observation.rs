@@ -98,8 +98,13 @@ impl Member {
 
     /// Whether one of its peer URLs leads to the node with this address, through either of the node's interfaces.
     pub fn has_address(&self, address: IpAddr) -> bool {
-        let mut advertised = self.peer_urls.iter().filter_map(|url| parse_address(url));
-        advertised.any(|own| own == address || own == second_address(address))
+        self.peer_addresses()
+            .any(|own| own == address || own == second_address(address))
+    }
+
+    /// The addresses in its peer URLs.
+    pub(crate) fn peer_addresses(&self) -> impl Iterator<Item = IpAddr> {
+        self.peer_urls.iter().filter_map(|url| parse_address(url))
     }
 
     /// Finds the member that runs on a node. The peer address decides, because a member can have any name. If no member has that

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::failure::FailureFacts;
 use super::{
     CasePlan, ClientCall, Collected, EtcdCall, EtcdMetrics, EtcdSample, Evidence, FaultStatus,
     Inspection, Judgement, MemberId, NodeChange, Notice, Outcome, ResourceUsage, Role, SpanKind,
@@ -203,6 +204,11 @@ pub enum Event {
         error: Option<String>,
         #[serde(rename = "took")]
         duration: Duration,
+    },
+    /// The nodes were asked for facts, because kubeadm has exited with an error on this one.
+    FailureInspected {
+        node: String,
+        facts: Box<FailureFacts>,
     },
     /// A sample of a node's etcd member that shows something new.
     #[serde(rename = "etcd")]

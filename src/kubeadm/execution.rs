@@ -4,12 +4,14 @@ use thiserror::Error;
 use tokio::time::Instant;
 
 use super::config::ConfigError;
+use super::witnesses::Witnesses;
 use crate::agent::{Pipe, ProcessEvent};
 use crate::cluster::node::{Node, NodeError, path};
 use crate::event::Event;
 use crate::event::upstream::kubeadm;
 use crate::state::Bus;
 use crate::sys::clock::Stamp;
+use crate::sys::fold::{FoldedLine, FoldedLog};
 use crate::sys::secret::Redactor;
 use crate::sys::stop::Stop;
 
@@ -52,6 +54,8 @@ pub(crate) struct Kubeadm {
     pub stop: Stop,
     /// kubeadm's `--v`.
     pub log_level: u8,
+    /// They are asked for facts if a command fails.
+    pub witnesses: Witnesses,
 }
 
 impl Kubeadm {
@@ -102,6 +106,7 @@ impl Kubeadm {
             argv: argv.clone(),
         });
 
+        let start_time = Stamp::now();
         let began = Instant::now();
         let mut transcript = Transcript::default();
         let exit_result = self.follow_process(node, argv, &mut transcript).await;
@@ -110,7 +115,34 @@ impl Kubeadm {
         let known_exit = exit_result.as_ref().ok().copied();
         self.publish_end(node, known_exit, &transcript, began);
 
-        check_exit(exit_result?, &transcript, command, node)
+        let exit = exit_result?;
+        if exit.code().is_some_and(|code| code != 0) {
+            // Boxed, because the steps' futures are nested almost as deeply as the compiler allows.
+            Box::pin(self.inspect_failure(node, start_time, exit, &transcript)).await;
+        }
+
+        check_exit(exit, &transcript, command, node)
+    }
+
+    /// Publishes the facts from which the cause of a failure follows, unless the user interrupts the run first.
+    async fn inspect_failure(
+        &self,
+        node: &Node,
+        began: Stamp,
+        exit: Exit,
+        transcript: &Transcript,
+    ) {
+        let error = transcript.find_error(Some(exit));
+        let collect = self
+            .witnesses
+            .collect(node, began, transcript.fold(), error);
+
+        if let Some(facts) = self.stop.soft.run_until_cancelled(collect).await {
+            self.events.publish(Event::FailureInspected {
+                node: node.name.clone(),
+                facts: Box::new(facts),
+            });
+        }
     }
 
     /// Publishes that kubeadm has ended, with the phase and the error message that its output shows. `exit` is `None` if the connection to
@@ -313,6 +345,15 @@ impl Transcript {
         failed_phase
             .or(self.current_phase.as_deref())
             .map(str::to_owned)
+    }
+
+    /// The last lines, each kind of line once.
+    fn fold(&self) -> Vec<FoldedLine> {
+        let mut log = FoldedLog::default();
+        for (_, line) in &self.recent_lines {
+            log.push(line, MAX_RECENT_LINES);
+        }
+        log.lines().cloned().collect()
     }
 
     fn last_line(&self) -> &str {

@@ -10,5 +10,7 @@ mod pod_settings;
 pub mod predict;
 pub(crate) mod probe;
 pub(crate) mod version_rules;
+mod witnesses;
 
 pub(crate) use execution::{Kubeadm, KubeadmError};
+pub(crate) use witnesses::Witnesses;

@@ -7,7 +7,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::case_queries::task_verdicts;
+use super::causes::rows_by_failure;
 use super::optional_text::prefix_unless_empty;
+use crate::cause::Row;
 use crate::event::{
     Event, EventRecord, FAST_MODE_SUMMARY, FaultStatus, INVARIANTS_TASK, Judgement,
     MemberMilestone, Verdict,
@@ -15,10 +17,14 @@ use crate::event::{
 use crate::record::{EVENTS_FILE, RecordError, read_events};
 use crate::state::{Case, CaseStatus, RunState};
 use crate::sys::clock::{Stamp, human_duration};
+use crate::sys::fold::FoldedLog;
 use crate::sys::shell;
 use crate::text::markdown::{code_block, code_cell, escape_markdown};
 
 const MAX_KUBEADM_LINES: usize = 20;
+
+/// Of these last lines, those that repeat each other are folded into one.
+const MAX_UNFOLDED_LINES: usize = 400;
 /// Later rows of the table of what happened are left out.
 const MAX_HISTORY_ROWS: usize = 100;
 
@@ -201,7 +207,7 @@ impl CaseHistory {
         }
 
         lines.push_back(line.to_owned());
-        if lines.len() > MAX_KUBEADM_LINES {
+        if lines.len() > MAX_UNFOLDED_LINES {
             lines.pop_front();
         }
     }
@@ -267,6 +273,10 @@ impl Failure<'_> {
     /// Writes the section that lists the failed steps and the failed checks.
     fn write_what_happened(&self, text: &mut String) {
         text.push_str("#### What happened?\n\n");
+
+        for rows in rows_by_failure(self.case) {
+            let _ = writeln!(text, "{}", code_block(Row::to_text(&rows).trim_end()));
+        }
 
         for task in &self.case.tasks {
             if task.failed()
@@ -366,7 +376,12 @@ impl Failure<'_> {
         if let Some(node) = &self.history.failed_node
             && let Some(lines) = self.history.kubeadm_lines_by_node.get(node)
         {
-            let output = Vec::from(lines.clone()).join("\n");
+            let mut folded = FoldedLog::default();
+            for line in lines {
+                folded.push(line, MAX_KUBEADM_LINES);
+            }
+
+            let output = folded.to_texts().join("\n");
             let _ = writeln!(
                 text,
                 "\nThe last lines of kubeadm on {}:\n\n{}",

@@ -6,6 +6,7 @@
 mod artifacts;
 mod case_files;
 mod case_queries;
+mod causes;
 mod ci;
 mod compare_runs;
 mod html;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::explained_verdict::EvidenceLog;
-use super::{ExplainedVerdict, TaskRecord};
+use super::{ExplainedVerdict, KubeadmFailure, TaskRecord};
 use crate::event::{
     CasePlan, Event, EventRecord, INVARIANTS_TASK, Judgement, Operation, TaskPlan, UsedImage,
     Verdict,
@@ -64,6 +64,8 @@ pub struct Case {
     pub operation_durations: BTreeMap<Operation, Duration>,
     /// Verdicts on its invariants so far.
     pub invariants: Vec<ExplainedVerdict>,
+    /// The kubeadm commands that have exited with an error, also as expected.
+    pub(crate) kubeadm_failures: Vec<KubeadmFailure>,
     /// Resources that could not be removed.
     pub leftovers: Vec<String>,
     /// `None` until it has ended.
@@ -288,6 +290,10 @@ impl Case {
                     has_leftovers: *has_leftovers,
                 });
                 self.duration = Some(*duration);
+            }
+            Event::FailureInspected { node, facts } => {
+                self.kubeadm_failures
+                    .push(KubeadmFailure::new(entry.time, node, facts));
             }
             Event::Cleaned { leftovers, .. } => self.leftovers.clone_from(leftovers),
             Event::OperationFinished {

@@ -1,14 +1,14 @@
 //! The kubeadm commands of a node: their phases, output and results.
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::bounded::push_bounded;
 use crate::event::upstream::etcd::Refusal;
 use crate::event::upstream::kubeadm;
 use crate::event::{EventRecord, SpanKind};
 use crate::sys::clock::Stamp;
+use crate::sys::fold::FoldedLog;
 
 /// Last lines that are kept of a failed command.
 const MAX_LAST_LINES: usize = 15;
@@ -37,7 +37,7 @@ pub struct KubeadmRun {
     /// Whether etcd has refused to add its member, according to etcd's words in any line, or to the proxy.
     pub add_was_refused: bool,
     /// Its last lines; empty if it passed.
-    pub last_lines: VecDeque<String>,
+    pub last_lines: FoldedLog,
 }
 
 /// etcd's refusals to add a member while it has as many learners as it allows.
@@ -93,7 +93,7 @@ impl KubeadmRun {
         self.duration = duration;
 
         if self.passed() {
-            self.last_lines.clear();
+            self.last_lines = FoldedLog::default();
         }
     }
 
@@ -118,7 +118,7 @@ impl KubeadmRun {
         // after an error kubeadm prints the stack: functions and files, which have no spaces
         let is_stack = line.contains('.') && !line.contains(' ');
         if !is_stack {
-            push_bounded(&mut self.last_lines, line.to_owned(), MAX_LAST_LINES);
+            self.last_lines.push(line, MAX_LAST_LINES);
         }
     }
 
@@ -172,7 +172,7 @@ mod tests {
         for line in errors.into_iter().chain(stack) {
             run.record_line(Stamp::default(), line);
         }
-        assert_eq!(run.last_lines, errors);
+        assert_eq!(run.last_lines.to_texts(), errors);
     }
 
     #[test]

@@ -8,6 +8,7 @@ pub mod clock;
 mod enum_macro;
 pub mod env;
 pub(crate) mod file;
+pub mod fold;
 pub(crate) mod input;
 mod mutex;
 pub mod owner;

@@ -16,6 +16,13 @@ macro_rules! packed {
 }
 pub(crate) use packed;
 
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct PackedFile {
+    /// Its path in the packed folder, without the extension.
+    pub(crate) name: String,
+    pub(crate) text: String,
+}
+
 impl Packed {
     /// The file's text.
     ///
@@ -25,6 +32,21 @@ impl Packed {
         let mut text = String::new();
         DeflateDecoder::new(self.0).read_to_string(&mut text)?;
         Ok(text)
+    }
+
+    /// The files of a packed folder, sorted by name; none if the program file is damaged.
+    pub(crate) fn files(self) -> Vec<PackedFile> {
+        let text = self.text().unwrap_or_default();
+        // Names and texts alternate, each ended by a zero byte.
+        let mut parts = text.split_terminator('\0').map(str::to_owned);
+
+        let mut files = Vec::new();
+        while let Some(name) = parts.next()
+            && let Some(text) = parts.next()
+        {
+            files.push(PackedFile { name, text });
+        }
+        files
     }
 }
 

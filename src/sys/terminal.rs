@@ -36,7 +36,7 @@ fn is_symbol(c: char) -> bool {
 }
 
 /// Removes the escape sequences that set colours, such as `ESC[31;1m`. Other escape sequences stay.
-pub(super) fn without_colours(text: &str) -> String {
+pub(crate) fn without_colours(text: &str) -> String {
     const SEQUENCE_START: &str = "\x1b[";
 
     let mut parts = text.split(SEQUENCE_START);

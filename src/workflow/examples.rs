@@ -3,17 +3,7 @@
 use std::path::Path;
 
 use super::file::closest_name;
-use crate::sys::packed::{Packed, packed};
-
-/// Names and texts in turn, each ended by a zero byte.
-const PACKED_EXAMPLES: Packed = packed!("examples");
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Example {
-    /// Its path below `workflows/` without the extension, such as `join/parallel`.
-    pub(crate) name: String,
-    pub(crate) text: String,
-}
+use crate::sys::packed::{PackedFile, packed};
 
 /// There is no example with the requested name. It is displayed as advice on what to do instead.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -25,21 +15,8 @@ pub(crate) enum UnknownExample {
 }
 
 /// All example workflows that are built into the program, sorted by name.
-pub(crate) fn list_examples() -> Vec<Example> {
-    let unpacked = PACKED_EXAMPLES.text().unwrap_or_default();
-    // names and texts alternate, each ended by a zero byte
-    let mut parts = unpacked.split_terminator('\0');
-
-    let mut examples = Vec::new();
-    while let Some(name) = parts.next()
-        && let Some(text) = parts.next()
-    {
-        examples.push(Example {
-            name: name.to_owned(),
-            text: text.to_owned(),
-        });
-    }
-    examples
+pub(crate) fn list_examples() -> Vec<PackedFile> {
+    packed!("examples").files()
 }
 
 /// The text of the built-in example workflow whose name is `path`, such as `join/parallel`.

@@ -8,7 +8,7 @@ pub(crate) mod file;
 pub(crate) mod limits;
 mod value;
 
-pub(crate) use examples::{Example, find_example, list_examples};
+pub(crate) use examples::{find_example, list_examples};
 pub(crate) use expand::{ARTIFACTS_PLACEHOLDER, CaseFilter, ReleaseLabels};
 pub(crate) use file::{Findings, KeyPath, Problems, closest_name};
 pub use value::{Bounds, DurationSpec, OrderedMap, Selector, When};

@@ -5,6 +5,7 @@ mod assertions;
 mod command_line;
 mod commands;
 mod engine_choice;
+mod explain;
 #[path = "../common/files.rs"]
 mod files;
 mod input;

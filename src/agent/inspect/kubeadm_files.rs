@@ -108,7 +108,7 @@ fn list_folder(default_path: &str, layout: &NodeLayout) -> Result<Vec<String>, I
 }
 
 /// When a file was last changed, or a folder created. The start of the epoch if the file system does not say.
-fn written_at(metadata: &Metadata) -> Timestamp {
+pub(super) fn written_at(metadata: &Metadata) -> Timestamp {
     let time = if metadata.is_dir() {
         metadata.created()
     } else {

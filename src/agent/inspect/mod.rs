@@ -1,10 +1,14 @@
 //! Inspects a control plane after kubeadm has set it up: reads what kubeadm wrote, and tries what has to work. The invariants judge it.
+//!
+//! After kubeadm has failed, `failure_facts` collects what can show why.
 
 mod advertised_urls;
 mod api_objects;
 mod certificate;
+mod component_logs;
 mod control_plane;
 mod etcd_process;
+mod failure_facts;
 mod inspect_error;
 mod kubeadm_files;
 mod kubeadm_inputs;
@@ -15,6 +19,7 @@ mod retry;
 pub(super) use advertised_urls::reach_neighbour;
 pub use control_plane::InspectOptions;
 pub(super) use control_plane::inspect_node;
+pub(super) use failure_facts::collect_node_facts;
 pub(super) use inspect_error::InspectError;
 
 use retry::retry;

@@ -1,5 +1,7 @@
 //! kubeadm's output: versions 1.30 to 1.37 with `--v=5`, unless noted otherwise. Paths are below `cmd/kubeadm/app/`.
 
+use std::net::SocketAddr;
+
 pub(crate) use super::kubeadm_error::{failed_phase, find_error, strip_phase};
 use crate::event::SpanKind;
 
@@ -75,6 +77,14 @@ pub fn parse_phase(line: &str) -> Option<&str> {
     }
 }
 
+/// The address of the API server in an error about a request, as in `Get "https://10.0.0.1:6443/api/v1/…"`; `None` if it has a name.
+pub(crate) fn called_api_server(error: &str) -> Option<SocketAddr> {
+    let (before_path, _) = error.split_once("/api/v1/")?;
+    let (_, address) = before_path.rsplit_once("https://")?;
+
+    address.parse().ok()
+}
+
 /// Whether an error only says that a wait timed out, but not what it waited for. The texts are from Go's `context` and `wait`.
 pub fn is_only_a_timeout(reason: &str) -> bool {
     [
@@ -105,6 +115,21 @@ pub fn describe_phase(phase: Option<&str>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_error_names_the_api_server_that_was_called() {
+        for (host, address) in [
+            ("10.0.0.100:6443", Some("10.0.0.100:6443")),
+            ("[fd00::2]:8443", Some("[fd00::2]:8443")),
+            ("api.example.test:6443", None),
+        ] {
+            let error =
+                format!("failed to get config map: Get \"https://{host}/api/v1/namespaces\": EOF");
+            let called = called_api_server(&error).map(|called| called.to_string());
+
+            assert_eq!(called.as_deref(), address);
+        }
+    }
 
     #[test]
     fn lines_of_a_real_join_are_marked() {

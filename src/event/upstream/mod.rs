@@ -1,4 +1,6 @@
 //! Rules and messages of etcd and kubeadm, and the versions they apply to. Pure functions; no other code matches these texts.
+//!
+//! The messages that show the cause of a failure are in `causes/`.
 
 pub mod etcd;
 pub mod kubeadm;

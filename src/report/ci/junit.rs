@@ -23,6 +23,7 @@ use crate::event::{Event, INVARIANTS_TASK, Outcome, Verdict};
 use crate::report::case_queries::{
     expected_and_actual, explain_with_samples, is_one_of_several_cases, was_interrupted,
 };
+use crate::report::causes::describe_failures_in;
 use crate::report::kinder_format::{self, is_kinder_case};
 use crate::report::task_names::{log_file_name, numbered_name};
 use crate::state::{Case, ExplainedVerdict, TaskRecord, TaskState};
@@ -206,12 +207,14 @@ fn task_testcase(task: &TaskRecord, now: Stamp, result: TestResult) -> Testcase 
 /// The JUnit result of a task. A failure of its step is only reported as one if it fails the case.
 /// Otherwise a known bug is reported as skipped, and an ignored error as passed with a note.
 fn task_result(task: &TaskRecord, case: &Case) -> TestResult {
-    match step_result(task, case) {
+    let result = match step_result(task, case) {
         TestResult::Failure(message) if task.ignores_failures() => {
             tolerated_failure_result(task, message)
         }
         result => result,
-    }
+    };
+
+    result.with_preface(&describe_failures_in(case, task))
 }
 
 /// The JUnit result of a task whose step has failed with `message`, but does not fail the case.

@@ -20,6 +20,18 @@ pub(in crate::report) enum TestResult {
 }
 
 impl TestResult {
+    /// The same result, with a text before its message.
+    pub(in crate::report) fn with_preface(self, preface: &str) -> Self {
+        match self {
+            _ if preface.is_empty() => self,
+            Self::Passed => Self::PassedWithNote(preface.trim_end().to_owned()),
+            Self::PassedWithNote(message) => Self::PassedWithNote(format!("{preface}{message}")),
+            Self::Failure(message) => Self::Failure(format!("{preface}{message}")),
+            Self::Error(message) => Self::Error(format!("{preface}{message}")),
+            Self::Skipped(message) => Self::Skipped(format!("{preface}{message}")),
+        }
+    }
+
     pub(in crate::report) fn message(&self) -> Option<&str> {
         match self {
             Self::Passed => None,

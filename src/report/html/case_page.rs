@@ -12,8 +12,10 @@ use super::plots::{Plot, plots};
 use super::scale::Scale;
 use super::templates::render_template;
 use super::timeline::{Timeline, task_bands};
+use crate::cause::Row;
 use crate::event::{FAST_MODE_SUMMARY, Outcome, Verdict};
 use crate::report::case_queries::{is_one_of_several_cases, is_problem, task_timeout};
+use crate::report::causes::rows_by_failure;
 use crate::report::node_times::NodeTimes;
 use crate::state::{Case, ClusterState, ProxiedCallStats, RunState, TaskRecord, TaskState};
 use crate::sys::clock::{Stamp, human_duration};
@@ -53,6 +55,8 @@ pub(super) struct PageView<'a> {
     facts: Vec<(&'static str, String)>,
     repeat: Option<&'a str>,
 
+    /// Why kubeadm has failed: the rows of each failure.
+    causes: Vec<Vec<Row>>,
     #[serde(rename = "findings")]
     problems: Vec<Finding>,
     #[serde(rename = "left")]
@@ -111,6 +115,7 @@ impl<'a> PageView<'a> {
             repeat: case.repeat_command(),
 
             // The verdicts, and what the clean-up could not remove.
+            causes: rows_by_failure(case),
             problems: findings::problems(run, case, scale),
             leftovers: &case.leftovers,
             passed: findings::passed_expectations(case, scale),

@@ -247,7 +247,7 @@ fn kubeadm_tail(kubeadm: &KubeadmRun, node: &str, scale: Scale) -> LogTail {
 
     LogTail {
         title: format!("kubeadm {command} on {node} {end}, in phase {phase}; its last lines"),
-        lines: kubeadm.last_lines.clone().into(),
+        lines: kubeadm.last_lines.to_texts(),
     }
 }
 

@@ -3,12 +3,14 @@
 use std::path::PathBuf;
 
 use super::event_text::case_end_line;
+use crate::cause::Row;
 use crate::event::{Outcome, Verdict};
 use crate::ledger::statistics;
 use crate::report::artifacts::ArtifactsError;
 use crate::report::case_queries::{
     describe_case_counts, expected_and_actual, is_one_of_several_cases, task_verdicts,
 };
+use crate::report::causes::rows_by_failure;
 use crate::report::node_times::NodeTimes;
 use crate::state::{
     Case, CaseStatus, ClusterState, ExplainedVerdict, RunEnd, RunState, TaskRecord, TaskState,
@@ -44,6 +46,7 @@ pub(in crate::report) fn render_summary(
         lines: Vec::new(),
     };
 
+    summary.add_causes_of_only_case();
     summary.add_node_times();
     summary.add_cases();
     if let Some(artifacts) = artifacts {
@@ -71,6 +74,29 @@ impl Summary<'_> {
         ));
     }
 
+    /// A run with one case begins with why kubeadm has failed in it, also if that was expected.
+    fn add_causes_of_only_case(&mut self) {
+        if let [case] = &self.run.finished_cases[..]
+            && !self.has_several_cases
+        {
+            self.add_causes(case);
+        }
+    }
+
+    fn add_causes(&mut self, case: &Case) {
+        for rows in rows_by_failure(case) {
+            for (label, line) in rows.iter().flat_map(Row::labelled_lines) {
+                let tone = if label == "cause" {
+                    Tone::Warning
+                } else {
+                    Tone::Plain
+                };
+                self.add_line(tone, label, line);
+            }
+            self.lines.push(StyledLine::plain(""));
+        }
+    }
+
     /// Adds the table of how long each node took. A run with several cases gets none.
     fn add_node_times(&mut self) {
         if self.has_several_cases {
@@ -96,6 +122,7 @@ impl Summary<'_> {
         for case in cases {
             if self.has_several_cases && case.status() != CaseStatus::Passed {
                 self.lines.push(case_end_line(case));
+                self.add_causes(case);
             }
             self.add_problems(case);
             if !self.has_several_cases {

@@ -14,10 +14,10 @@ use super::objects::{CONTROL_PLANE_API, CORE_API, INFRASTRUCTURE_API, copy_machi
 use crate::cluster::node::{FileOverrides, Node, NodeError, path};
 use crate::cluster::{ApiError, Cluster, ClusterImages, CreateOptions, KubeadmSettings};
 use crate::image::{CLUSTER_API_HOME, CLUSTER_API_MANAGERS};
-use crate::kubeadm::Kubeadm;
 use crate::kubeadm::config::{self, ClusterSettings};
 use crate::kubeadm::overrides::KubeadmOverrides;
 use crate::kubeadm::version_rules::VersionRules;
+use crate::kubeadm::{Kubeadm, Witnesses};
 use crate::state::Bus;
 use crate::step::kubeadm_context::config_error;
 use crate::step::{CaseContext, Result, StepError};
@@ -177,6 +177,7 @@ impl ManagementCluster {
             redactor: self.cluster.redactor(),
             stop: stop.clone(),
             log_level: KUBEADM_LOG_LEVEL,
+            witnesses: Witnesses::of_cluster(&self.cluster),
         };
         kubeadm
             .run_with_config(self.node(), "init", &config, &["--skip-phases=addon"])

@@ -106,6 +106,7 @@ impl CallHandler {
             Call::Inspect { options } => CallResult::Inspected {
                 inspection: inspection::inspect(&options),
             },
+            Call::CollectFailureFacts { .. } => failed("a fake node has no logs and no network"),
             Call::Reach { urls, .. } => CallResult::Reached {
                 neighbour: inspection::reach(&urls),
             },

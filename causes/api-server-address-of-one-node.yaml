@@ -1,0 +1,12 @@
+title: All API servers are given the address of one node
+about: The ClusterConfiguration applies to every control plane.
+frequency: rare
+endsIn: [api-server-not-ready]
+signs:
+- apiServer: ["failed to create listener: failed to listen on {address}: listen … bind: cannot assign requested address"]
+  says: The API server on {node} is told to listen on {address}, which is not an address of that node
+- fact: api-server-flag-of-one-node
+repair:
+- "remove `bind-address` and `advertise-address` from `apiServer.extraArgs`; in a running cluster: `kubectl -n kube-system edit configmap kubeadm-config`"
+then: clean-up
+reproduce: {run: mistakes/api-server-address-of-one-node}

@@ -1,0 +1,11 @@
+title: No API server runs in the cluster
+about: It may crash again and again, so that a join fails only sometimes.
+frequency: common
+endsIn: [api-refused, api-silent]
+explains: [endpoint-unreachable]
+signs:
+- fact: no-api-server
+repair:
+- on the control planes, find out with `crictl ps -a` and `journalctl -u kubelet` why it does not run, and start it
+then: join
+reproduce: {run: mistakes/api-server-down}

@@ -1,0 +1,13 @@
+title: The certificate key is not the one with which the certificates were uploaded
+about: Each `upload-certs` replaces the Secret, and earlier keys stop working.
+frequency: common
+signs:
+- kubeadm:
+  - error decoding secret data with provided key
+  - error decoding certificate key
+  - "cipher: message authentication failed"
+  - "certificateKey: Invalid value"
+repair:
+- "on one working control plane: `kubeadm init phase upload-certs --upload-certs`; use the key that it prints as `--certificate-key`"
+then: join
+reproduce: {run: mistakes/certificate-key-wrong}

@@ -1,0 +1,12 @@
+title: Something else than this cluster's API server answers at the endpoint
+about: A load balancer must pass TCP through. One that ends TLS, or leads to another port or cluster, breaks the join.
+frequency: occasional
+endsIn: [api-silent]
+signs:
+- kubeadm:
+  - "configmaps/<cluster-info|kubeadm-config> … <server gave HTTP response to HTTPS client|first record does not look like a TLS handshake>"
+  - "configmaps/<cluster-info|kubeadm-config> … x509: certificate signed by unknown authority"
+repair:
+- check the address and port in the join command, and let the load balancer forward plain TCP to the API servers of this cluster
+then: join
+reproduce: {run: mistakes/endpoint-not-api-server}

@@ -1,0 +1,20 @@
+title: All etcd members are given the address or the name of one node
+about: The ClusterConfiguration applies to every control plane, so `kubeadm init` works and no join does.
+frequency: common
+endsIn: [member-not-started, api-server-not-ready]
+explains: [outdated-initial-cluster]
+signs:
+- fact: etcd-flag-of-one-node
+  says: etcd's `{flag}` is set for all control planes, but must differ on each
+- etcd: ["listen tcp {address}:<2379|2380|2381>: bind: cannot assign requested address"]
+  until: [published local member]
+  says: etcd on {node} is told to listen on {address}, which is not an address of that node
+- etcd:
+  - couldn't find local name {name} in the initial cluster configuration
+  - --initial-cluster has … but missing from --initial-advertise-peer-urls
+  - --initial-advertise-peer-urls has … but missing from --initial-cluster
+repair:
+- "remove addresses and names from `etcd.local.extraArgs`, or listen on 0.0.0.0; in a running cluster: `kubectl -n kube-system edit configmap kubeadm-config`"
+- if it has none, set `--apiserver-advertise-address` to an address that `ip address` shows on {node}
+then: clean-up
+reproduce: {run: mistakes/etcd-listens-on-first-address}

@@ -1,0 +1,12 @@
+title: The node has another etcd CA than the cluster
+about: All control planes need the same `pki/etcd/ca.crt` and `ca.key`.
+frequency: rare
+endsIn: [etcd-unreachable, member-not-started, peers-unreachable]
+explains: [member-down]
+signs:
+- fact: etcd-ca-differs
+- etcd: ["rejected connection … x509: certificate signed by unknown authority", "failed to get cluster response … x509: certificate signed by unknown authority"]
+repair:
+- use `--certificate-key`, or copy `pki/etcd/ca.crt` and `ca.key` from a working control plane after the reset
+then: clean-up
+reproduce: {run: mistakes/etcd-ca-differs}

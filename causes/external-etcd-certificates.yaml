@@ -1,0 +1,12 @@
+title: The client certificates for the external etcd did not reach the node
+about: "`upload-certs` only includes them if it is given the cluster's configuration."
+frequency: occasional
+signs:
+- kubeadm:
+  - "the Secret does not include the required certificate or key - name: external-etcd"
+  - "[ERROR ExternalEtcdClientCertificates]"
+  - couldn't load external etcd's
+repair:
+- "on a working control plane: `kubeadm init phase upload-certs --upload-certs --config FILE`; use the key that it prints"
+then: reset
+reproduce: {impossible: joinder's external etcd has no TLS}

@@ -1,0 +1,12 @@
+title: The kernel does not forward packets, or does not filter bridged ones
+about: These settings are lost at a reboot unless they are in `/etc/sysctl.d`.
+frequency: common
+signs:
+- kubeadm:
+  - "[ERROR FileContent--proc-sys-net … ]: {path} <contents are not set to|does not exist>"
+  - "Some fatal errors occurred: {path} contents are not set to 1"
+  says: "{path} is not 1 on {node}"
+repair:
+- "`echo 1 > {path}`, and put the setting into `/etc/sysctl.d`. If the file is missing, `modprobe br_netfilter` first"
+then: join
+reproduce: {run: mistakes/forwarding-off}

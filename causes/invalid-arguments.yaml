@@ -1,0 +1,23 @@
+title: kubeadm refuses its arguments or its configuration file
+about: Often the join command has lost a part when it was copied.
+frequency: occasional
+signs:
+- kubeadm:
+  - can not mix '--config' with arguments
+  - accepts at most 1 arg(s)
+  - "discovery: Invalid value"
+  - "discovery.<bootstrapToken|tlsBootstrapToken|file> … : <Invalid|Required> value"
+  - using token-based discovery without caCertHashes can be unsafe
+  - your configuration file uses an old API spec
+  - cannot unmarshal … into Go struct field
+  - unable to read config from
+  - the bootstrap token … was not of the form
+  - "unknown flag: --experimental-<control-plane|upload-certs>"
+  - "unknown flag: {flag} To see the stack trace"
+  - "criSocket: Invalid value"
+  - no JoinConfiguration found in the supplied config
+- fact: invalid-endpoint
+repair:
+- correct what the error names. `kubeadm token create --print-join-command` prints a whole command, and `kubeadm config validate --config FILE` checks a file
+then: join
+reproduce: {run: mistakes/invalid-arguments}

@@ -1,0 +1,29 @@
+title: A member of etcd is down, or is gone and still in the member list
+about: Usually a control plane was deleted or reinstalled without `etcdctl member remove`; it may be the joining node's former self. kubeadm before 1.34.8, 1.35.5 or 1.36.1 wants all members healthy, newer ones more than half.
+frequency: common
+endsIn: [etcd-unreachable, etcd-call-timed-out]
+signs:
+- kubeadm:
+  - "etcd cluster is not healthy … <failed to dial endpoint|the status of member> https://{address}:2379"
+  - "etcd cluster is not healthy … dial tcp {address}:2379"
+  says: &down The etcd member at {address} is in the member list, but does not answer
+- kubeadm: ["Failed to get etcd status for https://{address}:2379"]
+  unless: [Announced new etcd member, attempting to see if all cluster endpoints]
+  says: *down
+- kubeadm:
+  - "manifest file: etcdserver: <unhealthy cluster|re-configuration failed due to not enough started members>"
+  - "etcdserver: <unhealthy cluster|re-configuration failed due to not enough started members> error creating local etcd"
+# etcd also says this for 5 s after each join, and kubeadm retries.
+- kubeadm: ["etcdserver: unhealthy cluster"]
+  unless: [retrying of unary invoker failed, Failed to add etcd member]
+- fact: voter-down
+- fact: unstarted-voter
+  says: The voter {voter} is in etcd's member list, but has never started
+- with: ["Failed to get the status of endpoint https://{address}:2379", "https://{address}:2379 is unhealthy: failed to commit proposal: context deadline exceeded"]
+  lastResort: true
+  says: The etcd member at {address} does not answer
+repair:
+- "start that member again. If it is gone for good, on a working control plane: `etcdctl member remove {voter}`, with its id from `etcdctl member list`"
+- if it runs, open TCP 2379 and 2380 between all control planes
+then: reset
+reproduce: {run: mistakes/member-down}

@@ -1,0 +1,17 @@
+title: The node has lost its etcd data, but its member is still in the list
+about: It was reset or reinstalled, and joins again with the same address. [An upgrade that kubeadm rolls back](findings/kubeadm-etcd-rollback.md) can do the same.
+frequency: occasional
+endsIn: [api-server-not-ready, member-not-started]
+signs:
+- etcd:
+  - tocommit({index}) is out of range [lastIndex(
+  - member {id} has already been bootstrapped
+  until: [published local member]
+- symptom: api-server-not-ready
+  kubeadm: [for the added etcd member already exists. Skipping etcd member addition]
+  lastResort: true
+- kubeadm: ["etcdserver: Peer URLs already exists"]
+repair:
+- do not start its old member again; it must be removed before the node joins
+then: clean-up
+reproduce: {run: mistakes/member-lost-data}

@@ -1,0 +1,10 @@
+title: A Ready Node with this name exists already
+about: Two machines have the same host name, or the machine was reset and its Node stayed.
+frequency: occasional
+signs:
+- kubeadm: ['a Node with name {name} and status "Ready" already exists']
+  says: A Ready Node with the name {name} exists already
+repair:
+- if that is another machine, give this one its own host name, or use `--node-name`; otherwise `kubectl delete node {name}`
+then: reset
+reproduce: {run: mistakes/node-name-taken}

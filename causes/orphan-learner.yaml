@@ -1,0 +1,17 @@
+title: A failed join has left a learner in etcd, which accepts only one
+about: kubeadm does not remove it, so no other control plane can join.
+frequency: common
+endsIn: [too-many-learners]
+signs:
+- symptom: too-many-learners
+  fact: abandoned-learner
+  says: &left etcd accepts only one learner, and has {learner}; unless its node is joining right now, a failed join has left it
+- fact: abandoned-learner
+  lastResort: true
+  says: *left
+repair:
+- make sure that no `kubeadm join` runs on the learner's node
+- "on a working control plane: `etcdctl member remove {learner}`"
+- reset the learner's node too, if it still exists
+then: reset
+reproduce: {run: bugs/orphan-learner}

@@ -1,0 +1,10 @@
+title: Another program listens on a port that Kubernetes needs
+about: Often a load balancer on port 6443, or the kubelet of k3s, MicroK8s or an earlier attempt.
+frequency: common
+signs:
+- kubeadm: ["[ERROR Port-{port}]"]
+  says: Another program on {node} listens on port {port}
+repair:
+- find it with `ss -ltnp 'sport = :{port}'`, and stop it or give it another port
+then: join
+reproduce: {run: mistakes/port-in-use}

@@ -1,0 +1,14 @@
+title: etcd has lost its quorum
+about: Half of the voters or more are down, so no API server works. Of two voters, one is enough for that.
+frequency: occasional
+endsIn: [api-silent, api-refused, etcd-unreachable, etcd-call-timed-out]
+explains: [member-down, api-server-down, wrong-endpoint]
+hints: [is starting a new election]
+signs:
+- fact: no-leader
+- with: ["<is not healthy:|,|[> etcdserver: no leader", "etcdserver: no leader |"]
+  lastResort: true
+repair:
+- start the other control planes again. If their data is gone, begin again with one member, as docs/guides/recovery.md shows
+then: clean-up
+reproduce: {run: mistakes/quorum-lost}

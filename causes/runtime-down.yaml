@@ -1,0 +1,17 @@
+title: kubeadm or the kubelet gets no usable answer from the container runtime
+about: It does not run, or it is containerd from Docker's package, whose configuration disables the CRI plugin.
+frequency: common
+endsIn: [kubelet-down, member-not-started]
+explains: [image-missing]
+signs:
+- kubeadm: ["<[ERROR CRI]|container runtime is not running|failed to create new CRI runtime service> … unknown service runtime.v1"]
+  says: The container runtime on {node} runs, but its CRI plugin is disabled or too old
+- kubeadm: ["[ERROR CRI]", "[ERROR ContainerRuntime"]
+- kubeadm: ["error execution phase … failed to create new CRI runtime service"]
+- kubelet: ["failed to run Kubelet: … <validate service connection|unable to determine runtime API version|failed to get docker version>"]
+  until: [Started kubelet]
+repair:
+- remove `cri` from `disabled_plugins` in `/etc/containerd/config.toml`, if it is there
+- "`systemctl restart containerd`, or your runtime; then `crictl info` must work"
+then: join
+reproduce: {run: mistakes/runtime-down}

@@ -1,0 +1,11 @@
+title: The node lacks the certificates that all control planes share
+about: Without `--certificate-key`, they must be copied to the node by hand.
+frequency: common
+signs:
+- kubeadm:
+  - "failure loading <certificate|key> for … open {path}: no such file or directory"
+  - failure loading <certificate|key> for … no such file or directory
+repair:
+- "on a working control plane: `kubeadm init phase upload-certs --upload-certs`; add the key that it prints as `--certificate-key`"
+then: join
+reproduce: {run: mistakes/shared-certificates-missing}

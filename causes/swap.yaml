@@ -1,0 +1,13 @@
+title: Swap is on, and the kubelet refuses to run with it
+about: kubeadm only warns of it. On a control plane the error is then about etcd, which the kubelet never starts.
+frequency: common
+endsIn: [kubelet-down, member-not-started, api-server-not-ready]
+hints: ["[WARNING Swap]"]
+signs:
+- kubeadm: ["[ERROR Swap]"]
+- kubelet: [<running|Running> with swap on is not supported, failed to run Kubelet … swap on is not supported]
+  until: [Started kubelet]
+repair:
+- "`swapoff -a`, and remove swap from `/etc/fstab`; or set `failSwapOn: false` for the kubelet"
+then: clean-up
+reproduce: {impossible: containers have the swap of the machine}

@@ -1,0 +1,13 @@
+title: The address or port that the node uses leads to no API server
+about: The join command or `controlPlaneEndpoint` has a mistake, or the load balancer has no working backend.
+frequency: common
+endsIn: [api-refused, api-silent]
+explains: [endpoint-unreachable]
+signs:
+- fact: endpoint-leads-nowhere
+- kubeadm: ["configmaps/<cluster-info|kubeadm-config> … dial tcp <127.0.0.1|[::1]>:{port}: connect: connection refused"]
+  says: The endpoint leads {node} to itself, where nothing listens on port {port}
+repair:
+- correct the address in the join command, or let the load balancer or the name lead to a working control plane
+then: join
+reproduce: {run: mistakes/wrong-endpoint}

@@ -1,0 +1,159 @@
+//! What a node knows after a kubeadm command has failed, on this node or on another one.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::ErrorKind;
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use jiff::Timestamp;
+
+use super::component_logs::{find_process_state, inspect_components};
+use super::kubeadm_files::{read_kubeadm_files, written_at};
+use super::probe_connection::connect_directly;
+use crate::agent::etcd::EtcdAccess;
+use crate::agent::etcd_calls::{READ_TIMEOUT, create_client};
+use crate::agent::node_layout::NodeLayout;
+use crate::event::failure::{Connection, ConnectionResult, ConnectionTarget, NodeFacts};
+use crate::event::inspection::{Certificate, FileContent, InspectedFile};
+use crate::event::{Collected, Member, MemberStatus, NotCollected};
+use crate::sys::resolve::resolve;
+use crate::sys::wait::timeout;
+
+/// Long enough for a second SYN, which Linux sends after 1 s.
+const CONNECT_TIMEOUT: Duration = Duration::from_millis(1_500);
+
+/// Never fails: a broken node is what it is for. What cannot be read is missing in the result.
+pub(in crate::agent) async fn collect_node_facts(
+    kubeadm_start: Timestamp,
+    targets: &[ConnectionTarget],
+    etcd: &EtcdAccess,
+) -> NodeFacts {
+    let layout = NodeLayout::of_this_node();
+    let files = read_kubeadm_files(kubeadm_start).unwrap_or_default();
+
+    let (connections, components, (members, etcd_status)) = tokio::join!(
+        join_all(targets.iter().map(try_connection)),
+        inspect_components(kubeadm_start),
+        ask_member(etcd),
+    );
+
+    let mut older_files = older_kubeadm_files(&files);
+    older_files.extend(older_entries(layout.etcd_data_dir(), kubeadm_start));
+
+    NodeFacts {
+        clock: Timestamp::now(),
+        addresses: interface_addresses(),
+        advertised_address: layout.advertised_address(),
+        connections,
+        components,
+        runs_kubeadm: find_process_state("kubeadm").is_some(),
+        certificates: first_certificates(files),
+        older_files,
+        members,
+        etcd_status,
+    }
+}
+
+async fn try_connection(target: &ConnectionTarget) -> Connection {
+    Connection {
+        target: target.clone(),
+        result: connect(&target.host, target.port).await,
+    }
+}
+
+async fn connect(host: &str, port: u16) -> ConnectionResult {
+    let Some(address) = find_address(host).await else {
+        return ConnectionResult::UnknownName;
+    };
+
+    let any_source_address = None;
+    let attempt = connect_directly(SocketAddr::new(address, port), any_source_address);
+    match timeout(CONNECT_TIMEOUT, attempt).await {
+        Ok(Ok(_stream)) => ConnectionResult::Open,
+        Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused => ConnectionResult::Refused,
+        Ok(Err(_)) => ConnectionResult::NoRoute,
+        Err(_elapsed) => ConnectionResult::TimedOut,
+    }
+}
+
+async fn find_address(host: &str) -> Option<IpAddr> {
+    if let Ok(address) = host.parse() {
+        return Some(address);
+    }
+
+    let addresses = timeout(CONNECT_TIMEOUT, resolve(host)).await.ok()?.ok()?;
+    addresses.first().copied()
+}
+
+/// The list is the member's own, which it also has without a quorum.
+async fn ask_member(etcd: &EtcdAccess) -> (Collected<Vec<Member>>, Collected<MemberStatus>) {
+    let client = match create_client(etcd, READ_TIMEOUT).await {
+        Ok(client) => client,
+        Err(error) => {
+            let reason = NotCollected::from_error(error);
+            return (Err(reason.clone()), Err(reason));
+        }
+    };
+
+    let (members, status) = tokio::join!(client.members(), client.status());
+    (
+        members.map_err(NotCollected::from_error),
+        status.map_err(NotCollected::from_error),
+    )
+}
+
+fn interface_addresses() -> Vec<IpAddr> {
+    let interfaces = nix::ifaddrs::getifaddrs().into_iter().flatten();
+    let mut addresses = Vec::new();
+
+    for address in interfaces.filter_map(|interface| interface.address) {
+        addresses.extend(address.as_sockaddr_in().map(|v4| IpAddr::V4(v4.ip())));
+        addresses.extend(address.as_sockaddr_in6().map(|v6| IpAddr::V6(v6.ip())));
+    }
+
+    addresses
+}
+
+fn older_kubeadm_files(files: &BTreeMap<String, InspectedFile>) -> Vec<String> {
+    files
+        .iter()
+        .filter(|(_, file)| !file.is_new && file.content != FileContent::Folder)
+        .map(|(path, _)| path.clone())
+        .collect()
+}
+
+/// The paths of a folder's entries that existed before `time`.
+fn older_entries(folder: &str, time: Timestamp) -> Vec<String> {
+    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+
+    entries
+        .filter(|entry| {
+            entry
+                .metadata()
+                .is_ok_and(|metadata| is_older(written_at(&metadata), time))
+        })
+        .map(|entry| entry.path().display().to_string())
+        .collect()
+}
+
+/// A file system that does not know when a folder was created gives the start of the epoch.
+fn is_older(written: Timestamp, time: Timestamp) -> bool {
+    written != Timestamp::UNIX_EPOCH && written < time
+}
+
+/// The first certificate of each file that has any.
+fn first_certificates(files: BTreeMap<String, InspectedFile>) -> BTreeMap<String, Certificate> {
+    let mut certificates = BTreeMap::new();
+
+    for (path, file) in files {
+        if let FileContent::Certificates(chain) = file.content
+            && let Some(first) = chain.into_iter().next()
+        {
+            certificates.insert(path, first);
+        }
+    }
+
+    certificates
+}

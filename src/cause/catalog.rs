@@ -1,0 +1,218 @@
+//! The files in `causes/`, which are part of the program. `causes/README.md` describes their keys.
+
+use std::sync::LazyLock;
+
+use serde::Deserialize;
+
+use super::fact::FactKind;
+use super::pattern::{Pattern, Patterns};
+use crate::event::failure::Program;
+use crate::sys::packed::packed;
+
+/// The one file in the folder that is not a cause.
+const SYMPTOMS_FILE: &str = "symptoms";
+
+pub(super) static CATALOG: LazyLock<Catalog> = LazyLock::new(Catalog::load);
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+pub(super) struct Catalog {
+    /// These begin the error with which kubeadm gives up; the most telling first.
+    pub(super) failure: Patterns,
+    /// This follows an error.
+    pub(super) after_failure: Patterns,
+    /// A log line of kubeadm that ends a step, as the announcement of the next one does.
+    pub(super) progress: Patterns,
+    pub(super) success: Patterns,
+    /// The output is that of a working node, which must not be told to reset itself.
+    pub(super) upgrade: Patterns,
+    /// If the input has several, the first one counts.
+    pub(super) symptoms: Vec<Symptom>,
+    pub(super) harmless: Vec<HarmlessMessage>,
+    /// The most frequent first.
+    #[serde(skip)]
+    pub(super) causes: Vec<Cause>,
+}
+
+/// A message that several causes lead to.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Symptom {
+    pub(super) id: String,
+    pub(super) says: String,
+    #[serde(default)]
+    pub(super) kubeadm: Patterns,
+    /// What the logs show of it, if kubeadm's output is missing.
+    #[serde(default)]
+    pub(super) logs: Patterns,
+    pub(super) check: Check,
+    /// What kubeadm has left to undo at this point, whatever the cause is.
+    pub(super) then: Option<Retry>,
+}
+
+/// A command that changes nothing, and decides between the causes of a symptom.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Check {
+    /// Where to run it, and how to read its output.
+    pub(super) how: String,
+    pub(super) command: String,
+}
+
+/// A message that looks like an error, but also appears when all is well.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct HarmlessMessage {
+    pub(super) message: Patterns,
+    pub(super) why: String,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+pub(super) struct Cause {
+    /// The name of its file.
+    #[serde(skip)]
+    pub(super) id: String,
+    pub(super) title: String,
+    #[cfg_attr(not(test), expect(dead_code, reason = "for docs/errors.md"))]
+    pub(super) about: String,
+    pub(super) frequency: Frequency,
+    /// The symptoms that it can lead to.
+    #[serde(default)]
+    pub(super) ends_in: Vec<String>,
+    /// Any one of them proves it.
+    pub(super) signs: Vec<Sign>,
+    /// Messages that make it more likely.
+    #[serde(default)]
+    pub(super) hints: Patterns,
+    /// The causes whose signs it brings about too.
+    #[serde(default)]
+    pub(super) explains: Vec<String>,
+    pub(super) repair: Vec<String>,
+    pub(super) then: Retry,
+    pub(super) reproduce: Reproduction,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Frequency {
+    Common,
+    Occasional,
+    Rare,
+}
+
+/// What has to be undone before the node can join again. Each includes those before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Retry {
+    /// The repair is complete.
+    Nothing,
+    /// kubeadm has changed nothing.
+    Join,
+    /// kubeadm may have written files, but has not added a member.
+    Reset,
+    /// etcd may have the node's member.
+    CleanUp,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Reproduction {
+    /// The arguments of `joinder run`.
+    Run(String),
+    /// Why containers cannot show it.
+    Impossible(#[cfg_attr(not(test), expect(dead_code, reason = "for docs/errors.md"))] String),
+}
+
+/// Proves a cause if each key that it has is met.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields, rename_all = "camelCase")]
+pub(super) struct Sign {
+    pub(super) symptom: Option<String>,
+    pub(super) fact: Option<FactKind>,
+    pub(super) kubeadm: Patterns,
+    pub(super) kubelet: Patterns,
+    pub(super) etcd: Patterns,
+    pub(super) api_server: Patterns,
+    /// Another message, of any program.
+    pub(super) with: Patterns,
+    /// No message of the input may match these.
+    pub(super) unless: Patterns,
+    /// A message does not count if one of these follows it in the same log.
+    pub(super) until: Patterns,
+    /// Two values in its messages that must not be equal.
+    pub(super) differ: Option<[String; 2]>,
+    /// It only counts if no other cause is proven.
+    pub(super) last_resort: bool,
+    /// The cause in a sentence. Default: its title.
+    pub(super) says: Option<String>,
+}
+
+impl Sign {
+    /// The messages that it needs, each with the program that prints it if that matters.
+    pub(super) fn messages(&self) -> impl Iterator<Item = (Option<Program>, &Patterns)> {
+        [
+            (Some(Program::Kubeadm), &self.kubeadm),
+            (Some(Program::Kubelet), &self.kubelet),
+            (Some(Program::Etcd), &self.etcd),
+            (Some(Program::ApiServer), &self.api_server),
+            (None, &self.with),
+        ]
+        .into_iter()
+        .filter(|(_, patterns)| !patterns.written.is_empty())
+    }
+}
+
+impl Catalog {
+    /// # Panics
+    /// If a file has a mistake, which any test of this module finds.
+    fn load() -> Self {
+        let files = packed!("causes").files();
+        let (symptom_files, cause_files): (Vec<_>, Vec<_>) =
+            files.iter().partition(|file| file.name == SYMPTOMS_FILE);
+
+        let mut catalog: Self = parse(SYMPTOMS_FILE, &symptom_files[0].text);
+        for file in cause_files {
+            catalog.causes.push(Cause {
+                id: file.name.clone(),
+                ..parse(&file.name, &file.text)
+            });
+        }
+
+        catalog.causes.sort_by_key(|cause| cause.frequency);
+        catalog
+    }
+
+    /// Each pattern in it, once.
+    pub(super) fn all_patterns(&self) -> Vec<&Pattern> {
+        let mut lists = vec![
+            &self.failure,
+            &self.after_failure,
+            &self.progress,
+            &self.success,
+            &self.upgrade,
+        ];
+        lists.extend(self.harmless.iter().map(|harmless| &harmless.message));
+
+        for symptom in &self.symptoms {
+            lists.extend([&symptom.kubeadm, &symptom.logs]);
+        }
+
+        for cause in &self.causes {
+            lists.push(&cause.hints);
+            for sign in &cause.signs {
+                lists.extend(sign.messages().map(|(_, patterns)| patterns));
+                lists.extend([&sign.unless, &sign.until]);
+            }
+        }
+
+        let mut patterns: Vec<&Pattern> = lists.iter().flat_map(|list| &list.expanded).collect();
+        patterns.sort_by_key(|pattern| &pattern.text);
+        patterns.dedup_by_key(|pattern| &pattern.text);
+        patterns
+    }
+}
+
+fn parse<T: serde::de::DeserializeOwned>(name: &str, text: &str) -> T {
+    serde_saphyr::from_str(text).unwrap_or_else(|error| panic!("causes/{name}.yaml: {error}"))
+}

@@ -1,0 +1,361 @@
+//! From clues to a diagnosis: which causes the input proves, or else which ones it leaves open.
+
+use super::catalog::{CATALOG, Cause, Reproduction, Sign, Symptom};
+use super::clues::{Clues, Message};
+use super::diagnosis::{Candidate, Diagnosis, Finding, ProvenCause, Undecided};
+use super::fact::FactKind;
+use super::pattern::{NO_PATTERNS, Patterns};
+use super::repair::{FailedJoin, repair_steps};
+use super::template::Values;
+use crate::event::failure::Program;
+
+/// A symptom that the input shows.
+struct SeenSymptom<'a> {
+    symptom: &'static Symptom,
+    message: Message<'a>,
+    is_from_kubeadm: bool,
+}
+
+/// A sign that the input meets.
+struct Proof {
+    cause: &'static Cause,
+    sign: &'static Sign,
+    /// Whether it rests on the error with which kubeadm has ended.
+    is_from_error: bool,
+    evidence: Vec<String>,
+    values: Values,
+}
+
+impl Proof {
+    /// Whether it can be why kubeadm has failed, given the causes that kubeadm's error names and the symptoms that it shows.
+    fn fits_error(&self, named_causes: &[&str], symptoms: &[SeenSymptom<'_>]) -> bool {
+        if named_causes.contains(&self.cause.id.as_str()) {
+            return true;
+        }
+        // If the error names another cause, kubeadm has got over what it has only logged on the way.
+        if self.is_from_kubeadm() && !named_causes.is_empty() {
+            return false;
+        }
+
+        let Cause {
+            ends_in, explains, ..
+        } = self.cause;
+        symptoms
+            .iter()
+            .any(|seen| ends_in.contains(&seen.symptom.id))
+            || explains
+                .iter()
+                .any(|other| named_causes.contains(&other.as_str()))
+    }
+
+    /// Whether it rests on kubeadm's output: on its error, or on a failed attempt.
+    fn is_from_kubeadm(&self) -> bool {
+        self.is_from_error || !self.sign.kubeadm.written.is_empty()
+    }
+}
+
+pub(crate) fn diagnose(clues: &Clues) -> Diagnosis {
+    let symptoms = find_symptoms(clues);
+    let values = common_values(clues, &symptoms);
+
+    let mut proofs = find_proofs(clues, &symptoms);
+    drop_proofs_of_other_failures(&mut proofs, clues, &symptoms);
+    drop_consequences(&mut proofs);
+    let causes = state_causes(
+        &proofs,
+        &values,
+        find_failed_join(clues, &symptoms, &proofs),
+    );
+
+    let finding = if !causes.is_empty() {
+        Finding::Proven { causes }
+    } else if let Some(seen) = symptoms.first() {
+        Finding::Undecided(leave_undecided(seen, clues, &values))
+    } else if let Some(error) = &clues.kubeadm_error {
+        Finding::UnknownError {
+            evidence: with_exits(error.clone(), clues),
+        }
+    } else {
+        Finding::NoFailure {
+            succeeded: clues.find(&CATALOG.success).is_some(),
+            harmless: explain_harmless_messages(clues),
+        }
+    };
+
+    Diagnosis {
+        node: clues.failed_node.clone(),
+        finding,
+    }
+}
+
+/// The symptoms in kubeadm's output. Only if the input lacks that output, those in the logs.
+fn find_symptoms(clues: &Clues) -> Vec<SeenSymptom<'_>> {
+    let mut from_kubeadm = Vec::new();
+    let mut from_logs = Vec::new();
+
+    for symptom in &CATALOG.symptoms {
+        let in_output = clues.find_all(Some(Program::Kubeadm), &symptom.kubeadm, &NO_PATTERNS);
+
+        if let Some(message) = in_output.into_iter().next() {
+            from_kubeadm.push(SeenSymptom {
+                symptom,
+                message,
+                is_from_kubeadm: true,
+            });
+        } else if let Some(message) = clues.find(&symptom.logs) {
+            from_logs.push(SeenSymptom {
+                symptom,
+                message,
+                is_from_kubeadm: false,
+            });
+        }
+    }
+
+    // What kubeadm has logged while it retried only counts if its error shows no symptom.
+    if from_kubeadm.iter().any(|seen| !seen.message.is_attempt()) {
+        from_kubeadm.retain(|seen| !seen.message.is_attempt());
+    }
+
+    let has_kubeadm_ended = clues.kubeadm_error.is_some() || clues.find(&CATALOG.success).is_some();
+    if from_kubeadm.is_empty() && !has_kubeadm_ended {
+        from_logs
+    } else {
+        from_kubeadm
+    }
+}
+
+/// The values that any sentence can use: the node, its member, and those in kubeadm's error.
+fn common_values(clues: &Clues, symptoms: &[SeenSymptom<'_>]) -> Values {
+    let mut values = Values::default();
+
+    if let Some(node) = &clues.failed_node {
+        values.add("node", node);
+    }
+    if let Some(member) = clues.find_fact(FactKind::OwnMember) {
+        values.add_all(&member.values);
+    }
+    for seen in symptoms {
+        values.add_all(seen.message.values());
+    }
+
+    values
+}
+
+fn find_proofs(clues: &Clues, symptoms: &[SeenSymptom<'_>]) -> Vec<Proof> {
+    let mut proofs = Vec::new();
+    for cause in &CATALOG.causes {
+        proofs.extend(
+            cause
+                .signs
+                .iter()
+                .filter_map(|sign| prove(cause, sign, clues, symptoms)),
+        );
+    }
+    proofs
+}
+
+/// `None` if a key of the sign is not met.
+fn prove(
+    cause: &'static Cause,
+    sign: &'static Sign,
+    clues: &Clues,
+    symptoms: &[SeenSymptom<'_>],
+) -> Option<Proof> {
+    if clues.find(&sign.unless).is_some() {
+        return None;
+    }
+
+    let mut evidence = Vec::new();
+    let mut values = Values::default();
+    let mut is_from_error = sign.symptom.is_some();
+
+    if let Some(kind) = sign.fact {
+        let fact = clues.find_fact(kind)?;
+        evidence.push(fact.description.clone());
+        values.add_all(&fact.values);
+    }
+
+    for (program, patterns) in sign.messages() {
+        let messages = clues.find_all(program, patterns, &sign.until);
+        let message = messages.first()?;
+        is_from_error |= program == Some(Program::Kubeadm) && !message.is_attempt();
+        evidence.push(message.describe());
+        values.add_all(message.values());
+    }
+
+    if let Some([first, second]) = &sign.differ
+        && values.get(first)? == values.get(second)?
+    {
+        return None;
+    }
+
+    if let Some(id) = &sign.symptom {
+        let seen = symptoms.iter().find(|seen| seen.symptom.id == *id)?;
+        evidence.push(seen.message.describe());
+    }
+
+    Some(Proof {
+        cause,
+        sign,
+        is_from_error,
+        evidence,
+        values,
+    })
+}
+
+/// Logs, facts and failed attempts can show problems that are not why kubeadm has failed. If its error is known, they only count for a cause that can
+/// lead to this error.
+fn drop_proofs_of_other_failures(
+    proofs: &mut Vec<Proof>,
+    clues: &Clues,
+    symptoms: &[SeenSymptom<'_>],
+) {
+    let named_by_kubeadm: Vec<&str> = proofs
+        .iter()
+        .filter(|proof| proof.is_from_error)
+        .map(|proof| proof.cause.id.as_str())
+        .collect();
+
+    let is_error_known =
+        !named_by_kubeadm.is_empty() || symptoms.iter().any(|seen| seen.is_from_kubeadm);
+
+    if is_error_known {
+        proofs.retain(|proof| proof.fits_error(&named_by_kubeadm, symptoms));
+    } else if clues.kubeadm_error.is_some() {
+        // A cause without symptoms would have been named by the error itself.
+        proofs.retain(|proof| !proof.cause.ends_in.is_empty());
+    } else if clues.find(&CATALOG.success).is_some() {
+        // Only another join, which is still retrying, can have a problem.
+        proofs.retain(Proof::is_from_kubeadm);
+    }
+}
+
+/// Drops each cause that follows from another proven one, and the signs of last resort if there are others.
+fn drop_consequences(proofs: &mut Vec<Proof>) {
+    let firm_causes: Vec<&Cause> = proofs
+        .iter()
+        .filter(|proof| !proof.sign.last_resort)
+        .map(|proof| proof.cause)
+        .collect();
+    if firm_causes.is_empty() {
+        return;
+    }
+
+    proofs.retain(|Proof { cause, .. }| {
+        firm_causes.iter().any(|firm| firm.id == cause.id)
+            && !firm_causes
+                .iter()
+                .any(|firm| firm.explains.contains(&cause.id))
+    });
+}
+
+/// `None` if the input does not show that a join has failed, as with logs or a configuration alone.
+fn find_failed_join(
+    clues: &Clues,
+    symptoms: &[SeenSymptom<'_>],
+    proofs: &[Proof],
+) -> Option<FailedJoin> {
+    let has_failed = clues.kubeadm_error.is_some()
+        || symptoms.iter().any(|seen| seen.is_from_kubeadm)
+        || proofs.iter().any(Proof::is_from_kubeadm);
+
+    if !has_failed || clues.find(&CATALOG.upgrade).is_some() {
+        return None;
+    }
+    Some(FailedJoin {
+        is_worker: clues.find_fact(FactKind::Worker).is_some(),
+        to_undo: symptoms.iter().filter_map(|seen| seen.symptom.then).max(),
+    })
+}
+
+/// One entry for each cause, in the words of its first sign that is met, and with the evidence of all.
+fn state_causes(
+    proofs: &[Proof],
+    common_values: &Values,
+    failed_join: Option<FailedJoin>,
+) -> Vec<ProvenCause> {
+    let mut causes = Vec::new();
+
+    for proofs in proofs.chunk_by(|a, b| a.cause.id == b.cause.id) {
+        let Proof { cause, sign, .. } = proofs[0];
+
+        let mut values = Values::default();
+        let mut evidence = Vec::new();
+        for proof in proofs {
+            values.add_all(&proof.values);
+            for line in &proof.evidence {
+                if !evidence.contains(line) {
+                    evidence.push(line.clone());
+                }
+            }
+        }
+        values.add_all(common_values);
+
+        causes.push(ProvenCause {
+            id: &cause.id,
+            cause: values.fill(sign.says.as_ref().unwrap_or(&cause.title)),
+            evidence,
+            repair: repair_steps(cause, &values, failed_join),
+            reproduce: match &cause.reproduce {
+                Reproduction::Run(arguments) => Some(format!("joinder run {arguments}")),
+                Reproduction::Impossible(_) => None,
+            },
+        });
+    }
+
+    causes
+}
+
+fn leave_undecided(seen: &SeenSymptom<'_>, clues: &Clues, values: &Values) -> Undecided {
+    let symptom = seen.symptom;
+
+    let mut candidates: Vec<Candidate> = CATALOG
+        .causes
+        .iter()
+        .filter(|cause| cause.ends_in.contains(&symptom.id))
+        .map(|cause| Candidate {
+            id: &cause.id,
+            title: &cause.title,
+            hint: quote(clues, &cause.hints),
+        })
+        .collect();
+    candidates.sort_by_key(|candidate| candidate.hint.is_none());
+
+    Undecided {
+        symptom: values.fill(&symptom.says),
+        evidence: with_exits(seen.message.describe(), clues),
+        candidates,
+        check: values.fill(&symptom.check.how),
+        command: values.fill(&symptom.check.command),
+    }
+}
+
+/// kubeadm's error, and which components have exited. Without a cause, those say where to look.
+fn with_exits(error: String, clues: &Clues) -> Vec<String> {
+    let exits = clues
+        .facts
+        .iter()
+        .filter(|fact| fact.kind == FactKind::ComponentExited);
+
+    let mut evidence = vec![error];
+    evidence.extend(exits.map(|fact| fact.description.clone()));
+    evidence
+}
+
+fn explain_harmless_messages(clues: &Clues) -> Vec<String> {
+    CATALOG
+        .harmless
+        .iter()
+        .filter_map(|harmless| {
+            Some(format!(
+                "\"{}\": {}",
+                quote(clues, &harmless.message)?,
+                harmless.why
+            ))
+        })
+        .collect()
+}
+
+fn quote(clues: &Clues, patterns: &'static Patterns) -> Option<String> {
+    clues.find(patterns).map(|message| message.quote())
+}

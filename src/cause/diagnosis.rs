@@ -1,0 +1,194 @@
+//! The answer to why kubeadm has failed, and the rows in which all formats show it.
+
+use serde::Serialize;
+
+/// The longest label, `reproduce`, and a space.
+const LABEL_WIDTH: usize = 10;
+
+/// Further candidates are only counted.
+const MAX_LISTED_CANDIDATES: usize = 12;
+
+/// Its serialized form is the output of `joinder explain -o json`.
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct Diagnosis {
+    /// The node on which kubeadm has failed, if that is known.
+    pub(crate) node: Option<String>,
+    #[serde(flatten)]
+    pub(crate) finding: Finding,
+}
+
+#[derive(Clone, Debug, Serialize)]
+#[serde(tag = "result", rename_all = "kebab-case")]
+pub(crate) enum Finding {
+    /// The input shows each of these, and at least one. The most frequent is the first.
+    Proven { causes: Vec<ProvenCause> },
+    /// The input shows how it failed, but not why.
+    Undecided(Undecided),
+    /// kubeadm has failed with an error that no cause is known for.
+    UnknownError { evidence: Vec<String> },
+    /// The input shows no failure.
+    NoFailure {
+        /// Whether kubeadm says that it has succeeded.
+        succeeded: bool,
+        /// Messages that only look like errors, each with the reason.
+        harmless: Vec<String>,
+    },
+}
+
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct ProvenCause {
+    /// The name of its file in `causes/`.
+    pub(crate) id: &'static str,
+    pub(crate) cause: String,
+    pub(crate) evidence: Vec<String>,
+    /// Steps, in order.
+    pub(crate) repair: Vec<String>,
+    /// `None` if containers cannot show it.
+    pub(crate) reproduce: Option<String>,
+}
+
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct Undecided {
+    pub(crate) symptom: String,
+    pub(crate) evidence: Vec<String>,
+    /// The most likely first.
+    pub(crate) candidates: Vec<Candidate>,
+    /// Where to run `command`, and how to read its output.
+    pub(crate) check: String,
+    /// It changes nothing.
+    pub(crate) command: String,
+}
+
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct Candidate {
+    pub(crate) id: &'static str,
+    pub(crate) title: &'static str,
+    /// A message that makes it more likely.
+    pub(crate) hint: Option<String>,
+}
+
+/// A label, and the lines next to it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct Row {
+    pub(crate) label: &'static str,
+    pub(crate) lines: Vec<String>,
+}
+
+impl Row {
+    fn new(label: &'static str, lines: impl IntoIterator<Item = String>) -> Self {
+        Self {
+            label,
+            lines: lines.into_iter().collect(),
+        }
+    }
+
+    /// Its lines, each with the label that stands before it: the row's own before the first, and an empty one before the others.
+    pub(crate) fn labelled_lines(&self) -> impl Iterator<Item = (&'static str, &str)> {
+        let labels = std::iter::once(self.label).chain(std::iter::repeat(""));
+        labels.zip(self.lines.iter().map(String::as_str))
+    }
+
+    /// Rows as plain text in two columns. Each line ends with a line feed.
+    pub(crate) fn to_text(rows: &[Self]) -> String {
+        let mut text = String::new();
+        for (label, line) in rows.iter().flat_map(Self::labelled_lines) {
+            if label == "cause" && !text.is_empty() {
+                text.push('\n');
+            }
+            text += &[&format!("{label:LABEL_WIDTH$}"), line, "\n"].concat();
+        }
+        text
+    }
+}
+
+impl Diagnosis {
+    pub(crate) fn causes(&self) -> &[ProvenCause] {
+        match &self.finding {
+            Finding::Proven { causes } => causes,
+            _ => &[],
+        }
+    }
+
+    pub(crate) fn rows(&self) -> Vec<Row> {
+        let mut rows = match &self.finding {
+            Finding::Proven { causes } => causes.iter().flat_map(ProvenCause::rows).collect(),
+            Finding::Undecided(undecided) => undecided.rows(),
+            Finding::UnknownError { evidence } => vec![
+                Row::new(
+                    "unknown",
+                    [
+                        "kubeadm has failed with an error that joinder knows no cause for"
+                            .to_owned(),
+                    ],
+                ),
+                Row::new("evidence", evidence.clone()),
+            ],
+            Finding::NoFailure {
+                succeeded,
+                harmless,
+            } => vec![
+                Row::new("no cause", [describe_no_failure(*succeeded).to_owned()]),
+                Row::new("harmless", harmless.clone()),
+            ],
+        };
+
+        rows.retain(|row| !row.lines.is_empty());
+        rows
+    }
+}
+
+fn describe_no_failure(succeeded: bool) -> &'static str {
+    if succeeded {
+        "kubeadm has succeeded, and nothing else in the input shows a failure"
+    } else {
+        "the input has no error of kubeadm, and nothing that is known to break a join"
+    }
+}
+
+impl ProvenCause {
+    fn rows(&self) -> [Row; 4] {
+        let steps = self.repair.iter().zip(1..);
+
+        [
+            Row::new("cause", [self.cause.clone()]),
+            Row::new("evidence", self.evidence.clone()),
+            Row::new(
+                "repair",
+                steps.map(|(step, number)| format!("{number}. {step}")),
+            ),
+            Row::new("reproduce", self.reproduce.clone()),
+        ]
+    }
+}
+
+impl Undecided {
+    fn rows(&self) -> Vec<Row> {
+        let mut candidates = Vec::new();
+        for candidate in self.candidates.iter().take(MAX_LISTED_CANDIDATES) {
+            candidates.push(match &candidate.hint {
+                Some(hint) => format!("- {} (hint: {hint})", candidate.title),
+                None => format!("- {}", candidate.title),
+            });
+        }
+
+        let unlisted = self.candidates.len() - candidates.len();
+        if unlisted > 0 {
+            candidates.push(format!(
+                "- {unlisted} more, which `joinder explain -o json` lists"
+            ));
+        }
+
+        vec![
+            Row::new(
+                "undecided",
+                [format!("{}; the input does not show why", self.symptom)],
+            ),
+            Row::new("evidence", self.evidence.clone()),
+            Row::new("may be", candidates),
+            Row::new(
+                "to decide",
+                [format!("{}:", self.check), self.command.clone()],
+            ),
+        ]
+    }
+}

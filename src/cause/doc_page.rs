@@ -1,0 +1,144 @@
+//! Makes the middle of `docs/errors.md` from the catalog.
+
+use std::fmt::Write as _;
+
+use super::catalog::{CATALOG, Cause, Reproduction, Retry, Symptom};
+use super::pattern::{Patterns, expand_choices};
+use super::template::Values;
+
+const PAGE: &str = "docs/errors.md";
+const BEGIN: &str = "<!-- Made from causes/: JOINDER_UPDATE=1 cargo test --lib doc_page -->\n";
+const END: &str = "<!-- End of what is made. -->\n";
+
+fn render_catalog() -> String {
+    let mut text = String::from("\n## Messages that have several causes\n\n");
+    for symptom in &CATALOG.symptoms {
+        write_symptom(&mut text, symptom);
+    }
+
+    text.push_str("## Causes\n\nThe most frequent come first.\n\n");
+    for cause in &CATALOG.causes {
+        write_cause(&mut text, cause);
+    }
+
+    text.push_str("## Messages that do no harm\n\n| message | why |\n|---|---|\n");
+    for harmless in &CATALOG.harmless {
+        let _ = writeln!(
+            text,
+            "| {} | {} |",
+            quote_all(&harmless.message).join(", "),
+            harmless.why
+        );
+    }
+
+    text + "\n"
+}
+
+fn write_symptom(text: &mut String, symptom: &Symptom) {
+    let _ = writeln!(text, "### {}\n", symptom.id);
+    for message in [&symptom.kubeadm, &symptom.logs]
+        .into_iter()
+        .flat_map(quote_all)
+    {
+        let _ = writeln!(text, "- {message}");
+    }
+
+    let causes: Vec<String> = CATALOG
+        .causes
+        .iter()
+        .filter(|cause| cause.ends_in.contains(&symptom.id))
+        .map(|cause| format!("[{0}](#{0})", cause.id))
+        .collect();
+
+    let _ = writeln!(
+        text,
+        "\nIt means: {}. Causes: {}.\n",
+        fill(&symptom.says),
+        causes.join(", ")
+    );
+    let _ = writeln!(text, "To decide, {}:\n", fill(&symptom.check.how));
+    let _ = writeln!(text, "```sh\n{}\n```\n", fill(&symptom.check.command));
+}
+
+fn write_cause(text: &mut String, cause: &Cause) {
+    let _ = writeln!(
+        text,
+        "### {}\n\n**{}.** {}\n",
+        cause.id, cause.title, cause.about
+    );
+
+    let mut messages = Vec::new();
+    for sign in cause
+        .signs
+        .iter()
+        .filter(|sign| sign.symptom.is_none() && sign.fact.is_none())
+    {
+        for (program, patterns) in sign.messages() {
+            let label = program.map_or("Any program", |program| program.as_str());
+            messages.push(format!("- {label}: {}", quote_all(patterns).join(" · ")));
+        }
+    }
+    for message in messages {
+        let _ = writeln!(text, "{message}");
+    }
+
+    let mut steps: Vec<String> = cause.repair.iter().map(|step| fill(step)).collect();
+    steps.extend(describe_retry(cause.then).map(str::to_owned));
+    let _ = writeln!(text, "- Repair: {}.", steps.join("; "));
+
+    let _ = match &cause.reproduce {
+        Reproduction::Run(arguments) => writeln!(text, "- Reproduce: `joinder run {arguments}`\n"),
+        Reproduction::Impossible(reason) => {
+            writeln!(text, "- It cannot be reproduced: {reason}.\n")
+        }
+    };
+}
+
+fn describe_retry(retry: Retry) -> Option<&'static str> {
+    match retry {
+        Retry::Nothing => None,
+        Retry::Join => Some("join again"),
+        Retry::Reset => {
+            Some("[reset the node](guides/recovery.md#reset-a-control-plane), and join again")
+        }
+        Retry::CleanUp => Some("[clean up](#clean-up-after-a-failed-join), and join again"),
+    }
+}
+
+/// Each pattern once, with its first choices.
+fn quote_all(patterns: &Patterns) -> Vec<String> {
+    let first_choices = patterns
+        .written
+        .iter()
+        .map(|written| expand_choices(written).remove(0));
+
+    first_choices
+        .map(|pattern| {
+            format!(
+                "`{}`",
+                fill(pattern.split(" !! ").next().unwrap_or_default()).trim()
+            )
+        })
+        .collect()
+}
+
+fn fill(template: &str) -> String {
+    Values::default().fill(template)
+}
+
+#[test]
+fn the_page_is_up_to_date() {
+    let page = std::fs::read_to_string(PAGE).expect("the page");
+    let (head, rest) = page.split_once(BEGIN).expect("the first mark");
+    let (_, tail) = rest.split_once(END).expect("the second mark");
+    let expected = [head, BEGIN, &render_catalog(), END, tail].concat();
+
+    if crate::sys::env::var("JOINDER_UPDATE").is_some() {
+        std::fs::write(PAGE, expected).expect("written");
+    } else {
+        assert!(
+            page == expected,
+            "{PAGE} is out of date: JOINDER_UPDATE=1 cargo test --lib doc_page"
+        );
+    }
+}

@@ -1,0 +1,93 @@
+//! What is known apart from messages: from a member list, a configuration, or the nodes of a run.
+
+use serde::Deserialize;
+
+use super::template::Values;
+
+/// The names by which the files in `causes/` refer to facts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum FactKind {
+    // From etcd's members.
+    /// A learner of another node, on which no kubeadm is known to run.
+    AbandonedLearner,
+    /// No learner, or only one whose node is still joining.
+    NoAbandonedLearner,
+    /// The member of the node on which kubeadm failed.
+    OwnMember,
+    /// That member has started, and is still a learner.
+    OwnLearnerStarted,
+    UnstartedVoter,
+    /// A voter that does not answer, while others do.
+    VoterDown,
+    /// The members that answer know no leader.
+    NoLeader,
+    /// More than one member says that it is the leader of the same term.
+    SeveralLeaders,
+    /// A peer URL that leads each node to itself.
+    LoopbackPeerUrl,
+    /// A peer URL with the address that VirtualBox gives to every machine.
+    NatPeerUrl,
+
+    // From connections.
+    PeerPortBlocked,
+    ClientPortBlocked,
+    /// Other nodes reach the endpoint.
+    EndpointBlocked,
+    /// The node has the endpoint's address, but no API server.
+    EndpointHeldByNode,
+    /// An API server runs, but no node reaches the endpoint.
+    EndpointLeadsNowhere,
+    NoApiServer,
+
+    // From the nodes.
+    /// The failed node cannot have an etcd member.
+    Worker,
+    ForeignAdvertisedAddress,
+    CertificateNotYetValid,
+    CertificateExpired,
+    EtcdCaDiffers,
+    /// etcd's data folder had a member's data before kubeadm began.
+    OldEtcdData,
+    /// The node had kubeconfigs or manifests before kubeadm began.
+    OldKubeadmFiles,
+    KubeletStopped,
+    /// etcd, the API server or the kubelet has exited. No cause follows from that alone.
+    ComponentExited,
+
+    // From a configuration.
+    NoEndpoint,
+    InvalidEndpoint,
+    /// A flag of all etcd members has the name or the address of one.
+    EtcdFlagOfOneNode,
+    ApiServerFlagOfOneNode,
+    RemovedApiServerFlag,
+    AnonymousAuthOff,
+    SeveralLearnersAllowed,
+    EtcdTooOld,
+    AdvertisesEndpoint,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Fact {
+    pub(crate) kind: FactKind,
+    /// What was seen, to be shown as evidence.
+    pub(crate) description: String,
+    pub(super) values: Values,
+}
+
+impl Fact {
+    pub(crate) fn new(kind: FactKind, description: impl Into<String>) -> Self {
+        Self {
+            kind,
+            description: description.into(),
+            values: Values::default(),
+        }
+    }
+
+    /// Adds a value for `{name}` in the sentences and commands of a cause.
+    pub(crate) fn with(mut self, name: &str, value: &(impl ToString + ?Sized)) -> Self {
+        self.values.add(name, &value.to_string());
+        self
+    }
+}

@@ -1,0 +1,120 @@
+//! What follows from etcd's member list, and from the status of its members.
+
+use std::net::{IpAddr, Ipv4Addr};
+
+use super::etcdctl::EndpointStatus;
+use super::fact::{Fact, FactKind};
+use crate::event::Member;
+
+/// VirtualBox gives it to the first interface of every machine.
+const NAT_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 2, 15));
+
+/// `is_joining` says whether kubeadm is known to work on a member, or to have just failed on it.
+pub(super) fn facts_of_members(
+    members: &[Member],
+    is_joining: impl Fn(&Member) -> bool,
+) -> Vec<Fact> {
+    let mut facts = Vec::new();
+
+    for member in members {
+        if member.is_learner && !is_joining(member) {
+            facts.push(fact_about(FactKind::AbandonedLearner, member));
+        }
+        if !member.is_learner && !member.has_started() {
+            facts.push(fact_about(FactKind::UnstartedVoter, member));
+        }
+        if has_loopback_peer_url(member) {
+            facts.push(fact_about(FactKind::LoopbackPeerUrl, member));
+        }
+        if is_behind_nat(member, members) {
+            facts.push(fact_about(FactKind::NatPeerUrl, member));
+        }
+    }
+
+    let has_abandoned_learner = facts
+        .iter()
+        .any(|fact| fact.kind == FactKind::AbandonedLearner);
+    if !members.is_empty() && !has_abandoned_learner {
+        let description = "the member list has no learner that was left behind";
+        facts.push(Fact::new(FactKind::NoAbandonedLearner, description));
+    }
+
+    facts
+}
+
+pub(super) fn facts_of_statuses(statuses: &[EndpointStatus]) -> Vec<Fact> {
+    let mut facts = Vec::new();
+
+    for learner in statuses.iter().filter(|status| status.is_learner) {
+        let description = format!(
+            "the status of member {} says that it is a learner",
+            learner.id
+        );
+        facts.push(Fact::new(FactKind::AbandonedLearner, description).with("learner", &learner.id));
+    }
+
+    let leaders: Vec<&EndpointStatus> = statuses.iter().filter(|status| status.is_leader).collect();
+    if let [first, second, ..] = leaders[..]
+        // In different terms, it may be one cluster before and after an election.
+        && first.term == second.term
+    {
+        let description = format!(
+            "the members {} and {} are both the leader of term {}",
+            first.id, second.id, first.term
+        );
+        facts.push(Fact::new(FactKind::SeveralLeaders, description));
+    }
+
+    facts
+}
+
+/// Other networks use this address too, but then all members have different addresses next to it.
+fn is_behind_nat(member: &Member, members: &[Member]) -> bool {
+    let others = members.iter().filter(|other| other.id != member.id);
+
+    member
+        .peer_addresses()
+        .any(|address| address == NAT_ADDRESS)
+        && others.flat_map(Member::peer_addresses).any(|address| {
+            address == NAT_ADDRESS
+                || !matches!(address, IpAddr::V4(v4) if v4.octets().starts_with(&[10, 0]))
+        })
+}
+
+fn has_loopback_peer_url(member: &Member) -> bool {
+    member.peer_addresses().any(|address| address.is_loopback())
+        || member
+            .peer_urls
+            .iter()
+            .any(|url| url.contains("//localhost:"))
+}
+
+/// A fact whose evidence is the member's entry in the list.
+pub(super) fn fact_about(kind: FactKind, member: &Member) -> Fact {
+    let role = if member.is_learner {
+        "learner"
+    } else {
+        "voter"
+    };
+    let state = if member.has_started() {
+        &member.name
+    } else {
+        "never started"
+    };
+    let url = member.peer_urls.first().map_or("no URL", String::as_str);
+
+    // `{member}` is always that of the node which is to join again.
+    let id_name = if kind == FactKind::OwnMember {
+        "member"
+    } else {
+        role
+    };
+    Fact::new(
+        kind,
+        format!(
+            "the member list has {role} {} ({state}) at {url}",
+            member.id
+        ),
+    )
+    .with(id_name, &member.id)
+}

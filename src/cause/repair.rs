@@ -1,0 +1,72 @@
+//! The steps of a repair: those of its cause, then those that undo the failed join.
+
+use super::catalog::{Cause, Retry};
+use super::template::Values;
+
+const REMOVE_KNOWN_MEMBER: &str = "on a working control plane: `etcdctl member remove {member}`";
+const REMOVE_MEMBER: &str =
+    "if `etcdctl member list` on a working control plane has {node}, `etcdctl member remove ID`";
+
+/// With `admin.conf`, a reset can remove the member of another node (workflows/bugs/reset-removes-replacement.yaml).
+const RESET: &str = "on {node}: `rm -f /etc/kubernetes/admin.conf; kubeadm reset`";
+
+/// workflows/bugs/reset-takes-quorum.yaml shows why.
+const RESET_AFTER_REMOVAL: &str = "only then, or etcd can lose its quorum, on {node}: `rm -f /etc/kubernetes/admin.conf; kubeadm reset`";
+
+const DELETE_NODE: &str = "if `kubectl get nodes` has that node, `kubectl delete node NAME`";
+const JOIN: &str = "join again";
+const JOIN_AFTER_RESET: &str = "join again; the reset has emptied `/etc/kubernetes/pki`";
+
+/// Only a node whose join has failed may be reset.
+const IF_JOIN_HAS_FAILED: &str =
+    "if a join has failed for this, follow \"Clean up after a failed join\" in docs/errors.md";
+
+/// A join that the input shows to have failed.
+#[derive(Clone, Copy)]
+pub(super) struct FailedJoin {
+    /// What its symptom says about how far it has got.
+    pub(super) to_undo: Option<Retry>,
+    /// Whether its node is known to have no etcd member.
+    pub(super) is_worker: bool,
+}
+
+impl FailedJoin {
+    fn retry(self, cause: &Cause) -> Retry {
+        let retry = cause.then.max(self.to_undo.unwrap_or(Retry::Nothing));
+        if self.is_worker {
+            retry.min(Retry::Reset)
+        } else {
+            retry
+        }
+    }
+}
+
+pub(super) fn repair_steps(
+    cause: &Cause,
+    values: &Values,
+    failed_join: Option<FailedJoin>,
+) -> Vec<String> {
+    let remove_member = match values.get("member") {
+        Some(_) => REMOVE_KNOWN_MEMBER,
+        None => REMOVE_MEMBER,
+    };
+
+    let retry_steps: &[&str] = match failed_join.map(|join| join.retry(cause)) {
+        None if cause.then >= Retry::Reset => &[IF_JOIN_HAS_FAILED],
+        None | Some(Retry::Nothing) => &[],
+        Some(Retry::Join) => &[JOIN],
+        Some(Retry::Reset) => &[RESET, JOIN_AFTER_RESET],
+        Some(Retry::CleanUp) => &[
+            remove_member,
+            RESET_AFTER_REMOVAL,
+            DELETE_NODE,
+            JOIN_AFTER_RESET,
+        ],
+    };
+
+    let own_steps = cause.repair.iter().map(String::as_str);
+    own_steps
+        .chain(retry_steps.iter().copied())
+        .map(|step| values.fill(step))
+        .collect()
+}

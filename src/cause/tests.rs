@@ -1,0 +1,443 @@
+//! The catalog against real runs, which `scripts/verify-causes --record` has kept: as joinder collects them, and as people paste them.
+
+use std::io::BufRead;
+use std::path::{Path, PathBuf};
+
+use super::catalog::{CATALOG, Reproduction, Retry};
+use super::etcdctl::EtcdctlOutput;
+use super::{Clues, Finding, Source, collect_clues, diagnose};
+use crate::event::failure::FailureFacts;
+use crate::event::{Event, EventRecord};
+use crate::sys::fold::FoldedLine;
+use crate::sys::input;
+
+const DATA: &str = "tests/data/causes";
+
+/// The same list as in `scripts/verify-causes`.
+const WITHOUT_RECORD: [&str; 4] = [
+    "max-learners-differ",
+    "promote-answer-lost",
+    "promotion-lost-on-upgrade",
+    "reset-left-member",
+];
+
+/// Without the facts of a run, the first cause shows as the second, whose words and repair cover both.
+const BROADER_CAUSES: [(&str, &str); 1] = [("address-not-on-node", "etcd-address-of-one-node")];
+
+struct Recorded {
+    cause: &'static str,
+    node: String,
+    facts: FailureFacts,
+}
+
+impl Recorded {
+    fn all() -> Vec<Self> {
+        CATALOG
+            .causes
+            .iter()
+            .filter(|cause| matches!(cause.reproduce, Reproduction::Run(_)))
+            .filter(|cause| !WITHOUT_RECORD.contains(&cause.id.as_str()))
+            .map(|cause| Self::read(&cause.id))
+            .collect()
+    }
+
+    fn read(cause: &'static str) -> Self {
+        let path = Path::new(DATA).join(format!("{cause}.jsonl.gz"));
+        let file = input::open(&path).unwrap_or_else(|error| panic!("{cause}: {error}"));
+
+        for line in file.lines() {
+            let record: EventRecord = serde_json::from_str(&line.unwrap()).unwrap();
+            if let Event::FailureInspected { node, facts } = record.event {
+                return Self {
+                    cause,
+                    node,
+                    facts: *facts,
+                };
+            }
+        }
+        panic!("{cause}: no kubeadm has failed");
+    }
+
+    fn kubeadm_output(&self) -> String {
+        unfold(&self.facts.kubeadm_output)
+    }
+
+    /// kubeadm's output, then the logs of its node.
+    fn all_output(&self) -> String {
+        let node = self.facts.nodes[&self.node].as_ref().unwrap();
+        let logs = node
+            .components
+            .values()
+            .flat_map(|component| &component.log);
+
+        logs.fold(self.kubeadm_output(), |text, log| {
+            text + "\n" + &unfold(log)
+        })
+    }
+
+    fn is_right(&self, cause: &str) -> bool {
+        cause == self.cause || BROADER_CAUSES.contains(&(self.cause, cause))
+    }
+}
+
+fn unfold(lines: &[FoldedLine]) -> String {
+    lines.iter().flat_map(|line| [&line.text, "\n"]).collect()
+}
+
+fn explain(text: &str) -> Finding {
+    let mut clues = Clues::default();
+    clues
+        .read_text(Source::File("text".into()), text.as_bytes())
+        .unwrap();
+    diagnose(&clues).finding
+}
+
+/// The ids of the causes, or else the kind of finding.
+fn summarize(finding: &Finding) -> String {
+    match finding {
+        Finding::Proven { causes } => {
+            let ids: Vec<&str> = causes.iter().map(|cause| cause.id).collect();
+            ids.join(" ")
+        }
+        Finding::Undecided(_) => "undecided".into(),
+        Finding::UnknownError { .. } => "unknown".into(),
+        Finding::NoFailure { .. } => "no failure".into(),
+    }
+}
+
+#[test]
+fn the_files_refer_to_what_exists() {
+    let symptoms: Vec<&String> = CATALOG.symptoms.iter().map(|symptom| &symptom.id).collect();
+    let causes: Vec<&String> = CATALOG.causes.iter().map(|cause| &cause.id).collect();
+
+    for cause in &CATALOG.causes {
+        let in_signs = cause.signs.iter().filter_map(|sign| sign.symptom.as_ref());
+        for id in cause.ends_in.iter().chain(in_signs) {
+            assert!(symptoms.contains(&id), "{}: {id}", cause.id);
+        }
+        for id in &cause.explains {
+            assert!(causes.contains(&id), "{}: {id}", cause.id);
+        }
+        for sign in &cause.signs {
+            assert!(
+                sign.fact.is_some() || sign.messages().count() > 0,
+                "{}: a sign proves nothing",
+                cause.id
+            );
+        }
+
+        if let Reproduction::Run(arguments) = &cause.reproduce {
+            let workflow = arguments.split(' ').next().unwrap();
+            assert!(
+                Path::new(&format!("workflows/{workflow}.yaml")).exists(),
+                "{workflow}"
+            );
+        }
+    }
+}
+
+#[test]
+fn each_recorded_failure_gets_its_cause_and_no_other() {
+    let mut wrong = Vec::new();
+
+    for recorded in Recorded::all() {
+        let answer = summarize(&diagnose(&collect_clues(&recorded.node, &recorded.facts)).finding);
+        if answer != recorded.cause {
+            wrong.push(format!("{}: {answer}", recorded.cause));
+        }
+    }
+
+    assert_eq!(wrong, [""; 0]);
+}
+
+/// The snapshot shows how much each kind of paste decides.
+#[test]
+fn a_paste_gets_the_right_cause_or_has_it_among_the_candidates() {
+    let mut table =
+        vec!["cause: only the error | kubeadm's output | with the node's logs".to_owned()];
+    let mut wrong = Vec::new();
+
+    for recorded in Recorded::all() {
+        let error = recorded.facts.kubeadm_error.clone().unwrap();
+        let findings =
+            [error, recorded.kubeadm_output(), recorded.all_output()].map(|text| explain(&text));
+
+        for finding in &findings {
+            let is_honest = match finding {
+                Finding::Undecided(undecided) => undecided
+                    .candidates
+                    .iter()
+                    .any(|other| other.id == recorded.cause),
+                _ => recorded.is_right(&summarize(finding)),
+            };
+            if !is_honest {
+                wrong.push(format!("{}: {}", recorded.cause, summarize(finding)));
+            }
+        }
+
+        let answers = findings.map(|finding| summarize(&finding).replace(recorded.cause, "named"));
+        table.push(format!("{}: {}", recorded.cause, answers.join(" | ")));
+    }
+
+    assert_eq!(wrong, [""; 0]);
+    insta::assert_snapshot!(table.join("\n"));
+}
+
+fn with_prefix(text: &str, prefix: &str) -> String {
+    text.lines().flat_map(|line| [prefix, line, "\n"]).collect()
+}
+
+fn wrap(text: &str, width: usize) -> String {
+    let mut wrapped = String::new();
+    for line in text.lines() {
+        let characters: Vec<char> = line.chars().collect();
+        for piece in characters.chunks(width) {
+            wrapped.extend(piece);
+            wrapped.push('\n');
+        }
+    }
+    wrapped
+}
+
+fn as_ansible(text: &str) -> String {
+    let lines: Vec<String> = text
+        .lines()
+        .map(|line| serde_json::json!(line).to_string())
+        .collect();
+    format!(
+        "fatal: [node2]: FAILED! => {{\"rc\": 1, \"stderr\": {}, \"stderr_lines\": [{}]}}\n",
+        serde_json::json!(text),
+        lines.join(", ")
+    )
+}
+
+#[test]
+fn the_form_of_a_paste_does_not_change_the_answer() {
+    let mut changed = Vec::new();
+
+    for recorded in Recorded::all() {
+        let text = recorded.all_output();
+        let plain = summarize(&explain(&text));
+
+        for (form, pasted) in [
+            (
+                "journald",
+                with_prefix(&text, "Mar 03 10:00:00 node2 cloud-init[812]: "),
+            ),
+            ("cloud-init", with_prefix(&text, "[2026-03-03 10:00:00] ")),
+            ("Vagrant", with_prefix(&text, "    node2: ")),
+            ("quoted", with_prefix(&text, "> ")),
+            (
+                "colours",
+                with_prefix(&text.replace("error", "\x1b[31merror\x1b[0m"), "\x1b[1m"),
+            ),
+            ("a task's log", with_prefix(&text, "joinder-worker-1: ")),
+            ("Windows", text.replace('\n', "\r\n")),
+            ("80 columns", wrap(&text, 80)),
+            ("133 columns", wrap(&text, 133)),
+            ("Ansible", as_ansible(&text)),
+        ] {
+            let answer = summarize(&explain(&pasted));
+            if answer != plain {
+                changed.push(format!("{}, {form}: {answer}", recorded.cause));
+            }
+        }
+    }
+
+    assert_eq!(changed, [""; 0]);
+}
+
+fn files_in(folder: &str) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(Path::new(DATA).join(folder)).unwrap();
+    let paths: Vec<PathBuf> = entries.map(|entry| entry.unwrap().path()).collect();
+
+    assert!(paths.len() > 3, "{paths:?}");
+    paths
+}
+
+/// They are from control planes that have joined at the same time, with all the refusals and retries of that.
+#[test]
+fn the_logs_of_a_passing_run_get_no_cause() {
+    let mut all = String::new();
+
+    for path in files_in("passing") {
+        let text = input::read_to_string(&path, u64::from(u32::MAX)).unwrap();
+        assert_eq!(
+            summarize(&explain(&text)),
+            "no failure",
+            "{}",
+            path.display()
+        );
+        all += &text;
+    }
+
+    assert_eq!(summarize(&explain(&all)), "no failure");
+}
+
+/// The cluster has three voters, and a learner that has not started.
+#[test]
+fn each_format_of_etcdctl_is_read() {
+    for path in files_in("etcdctl") {
+        let text = std::fs::read_to_string(&path).unwrap();
+        let mut texts = vec![text.clone()];
+        texts
+            .extend(serde_json::from_str(&text).map(|json: serde_json::Value| format!("{json:#}")));
+
+        for text in texts {
+            let mut output = EtcdctlOutput::default();
+            text.lines().for_each(|line| output.read_line(line));
+
+            if path.to_string_lossy().contains("members") {
+                let roles: Vec<_> = output
+                    .members
+                    .iter()
+                    .map(|m| (m.is_learner, m.has_started(), m.peer_urls.len()))
+                    .collect();
+                assert_eq!(
+                    roles
+                        .iter()
+                        .filter(|role| **role == (false, true, 1))
+                        .count(),
+                    3,
+                    "{text}"
+                );
+                assert_eq!(
+                    roles
+                        .iter()
+                        .filter(|role| **role == (true, false, 1))
+                        .count(),
+                    1,
+                    "{text}"
+                );
+            } else {
+                let leaders = output.statuses.iter().filter(|status| status.is_leader);
+                assert_eq!((output.statuses.len(), leaders.count()), (3, 1), "{text}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_member_list_decides_between_a_left_learner_and_parallel_joins() {
+    let error = Recorded::read("orphan-learner").kubeadm_output();
+    let members = std::fs::read_to_string(format!("{DATA}/etcdctl/members-simple.txt")).unwrap();
+    let voters: Vec<&str> = members
+        .lines()
+        .filter(|line| line.ends_with("false"))
+        .collect();
+
+    assert_eq!(summarize(&explain(&error)), "undecided");
+    assert_eq!(
+        summarize(&explain(&format!("{error}{members}"))),
+        "orphan-learner"
+    );
+    assert_eq!(
+        summarize(&explain(&format!("{error}{}", voters.join("\n")))),
+        "parallel-joins"
+    );
+}
+
+#[test]
+fn a_problem_in_a_log_is_not_the_cause_of_an_error_that_it_cannot_lead_to() {
+    let node = Recorded::read("kubelet-flag");
+    let logs = node.all_output().replace(&node.kubeadm_output(), "");
+    let error = Recorded::read("token-invalid").kubeadm_output();
+
+    assert_eq!(summarize(&explain(&logs)), "kubelet-flag");
+    assert_eq!(
+        summarize(&explain(&format!("{logs}{error}"))),
+        "token-invalid"
+    );
+}
+
+#[test]
+fn an_error_that_a_component_has_got_over_is_no_cause() {
+    let error = "E0303 10:00:00.1 1 run.go:72] \"command failed\" err=\"failed to run Kubelet: running with swap on is not supported\"\n";
+    let start = "I0303 10:05:00.1 2 server.go:1] \"Started kubelet\"\n";
+
+    assert_eq!(summarize(&explain(&format!("{start}{error}"))), "swap");
+    assert_eq!(
+        summarize(&explain(&format!("{error}{start}"))),
+        "no failure"
+    );
+}
+
+#[test]
+fn the_two_refusals_of_a_promotion_are_told_apart() {
+    let error = "error execution phase etcd-join: error creating local etcd static pod manifest file: etcdserver: can only promote a learner member";
+
+    assert_eq!(summarize(&explain(error)), "promote-answer-lost");
+    assert_eq!(
+        summarize(&explain(&format!("{error}\nwhich is in sync with leader"))),
+        "undecided"
+    );
+}
+
+/// The workflows carry out the repairs, so those that need a reset have one.
+#[test]
+fn a_workflow_undoes_the_join_if_the_repair_says_so() {
+    for cause in CATALOG
+        .causes
+        .iter()
+        .filter(|cause| !WITHOUT_RECORD.contains(&cause.id.as_str()))
+    {
+        if let Reproduction::Run(workflow) = &cause.reproduce {
+            let text = std::fs::read_to_string(format!("workflows/{workflow}.yaml")).unwrap();
+            let resets = text.contains(" repair: {") || text.contains(" reset: {");
+
+            assert_eq!(resets, cause.then >= Retry::Reset, "{}", cause.id);
+        }
+    }
+}
+
+fn repair(text: &str) -> String {
+    match explain(text) {
+        Finding::Proven { causes } => causes[0].repair.join("\n"),
+        other => panic!("{other:?}"),
+    }
+}
+
+#[test]
+fn only_a_node_whose_join_has_failed_is_told_to_reset() {
+    let skew = "this version of kubeadm only supports deploying clusters with the control plane version >= 1.35.0";
+
+    assert!(repair(&format!("error execution phase preflight: {skew}")).contains("kubeadm reset"));
+    assert!(!repair(&format!("[upgrade/config] FATAL: {skew}")).contains("kubeadm reset"));
+    assert!(!repair("panic: tocommit(9) is out of range [lastIndex(0)]").contains("kubeadm reset"));
+}
+
+#[test]
+fn a_member_that_kubeadm_has_added_is_removed_whatever_the_cause_is() {
+    let log = "E0303 10:00:00.1 1 run.go:72] failed to run Kubelet: validate service connection: no such file";
+    let steps = repair(&format!(
+        "error: the etcd member 12ab is not started\n{log}"
+    ));
+
+    assert!(steps.find("member remove 12ab").unwrap() < steps.find("kubeadm reset").unwrap());
+}
+
+#[test]
+fn what_only_resembles_a_sign_is_no_cause() {
+    for text in [
+        "Error: unknown flag: --foo",
+        "I0303 10:00:00.1 1 token.go:1] could not find a JWS signature in the cluster-info ConfigMap\nThis node has joined the cluster",
+        "flag provided but not defined: -foo",
+        "This node has joined the cluster\n{\"level\":\"warn\",\"msg\":\"request cluster ID mismatch\"}",
+        "I0303 10:00:00.1 1 etcd.go:1] Failed to add etcd member: etcdserver: unhealthy cluster",
+        "1, started, a, https://10.0.2.15:2380, https://10.0.2.15:2379, false\n2, started, b, https://10.0.2.16:2380, , false",
+    ] {
+        assert_eq!(summarize(&explain(text)), "no failure", "{text}");
+    }
+}
+
+/// Before 1.34, `--v=5` prints the innermost error first, each part with a stack.
+#[test]
+fn an_error_directly_after_a_log_line_is_not_taken_for_an_attempt() {
+    let text = "I0303 10:00:00.1 1 join.go:1] [preflight] Discovering cluster-info
+none of the public keys \"sha256:12ab\" are pinned
+k8s.io/kubernetes/cmd/kubeadm/app/util/pubkeypin.(*Set).CheckAny
+couldn't validate the identity of the API Server
+error execution phase preflight";
+
+    assert_eq!(summarize(&explain(text)), "ca-hash-wrong");
+}

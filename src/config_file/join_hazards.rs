@@ -1,0 +1,186 @@
+//! Settings with which `kubeadm init` works, but a later join does not. The files in `causes/` say what follows from each.
+
+use semver::Version;
+use serde_json::Value;
+
+use super::document::Document;
+use super::hidden_mistakes::is_endpoint;
+use super::host_scanner::{Mention, split_endpoint};
+use super::read::ConfigFile;
+use crate::cause::{Fact, FactKind};
+use crate::kubeadm::overrides::{CLUSTER_CONFIGURATION, JOIN_CONFIGURATION, flag_value};
+use crate::kubeadm::version_rules::VersionRules;
+
+const ETCD_FLAGS: &str = "/etcd/local/extraArgs";
+const API_SERVER_FLAGS: &str = "/apiServer/extraArgs";
+
+/// kubeadm gives these a different value on each node.
+const ETCD_IDENTITY_FLAGS: [&str; 5] = [
+    "name",
+    "initial-cluster",
+    "initial-cluster-state",
+    "advertise-client-urls",
+    "initial-advertise-peer-urls",
+];
+const ETCD_LISTEN_FLAGS: [&str; 3] = [
+    "listen-client-urls",
+    "listen-peer-urls",
+    "listen-metrics-urls",
+];
+const API_SERVER_ADDRESS_FLAGS: [&str; 2] = ["advertise-address", "bind-address"];
+
+/// Flags of the API server, each with the minor version that no longer has it.
+const REMOVED_API_SERVER_FLAGS: [(&str, u64); 3] = [
+    ("insecure-port", 24),
+    ("cloud-provider", 33),
+    ("cloud-config", 33),
+];
+
+impl ConfigFile {
+    /// Each fact names the file.
+    pub(crate) fn find_join_hazards(&self) -> Vec<Fact> {
+        let mut facts = Vec::new();
+
+        for document in &self.documents {
+            if document.kind == CLUSTER_CONFIGURATION {
+                facts.extend(endpoint_hazard(document));
+                facts.extend(etcd_hazards(document));
+                facts.extend(api_server_hazards(document));
+            } else if document.kind == JOIN_CONFIGURATION {
+                facts.extend(self.advertised_endpoint(document));
+            }
+        }
+
+        for fact in &mut facts {
+            fact.description = format!("{}: {}", self.path.display(), fact.description);
+        }
+        facts
+    }
+
+    /// The endpoint belongs to a load balancer or to another node, so a joining node cannot have its address.
+    fn advertised_endpoint(&self, join: &Document) -> Option<Fact> {
+        let address = join.text(join.advertise_address_pointer())?;
+        let endpoint = match self.find_text(CLUSTER_CONFIGURATION, "/controlPlaneEndpoint") {
+            Some((_, endpoint)) => endpoint,
+            None => join.text("/discovery/bootstrapToken/apiServerEndpoint")?,
+        };
+
+        let (host, _port) = split_endpoint(endpoint);
+        if Mention::of_host(host) != Mention::of_host(address) {
+            return None;
+        }
+
+        let description = format!("`advertiseAddress` is {address}, the address of the endpoint");
+        Some(Fact::new(FactKind::AdvertisesEndpoint, description).with("address", address))
+    }
+}
+
+fn endpoint_hazard(cluster: &Document) -> Option<Fact> {
+    match cluster.text("/controlPlaneEndpoint") {
+        None => Some(Fact::new(
+            FactKind::NoEndpoint,
+            "the ClusterConfiguration has no `controlPlaneEndpoint`",
+        )),
+        Some(endpoint) if is_endpoint(endpoint) => None,
+        Some(_) => Some(Fact::new(
+            FactKind::InvalidEndpoint,
+            "`controlPlaneEndpoint` is not HOST or HOST:PORT",
+        )),
+    }
+}
+
+fn etcd_hazards(cluster: &Document) -> Vec<Fact> {
+    let flags = Flags::new(cluster, ETCD_FLAGS, "etcd");
+    let mut facts = Vec::new();
+
+    for name in ETCD_IDENTITY_FLAGS {
+        facts.extend(flags.fact_if(name, FactKind::EtcdFlagOfOneNode, |_| true));
+    }
+    for name in ETCD_LISTEN_FLAGS {
+        facts.extend(flags.fact_if(name, FactKind::EtcdFlagOfOneNode, names_one_node));
+    }
+    facts.extend(
+        flags.fact_if("max-learners", FactKind::SeveralLearnersAllowed, |count| {
+            count.parse().is_ok_and(|count: u32| count > 1)
+        }),
+    );
+
+    facts.extend(too_old_etcd(cluster));
+    facts
+}
+
+fn too_old_etcd(cluster: &Document) -> Option<Fact> {
+    let rules = VersionRules::for_version(cluster.text("/kubernetesVersion")?).ok()?;
+    let tag = cluster.text("/etcd/local/imageTag")?;
+
+    let error = rules
+        .check_can_start_etcd(tag.trim_start_matches('v'))
+        .err()?;
+    Some(Fact::new(FactKind::EtcdTooOld, error.to_string()))
+}
+
+fn api_server_hazards(cluster: &Document) -> Vec<Fact> {
+    let flags = Flags::new(cluster, API_SERVER_FLAGS, "API server");
+    let mut facts = Vec::new();
+
+    for name in API_SERVER_ADDRESS_FLAGS {
+        facts.extend(flags.fact_if(name, FactKind::ApiServerFlagOfOneNode, names_one_node));
+    }
+    facts.extend(
+        flags.fact_if("anonymous-auth", FactKind::AnonymousAuthOff, |value| {
+            value == "false"
+        }),
+    );
+
+    let version = cluster.text("/kubernetesVersion").unwrap_or_default();
+    if let Ok(version) = Version::parse(version.trim_start_matches('v')) {
+        for (name, removed_in) in REMOVED_API_SERVER_FLAGS {
+            facts.extend(flags.fact_if(name, FactKind::RemovedApiServerFlag, |_| {
+                version.minor >= removed_in
+            }));
+        }
+    }
+
+    facts
+}
+
+/// Whether a list of addresses or URLs has one that is neither loopback nor that of all interfaces.
+fn names_one_node(list: &str) -> bool {
+    list.split(',').any(|item| {
+        let endpoint = item.split_once("://").map_or(item, |(_scheme, rest)| rest);
+        let (host, _port) = split_endpoint(endpoint.trim().trim_end_matches('/'));
+
+        let host = Mention::of_host(host);
+        matches!(host, Mention::Address(_)) && !host.is_universal()
+    })
+}
+
+/// The `extraArgs` of a component.
+struct Flags<'a> {
+    list: &'a Value,
+    component: &'static str,
+}
+
+impl<'a> Flags<'a> {
+    fn new(cluster: &'a Document, pointer: &str, component: &'static str) -> Self {
+        Self {
+            list: cluster.value.pointer(pointer).unwrap_or(&Value::Null),
+            component,
+        }
+    }
+
+    /// A fact about a flag, if it is set to a value that `is_hazard` accepts.
+    fn fact_if(
+        &self,
+        name: &str,
+        kind: FactKind,
+        is_hazard: impl Fn(&str) -> bool,
+    ) -> Option<Fact> {
+        let value = flag_value(self.list, name)
+            .as_str()
+            .filter(|value| is_hazard(value))?;
+        let description = format!("every {} gets `--{name}={value}`", self.component);
+
+        Some(Fact::new(kind, description).with("flag", name))
+    }
+}

@@ -1,0 +1,151 @@
+//! What joinder collects when a kubeadm command has failed, before anything is cleaned up. `cause` draws the conclusions.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::net::IpAddr;
+
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::inspection::Certificate;
+use super::{Collected, Member, MemberStatus};
+use crate::sys::fold::FoldedLine;
+use crate::sys::string_enum;
+
+/// The cluster right after a kubeadm command has failed.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct FailureFacts {
+    /// `HOST:PORT` at which kubeadm has looked for an API server.
+    pub endpoint: String,
+    pub kubeadm_output: Vec<FoldedLine>,
+    /// `None` if it has printed none.
+    pub kubeadm_error: Option<String>,
+    /// The node on which it failed, and all control planes; by name.
+    pub nodes: BTreeMap<String, Collected<NodeFacts>>,
+}
+
+/// What one node knows.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct NodeFacts {
+    pub clock: Timestamp,
+    /// The addresses of all its interfaces, also loopback.
+    pub addresses: Vec<IpAddr>,
+    /// The address in its manifests, if it has any.
+    pub advertised_address: Option<IpAddr>,
+    pub connections: Vec<Connection>,
+    pub components: BTreeMap<Program, ComponentFacts>,
+    /// Whether a kubeadm command still runs on it.
+    pub runs_kubeadm: bool,
+    /// By their default paths.
+    pub certificates: BTreeMap<String, Certificate>,
+    /// kubeadm's files, and the entries of etcd's data folder, that are older than the failed command.
+    pub older_files: Vec<String>,
+    /// The list of its own etcd member.
+    pub members: Collected<Vec<Member>>,
+    pub etcd_status: Collected<MemberStatus>,
+}
+
+string_enum! {
+    /// A program whose output can show why a join has failed.
+    #[derive(PartialOrd, Ord)]
+    Program {
+        /// kubeadm.
+        Kubeadm = "kubeadm",
+        /// The kubelet.
+        Kubelet = "kubelet",
+        /// etcd.
+        Etcd = "etcd",
+        /// The API server.
+        ApiServer = "kube-apiserver",
+    }
+}
+
+/// etcd, the API server or the kubelet of a node.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ComponentFacts {
+    pub state: Collected<ProcessState>,
+    /// What it has logged since the failed command began.
+    pub log: Collected<Vec<FoldedLine>>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ProcessState {
+    /// It has no container, or systemd does not try to run it.
+    NotStarted,
+    Running,
+    /// A signal has suspended it.
+    Suspended,
+    /// With this code. It may be started again.
+    Exited(i32),
+}
+
+/// An attempt to open a TCP connection.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Connection {
+    pub target: ConnectionTarget,
+    pub result: ConnectionResult,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ConnectionTarget {
+    /// The node that should answer; `None` for the endpoint.
+    pub node: Option<String>,
+    pub listener: Listener,
+    /// A name or an address, without brackets.
+    pub host: String,
+    pub port: u16,
+}
+
+/// What should listen on a port.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Listener {
+    ApiServer,
+    EtcdClients,
+    EtcdPeers,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ConnectionResult {
+    Open,
+    Refused,
+    TimedOut,
+    NoRoute,
+    UnknownName,
+}
+
+impl fmt::Display for ConnectionResult {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Open => "answers",
+            Self::Refused => "refuses connections",
+            Self::TimedOut => "does not answer",
+            Self::NoRoute => "has no route",
+            Self::UnknownName => "has no address",
+        })
+    }
+}
+
+impl NodeFacts {
+    /// Its attempt to connect to a listener of `node`, or to the endpoint if that is `None`.
+    pub(crate) fn connection(&self, node: Option<&str>, listener: Listener) -> Option<&Connection> {
+        self.connections.iter().find(|Connection { target, .. }| {
+            target.node.as_deref() == node && target.listener == listener
+        })
+    }
+
+    pub(crate) fn reaches(&self, node: Option<&str>, listener: Listener) -> bool {
+        self.connection(node, listener)
+            .is_some_and(|connection| connection.result == ConnectionResult::Open)
+    }
+
+    /// Whether the peer URL of `member` leads to this node.
+    pub(crate) fn has_member(&self, member: &Member) -> bool {
+        member.peer_addresses().any(|address| {
+            let is_own = self.addresses.contains(&address) && !address.is_loopback();
+            is_own || Some(address) == self.advertised_address
+        })
+    }
+}

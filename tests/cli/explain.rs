@@ -1,0 +1,229 @@
+//! `joinder explain`: what it takes, what it prints, and its exit codes. The causes themselves are tested in `src/cause`.
+
+use std::fs;
+use std::process::Output;
+
+use tempfile::TempDir;
+
+use crate::support::{assert_exit_code, command, joinder, json_of, path_arg, stderr_of, stdout_of};
+
+const NOT_STARTED: &str = "error execution phase etcd-join: error creating local etcd static pod manifest file: the etcd member 12ab is not started\n";
+const CLUSTER: &str =
+    "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\nkubernetesVersion: v1.36.3\n";
+const ENDPOINT: &str = "controlPlaneEndpoint: api.example.test:6443\n";
+const ETCD_ON_ONE_NODE: &str = "etcd:\n  local:\n    extraArgs:\n    - {name: listen-peer-urls, value: \"https://192.0.2.11:2380\"}\n";
+
+/// Explains files with these names and contents.
+fn explain(files: &[(&str, &[u8])], flags: &[&str]) -> Output {
+    let folder = TempDir::new().expect("a folder");
+    let mut args = vec!["explain"];
+
+    for (name, contents) in files {
+        fs::write(folder.path().join(name), contents).expect("written");
+        args.push(name);
+    }
+    args.extend(flags);
+
+    command(&args)
+        .current_dir(&folder)
+        .output()
+        .expect("joinder starts")
+}
+
+fn explain_text(text: &str) -> Output {
+    explain(&[("join.log", text.as_bytes())], &[])
+}
+
+fn recorded_run(cause: &str) -> TempDir {
+    let folder = TempDir::new().expect("a folder");
+    let record = format!("tests/data/causes/{cause}.jsonl.gz");
+
+    fs::copy(record, folder.path().join("events.jsonl.gz")).expect("copied");
+    folder
+}
+
+#[test]
+fn an_error_with_several_causes_gets_the_command_that_decides() {
+    let output = explain_text(NOT_STARTED);
+
+    assert_exit_code(&output, 102);
+    insta::assert_snapshot!(stdout_of(&output));
+}
+
+#[test]
+fn a_configuration_decides_in_a_file_of_its_own_and_in_the_paste() {
+    let config = [CLUSTER, ENDPOINT, ETCD_ON_ONE_NODE].concat();
+    let apart = explain(
+        &[
+            ("join.log", NOT_STARTED.as_bytes()),
+            ("c.yaml", config.as_bytes()),
+        ],
+        &[],
+    );
+    let together = explain_text(&format!(
+        "$ cat c.yaml\n{config}$ kubeadm join\n{NOT_STARTED}"
+    ));
+
+    assert_exit_code(&apart, 0);
+    assert_exit_code(&together, 0);
+    assert_eq!(
+        stdout_of(&together).replace("join.log: every", "c.yaml: every"),
+        stdout_of(&apart)
+    );
+    insta::assert_snapshot!(stdout_of(&apart));
+}
+
+#[test]
+fn a_configuration_alone_is_checked_for_later_joins() {
+    let api_server = "apiServer:\n  extraArgs:\n  - {name: NAME, value: \"VALUE\"}\n";
+    let with_flag = |name, value| {
+        [
+            ENDPOINT,
+            &api_server.replace("NAME", name).replace("VALUE", value),
+        ]
+        .concat()
+    };
+
+    for (settings, cause) in [
+        (ENDPOINT.to_owned(), None),
+        (with_flag("bind-address", "0.0.0.0"), None),
+        (String::new(), Some("no-endpoint")),
+        (
+            [ENDPOINT, ETCD_ON_ONE_NODE].concat(),
+            Some("etcd-address-of-one-node"),
+        ),
+        (
+            with_flag("bind-address", "192.0.2.11"),
+            Some("api-server-address-of-one-node"),
+        ),
+        (
+            with_flag("cloud-provider", "external"),
+            Some("api-server-flag"),
+        ),
+        (
+            with_flag("anonymous-auth", "false"),
+            Some("cluster-info-forbidden"),
+        ),
+        (
+            format!("{ENDPOINT}etcd: {{local: {{imageTag: 3.5.21-0}}}}\n"),
+            Some("etcd-flag"),
+        ),
+    ] {
+        let config = format!("{CLUSTER}{settings}");
+        let output = explain(&[("c.yaml", config.as_bytes())], &["-o", "json"]);
+
+        assert_exit_code(&output, if cause.is_some() { 100 } else { 0 });
+        assert_eq!(
+            json_of(&output)["diagnoses"][0]["causes"][0]["id"].as_str(),
+            cause,
+            "{config}"
+        );
+    }
+}
+
+#[test]
+fn a_mistake_in_a_configuration_is_reported_and_hides_no_cause() {
+    let broken = format!("{CLUSTER}networking: {{podSubnet: 10.0.0.0/16\n");
+    let error = b"\t[ERROR NumCPU]: too few\n";
+
+    let alone = explain_text(&broken);
+    assert_exit_code(&alone, 100);
+    assert!(
+        stderr_of(&alone).contains("join.log:"),
+        "{}",
+        stderr_of(&alone)
+    );
+
+    assert_exit_code(
+        &explain(&[("c.yaml", broken.as_bytes()), ("log", error)], &[]),
+        0,
+    );
+}
+
+#[test]
+fn input_without_a_failure_gets_a_clear_answer() {
+    for (contents, message) in [
+        (b"".as_slice(), "in is empty"),
+        (b"\x7fELF\x02\x01\x01\0\0\0", "in is not text"),
+        (b"Dear diary,\ntoday it rained.\n", "joinder explain reads"),
+    ] {
+        let output = explain(&[("in", contents)], &[]);
+
+        assert_exit_code(&output, 102);
+        assert!(stdout_of(&output).starts_with("no cause"));
+        assert!(
+            stderr_of(&output).contains(message),
+            "{}",
+            stderr_of(&output)
+        );
+    }
+
+    assert_exit_code(&joinder(&["explain", "no-such-file"]), 4);
+}
+
+#[test]
+fn two_causes_are_not_one() {
+    let output =
+        explain_text("\t[ERROR NumCPU]: too few\n\t[ERROR FileExisting-losetup]: not found\n");
+
+    assert_exit_code(&output, 102);
+    assert_eq!(stdout_of(&output).matches("\ncause ").count(), 2);
+}
+
+#[test]
+fn an_unknown_error_is_quoted_without_its_secrets() {
+    let token = "abcdef.0123456789abcdef";
+
+    for flags in [[].as_slice(), &["-o", "json"]] {
+        let error = format!("error execution phase new: the token {token} is odd\n");
+        let output = explain(&[("join.log", error.as_bytes())], flags);
+
+        assert_exit_code(&output, 102);
+        assert!(stdout_of(&output).contains("is odd"));
+        assert!(!stdout_of(&output).contains(token));
+    }
+}
+
+#[test]
+fn all_output_of_a_run_begins_with_the_same_cause() {
+    let cause = "control-plane-2 cannot reach port 2380 of ";
+    let run = recorded_run("firewall-2380");
+
+    let explained = joinder(&["explain", path_arg(run.path())]);
+    assert_exit_code(&explained, 0);
+    assert!(
+        stdout_of(&explained)
+            .lines()
+            .next()
+            .is_some_and(|line| line.contains(cause))
+    );
+
+    let summary = stderr_of(&joinder(&["report", path_arg(run.path())]));
+    assert!(
+        summary.starts_with(&format!("cause        {cause}")),
+        "{summary}"
+    );
+
+    for file in ["report.html", "junit_runner.xml"] {
+        let text = fs::read_to_string(run.path().join(file)).expect("written");
+        assert!(
+            text.find(cause).expect("the cause") < text.find("did not join").expect("the error"),
+            "{file}"
+        );
+    }
+}
+
+#[test]
+fn a_passing_run_gets_no_cause() {
+    let folder = TempDir::new().expect("a folder");
+    fs::copy(
+        "tests/data/runs/join-five.jsonl.gz",
+        folder.path().join("events.jsonl.gz"),
+    )
+    .expect("copied");
+
+    let output = joinder(&["explain", path_arg(folder.path()), "-o", "json"]);
+
+    assert_exit_code(&output, 102);
+    assert_eq!(json_of(&output)["diagnoses"][0]["result"], "no-failure");
+}
