@@ -1,6 +1,5 @@
 //! Passes a call to the module that executes it, and sends its last reply.
 
-use std::net::{Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -20,7 +19,7 @@ use super::node_sampler::{fetch_etcd_metrics, sample_node};
 use super::process_group::{ProcessError, run_process};
 use super::procfs_reader::ProcFs;
 use super::protocol::{Call, CallResult, Responder};
-use super::proxy::{self, FaultRules, ProxyError};
+use super::proxy::{self, FaultRules, ProxyError, Traffic};
 use crate::sys::clock::Stamp;
 
 /// The host receives its text as [`CallResult::Failed`].
@@ -28,7 +27,7 @@ use crate::sys::clock::Stamp;
 enum CallError {
     #[error("cancelled")]
     Cancelled,
-    #[error("the proxy of etcd's calls: {0}")]
+    #[error("the proxy of kubeadm's calls: {0}")]
     Proxy(#[from] ProxyError),
     #[error(transparent)]
     Cgroup(#[from] CgroupError),
@@ -159,10 +158,16 @@ impl CallHandler {
                 log,
             } => sample_node(&node, log, interval, responder).await,
 
-            // The proxy between kubeadm and etcd, which disturbs calls on purpose.
-            Call::Proxy { ipv6 } => self.run_proxy(ipv6).await?,
+            // The proxies, which disturb kubeadm's calls on purpose.
+            Call::Proxy { ipv6, api_servers } => {
+                self.run_proxy(Traffic {
+                    is_ipv6: ipv6,
+                    api_servers,
+                })
+                .await?;
+            }
             Call::AddFault { fault } => self.proxy_faults.add(fault),
-            Call::RemoveFault { key } => self.proxy_faults.remove(&key),
+            Call::RemoveFault { key } => proxy::remove_fault(&self.proxy_faults, &key).await?,
 
             // Test traffic: data before a run, clients during it, and a read of what they have written after it.
             Call::Preload {
@@ -179,16 +184,11 @@ impl CallHandler {
         Ok(CallResult::Done)
     }
 
-    /// Runs the proxy between kubeadm and etcd until this call is cancelled, and sends its reports to the host.
-    async fn run_proxy(&self, ipv6: bool) -> Result<(), ProxyError> {
+    /// Runs a proxy for kubeadm's calls until this call is cancelled, and sends its reports to the host.
+    async fn run_proxy(&self, traffic: Traffic) -> Result<(), ProxyError> {
         let responder = self.responder.clone();
         let publish = Arc::new(move |result| responder.send(result));
-        let loopback = if ipv6 {
-            Ipv6Addr::LOCALHOST.into()
-        } else {
-            Ipv4Addr::LOCALHOST.into()
-        };
-        proxy::serve(loopback, self.proxy_faults.clone(), publish, &self.stop).await
+        proxy::serve(traffic, self.proxy_faults.clone(), publish, &self.stop).await
     }
 }
 

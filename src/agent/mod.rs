@@ -49,7 +49,7 @@ pub(crate) use load_balancer::{BACKENDS_FILE, HealthCheck, run_load_balancer};
 pub(crate) use main_loop::serve;
 pub(crate) use node_registration::is_node_ready;
 pub use protocol::{Call, CallResult, Reply, Request};
-pub use proxy::{CallAction, CallFault, CallStage};
+pub use proxy::{ApiServers, AuthorityFiles, CallAction, CallFault, CallStage};
 pub(crate) use remote_process::{ProcessEvent, RemoteProcess};
 pub(crate) use virtual_address::{VirtualAddress, run_virtual_address};
 

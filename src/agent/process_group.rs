@@ -17,6 +17,8 @@ use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
 
 use super::protocol::{CallResult, Responder};
+use super::proxy::path_to_kubeadm_cgroup;
+use crate::sys;
 use crate::sys::clock::Stamp;
 use crate::sys::process::{LineSplitter, Pipe};
 use crate::sys::wait::{Attempt, WaitOptions, timeout, wait};
@@ -55,6 +57,11 @@ impl<'a> GroupCommand<'a> {
             .envs(env)
             .process_group(0)
             .stdin(Stdio::null());
+
+        let usual_path = env.get("PATH").cloned().or_else(|| sys::env::var("PATH"));
+        if let Some(path) = usual_path.as_deref().and_then(path_to_kubeadm_cgroup) {
+            command.env("PATH", path);
+        }
         Ok(Self { program, command })
     }
 

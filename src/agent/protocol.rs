@@ -12,12 +12,12 @@ use tokio::sync::mpsc;
 use super::etcd::{EtcdAccess, MemberChange};
 use super::inspect::InspectOptions;
 use super::load::LoadSpec;
-use super::proxy::CallFault;
+use super::proxy::{ApiServers, CallFault};
 use crate::event::failure::{ConnectionTarget, NodeFacts};
 use crate::event::inspection::{AdvertisedUrl, Inspection, NeighbourView};
 use crate::event::upstream::etcd::CallFailure;
 use crate::event::{
-    ClientCall, EtcdCall, EtcdMetrics, EtcdSample, FinalRead, Member, Notice, ResourceUsage,
+    ClientCall, EtcdMetrics, EtcdSample, FinalRead, KubeadmCall, Member, Notice, ResourceUsage,
 };
 use crate::sys::clock::Stamp;
 use crate::sys::process::Pipe;
@@ -128,6 +128,8 @@ pub enum Call {
     Proxy {
         /// Whether the members have IPv6 addresses.
         ipv6: bool,
+        /// With this, the proxy stands before the API servers instead of etcd.
+        api_servers: Option<ApiServers>,
     },
     /// Adds a fault to the node's proxy: [`CallResult::Done`].
     #[serde(rename = "disturb")]
@@ -250,13 +252,13 @@ pub enum CallResult {
     /// The proxy listens on this port.
     #[serde(rename = "proxying")]
     ProxyStarted { port: u16 },
-    /// kubeadm's call to etcd has ended.
+    /// A call of kubeadm has ended.
     #[serde(rename = "proxied")]
-    ProxiedCall { call: EtcdCall },
-    /// A connection from kubeadm to etcd failed in the proxy.
+    ProxiedCall { call: KubeadmCall },
+    /// A connection from kubeadm failed in the proxy.
     #[serde(rename = "unproxied")]
     ProxyConnectionFailed {
-        /// The member that kubeadm tried to reach.
+        /// The server that kubeadm tried to reach.
         endpoint: String,
         #[serde(rename = "why")]
         reason: String,

@@ -30,20 +30,23 @@ impl Identity {
     }
 }
 
+pub(super) fn trusted_roots(ca: &[u8]) -> Result<RootCertStore, TlsError> {
+    let mut roots = RootCertStore::empty();
+    for root in CertificateDer::pem_slice_iter(ca) {
+        roots.add(root?)?;
+    }
+    Ok(roots)
+}
+
 /// A client that trusts this CA, and presents this certificate.
 pub(super) fn authenticated_client(
     ca: &[u8],
     cert: &[u8],
     key: &[u8],
 ) -> Result<ClientConfig, TlsError> {
-    let mut roots = RootCertStore::empty();
-    for root in CertificateDer::pem_slice_iter(ca) {
-        roots.add(root?)?;
-    }
-
     let identity = Identity::from_pem(cert, key)?;
     let config = ClientConfig::builder()
-        .with_root_certificates(roots)
+        .with_root_certificates(trusted_roots(ca)?)
         .with_client_auth_cert(identity.chain, identity.key)?;
     Ok(config)
 }

@@ -316,8 +316,11 @@ pub(super) async fn attach_node(
         return Ok(None);
     };
 
+    let role = node_role(listed);
     let identity = NodeIdentity {
-        role: node_role(listed),
+        role,
+        has_disks: role == Role::ControlPlane
+            && stored_spec(&inspected).is_some_and(|spec| spec.disks),
         index: node_index(&inspected),
         name: inspected.name,
         address,

@@ -13,7 +13,7 @@ use super::host_port::{HostPort, free_ports};
 use super::inventory::{EXTERNAL_ETCD_ROLE, LOAD_BALANCER_ROLE, external_etcd_url};
 use super::load_balancer::LoadBalancer;
 use super::network_files::network_files;
-use super::node::{Node, NodeError, NodePlan, Role, path};
+use super::node::{Node, NodeError, NodePlan, Role, disk_files, path};
 use super::node_settings::MergedNodeSettings;
 use super::pod_routes::pod_network;
 use super::pod_subnet::PodRanges;
@@ -137,6 +137,9 @@ impl<'a> Provisioner<'a> {
 
         let mut files = settings.node_files();
         files.extend(network_files(self.network, node.host()));
+        if self.options.topology.spec.disks && node.role == Role::ControlPlane {
+            files.extend(disk_files());
+        }
         if let Some(authority) = &self.etcd_authority {
             files.extend(etcd_only::issue_certificates(
                 authority, &node.name, address,
@@ -327,9 +330,17 @@ impl NodeJob {
         let boot_began = Stamp::now();
         self.events
             .publish_operation(Operation::CreateNode, &self.plan.name, creation_began);
-        let node = self.boot().await?;
+        let mut node = self.boot().await?;
         self.events
             .publish_operation(Operation::Boot, &self.plan.name, boot_began);
+
+        if self.plan.has_disks()
+            && let Err(error) = node.check_disks().await
+        {
+            self.events.warn(format!(
+                "faults that need a disk will be inconclusive: {error}"
+            ));
+        }
 
         self.events.publish(Event::NodeUp {
             node: self.plan.name,

@@ -1,7 +1,8 @@
-//! Injected faults, and kubeadm's calls to etcd as recorded by the proxy between them.
+//! Injected faults, and kubeadm's calls as recorded by the proxies.
 
 use serde::{Deserialize, Serialize};
 
+use super::call_name::{CallName, Server};
 use crate::sys::clock::Stamp;
 
 /// How far a fault has come, from being armed to being healed.
@@ -53,24 +54,37 @@ pub enum FaultStatus {
     },
 }
 
-/// A call from a node's kubeadm to an etcd member, as seen by the proxy between them.
+/// A call from a node's kubeadm to an etcd member or an API server, as seen by the proxy between them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct EtcdCall {
-    /// etcd's name of the method: `MemberAdd`, `MemberPromote`, `MemberList`, `Status`, `Range`.
+pub struct KubeadmCall {
+    /// Its name, as a workflow writes it: `MemberAdd`, `get configmaps/kubeadm-config`.
     pub method: String,
-    /// The member that it was sent to, `10.213.0.2:2379`.
+    /// The server that it was sent to, `10.213.0.2:2379`.
     pub endpoint: String,
     /// When kubeadm sent it.
     pub began: Stamp,
     /// When the proxy had finished with it.
     pub ended: Stamp,
-    /// etcd's gRPC status code, 0 for OK; `None` if it did not answer.
+    /// etcd's gRPC status code, 0 for OK, or the API server's HTTP status; `None` if there was no answer.
     #[serde(rename = "answered")]
     pub status_code: Option<u32>,
-    /// etcd's error message, or why there was no answer.
+    /// etcd's error message, the API server's status, or why there was no answer.
     #[serde(rename = "said")]
     pub message: String,
-    /// How a fault changed the answer, and which fault; `None` if kubeadm got etcd's answer unchanged.
+    /// How a fault changed the answer, and which fault; `None` if kubeadm got the answer unchanged.
     #[serde(rename = "disturbed")]
     pub disturbance: Option<String>,
+}
+
+impl KubeadmCall {
+    pub fn name(&self) -> CallName {
+        self.method.as_str().into()
+    }
+
+    pub fn has_succeeded(&self) -> bool {
+        match self.name().server() {
+            Server::Etcd => self.status_code == Some(0),
+            Server::ApiServer => matches!(self.status_code, Some(200..300)),
+        }
+    }
 }

@@ -3,6 +3,7 @@
 //! All output is made from events. Users store them, so a key or tag never changes with the name in Rust.
 
 mod call;
+mod call_name;
 mod case_plan;
 mod check_id;
 mod evidence;
@@ -21,13 +22,14 @@ mod verdict;
 pub mod write_ids;
 
 pub use call::{CallKind, CallOutcome, ClientCall, FinalRead};
+pub use call_name::{ApiRequest, CallName, Server};
 pub use case_plan::CasePlan;
 pub(crate) use case_plan::FAST_MODE_SUMMARY;
 pub(crate) use case_plan::{TaskPlan, UsedImage};
 pub use check_id::{CheckId, ExpectationKey};
 pub use evidence::Evidence;
 pub(crate) use evidence::NodeReadiness;
-pub use fault::{EtcdCall, FaultStatus};
+pub use fault::{FaultStatus, KubeadmCall};
 pub(crate) use inspection::Collected;
 pub use inspection::{Inspection, NotCollected};
 pub(crate) use join_preconditions::{ExistingMembership, JoinPreconditions, JoinTimeouts};

@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 
 use super::failure::FailureFacts;
 use super::{
-    CasePlan, ClientCall, Collected, EtcdCall, EtcdMetrics, EtcdSample, Evidence, FaultStatus,
-    Inspection, Judgement, MemberId, NodeChange, Notice, Outcome, ResourceUsage, Role, SpanKind,
+    CasePlan, ClientCall, Collected, EtcdMetrics, EtcdSample, Evidence, FaultStatus, Inspection,
+    Judgement, KubeadmCall, MemberId, NodeChange, Notice, Outcome, ResourceUsage, Role, SpanKind,
     TaskPlan,
 };
 use crate::sys::clock::Stamp;
@@ -281,7 +281,13 @@ pub enum Event {
     EtcdCallProxied {
         /// The node whose kubeadm called.
         node: String,
-        call: EtcdCall,
+        call: KubeadmCall,
+    },
+    /// A call from kubeadm to an API server ended. Only published if a proxy runs between them.
+    ApiCallProxied {
+        /// The node whose kubeadm called.
+        node: String,
+        call: KubeadmCall,
     },
     /// A member was first seen to have reached a milestone.
     #[serde(rename = "member")]

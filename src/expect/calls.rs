@@ -1,13 +1,15 @@
-//! `calls`: how often kubeadm called etcd, according to a proxy between them.
+//! `calls`: how often kubeadm called etcd or the API server, according to a proxy between them.
 
 use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::{CheckContext, Conclusion, Expectation, JudgeContext, StepKind};
-use crate::event::{CheckId, EtcdCall, ExpectationKey, Judgement};
-use crate::fault::TriggerCause;
+use super::{CheckContext, Conclusion, Expectation, JudgeContext};
+use crate::event::{CallName, Server};
+use crate::event::{CheckId, ExpectationKey, Judgement, KubeadmCall};
+use crate::fault::CallSelector;
+use crate::state::RecordedCall;
 use crate::workflow::Bounds;
 
 /// The methods of etcd that kubeadm calls.
@@ -24,10 +26,8 @@ const METHODS: [&str; 7] = [
 const MAX_EVIDENCE: usize = 20;
 /// How a workflow writes the answer to a call that has succeeded.
 const OK_ANSWER: &str = "ok";
-/// The gRPC status code of a call that has succeeded.
-const GRPC_OK: u32 = 0;
 
-/// How often kubeadm calls etcd.
+/// How often kubeadm calls etcd or the API server.
 ///
 /// ```yaml
 /// - name: join
@@ -36,9 +36,10 @@ const GRPC_OK: u32 = 0;
 ///     calls:
 ///     - {method: MemberAdd, answer: ok, count: 1}
 ///     - {method: MemberPromote, count: {max: 20}}
+///     - {method: get secrets/kubeadm-certs, count: 1}
 /// ```
 ///
-/// For tasks with `join: {watchCalls: true}`, or with a fault that a call triggers: a proxy between kubeadm and etcd records the calls. In a `group`, the
+/// For tasks with `watchCalls: true`, or with a fault that a call to the same server triggers: a proxy records the calls. In a `group`, the
 /// calls of all its tasks count. Inconclusive if no call was recorded.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(transparent)]
@@ -48,9 +49,10 @@ pub struct CallCounts(Vec<CallCount>);
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct CallCount {
-    /// etcd's name for the call: `MemberAdd`, `MemberList`, `MemberPromote`, `MemberRemove`, `MemberUpdate`, `Status` or `Range`.
+    /// `MemberAdd`, `MemberList`, `MemberPromote`, `MemberRemove`, `MemberUpdate`, `Status` or `Range` for etcd; for the API server a request as
+    /// in a fault's `call`.
     pub method: String,
-    /// `ok`, or a part of etcd's error. Default: any answer, or none.
+    /// `ok`, a part of etcd's error, or the API server's status such as `404`. Default: any answer, or none.
     pub answer: Option<String>,
     /// The number of these calls.
     pub count: Bounds<usize>,
@@ -63,7 +65,7 @@ impl Expectation for CallCounts {
         if !are_calls_recorded(context) {
             context.report_with_help(
                 "no calls are recorded in this task",
-                "use a task with `join`, and set its `watchCalls: true`",
+                "add `watchCalls: true` to the task",
             );
         }
         if self.0.is_empty() {
@@ -98,15 +100,16 @@ impl Expectation for CallCounts {
     }
 }
 
-/// Whether a proxy between kubeadm and etcd records the calls in this task. There is one if the
-/// join has `watchCalls`, or if a call triggers one of the task's faults.
+/// Whether a proxy records the calls in this task. There is one with `watchCalls`, or if a call triggers one of the task's faults.
 fn are_calls_recorded(context: &CheckContext<'_, '_>) -> bool {
-    let has_call_trigger = context
-        .faults
-        .iter()
-        .any(|fault| matches!(fault.on.cause, Some(TriggerCause::Call(_))));
-    let watches_calls = matches!(context.step, StepKind::Join(join) if join.watch_calls);
-    has_call_trigger || watches_calls
+    [Server::Etcd, Server::ApiServer]
+        .into_iter()
+        .any(|server| are_calls_recorded_to(server, context))
+}
+
+fn are_calls_recorded_to(server: Server, context: &CheckContext<'_, '_>) -> bool {
+    let mut faults = context.faults.iter().chain(context.earlier_faults);
+    context.watches_calls || faults.any(|fault| fault.on.called_server() == Some(server))
 }
 
 impl CallCount {
@@ -114,12 +117,31 @@ impl CallCount {
     fn check(&self, context: &mut CheckContext<'_, '_>) {
         context.check_bounds("count", Some(self.count));
 
-        if !METHODS.contains(&self.method.as_str()) {
+        let server = self.name().server();
+        if are_calls_recorded(context) && !are_calls_recorded_to(server, context) {
+            context.at_key("method").report_with_help(
+                format!("no calls to {server} are recorded in this task"),
+                "add `watchCalls: true` to the task",
+            );
+        }
+
+        if server == Server::ApiServer {
+            if let Err(error) = self.method.parse::<CallSelector>() {
+                context.at_key("method").report_with_help(
+                    error.to_string(),
+                    "write it as in `get configmaps/kubeadm-config`",
+                );
+            }
+        } else if !METHODS.contains(&self.method.as_str()) {
             context.at_key("method").report_with_help(
                 format!("{:?} is not a call to etcd", self.method),
                 format!("use {}", METHODS.join(", ")),
             );
         }
+    }
+
+    fn name(&self) -> CallName {
+        self.method.trim().into()
     }
 
     /// Describes the expected calls: `1 MemberAdd answered with "ok"`.
@@ -135,25 +157,29 @@ impl CallCount {
         }
     }
 
-    /// Counts kubeadm's calls to etcd during the task that have this method and the expected
-    /// answer, and compares their number with the bounds. A proxy between the two records the
+    /// Counts kubeadm's calls during the task that have this method and the expected
+    /// answer, and compares their number with the bounds. A proxy records the
     /// calls. The result is inconclusive if it has recorded no calls, or could not keep all of them.
     fn conclude(&self, context: &JudgeContext<'_>) -> Conclusion {
-        let calls = calls_in_task(context);
+        let name = self.name();
+        let server = name.server();
+        let calls = calls_in_task(context, server);
         if calls.is_empty() {
-            return Conclusion::inconclusive("no calls from kubeadm to etcd were recorded");
+            return Conclusion::inconclusive(format!(
+                "no calls from kubeadm to {server} were recorded"
+            ));
         }
 
         let mut count_by_answer: BTreeMap<&str, usize> = BTreeMap::new();
         let mut matching_events = Vec::new();
-        for (event_number, call) in calls {
-            if call.method != self.method {
+        for RecordedCall { seq, call, .. } in calls {
+            if !name.selects(&call.name()) {
                 continue;
             }
             let answer = answer_of(call);
             *count_by_answer.entry(answer).or_default() += 1;
             if self.matches_answer(answer) {
-                matching_events.push(*event_number);
+                matching_events.push(*seq);
             }
         }
 
@@ -181,11 +207,12 @@ impl CallCount {
     }
 }
 
-/// Returns kubeadm's calls to etcd that ended during the task, each with the number of its event.
-fn calls_in_task<'a>(context: &JudgeContext<'a>) -> Vec<&'a (u64, EtcdCall)> {
+/// Returns kubeadm's calls to this server that ended during the task.
+fn calls_in_task<'a>(context: &JudgeContext<'a>, server: Server) -> Vec<&'a RecordedCall> {
     let recorded_calls = context.state.faults.recent_calls.iter();
     recorded_calls
-        .filter(|(_, call)| context.window.contains(call.ended))
+        .filter(|recorded| recorded.call.name().server() == server)
+        .filter(|recorded| context.window.contains(recorded.call.ended))
         .collect()
 }
 
@@ -195,9 +222,9 @@ fn were_calls_dropped(context: &JudgeContext<'_>) -> bool {
     dropped_until.is_some_and(|last_dropped| last_dropped >= context.window.start)
 }
 
-/// Returns `ok` if the call has succeeded, and otherwise etcd's error message.
-fn answer_of(call: &EtcdCall) -> &str {
-    if call.status_code == Some(GRPC_OK) {
+/// Returns `ok` if the call has succeeded, and otherwise the server's error.
+fn answer_of(call: &KubeadmCall) -> &str {
+    if call.has_succeeded() {
         OK_ANSWER
     } else {
         &call.message
@@ -250,7 +277,7 @@ mod tests {
             (13, "MemberAdd", 0, ""),
         ] {
             let time = at_second(second);
-            let call = EtcdCall {
+            let call = KubeadmCall {
                 method: method.into(),
                 endpoint: String::new(),
                 began: time,

@@ -23,6 +23,8 @@ pub(crate) struct CheckContext<'a, 'f> {
     pub(crate) step: StepKind<'a>,
     /// The faults of the task itself.
     pub(crate) faults: &'a [Fault],
+    /// Whether the task has `watchCalls`.
+    pub(crate) watches_calls: bool,
     /// Faults from earlier tasks that are still active.
     pub(crate) earlier_faults: &'a [Fault],
     pub(crate) topology: &'a Topology,

@@ -25,12 +25,17 @@ pub(crate) trait FaultAction: Send + Sync {
         true
     }
 
+    /// Must control planes have disks of their own?
+    fn needs_disks(&self) -> bool {
+        false
+    }
+
     /// Does it work on nodes without Kubernetes, which have no shell?
     fn works_without_shell(&self) -> bool {
         false
     }
 
-    /// For faults that disturb kubeadm's calls to etcd: what the proxies do, and to how many calls. Such a fault is not injected in
+    /// For faults that disturb kubeadm's calls: what the proxies do, and to how many calls. Such a fault is not injected in
     /// another way.
     fn call_disturbance(&self) -> Option<CallDisturbance> {
         None

@@ -13,12 +13,12 @@ use tokio_util::sync::CancellationToken;
 use super::event_counter::{EventCounter, Occurrence};
 use super::fault_context::{SharedContext, node_names};
 use super::lifecycle::{Lifecycle, PendingTrigger};
-use super::proxies::{Proxies, Proxy};
-use super::{ArmError, CallDisturbance, EtcdMethod, Fault, FaultContext, TriggerCause, Until};
+use super::proxies::{Proxies, Proxy, ProxyId};
+use super::{ArmError, CallDisturbance, CallSelector, Fault, FaultContext, TriggerCause, Until};
 use crate::agent::{CallAction, CallFault, CallStage};
-use crate::cluster::node::{Node, path};
+use crate::cluster::node::{Node, Role, path};
 use crate::cluster::{Cluster, member_list};
-use crate::event::{CheckId, Judgement, Verdict};
+use crate::event::{CheckId, Judgement, Server, Verdict};
 use crate::state::Bus;
 use crate::sys::wait::timeout;
 use crate::workflow::{DurationSpec, Selector};
@@ -62,8 +62,8 @@ impl LastingFaults {
 pub struct ArmedFaults {
     context: SharedContext,
     all_proxies: Proxies,
-    /// The proxies that this task uses, by node.
-    proxies: BTreeMap<String, Arc<Proxy>>,
+    /// The proxies that this task uses.
+    proxies: BTreeMap<ProxyId, Arc<Proxy>>,
     lifecycles: JoinSet<()>,
     fault_count: usize,
     verdicts: mpsc::UnboundedReceiver<Judgement>,
@@ -92,7 +92,7 @@ pub struct TaskVerdict {
 impl FaultManager {
     /// Arms the faults of a task before its step starts: each gets a background task that waits for its trigger, injects it, and heals it.
     ///
-    /// Faults that concern kubeadm's calls to etcd need a proxy in the control planes. With `watch_calls`, proxies are started even if no
+    /// Faults that concern kubeadm's calls need a proxy in the nodes. With `watch_calls`, proxies are started even if no
     /// fault needs them, to record those calls. `hard_stop`, the second Ctrl-C, gives up the healing.
     ///
     /// # Errors
@@ -199,7 +199,7 @@ impl FaultManager {
 }
 
 impl ArmedFaults {
-    /// Creates the state for the faults of one task, with nothing started yet. `all_proxies` has the proxies between kubeadm and etcd that
+    /// Creates the state for the faults of one task, with nothing started yet. `all_proxies` has the proxies that
     /// all tasks share, and `verdicts` will receive one verdict from each fault.
     fn new(
         context: SharedContext,
@@ -224,7 +224,7 @@ impl ArmedFaults {
         }
     }
 
-    /// Sets up the trigger of each fault. With `watch_calls`, also starts a proxy on every control plane, to record kubeadm's calls to etcd.
+    /// Sets up the trigger of each fault. With `watch_calls`, also starts all proxies, to record kubeadm's calls.
     async fn prepare_faults(
         &mut self,
         faults: &[Fault],
@@ -238,7 +238,13 @@ impl ArmedFaults {
 
         if watch_calls {
             let all_nodes = None;
-            self.start_proxies(all_nodes).await?;
+            self.start_proxies(Server::Etcd, all_nodes).await?;
+            // Not every kernel can do this, and what is only about etcd must run there too.
+            if let Err(error) = self.start_proxies(Server::ApiServer, all_nodes).await {
+                self.context.events.warn(format!(
+                    "kubeadm's calls to the API server are not recorded: {error}"
+                ));
+            }
         }
         Ok(lifecycles)
     }
@@ -266,9 +272,9 @@ impl ArmedFaults {
         })
     }
 
-    /// Sets up what a fault's `on` waits for: a delay, a subscription to events, or a call of kubeadm to etcd.
+    /// Sets up what a fault's `on` waits for: a delay, a subscription to events, or a call of kubeadm.
     ///
-    /// For a call, the proxies between kubeadm and etcd get a rule, and report each matching call to `call_sender`. Those proxies are
+    /// For a call, the proxies get a rule, and report each matching call to `call_sender`. Those proxies are
     /// returned with the trigger; for other triggers, the list is empty.
     async fn prepare_trigger(
         &mut self,
@@ -284,13 +290,19 @@ impl ArmedFaults {
         let trigger = match &fault.on.cause {
             None => PendingTrigger::Delay(Duration::ZERO),
             Some(TriggerCause::After(DurationSpec(delay))) => PendingTrigger::Delay(*delay),
-            Some(TriggerCause::Call(method)) => {
-                let rule = proxy_rule(fault, context, *method, &called_nodes.unwrap_or_default());
-                proxies = self.start_proxies(trigger_nodes.as_deref()).await?;
+            Some(TriggerCause::Call(call)) => {
+                let rule = proxy_rule(fault, context, call, &called_nodes.unwrap_or_default());
+                let nodes = trigger_nodes.as_deref();
+                if let Some(since) = &fault.on.since {
+                    self.start_proxies(since.server(), nodes).await?;
+                }
+                proxies = self.start_proxies(call.server(), nodes).await?;
                 add_rule_to_proxies(&proxies, &rule, call_sender).await?;
                 PendingTrigger::Call
             }
-            Some(cause @ (TriggerCause::Event(_) | TriggerCause::Phase(_))) => {
+            Some(
+                cause @ (TriggerCause::Event(_) | TriggerCause::Phase(_) | TriggerCause::Line(_)),
+            ) => {
                 let names = trigger_nodes.as_deref().map(node_names);
                 PendingTrigger::Event {
                     queue: self.context.events.subscribe(),
@@ -301,22 +313,26 @@ impl ArmedFaults {
         Ok((trigger, proxies))
     }
 
-    /// Makes sure that this task has a proxy between kubeadm and etcd on each control plane among `nodes`, or on all control planes for
-    /// `None`. Returns these proxies.
+    /// Makes sure that this task has a proxy for `server` on each of `nodes`, or on all nodes for `None`. Returns these proxies.
     async fn start_proxies(
         &mut self,
+        server: Server,
         nodes: Option<&[Arc<Node>]>,
     ) -> Result<Vec<Arc<Proxy>>, ArmError> {
-        let mut control_planes = self.control_planes();
-        if let Some(nodes) = nodes {
-            control_planes
-                .retain(|control_plane| nodes.iter().any(|node| node.name == control_plane.name));
-        }
-
-        let starts = control_planes
+        let cluster = self.context.cluster.clone();
+        let callers: Vec<&Arc<Node>> = nodes
+            .unwrap_or(&cluster.nodes)
             .iter()
-            .filter(|node| !self.proxies.contains_key(&node.name))
-            .map(|node| self.all_proxies.start(node, &self.context.events));
+            .filter(|node| may_call(node.role, server))
+            .collect();
+
+        let starts = callers
+            .iter()
+            .filter(|node| !self.proxies.contains_key(&ProxyId::new(node, server)))
+            .map(|node| {
+                self.all_proxies
+                    .start(node, server, &cluster, &self.context.events)
+            });
         let results = join_all(starts).await;
 
         // The proxies that did start are recorded even if another one failed, so that they are released later.
@@ -324,7 +340,8 @@ impl ArmedFaults {
         for result in results {
             match result {
                 Ok(proxy) => {
-                    self.proxies.insert(proxy.node.name.clone(), proxy);
+                    self.proxies
+                        .insert(ProxyId::new(&proxy.node, server), proxy);
                 }
                 Err(error) => last_error = Some(error),
             }
@@ -333,9 +350,9 @@ impl ArmedFaults {
             return Err(error.into());
         }
 
-        Ok(control_planes
+        Ok(callers
             .iter()
-            .filter_map(|node| self.proxies.get(&node.name).cloned())
+            .filter_map(|node| self.proxies.get(&ProxyId::new(node, server)).cloned())
             .collect())
     }
 
@@ -343,7 +360,7 @@ impl ArmedFaults {
         self.context.cluster.control_planes().cloned().collect()
     }
 
-    /// Waits until one of this task's proxies between kubeadm and etcd fails, and returns the reason. Never returns otherwise. A proxy on a
+    /// Waits until one of this task's proxies fails, and returns the reason. Never returns otherwise. A proxy on a
     /// node that a fault has stopped does not count.
     pub async fn wait_for_proxy_failure(&self) -> String {
         if self.proxies.is_empty() {
@@ -385,7 +402,7 @@ impl ArmedFaults {
         self.wait_until_healed().await;
         for reason in self.release_proxies().await {
             self.context.events.warn(format!(
-                "the rule of a proxy for calls to etcd may still be there: {reason}"
+                "the rule of a proxy for kubeadm's calls may still be there: {reason}"
             ));
         }
         if self.fault_count > 0 {
@@ -444,7 +461,7 @@ impl ArmedFaults {
         .await;
 
         let mut messages = Vec::new();
-        for (node, result) in proxies.keys().zip(results) {
+        for (ProxyId { node, .. }, result) in proxies.keys().zip(results) {
             if let Err(error) = result
                 && !self.context.is_stopped_by_fault(node)
             {
@@ -483,6 +500,14 @@ impl ArmedFaults {
     }
 }
 
+fn may_call(role: Role, server: Server) -> bool {
+    match role {
+        Role::ControlPlane => true,
+        Role::Worker => server == Server::ApiServer,
+        Role::Etcd => false,
+    }
+}
+
 /// Evaluates the selector that limits a fault's trigger to some nodes. Returns `None`, for all nodes, if there is no selector.
 async fn select_trigger_nodes(
     context: &FaultContext,
@@ -500,15 +525,15 @@ async fn select_trigger_nodes(
     }
 }
 
-/// The rule that tells the proxies what to do with kubeadm's calls of `method`, for a fault that such a call triggers. It applies to calls
+/// The rule that tells the proxies what to do with kubeadm's calls of this kind, for a fault that such a call triggers. It applies to calls
 /// to the etcd members on `called_nodes`, or to any member if that is empty. It begins with the `nth` such call, and affects `times` calls.
 fn proxy_rule(
     fault: &Fault,
     context: &FaultContext,
-    method: EtcdMethod,
+    call: &CallSelector,
     called_nodes: &[Arc<Node>],
 ) -> CallFault {
-    // Some faults disturb the call itself. For any other, the proxy holds that one call until the fault is injected, either before etcd
+    // Some faults disturb the call itself. For any other, the proxy holds that one call until the fault is injected, either before the server
     // sees the request or after it has answered.
     let stage = fault.on.at.unwrap_or(CallStage::Request);
     let hold_one_call = CallDisturbance {
@@ -521,7 +546,8 @@ fn proxy_rule(
     CallFault {
         key: context.key(),
         id: fault.id.clone(),
-        method: method.as_str().to_owned(),
+        method: call.name(),
+        since: fault.on.since.as_ref().map(CallSelector::name),
         endpoints: called_nodes
             .iter()
             .map(|node| SocketAddr::new(node.address, path::ETCD_CLIENT_PORT).to_string())

@@ -5,9 +5,10 @@ use std::ops::Range;
 use std::time::Duration;
 
 use super::workflow_keys::Trigger;
-use super::{EtcdMethod, Fault, Target, TriggerCause, Until};
+use super::{CallSelector, EtcdMethod, Fault, Target, TriggerCause, Until};
 use crate::cluster::node::Role;
 use crate::cluster::{EmptySelection, NumberedNode, Topology, check_selector};
+use crate::event::Server;
 use crate::workflow::{DurationSpec, Findings, KeyPath, Selector};
 
 /// The ID is in every line about the fault.
@@ -18,6 +19,10 @@ const MAX_ID_LENGTH: usize = 63;
 pub(crate) struct StepActivity {
     /// kubeadm's calls to etcd. Nodes that the step creates have no proxy that could record them.
     pub(crate) calls: &'static [EtcdMethod],
+    /// Are kubeadm's calls to the API server recorded?
+    pub(crate) api_calls: bool,
+    /// Is kubeadm's output recorded, even if its phases are not?
+    pub(crate) lines: bool,
     /// Are phases of kubeadm reported?
     pub(crate) phases: bool,
     /// The nodes on which kubeadm runs; `None` if that is not certain.
@@ -28,6 +33,8 @@ impl StepActivity {
     /// For a step that may run any kubeadm command on any node.
     pub(crate) const ANY: Self = Self {
         calls: EtcdMethod::ALL,
+        api_calls: true,
+        lines: true,
         phases: true,
         kubeadm_on: None,
     };
@@ -65,7 +72,7 @@ impl FaultChecker<'_> {
     ) {
         let Some(activity) = activity else {
             if !faults.is_empty() {
-                let help = "put it into a task with init, join, reset, repair, restart, scale, exec, copy, cmd, wait, group, member or advise";
+                let help = "put it into a task with init, join, reset, upgrade, certs, repair, restart, scale, exec, copy, cmd, wait, group, member or advise";
                 findings.report_with_help(
                     list_path,
                     format!("no fault can be injected during `{step_key}`"),
@@ -116,7 +123,10 @@ impl FaultChecker<'_> {
         }
         // such a fault needs no trigger, but the other keys of `on` mean nothing without one
         if fault.on.cause.is_none() && fault.on != Trigger::default() {
-            findings.report(&path.key("on"), "`on` has no call, event, phase or after");
+            findings.report(
+                &path.key("on"),
+                "`on` has no call, event, phase, line or after",
+            );
         }
 
         let other_faults = self
@@ -174,6 +184,21 @@ impl FaultChecker<'_> {
         let is_call = matches!(trigger.cause, Some(TriggerCause::Call(_)));
         if !is_call && (trigger.endpoint.is_some() || trigger.at.is_some()) {
             findings.report(path, "`endpoint` and `at` need a `call`");
+        }
+
+        if !is_call && trigger.since.is_some() {
+            findings.report(&path.key("since"), "`since` needs a `call`");
+        }
+        if trigger.called_server() == Some(Server::ApiServer) && trigger.endpoint.is_some() {
+            findings.report_with_help(
+                &path.key("endpoint"),
+                "`endpoint` selects members of etcd, but this call goes to the API server",
+                "remove it; `node` selects the kubeadm that calls",
+            );
+        }
+        if matches!(&trigger.cause, Some(TriggerCause::Line(text)) if text.trim().is_empty() || text.contains('\n'))
+        {
+            findings.report(&path.key("line"), "`line` takes a part of one line");
         }
 
         let is_delay = matches!(trigger.cause, Some(TriggerCause::After(_)));
@@ -248,12 +273,16 @@ impl FaultChecker<'_> {
         activity: &StepActivity,
     ) -> Option<String> {
         match &trigger.cause {
-            None => Some("`on` has no call, event, phase or after".into()),
+            None => Some("`on` has no call, event, phase, line or after".into()),
             Some(TriggerCause::After(_)) => None,
             Some(TriggerCause::Event(_)) => self.reason_no_member(trigger),
-            Some(TriggerCause::Call(method)) => {
-                self.reason_never_called(*method, trigger, step_key, activity)
-            }
+            Some(TriggerCause::Call(call)) => std::iter::once(call)
+                .chain(&trigger.since)
+                .find_map(|call| self.reason_never_called(call, trigger, step_key, activity)),
+            Some(TriggerCause::Line(_)) if !activity.phases && !activity.lines => Some(format!(
+                "kubeadm's output is not recorded during `{step_key}`"
+            )),
+            Some(TriggerCause::Line(_)) => self.reason_no_kubeadm(trigger, step_key, activity),
             Some(TriggerCause::Phase(_)) => self.reason_no_phase(trigger, step_key, activity),
         }
     }
@@ -265,20 +294,24 @@ impl FaultChecker<'_> {
         is_on_workers.then(|| "workers have no etcd member".into())
     }
 
-    /// Explains why kubeadm will not call this method of etcd on the trigger's nodes during a step. Returns `None` if it may. `step_key` names
+    /// Explains why kubeadm will not make this call on the trigger's nodes during a step. Returns `None` if it may. `step_key` names
     /// the step, and `activity` says what kubeadm does in it.
     fn reason_never_called(
         &self,
-        method: EtcdMethod,
+        call: &CallSelector,
         trigger: &Trigger,
         step_key: &str,
         activity: &StepActivity,
     ) -> Option<String> {
-        if !activity.calls.contains(&method) {
-            return Some(format!(
-                "kubeadm does not call {} in `{step_key}`",
-                method.as_str()
-            ));
+        let is_recorded = match call {
+            CallSelector::Etcd(method) => activity.calls.contains(method),
+            CallSelector::Api(_) => activity.api_calls,
+        };
+        if !is_recorded {
+            return Some(format!("kubeadm does not call {call} in `{step_key}`"));
+        }
+        if call.server() == Server::ApiServer {
+            return self.reason_no_kubeadm(trigger, step_key, activity);
         }
         if let Some(reason) = self.reason_no_member(trigger) {
             return Some(reason);
@@ -304,6 +337,15 @@ impl FaultChecker<'_> {
                 "phases of kubeadm are not reported during `{step_key}`"
             ));
         }
+        self.reason_no_kubeadm(trigger, step_key, activity)
+    }
+
+    fn reason_no_kubeadm(
+        &self,
+        trigger: &Trigger,
+        step_key: &str,
+        activity: &StepActivity,
+    ) -> Option<String> {
         if self.never_runs_kubeadm_on(trigger.node.as_ref(), activity) {
             return Some(format!(
                 "kubeadm does not run on these nodes in this `{step_key}`"
@@ -347,7 +389,7 @@ impl FaultChecker<'_> {
 
     /// Whether one of two faults would hide the effect of the other.
     ///
-    /// A fault can disturb a range of kubeadm's calls to etcd, such as the second to fourth `MemberAdd`. Two such faults conflict if they are
+    /// A fault can disturb a range of kubeadm's calls, such as the second to fourth `MemberAdd`. Two such faults conflict if they are
     /// about the same calls and their ranges overlap. Any others conflict if they affect the same thing at the same time.
     fn hide_each_other(&self, a: &Fault, b: &Fault) -> bool {
         if let Some(range_a) = disturbed_occurrences(a)
@@ -361,7 +403,17 @@ impl FaultChecker<'_> {
     }
 
     fn wait_for_same_calls(&self, a: &Trigger, b: &Trigger) -> bool {
-        a.cause == b.cause
+        let (Some(TriggerCause::Call(call_a)), Some(TriggerCause::Call(call_b))) =
+            (&a.cause, &b.cause)
+        else {
+            return false;
+        };
+        // Of two different selectors, only the first calls are certain to be counted alike.
+        let count_alike = call_a == call_b || (a.nth.is_none() && b.nth.is_none());
+
+        call_a.overlaps(call_b)
+            && count_alike
+            && a.since == b.since
             && self.optional_selectors_overlap(a.node.as_ref(), b.node.as_ref())
             && self.optional_selectors_overlap(a.endpoint.as_ref(), b.endpoint.as_ref())
     }

@@ -62,6 +62,7 @@ impl EventCounter {
         }
 
         match &self.cause {
+            TriggerCause::Line(_) => Some("no line of kubeadm contained the text".into()),
             TriggerCause::Phase(_) if self.entered_phases.is_empty() => {
                 Some("no phase of kubeadm was seen".into())
             }
@@ -121,6 +122,14 @@ impl EventCounter {
                     node,
                 })
             }
+            // `Output` has the lines of a kubeadm that `exec` runs.
+            (
+                TriggerCause::Line(text),
+                Event::KubeadmLine { node, line, .. } | Event::Output { node, line, .. },
+            ) if line.contains(text) => Some(MatchingEvent {
+                node: node.clone(),
+                description: format!("the line {line:?} on {node}"),
+            }),
             (TriggerCause::Phase(awaited), Event::KubeadmPhase { node, phase, .. })
                 if phase == awaited =>
             {

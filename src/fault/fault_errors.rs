@@ -63,8 +63,6 @@ pub(super) enum NotApplicable {
     ExternalEtcd,
     #[error("{node}: there is no {path}")]
     MissingFile { node: String, path: String },
-    #[error("joinder cannot slow down a disk, so the step ran without this fault")]
-    SlowDisk,
 }
 
 /// One error for each node on which some work has failed.

@@ -28,7 +28,7 @@ pub(super) enum PendingTrigger {
 }
 
 impl PendingTrigger {
-    /// Waits until the trigger occurs. `calls` receives the calls to etcd that the proxies have matched for this fault.
+    /// Waits until the trigger occurs. `calls` receives the calls that the proxies have matched for this fault.
     ///
     /// Never returns if the source of the calls or events has closed; the caller also waits for the end of the step.
     async fn wait(
@@ -132,8 +132,8 @@ impl Lifecycle {
         self.send_verdict(Verdict::Fail, outcome, proxy_errors.as_ref());
     }
 
-    /// Follows a fault that disturbs kubeadm's calls to etcd, from the first such call to the fault's end. The proxies between kubeadm and
-    /// etcd inject it themselves, so this only collects their reports, and removes their rules at the end, which heals the fault.
+    /// Follows a fault that disturbs kubeadm's calls, from the first such call to the fault's end. The proxies
+    /// inject it themselves, so this only collects their reports, and removes their rules at the end, which heals the fault.
     ///
     /// Each disturbed call is a proof that the fault took effect, so the verdict is a pass unless the healing fails. It is sent after the
     /// healing, or at the end of the step if the fault lasts longer than that.
@@ -188,7 +188,7 @@ impl Lifecycle {
     /// Injects a triggered fault, looks for proof that it took effect, heals it at its end, and sends its verdict: a pass with a proof,
     /// and inconclusive without one.
     async fn inject_prove_and_heal(&self, trigger: &Occurrence) {
-        // If the trigger is a call to etcd, this is the node whose kubeadm has made the call.
+        // If the trigger is a call, this is the node whose kubeadm has made the call.
         let calling_node = trigger.calling_node.as_deref();
         let began = Stamp::now();
         // on success, this is a guard that can prove and undo the fault
@@ -218,7 +218,7 @@ impl Lifecycle {
     /// Heals an injected fault through its `guard`, and sends its verdict: a pass with a `proof` that it took effect, and inconclusive without
     /// one. A fault that lasts until the end of the run gets its verdict first, and is healed then.
     ///
-    /// `proxy_errors` are from removing the fault's rules from the proxies between kubeadm and etcd. They count as a failed healing.
+    /// `proxy_errors` are from removing the fault's rules from the proxies. They count as a failed healing.
     async fn heal_and_send_verdict(
         &self,
         guard: &dyn Guard,
@@ -264,7 +264,7 @@ impl Lifecycle {
         Some(proof)
     }
 
-    /// Removes this fault's rule from the proxies between kubeadm and etcd: held calls continue, and new ones are not disturbed. An error is
+    /// Removes this fault's rule from the proxies: held calls continue, and new ones are not disturbed. An error is
     /// ignored if a fault has stopped the proxy's node.
     async fn remove_proxy_rules(&self) -> Result<(), NodeErrors> {
         let key = self.context.key();
@@ -341,7 +341,7 @@ impl Lifecycle {
         self.report_on(None, status);
     }
 
-    /// Publishes a new status of the fault. `calling_node` is the node whose kubeadm has triggered it by a call to etcd, if any.
+    /// Publishes a new status of the fault. `calling_node` is the node whose kubeadm has triggered it by a call, if any.
     fn report_on(&self, calling_node: Option<&str>, status: FaultStatus) {
         self.context.shared.events.publish(Event::FaultChanged {
             task_index: self.context.shared.task_index,

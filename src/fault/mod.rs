@@ -4,12 +4,14 @@
 //! how it is injected, proven and healed. The files here are shared by all faults.
 //!
 //! `workflow_keys` has `id`, `on`, `do` and `until`; `checker` validates them before the run; `armed` manages the faults of a task,
-//! `lifecycle` a single one; `event_counter` waits for events, and `proxies` in the nodes record and disturb kubeadm's calls to etcd.
-//! `guard`, `scripts` and `processes` are helpers for the files in `kind/`.
+//! `lifecycle` a single one; `event_counter` waits for events, and `proxies` in the nodes record and disturb kubeadm's calls.
+//! `guard`, `disk`, `scripts` and `processes` are helpers for the files in `kind/`.
 
 mod action_trait;
 mod armed;
+mod call_selector;
 mod checker;
+mod disk;
 mod event_counter;
 mod fault_context;
 mod fault_errors;
@@ -35,6 +37,7 @@ use workflow_keys::Until;
 
 pub use armed::FaultManager;
 pub(crate) use armed::{ArmedFaults, TaskVerdict};
+pub(crate) use call_selector::{CallSelector, EtcdMethod};
 pub(crate) use checker::{FaultChecker, StepActivity};
 pub(crate) use fault_errors::ArmError;
-pub(crate) use workflow_keys::{EtcdMethod, Fault, TriggerCause};
+pub(crate) use workflow_keys::{Fault, TriggerCause};

@@ -1,4 +1,4 @@
-//! The proxies in the nodes. Each is started once for all faults that need it, and stopped after the last one.
+//! The proxies in the nodes. A node has one for etcd and one for the API server. Each is started once for all faults that need it, and stopped after the last one.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -10,9 +10,10 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use super::event_counter::Occurrence;
-use crate::agent::{AgentError, Call, CallFault, CallResult, Replies};
+use crate::agent::{AgentError, ApiServers, AuthorityFiles, Call, CallFault, CallResult, Replies};
+use crate::cluster::Cluster;
 use crate::cluster::node::Node;
-use crate::event::Event;
+use crate::event::{Event, Server};
 use crate::state::Bus;
 use crate::sys::lock;
 use crate::sys::wait::timeout;
@@ -23,7 +24,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// Why a proxy has not ended as planned. Its `nft` rule may still exist then.
 #[derive(Clone, Debug, Error)]
 pub(super) enum ProxyError {
-    #[error("joinder's proxy between kubeadm and etcd has ended")]
+    #[error("joinder's proxy for kubeadm's calls has ended")]
     EndedEarly,
     #[error("the proxy does not end")]
     DoesNotEnd,
@@ -36,9 +37,22 @@ pub(super) enum ProxyError {
     Agent(Arc<AgentError>),
 }
 
-/// All proxies of a run, by node. Clones share them.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct ProxyId {
+    pub(super) node: String,
+    pub(super) server: Server,
+}
+
+impl ProxyId {
+    pub(super) fn new(node: &Node, server: Server) -> Self {
+        let node = node.name.clone();
+        Self { node, server }
+    }
+}
+
+/// All proxies of a run. Clones share them.
 #[derive(Clone, Default)]
-pub(super) struct Proxies(Arc<Mutex<BTreeMap<String, Slot>>>);
+pub(super) struct Proxies(Arc<Mutex<BTreeMap<ProxyId, Slot>>>);
 
 /// The proxy of one node. Locked while it starts or stops, so that a slow node does not delay others.
 type Slot = Arc<tokio::sync::Mutex<Option<SharedProxy>>>;
@@ -53,9 +67,10 @@ struct SharedProxy {
 /// Where disturbed calls are reported, by the key of their rule.
 type Listeners = Arc<Mutex<BTreeMap<String, mpsc::UnboundedSender<Occurrence>>>>;
 
-/// The proxy between kubeadm and etcd on one node.
+/// The proxy on one node.
 pub(super) struct Proxy {
     pub(super) node: Arc<Node>,
+    pub(super) server: Server,
     stop: CancellationToken,
     /// `None` while it runs; an error if it was not stopped on purpose.
     end_result: watch::Receiver<Option<Result<(), ProxyError>>>,
@@ -63,18 +78,20 @@ pub(super) struct Proxy {
 }
 
 impl Proxies {
-    fn slot(&self, node: &str) -> Slot {
-        lock(&self.0).entry(node.to_owned()).or_default().clone()
+    fn slot(&self, id: ProxyId) -> Slot {
+        lock(&self.0).entry(id).or_default().clone()
     }
 
-    /// Returns the proxy between kubeadm and etcd on this node, and starts it unless it already runs. The caller counts as one of its users
+    /// Returns the proxy on this node, and starts it unless it already runs. The caller counts as one of its users
     /// until it calls [`Self::release`].
     pub(super) async fn start(
         &self,
         node: &Arc<Node>,
+        server: Server,
+        cluster: &Cluster,
         events: &Bus,
     ) -> Result<Arc<Proxy>, AgentError> {
-        let slot_mutex = self.slot(&node.name);
+        let slot_mutex = self.slot(ProxyId::new(node, server));
         let mut slot = slot_mutex.lock().await;
 
         if let Some(shared) = slot.as_mut()
@@ -84,7 +101,7 @@ impl Proxies {
             return Ok(shared.proxy.clone());
         }
 
-        let shared = SharedProxy::start(node, events).await?;
+        let shared = SharedProxy::start(node, server, cluster, events).await?;
         let proxy = shared.proxy.clone();
         *slot = Some(shared);
         Ok(proxy)
@@ -92,7 +109,7 @@ impl Proxies {
 
     /// Gives up one use of a proxy. The last user stops the proxy, and waits until it has ended.
     pub(super) async fn release(&self, proxy: &Arc<Proxy>) -> Result<(), ProxyError> {
-        let slot_mutex = self.slot(&proxy.node.name);
+        let slot_mutex = self.slot(ProxyId::new(&proxy.node, proxy.server));
         let mut slot = slot_mutex.lock().await;
 
         let shared = match slot.as_mut() {
@@ -113,21 +130,32 @@ impl Proxies {
 }
 
 impl SharedProxy {
-    /// Lets the node's agent start a proxy between kubeadm and etcd, with one user. A background task publishes what the proxy reports,
+    /// Lets the node's agent start a proxy, with one user. A background task publishes what the proxy reports,
     /// and records how it ends.
-    async fn start(node: &Arc<Node>, events: &Bus) -> Result<Self, AgentError> {
-        let replies = start_in_agent(node).await?;
+    async fn start(
+        node: &Arc<Node>,
+        server: Server,
+        cluster: &Cluster,
+        events: &Bus,
+    ) -> Result<Self, AgentError> {
+        let api_servers = match server {
+            Server::Etcd => None,
+            Server::ApiServer => Some(describe_api_servers(cluster).await),
+        };
+        let replies = start_in_agent(node, api_servers).await?;
 
         // `None` until the proxy has ended
         let (end_sender, end_result) = watch::channel(None);
         let proxy = Arc::new(Proxy {
             node: node.clone(),
+            server,
             stop: CancellationToken::new(),
             end_result,
             listeners: Listeners::default(),
         });
 
         let reporter = CallReporter {
+            server,
             node: node.name.clone(),
             events: events.clone(),
             listeners: proxy.listeners.clone(),
@@ -149,11 +177,49 @@ impl SharedProxy {
     }
 }
 
-/// Asks the node's agent to start a proxy between kubeadm and etcd, and waits for the first reply, which says that the proxy is ready.
+async fn describe_api_servers(cluster: &Cluster) -> ApiServers {
+    let options = cluster.network.options;
+    let mut ports = vec![options.api_port, options.endpoint_port];
+    ports.dedup();
+
+    // Any control plane will do, because the first one may be down or reset.
+    let mut authority = None;
+    for node in cluster.control_planes() {
+        authority = read_cluster_authority(node).await;
+        if authority.is_some() {
+            break;
+        }
+    }
+    ApiServers { ports, authority }
+}
+
+/// Returns `None` if the node has no CA with its key, or does not run.
+async fn read_cluster_authority(node: &Node) -> Option<AuthorityFiles> {
+    if node.container_problem().await.ok()?.is_some() {
+        return None;
+    }
+
+    let layout = node.layout().await.ok()?;
+    let read = async |name: &str| {
+        let path = format!("{}/{name}", layout.pki_dir());
+        let bytes = node.read_file(&path).await.ok()?;
+        String::from_utf8(bytes.into()).ok()
+    };
+
+    Some(AuthorityFiles {
+        cert: read("ca.crt").await?,
+        key: read("ca.key").await?,
+    })
+}
+
+/// Asks the node's agent to start a proxy, and waits for the first reply, which says that the proxy is ready.
 /// Returns the stream of the further replies, in which the proxy reports kubeadm's calls.
-async fn start_in_agent(node: &Node) -> Result<Replies, AgentError> {
+async fn start_in_agent(
+    node: &Node,
+    api_servers: Option<ApiServers>,
+) -> Result<Replies, AgentError> {
     let ipv6 = node.address.is_ipv6();
-    let mut replies = node.agent().call(Call::Proxy { ipv6 });
+    let mut replies = node.agent().call(Call::Proxy { ipv6, api_servers });
     let first_reply = timeout(START_OR_STOP_TIMEOUT, replies.next()).await;
 
     match first_reply {
@@ -180,7 +246,7 @@ impl Proxy {
         }
     }
 
-    /// Tells the proxy to disturb those calls of kubeadm to etcd that match the rule. Each one is reported to `listener`.
+    /// Tells the proxy to disturb those calls of kubeadm that match the rule. Each one is reported to `listener`.
     pub(super) async fn add_rule(
         &self,
         rule: CallFault,
@@ -210,6 +276,7 @@ impl Proxy {
 
 /// Passes on what a proxy records.
 struct CallReporter {
+    server: Server,
     node: String,
     events: Bus,
     listeners: Listeners,
@@ -256,9 +323,10 @@ impl CallReporter {
     fn report(&mut self, message: CallResult) {
         match message {
             CallResult::ProxiedCall { call } => {
-                self.events.publish(Event::EtcdCallProxied {
-                    node: self.node.clone(),
-                    call,
+                let node = self.node.clone();
+                self.events.publish(match self.server {
+                    Server::Etcd => Event::EtcdCallProxied { node, call },
+                    Server::ApiServer => Event::ApiCallProxied { node, call },
                 });
             }
             CallResult::FaultApplied {

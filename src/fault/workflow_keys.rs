@@ -8,8 +8,10 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use thiserror::Error;
 
+use super::call_selector::CallSelector;
 use super::kind::Action;
 use crate::agent::CallStage;
+use crate::event::Server;
 use crate::workflow::{DurationSpec, Selector, as_text};
 
 /// A fault that is injected while a step runs.
@@ -30,6 +32,10 @@ pub struct Fault {
 }
 
 impl Fault {
+    pub(crate) fn needs_disks(&self) -> bool {
+        self.action.implementation().needs_disks()
+    }
+
     /// What it does and when, in one line.
     pub fn describe(&self) -> String {
         let action = self.action.implementation().describe();
@@ -53,10 +59,12 @@ pub struct Trigger {
     pub cause: Option<TriggerCause>,
     /// Not with `after`: on which nodes. Default: all.
     pub node: Option<Selector>,
-    /// Not with `after`: which occurrence on a node. Of an answer that is disturbed or held, only calls count that etcd has carried out.
+    /// Not with `after`: which occurrence on a node. Of an answer that is disturbed or held, only calls count that the server has carried out.
     /// Default: 1.
     pub nth: Option<NonZeroU32>,
-    /// With `call`: only calls to the members of these nodes. Default: all.
+    /// With `call`: count only after the server has carried out this call of the same node. Default: from the start of the step.
+    pub since: Option<CallSelector>,
+    /// With a `call` to etcd: only calls to the members of these nodes. Default: all.
     pub endpoint: Option<Selector>,
     /// With `call`, for a fault that does not disturb the call itself: hold the call here until the fault is injected. Default: `request`.
     pub at: Option<CallStage>,
@@ -67,18 +75,29 @@ pub struct Trigger {
 #[serde(rename_all = "camelCase")]
 #[schemars(rename = "Cause")]
 pub enum TriggerCause {
-    /// A call of kubeadm to etcd.
-    Call(EtcdMethod),
+    /// A call of kubeadm. To etcd: `MemberAdd`, `MemberList`, `MemberPromote`, `MemberRemove`, `MemberUpdate` or `Status`. To the API
+    /// server: `VERB RESOURCE` or `VERB RESOURCE/NAME`, as in `get configmaps/kubeadm-config`; a name may end in `*`.
+    Call(CallSelector),
     /// Something that was observed.
     Event(TriggerEvent),
     /// kubeadm enters this phase, as its output names it in brackets: `preflight`, `certs`, `kubelet-start`. `etcd` comes after
     /// `MemberAdd`.
     Phase(String),
+    /// kubeadm prints a line that contains this text. It does not wait for the fault.
+    Line(String),
     /// This long after the start of the step.
     After(DurationSpec),
 }
 
 impl Trigger {
+    /// The server whose call triggers the fault, if any.
+    pub(crate) fn called_server(&self) -> Option<Server> {
+        match &self.cause {
+            Some(TriggerCause::Call(call)) => Some(call.server()),
+            _ => None,
+        }
+    }
+
     /// Which occurrence on a node triggers the fault, counted from 1.
     pub(super) fn occurrence(&self) -> u32 {
         self.nth.map_or(1, NonZeroU32::get)
@@ -99,10 +118,10 @@ impl Trigger {
         let cause = match &self.cause {
             None => String::new(),
             Some(TriggerCause::After(delay)) => format!(" {delay} after the step's start"),
-            Some(TriggerCause::Call(method)) => format!(
-                " when kubeadm{on_nodes} calls {}{to_members}",
-                method.as_str()
-            ),
+            Some(TriggerCause::Call(call)) => {
+                format!(" when kubeadm{on_nodes} calls {call}{to_members}")
+            }
+            Some(TriggerCause::Line(text)) => format!(" when kubeadm{on_nodes} prints {text:?}"),
             Some(TriggerCause::Event(event)) => format!(" when {}{on_nodes}", event.description()),
             Some(TriggerCause::Phase(phase)) => {
                 format!(" when kubeadm{on_nodes} enters phase {phase}")
@@ -112,53 +131,17 @@ impl Trigger {
             Some(nth) => format!(", occurrence {nth}"),
             None => String::new(),
         };
-        let stage = match self.at {
-            None => "",
-            Some(CallStage::Request) => ", before etcd sees the call",
-            Some(CallStage::Answer) => ", when etcd has answered",
+        let since = match &self.since {
+            Some(call) => format!(" after {call}"),
+            None => String::new(),
         };
-        format!("{cause}{occurrence}{stage}")
-    }
-}
+        let stage = match (self.at, self.called_server()) {
+            (Some(CallStage::Request), Some(server)) => format!(", before {server} sees the call"),
+            (Some(CallStage::Answer), Some(server)) => format!(", when {server} has answered"),
+            _ => String::new(),
+        };
 
-/// A call to etcd, by its name in etcd's API, which `Debug` prints.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
-#[schemars(rename = "EtcdCall")]
-pub enum EtcdMethod {
-    /// `MemberAdd`, as a learner or not.
-    MemberAdd,
-    /// `MemberList`.
-    MemberList,
-    /// `MemberPromote`.
-    MemberPromote,
-    /// `MemberRemove`.
-    MemberRemove,
-    /// `MemberUpdate`.
-    MemberUpdate,
-    /// `Status`.
-    Status,
-}
-
-impl EtcdMethod {
-    pub(crate) const ALL: &[Self] = &[
-        Self::MemberAdd,
-        Self::MemberList,
-        Self::MemberPromote,
-        Self::MemberRemove,
-        Self::MemberUpdate,
-        Self::Status,
-    ];
-
-    /// The name in etcd's gRPC API, by which the proxies recognize a call.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::MemberAdd => "MemberAdd",
-            Self::MemberList => "MemberList",
-            Self::MemberPromote => "MemberPromote",
-            Self::MemberRemove => "MemberRemove",
-            Self::MemberUpdate => "MemberUpdate",
-            Self::Status => "Status",
-        }
+        format!("{cause}{occurrence}{since}{stage}")
     }
 }
 

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use super::{InvariantInfo, Rule, RuleContext, RuleResult, Violation};
-use crate::event::{EtcdCall, Event, EventRecord, parse_address};
+use crate::event::{Event, EventRecord, KubeadmCall, parse_address};
 use crate::state::ClusterState;
 use crate::sys::clock::Stamp;
 
@@ -38,7 +38,7 @@ pub(super) struct Endpoints {
 struct SuspectCall {
     /// Where the kubeadm runs that made it.
     node: String,
-    call: EtcdCall,
+    call: KubeadmCall,
     seq: u64,
 }
 
@@ -127,7 +127,7 @@ impl Endpoints {
 
     /// Whether kubeadm's call went to an endpoint that is not known to be a started voter. `Status`
     /// may be sent to any member, and no call is suspect before the first voter is known.
-    fn is_suspect(&self, call: &EtcdCall, tolerance: Duration) -> bool {
+    fn is_suspect(&self, call: &KubeadmCall, tolerance: Duration) -> bool {
         let are_voters_known = !self.voters.voter_since.is_empty();
         call.method != METHOD_ALLOWED_ON_LEARNERS
             && are_voters_known
@@ -184,7 +184,7 @@ impl VoterHistory {
     /// Whether the endpoint of a call was a started voter at the time of the call. It also counts
     /// if it became one at most `tolerance` after the call, or ceased to be one at most `tolerance`
     /// before it.
-    fn went_to_voter(&self, call: &EtcdCall, tolerance: Duration) -> bool {
+    fn went_to_voter(&self, call: &KubeadmCall, tolerance: Duration) -> bool {
         let Some(address) = parse_address(&call.endpoint) else {
             return false;
         };

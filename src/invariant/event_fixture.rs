@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::{CaseSetup, Invariant, InvariantChecker, Invariants};
 use crate::event::{
-    CallKind, CallOutcome, ClientCall, EtcdCall, EtcdSample, Event, EventRecord, FaultStatus,
+    CallKind, CallOutcome, ClientCall, EtcdSample, Event, EventRecord, FaultStatus, KubeadmCall,
     Member, MemberId, MemberMilestone, MemberStatus, Notice, Operation, Outcome, Verdict,
 };
 use crate::state::RunState;
@@ -370,7 +370,7 @@ impl EventFixture {
 
     /// Adds a successful call that kubeadm on `node` makes to the member on the node `target`.
     pub(super) fn calls_etcd(self, node: u64, method: &str, target: u64) -> Self {
-        let call = EtcdCall {
+        let call = KubeadmCall {
             method: method.into(),
             endpoint: format!("10.0.0.{target}:2379"),
             began: self.now(),

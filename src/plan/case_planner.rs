@@ -97,6 +97,9 @@ pub(super) fn plan_case(
     let mut workflow = decoded.value.ok_or(NoPlan::Unreadable)?;
     let mut findings = Findings::new(root, problems);
 
+    let has_kubernetes = workflow.cluster.etcd.members.is_none();
+    workflow.cluster.disks |= has_kubernetes && workflow.tasks.iter().any(Task::needs_disks);
+
     let cluster = plan_and_check_cluster(&workflow.cluster, &inputs.cluster, &mut findings);
     cluster_checks::check_settings(&workflow.cluster, &mut findings);
     check_violated_are_judged(&workflow.invariants, &mut findings);

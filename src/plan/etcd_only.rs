@@ -31,6 +31,7 @@ fn check_has_no_kubernetes_settings(
         ("kubeadm", spec.kubeadm.is_some()),
         ("timeouts", spec.timeouts != Timeouts::default()),
         ("fast", spec.fast),
+        ("disks", spec.disks),
     ];
 
     for (key, is_set) in settings {

@@ -41,6 +41,9 @@ pub struct Task {
     /// Faults that are injected while the step runs.
     #[serde(default)]
     pub faults: Vec<Fault>,
+    /// Record kubeadm's calls to etcd and to the API server while the step runs.
+    #[serde(default)]
+    pub watch_calls: bool,
     /// What it does.
     #[serde(rename = "one of", deserialize_with = "deserialize_step")]
     pub step: Step,
@@ -69,9 +72,23 @@ impl Task {
             ignore_error: false,
             when: None,
             faults: Vec::new(),
+            watch_calls: false,
             step,
             expect: Expectations::default(),
         }
+    }
+
+    /// Whether `watchCalls` is set, on the task or on its `join`.
+    pub(crate) fn watches_calls(&self) -> bool {
+        self.watch_calls || matches!(&self.step, Step::Join(join) if join.watch_calls)
+    }
+
+    /// Whether one of its faults, or of those of its group, needs the nodes to have disks of their own.
+    pub(super) fn needs_disks(&self) -> bool {
+        self.with_group_tasks().any(|task| {
+            matches!(&task.step, Step::Fault(fault) if fault.needs_disks())
+                || task.faults.iter().any(Fault::needs_disks)
+        })
     }
 
     /// Whether the task expects that this many nodes fail to join, so that its failed step is no error. `failed_joins` is `None` if the step

@@ -208,6 +208,7 @@ impl TaskChecker<'_> {
             expectation.check(&mut CheckContext {
                 step: task.step.kind(),
                 faults: &task.faults,
+                watches_calls: task.watches_calls(),
                 earlier_faults: &self.unhealed_faults,
                 topology: &self.cluster.topology,
                 load: self.load,

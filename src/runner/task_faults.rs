@@ -5,7 +5,7 @@ use tokio::sync::mpsc::UnboundedReceiver;
 use super::case_facts::StepResult;
 use crate::event::{Event, EventRecord, FaultStatus, Judgement, Outcome};
 use crate::fault::{ArmedFaults, Fault, FaultManager, TriggerCause};
-use crate::plan::{Step, Task};
+use crate::plan::Task;
 use crate::step::{CaseContext, StepError};
 use crate::sys::stop::Stop;
 
@@ -25,14 +25,14 @@ impl From<StepResult> for StepWithFaults {
 }
 
 /// Sets up a task's faults so that each waits for its trigger, and the proxy that records kubeadm's
-/// calls to etcd if a `join` step asks for it. Returns `None` if the task needs neither.
+/// calls if the task asks for it. Returns `None` if the task needs neither.
 pub(super) async fn arm_faults(
     task: &Task,
     context: &CaseContext,
     stop: &Stop,
 ) -> Result<Option<ArmedFaults>, StepError> {
-    let records_etcd_calls = matches!(&task.step, Step::Join(join) if join.watch_calls);
-    if task.faults.is_empty() && !records_etcd_calls {
+    let watches_calls = task.watches_calls();
+    if task.faults.is_empty() && !watches_calls {
         return Ok(None);
     }
 
@@ -43,7 +43,7 @@ pub(super) async fn arm_faults(
         .arm(
             task.index,
             &task.faults,
-            records_etcd_calls,
+            watches_calls,
             &cluster,
             &context.events,
             &stop.hard,
@@ -55,7 +55,7 @@ pub(super) async fn arm_faults(
 /// Runs a step while its faults are armed, then heals them and returns their verdicts with the
 /// step's result.
 ///
-/// Some faults are injected by a proxy between kubeadm and etcd. If such a proxy fails, the step is
+/// Some faults are injected by a proxy for kubeadm's calls. If such a proxy fails, the step is
 /// stopped and counts as failed.
 pub(super) async fn run_with_faults(
     armed: Option<ArmedFaults>,
@@ -105,13 +105,13 @@ pub(super) async fn inject_lasting_fault(
     let mut events = context.events.subscribe();
     let cluster = context.cluster()?;
     let faults = std::slice::from_ref(fault);
-    let records_etcd_calls = false;
+    let watches_calls = false;
     let armed = context
         .faults
         .arm(
             task.index,
             faults,
-            records_etcd_calls,
+            watches_calls,
             &cluster,
             &context.events,
             &stop.hard,

@@ -11,7 +11,7 @@ use super::{
     RecordedSpan, learner_slot,
 };
 use crate::event::{
-    CallKind, ClientCall, EtcdCall, EtcdSample, Event, EventRecord, FaultStatus, MemberId,
+    CallKind, ClientCall, EtcdSample, Event, EventRecord, FaultStatus, KubeadmCall, MemberId,
     MemberMilestone, NodeChange, Notice, Operation, Role,
 };
 use crate::sys::clock::Stamp;
@@ -172,15 +172,15 @@ impl ClusterState {
                 }
                 node_state.record_kubeadm_end(entry);
             }
-            Event::EtcdCallProxied { node, call } => {
+            Event::EtcdCallProxied { node, call } | Event::ApiCallProxied { node, call } => {
                 self.record_proxied_call(entry.seq, node, call);
             }
             _ => {}
         }
     }
 
-    /// Records a call from a node's kubeadm to etcd. A `MemberAdd` that etcd refused is also noted on the running kubeadm command.
-    fn record_proxied_call(&mut self, seq: u64, node: &str, call: &EtcdCall) {
+    /// Records a call from a node's kubeadm. A `MemberAdd` that etcd refused is also noted on the running kubeadm command.
+    fn record_proxied_call(&mut self, seq: u64, node: &str, call: &KubeadmCall) {
         let was_refused = call.status_code.is_some_and(|code| code != GRPC_OK);
         if call.method == "MemberAdd"
             && was_refused

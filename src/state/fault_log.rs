@@ -1,10 +1,10 @@
-//! Injected faults, and kubeadm's calls to etcd as recorded by the proxy between them.
+//! Injected faults, and kubeadm's calls as recorded by the proxies.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use super::bounded::push_bounded;
-use crate::event::{EtcdCall, FaultStatus};
+use crate::event::{FaultStatus, KubeadmCall};
 use crate::sys::clock::Stamp;
 
 /// Beyond this many changes of a fault's status, further proofs are dropped: each call that it disturbs is one.
@@ -21,10 +21,19 @@ pub struct FaultLog {
     pub histories: Vec<FaultHistory>,
     /// kubeadm's calls, by node and method.
     pub call_stats: BTreeMap<(String, String), ProxiedCallStats>,
-    /// Each call with the number of its event; the oldest are dropped if there are too many.
-    pub recent_calls: VecDeque<(u64, EtcdCall)>,
+    /// The oldest are dropped if there are too many.
+    pub recent_calls: VecDeque<RecordedCall>,
     /// The end of the last call that was dropped.
     pub calls_dropped_until: Option<Stamp>,
+}
+
+#[derive(Clone, Debug)]
+pub struct RecordedCall {
+    /// The number of its event.
+    pub seq: u64,
+    /// The node whose kubeadm called.
+    pub node: String,
+    pub call: KubeadmCall,
 }
 
 /// Identifies a fault in a case.
@@ -52,7 +61,7 @@ pub struct FaultHistory {
 pub struct ProxiedCallStats {
     pub total: u64,
     pub succeeded: u64,
-    /// Number of errors by gRPC status code.
+    /// Number of errors by their code of gRPC or HTTP.
     pub refused: BTreeMap<u32, u64>,
     pub unanswered: u64,
     /// How many were disturbed by a fault.
@@ -92,15 +101,19 @@ impl FaultLog {
         self.histories.push(fault);
     }
 
-    /// Keeps and counts a call from the kubeadm on `node` to etcd, which a proxy has reported in event `seq`.
-    pub(super) fn record_call(&mut self, seq: u64, node: &str, call: &EtcdCall) {
+    /// Keeps and counts a call from the kubeadm on `node`, which a proxy has reported in event `seq`.
+    pub(super) fn record_call(&mut self, seq: u64, node: &str, call: &KubeadmCall) {
         let dropped = push_bounded(
             &mut self.recent_calls,
-            (seq, call.clone()),
+            RecordedCall {
+                seq,
+                node: node.to_owned(),
+                call: call.clone(),
+            },
             MAX_RECENT_CALLS,
         );
-        if let Some((_, dropped)) = dropped {
-            self.calls_dropped_until = Some(dropped.ended);
+        if let Some(dropped) = dropped {
+            self.calls_dropped_until = Some(dropped.call.ended);
         }
 
         let key = (node.to_owned(), call.method.clone());
@@ -133,11 +146,11 @@ impl FaultHistory {
 }
 
 impl ProxiedCallStats {
-    /// Counts a call from kubeadm to etcd by its result, and by whether an injected fault has changed what kubeadm got.
-    fn add(&mut self, call: &EtcdCall) {
+    /// Counts a call from kubeadm by its result, and by whether an injected fault has changed what kubeadm got.
+    fn add(&mut self, call: &KubeadmCall) {
         self.total += 1;
         match call.status_code {
-            Some(GRPC_OK) => self.succeeded += 1,
+            Some(_) if call.has_succeeded() => self.succeeded += 1,
             Some(code) => *self.refused.entry(code).or_default() += 1,
             None => self.unanswered += 1,
         }

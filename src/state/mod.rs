@@ -36,7 +36,7 @@ pub(crate) use client_history::{ClientHistory, RegisterCall, RegisterHistory, Wr
 pub(crate) use client_stats::{CallSummary, ClientStats, RepeatedFailure};
 pub(crate) use cluster::{ClusterState, Downtime, LeaderTerm, ObservedSince};
 pub(crate) use explained_verdict::{EvidenceLine, ExplainedVerdict};
-pub(crate) use fault_log::{FaultLog, ProxiedCallStats};
+pub(crate) use fault_log::{FaultLog, ProxiedCallStats, RecordedCall};
 pub(crate) use join_timeline::JoinSpan;
 pub(crate) use kubeadm_failure::KubeadmFailure;
 pub(crate) use kubeadm_run::KubeadmRun;

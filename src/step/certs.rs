@@ -10,8 +10,9 @@ use super::{
     for_each_node, select_at_least_one_node, with_prefix,
 };
 use crate::cluster::node::Node;
-use crate::cluster::{Cluster, url_host};
+use crate::cluster::{Cluster, Topology, url_host};
 use crate::event::NodeChange;
+use crate::fault::StepActivity;
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
 use crate::workflow::{Findings, KeyPath, Selector};
@@ -60,6 +61,17 @@ impl RunStep for Certs {
             "renew the certificates{}",
             with_prefix(" of ", self.nodes.as_ref())
         )
+    }
+
+    fn fault_points(&self, topology: &Topology) -> Option<StepActivity> {
+        Some(StepActivity {
+            api_calls: true,
+            kubeadm_on: self
+                .nodes
+                .as_ref()
+                .and_then(|nodes| topology.select(nodes).certain_nodes()),
+            ..StepActivity::default()
+        })
     }
 
     fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {

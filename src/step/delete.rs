@@ -49,7 +49,12 @@ pub(crate) async fn delete_cluster(context: &mut CaseContext, stop: &Stop) -> Re
     if let Some(observer) = context.observer.take() {
         observer.stop().await;
     }
-    context.cluster = None;
+    if let Some(cluster) = context.cluster.take() {
+        for node in &cluster.nodes {
+            // A process that waits for its disk cannot be killed. An error means that the node is down already.
+            let _ = node.lift_disk_limit().await;
+        }
+    }
     context.management = None;
 
     let labels = [format!("{}={}", label::RUN, context.run_id)];

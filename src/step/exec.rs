@@ -97,9 +97,11 @@ impl RunStep for Exec {
     }
 
     fn fault_points(&self, _: &Topology) -> Option<StepActivity> {
-        // The command may run kubeadm, so a fault can wait for any call to etcd.
+        // The command may run kubeadm, so a fault can wait for any call and any line.
         Some(StepActivity {
             calls: EtcdMethod::ALL,
+            api_calls: true,
+            lines: true,
             ..StepActivity::default()
         })
     }

@@ -49,6 +49,7 @@ impl RunStep for Init {
 
     fn fault_points(&self, _: &Topology) -> Option<StepActivity> {
         Some(StepActivity {
+            api_calls: true,
             phases: true,
             kubeadm_on: Some([FIRST_CONTROL_PLANE].into()),
             ..StepActivity::default()

@@ -65,8 +65,10 @@ impl RunStep for Reset {
         let selected = topology.select(&self.nodes);
         Some(StepActivity {
             calls: &[EtcdMethod::MemberList, EtcdMethod::MemberRemove],
+            api_calls: true,
             phases: true,
             kubeadm_on: selected.certain_nodes(),
+            ..StepActivity::default()
         })
     }
 

@@ -132,6 +132,7 @@ async fn a_fault_that_is_never_triggered_fails_its_step() {
         ("{call: MemberPromote, nth: 2}", delay_call),
         ("{event: member-removed}", kill_etcd),
         ("{phase: no-such}", kill_etcd),
+        ("{line: no such text}", kill_etcd),
         ("{after: 9m}", kill_etcd),
     ] {
         let fault = format!("{{id: idle, on: {trigger}, do: {action}}}");
@@ -311,17 +312,42 @@ async fn processes_of_a_control_plane_are_killed_paused_and_restarted() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_slow_disk_is_inconclusive_and_the_step_runs_without_it() {
+async fn without_disks_their_faults_are_announced_and_inconclusive() {
+    for action in [
+        "diskSlow: {nodes: cp2, rate: 1MiB}",
+        "diskFull: {nodes: cp2, disk: kubernetes}",
+        "powerOff: {}",
+    ] {
+        let rig = Rig::new();
+        let fault = format!("{{id: disk, on: {{event: learner-announced}}, do: {{{action}}}}}");
+
+        let run = run_join_with_fault(&rig, &fault).await;
+
+        let warning = run.events.iter().position(|event| {
+            matches!(event, Event::Warning { text, .. } if text.contains("no loop devices"))
+        });
+        let first_kubeadm = run
+            .events
+            .iter()
+            .position(|event| matches!(event, Event::KubeadmStarted { .. }));
+        assert!(warning.is_some() && warning < first_kubeadm, "{action}");
+
+        let reason = assert_verdict(&run, "fault disk", Verdict::Inconclusive);
+        assert_contains(reason, "no loop devices");
+        assert_eq!(run.outcome("join"), Outcome::Passed);
+        assert_eq!(run.exit_code(), 102);
+        assert_cleaned_up(&rig, &run);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_line_of_kubeadm_triggers_a_fault() {
     let rig = Rig::new();
-    let fault =
-        "{id: slow, on: {event: learner-announced}, do: {diskSlow: {nodes: cp2, rate: 1MiB}}}";
+    let fault = "{id: still, on: {line: '[preflight]', node: cp2}, do: {pause: {what: etcd, nodes: first}}, until: 1s}";
 
     let run = run_join_with_fault(&rig, fault).await;
 
-    let reason = assert_verdict(&run, "fault slow", Verdict::Inconclusive);
-    assert_contains(reason, "cannot slow down a disk");
-    assert_eq!(run.outcome("join"), Outcome::Passed);
-    assert_eq!(run.exit_code(), 102);
+    assert_eq!(statuses(&run, "still"), FULL_LIFECYCLE);
     assert_cleaned_up(&rig, &run);
 }
 

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use joinder::event::{
-    CallKind, CallOutcome, ClientCall, EtcdCall, Event, EventRecord, Judgement, MemberMilestone,
+    CallKind, CallOutcome, ClientCall, Event, EventRecord, Judgement, KubeadmCall, MemberMilestone,
 };
 use joinder::invariant::{CaseSetup, InvariantChecker, Invariants};
 use joinder::state::RunState;
@@ -113,7 +113,7 @@ fn acknowledged_write(time: Stamp) -> Event {
 
 /// The joiner's kubeadm asks the first member for the list.
 fn proxied_member_list(time: Stamp) -> Event {
-    let call = EtcdCall {
+    let call = KubeadmCall {
         method: "MemberList".into(),
         endpoint: "10.213.0.11:2379".into(),
         began: time,

@@ -5,13 +5,13 @@ use std::io::Write;
 use std::path::Path;
 use std::time::Duration;
 
-use joinder::event::{EtcdCall, Event, EventRecord};
+use joinder::event::{Event, EventRecord, KubeadmCall};
 use joinder::sys::clock::Stamp;
 
 use crate::{assert_exit_code, run_workflow, succeeds};
 
 /// Runs a shipped workflow, which must pass, and returns the calls of kubeadm to etcd that went through joinder's proxy.
-fn proxied_calls_of(workflow: &str, args: &[&str]) -> Vec<EtcdCall> {
+fn proxied_calls_of(workflow: &str, args: &[&str]) -> Vec<KubeadmCall> {
     let dir = tempfile::tempdir().expect("a folder");
     let output = run_workflow(Path::new(workflow), "real-faults", dir.path(), args);
     assert_exit_code(&output, 0);
@@ -29,7 +29,7 @@ fn proxied_calls_of(workflow: &str, args: &[&str]) -> Vec<EtcdCall> {
 }
 
 /// The median duration of the calls of this method that no fault has touched.
-fn median_duration(calls: &[EtcdCall], method: &str) -> Duration {
+fn median_duration(calls: &[KubeadmCall], method: &str) -> Duration {
     let mut durations: Vec<Duration> = calls
         .iter()
         .filter(|call| call.method == method && call.disturbance.is_none())
@@ -44,7 +44,7 @@ fn median_duration(calls: &[EtcdCall], method: &str) -> Duration {
 fn a_lost_answer_and_a_kubeadm_that_is_killed_between_two_calls() {
     // In both runs etcd itself has answered the disturbed call with gRPC's status 0, OK.
     let calls = proxied_calls_of("workflows/bugs/promote-answer-lost.yaml", &["--fast"]);
-    let disturbed: Vec<&EtcdCall> = calls
+    let disturbed: Vec<&KubeadmCall> = calls
         .iter()
         .filter(|call| call.disturbance.is_some())
         .collect();
@@ -121,4 +121,31 @@ fn the_second_of_two_adds_in_one_instant_is_never_answered() {
         proxied_calls_of("workflows/bugs/two-adds.yaml", &[]).is_empty(),
         "etcd alone has no kubeadm"
     );
+}
+
+#[test]
+#[ignore = "needs an engine and joinder's images"]
+fn one_refused_request_to_the_api_server_ends_a_join() {
+    // The workflow passes only if the fault was triggered, and kubeadm has failed with the proxy's answer.
+    let args = ["--case", "resource=secrets", "--fast"];
+    let calls_to_etcd = proxied_calls_of("workflows/bugs/join-read-refused.yaml", &args);
+
+    assert!(calls_to_etcd.is_empty(), "{calls_to_etcd:?}");
+}
+
+#[test]
+#[ignore = "needs an engine and joinder's images"]
+fn a_power_failure_loses_what_etcd_has_not_synced_and_leaves_no_loop_device() {
+    let dir = tempfile::tempdir().expect("a folder");
+    let workflow = Path::new("workflows/breaks/power-off-without-fsync.yaml");
+
+    let output = run_workflow(workflow, "real-power", dir.path(), &["--fast"]);
+
+    assert_exit_code(&output, 100);
+    let events = std::fs::read_to_string(dir.path().join("events.jsonl")).expect("events");
+    assert!(events.contains("acknowledged writes are gone"));
+    for device in std::fs::read_dir("/sys/block").expect("sysfs").flatten() {
+        let file = std::fs::read_to_string(device.path().join("loop/backing_file"));
+        assert!(!file.unwrap_or_default().contains("joinder-disks"));
+    }
 }

@@ -230,7 +230,27 @@ fn known_bad_covers_the_images_that_kind_has_published() {
         "reset-while-api-is-away",
     ];
 
-    for version in ["v1.34.11", "v1.35.8", "v1.36.4", "v1.37.0"] {
+    let examined_from_1_36 = [
+        "foreign-pod-rolls-back",
+        "join-read-refused",
+        "member-leaves-during-join",
+        "reset-founds-empty-cluster",
+        "reset-read-refused",
+        "reset-without-manifest",
+        "token-ends-during-join",
+        "upgrade-node-goes-back",
+        "voter-without-taint",
+    ];
+
+    for (version, further) in [
+        ("v1.34.11", &[][..]),
+        ("v1.35.8", &[]),
+        ("v1.36.4", &examined_from_1_36),
+        ("v1.37.0", &examined_from_1_36),
+    ] {
+        let mut expected = [&expected, further].concat();
+        expected.sort_unstable();
+
         let affected: Vec<String> = bugs()
             .into_iter()
             .filter(|bug| is_known_bad_in_kubeadm(bug.known_bad(), version))

@@ -23,6 +23,7 @@ pub(crate) enum KeyUsage {
 #[derive(Clone, Debug)]
 pub(crate) struct CertificateSpec {
     pub common_name: String,
+    pub organization: Option<String>,
     pub dns_names: Vec<String>,
     pub addresses: Vec<IpAddr>,
     pub usage: KeyUsage,
@@ -36,6 +37,7 @@ impl CertificateSpec {
         let now = Timestamp::now();
         Self {
             common_name: common_name.to_owned(),
+            organization: None,
             dns_names: Vec::new(),
             addresses: Vec::new(),
             usage,
@@ -53,6 +55,11 @@ impl CertificateSpec {
             .distinguished_name
             .push(DnType::CommonName, self.common_name.as_str());
 
+        if let Some(organization) = &self.organization {
+            params
+                .distinguished_name
+                .push(DnType::OrganizationName, organization.as_str());
+        }
         params.key_usages = vec![
             KeyUsagePurpose::DigitalSignature,
             KeyUsagePurpose::KeyEncipherment,

@@ -10,11 +10,50 @@ use http::HeaderMap;
 pub(in crate::agent) const END_OF_STREAM: bool = true;
 pub(in crate::agent) const MORE_FOLLOWS: bool = false;
 
-/// Answers that faults change have only some hundred bytes.
+/// More than the API server accepts in a request.
 const MAX_BUFFERED_BYTES: usize = 4 << 20;
 
+/// The body of kubeadm's request.
+pub(super) enum RequestBody {
+    /// It may still be arriving.
+    Stream(RecvStream),
+    Complete(Bytes),
+}
+
+impl RequestBody {
+    pub(super) fn is_empty(&self) -> bool {
+        match self {
+            Self::Stream(stream) => stream.is_end_stream(),
+            Self::Complete(bytes) => bytes.is_empty(),
+        }
+    }
+
+    pub(super) async fn send(self, mut destination: SendStream<Bytes>) {
+        match self {
+            Self::Stream(source) => copy_body_or_reset(source, destination).await,
+            // An error also ends the response, and is reported there.
+            Self::Complete(bytes) => drop(send_last_chunk(bytes, &mut destination).await),
+        }
+    }
+
+    /// Waits until kubeadm has sent all of it.
+    pub(super) async fn discard(self) {
+        if let Self::Stream(stream) = self {
+            let _ = read_body(stream).await;
+        }
+    }
+}
+
+pub(super) async fn send_last_chunk(
+    chunk: Bytes,
+    destination: &mut SendStream<Bytes>,
+) -> Result<(), Error> {
+    send_chunk(chunk, destination).await?;
+    end_body(None, destination)
+}
+
 /// Copies one body with its trailers. If that fails, resets the destination.
-pub(super) async fn copy_body_or_reset(mut source: RecvStream, mut destination: SendStream<Bytes>) {
+async fn copy_body_or_reset(mut source: RecvStream, mut destination: SendStream<Bytes>) {
     if let Err(error) = copy_body(&mut source, &mut destination).await {
         destination.send_reset(error.reason().unwrap_or(Reason::CANCEL));
     }

@@ -1,19 +1,22 @@
-//! Certificates with which kubeadm accepts the proxy as etcd, and etcd accepts it as kubeadm. They are signed by the cluster's etcd CA.
+//! Certificates with which kubeadm accepts the proxy as its server, and the server accepts it as kubeadm. The cluster's CAs sign them.
 
 use std::net::IpAddr;
 use std::path::Path;
 use std::sync::Arc;
 
+use rustls::pki_types::{CertificateDer, ServerName};
+use rustls::server::{VerifierBuilderError, WebPkiClientVerifier};
 use rustls::{ClientConfig, ServerConfig};
 use thiserror::Error;
 
+use super::traffic::AuthorityFiles;
 use crate::agent::file_error::{FileError, read_file};
 use crate::agent::pki::{Authority, CertificateSpec, IssuedCertificate, KeyUsage, PkiError};
 use crate::agent::tls::{self, Identity, TlsError};
 
 const COMMON_NAME: &str = "joinder-proxy";
 /// gRPC clients require it.
-const HTTP2_PROTOCOL: &[u8] = b"h2";
+pub(super) const HTTP2_PROTOCOL: &[u8] = b"h2";
 
 #[derive(Debug, Error)]
 pub(super) enum CertificateError {
@@ -23,6 +26,12 @@ pub(super) enum CertificateError {
     Pki(#[from] PkiError),
     #[error(transparent)]
     Tls(#[from] TlsError),
+    #[error(transparent)]
+    Verifier(#[from] VerifierBuilderError),
+    #[error(
+        "the proxy can only pass on a client certificate with a common name and at most one organization"
+    )]
+    UnusualSubject,
 }
 
 /// The TLS settings for both sides of one connection.
@@ -37,9 +46,7 @@ impl ProxyTls {
     ///
     /// They cannot be made in advance: kubeadm fetches the CA during the join, and after a reset it may be another cluster's.
     pub(super) fn issue(ca_dir: &Path, member_address: IpAddr) -> Result<Self, CertificateError> {
-        let ca = read_file(ca_dir.join("ca.crt"))?;
-        let ca_key = read_file(ca_dir.join("ca.key"))?;
-        let authority = Authority::from_pem(&String::from_utf8_lossy(&ca), &ca_key)?;
+        let authority = read_authority(ca_dir)?;
 
         // Go sends no server name when it connects to an address, so each address needs its own certificate
         let member = authority.issue(&CertificateSpec {
@@ -50,9 +57,94 @@ impl ProxyTls {
 
         Ok(Self {
             as_member: Arc::new(server_config(&member)?),
-            as_client: Arc::new(client_config(&ca, &client)?),
+            as_client: Arc::new(client_config(authority.cert().as_bytes(), &client)?),
         })
     }
+}
+
+/// Makes the TLS settings for connections to the API server.
+pub(super) struct ApiTls {
+    authority: Authority,
+}
+
+impl ApiTls {
+    /// Uses the CA in `ca_dir`, which may be newer than the proxy. Until the node has one, it uses the one that the host has sent.
+    pub(super) fn load(
+        from_host: Option<&AuthorityFiles>,
+        ca_dir: &Path,
+    ) -> Result<Self, CertificateError> {
+        let authority = match (read_authority(ca_dir), from_host) {
+            (Err(_), Some(files)) => Authority::from_pem(&files.cert, files.key.as_bytes())?,
+            (own, _) => own?,
+        };
+        Ok(Self { authority })
+    }
+
+    /// Like the API server, it asks for a client certificate and does not require one.
+    pub(super) fn as_api_server(
+        &self,
+        name: &ServerName<'_>,
+    ) -> Result<ServerConfig, CertificateError> {
+        let issued = self.authority.issue(&CertificateSpec {
+            // the library recognizes an address among the names
+            dns_names: vec![name.to_str().into_owned()],
+            ..CertificateSpec::new(COMMON_NAME, KeyUsage::ServerAndClient)
+        })?;
+        let identity = Identity::from_pem(issued.cert.as_bytes(), issued.key.as_bytes())?;
+
+        let roots = tls::trusted_roots(self.authority.cert().as_bytes())?;
+        let verifier = WebPkiClientVerifier::builder(Arc::new(roots))
+            .allow_unauthenticated()
+            .build()?;
+        let mut config = ServerConfig::builder()
+            .with_client_cert_verifier(verifier)
+            .with_single_cert(identity.chain, identity.key)
+            .map_err(TlsError::from)?;
+        config.alpn_protocols = vec![HTTP2_PROTOCOL.to_vec()];
+        Ok(config)
+    }
+
+    /// A client with the user and group of the verified certificate that kubeadm has presented, if any.
+    pub(super) fn as_kubeadm(
+        &self,
+        presented: Option<&CertificateDer<'_>>,
+    ) -> Result<ClientConfig, CertificateError> {
+        let ca = self.authority.cert().as_bytes();
+        if let Some(certificate) = presented {
+            let spec = with_same_subject(certificate).ok_or(CertificateError::UnusualSubject)?;
+            return Ok(client_config(ca, &self.authority.issue(&spec)?)?);
+        }
+
+        let mut config = ClientConfig::builder()
+            .with_root_certificates(tls::trusted_roots(ca)?)
+            .with_no_client_auth();
+        config.alpn_protocols = vec![HTTP2_PROTOCOL.to_vec()];
+        Ok(config)
+    }
+}
+
+fn read_authority(ca_dir: &Path) -> Result<Authority, CertificateError> {
+    let cert = read_file(ca_dir.join("ca.crt"))?;
+    let key = read_file(ca_dir.join("ca.key"))?;
+    Ok(Authority::from_pem(&String::from_utf8_lossy(&cert), &key)?)
+}
+
+/// The API server takes the common name as the user, and the organization as the group.
+fn with_same_subject(certificate: &CertificateDer<'_>) -> Option<CertificateSpec> {
+    let (_, parsed) = x509_parser::parse_x509_certificate(certificate).ok()?;
+    let subject = parsed.subject();
+    let user = subject.iter_common_name().next()?.as_str().ok()?;
+
+    let groups: Vec<_> = subject.iter_organization().collect();
+    let organization = match groups.as_slice() {
+        [] => None,
+        [group] => Some(group.as_str().ok()?.to_owned()),
+        _ => return None,
+    };
+    Some(CertificateSpec {
+        organization,
+        ..CertificateSpec::new(user, KeyUsage::Client)
+    })
 }
 
 fn server_config(issued: &IssuedCertificate) -> Result<ServerConfig, TlsError> {

@@ -1,4 +1,4 @@
-//! One connection from kubeadm, and the matching one to etcd.
+//! One connection from kubeadm, and the matching one to the server.
 
 use std::time::Duration;
 
@@ -7,52 +7,47 @@ use h2::server::SendResponse;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::task::JoinSet;
 
-use super::fault_rules::FaultRules;
-use super::proxied_call::{CallContext, CallEnd, Publisher, handle_call};
+use super::proxied_call::{CallContext, CallEnd, ProxyState, handle_call};
 use crate::sys::wait::timeout;
 
-/// After kubeadm's connection has ended, how long to wait for etcd's answers to open calls.
+/// After kubeadm's connection has ended, how long to wait for the server's answers to open calls.
 const ORPHANED_CALLS_TIMEOUT: Duration = Duration::from_secs(30);
-/// After etcd's connection has ended, how long calls may take to end and be reported.
+/// After the server's connection has ended, how long calls may take to end and be reported.
 const BROKEN_CALLS_TIMEOUT: Duration = Duration::from_secs(1);
 
 enum ClosedBy {
     Kubeadm,
-    Etcd,
+    Server,
 }
 
-/// Forwards the gRPC calls of one connection from kubeadm to the etcd member at `endpoint`, each in its own task, until
+/// Forwards the calls of one connection from kubeadm to the server at `endpoint`, each in its own task, until
 /// either side closes its connection. Calls that are still open then get some time to end.
-///
-/// `faults` say which calls to disturb on purpose, and `publish` reports each call to the host.
 ///
 /// # Errors
 /// If an HTTP/2 connection could not be established.
 pub(super) async fn forward_calls<K, E>(
     kubeadm_stream: K,
-    etcd_stream: E,
+    server_stream: E,
     endpoint: &str,
-    faults: &FaultRules,
-    publish: &Publisher,
+    proxy: &ProxyState,
 ) -> Result<(), h2::Error>
 where
     K: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     E: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
     let mut kubeadm_connection = h2::server::handshake(kubeadm_stream).await?;
-    let (etcd_sender, etcd_connection) = h2::client::Builder::new()
+    let (sender, server_connection) = h2::client::Builder::new()
         .enable_push(false)
-        .handshake::<_, Bytes>(etcd_stream)
+        .handshake::<_, Bytes>(server_stream)
         .await?;
-    // This task transfers the bytes to and from etcd, and ends with that connection.
-    let mut etcd_connection_task = JoinSet::new();
-    etcd_connection_task.spawn(etcd_connection);
+    // This task transfers the bytes to and from the server, and ends with that connection.
+    let mut server_connection_task = JoinSet::new();
+    server_connection_task.spawn(server_connection);
 
     let context = CallContext {
         endpoint: endpoint.to_owned(),
-        etcd: etcd_sender,
-        faults: faults.clone(),
-        publish: publish.clone(),
+        sender,
+        proxy: proxy.clone(),
     };
     let mut calls = OpenCalls::default();
 
@@ -66,17 +61,17 @@ where
                 Some(Err(_)) | None => break ClosedBy::Kubeadm,
             },
             Some(ended_call) = calls.tasks.join_next() => {
-                if let Ok(CallEnd::EtcdConnectionBroken(stream)) = ended_call {
+                if let Ok(CallEnd::ServerConnectionBroken(stream)) = ended_call {
                     calls.unanswered_streams.push(stream);
-                    break ClosedBy::Etcd;
+                    break ClosedBy::Server;
                 }
             }
-            _ = etcd_connection_task.join_next() => break ClosedBy::Etcd,
+            _ = server_connection_task.join_next() => break ClosedBy::Server,
         }
     };
 
     match closed_by {
-        ClosedBy::Etcd => calls.finish_without_etcd().await,
+        ClosedBy::Server => calls.finish_without_server().await,
         ClosedBy::Kubeadm => {
             drop(kubeadm_connection);
             calls.finish_without_kubeadm().await;
@@ -88,19 +83,19 @@ where
 /// The calls of one connection that have not been completed.
 #[derive(Default)]
 struct OpenCalls {
-    /// kubeadm's streams of the calls during which the connection to etcd broke. They are kept until the end: dropping one would
-    /// reset it, which etcd did not do.
+    /// kubeadm's streams of the calls during which the connection to the server broke. They are kept until the end: dropping one would
+    /// reset it, which the server did not do.
     unanswered_streams: Vec<SendResponse<Bytes>>,
     tasks: JoinSet<CallEnd>,
 }
 
 impl OpenCalls {
-    /// After the connection to etcd has ended, gives the calls a short time to end and be reported. The streams of those that got
-    /// no answer are kept, because dropping one would send kubeadm a reset that etcd did not send.
-    async fn finish_without_etcd(&mut self) {
+    /// After the connection to the server has ended, gives the calls a short time to end and be reported. The streams of those that got
+    /// no answer are kept, because dropping one would send kubeadm a reset that the server did not send.
+    async fn finish_without_server(&mut self) {
         let all_ended = async {
             while let Some(ended_call) = self.tasks.join_next().await {
-                if let Ok(CallEnd::EtcdConnectionBroken(stream)) = ended_call {
+                if let Ok(CallEnd::ServerConnectionBroken(stream)) = ended_call {
                     self.unanswered_streams.push(stream);
                 }
             }
@@ -108,7 +103,7 @@ impl OpenCalls {
         let _ = timeout(BROKEN_CALLS_TIMEOUT, all_ended).await;
     }
 
-    /// After kubeadm's connection has ended, waits a limited time for etcd's answers, because they show what etcd has done.
+    /// After kubeadm's connection has ended, waits a limited time for the server's answers, because they show what the server has done.
     async fn finish_without_kubeadm(&mut self) {
         let all_ended = async { while self.tasks.join_next().await.is_some() {} };
         let _ = timeout(ORPHANED_CALLS_TIMEOUT, all_ended).await;

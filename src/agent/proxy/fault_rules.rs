@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use tokio_util::sync::CancellationToken;
 
+use crate::event::{CallName, Server};
 use crate::sys::lock;
 
 /// A fault for some calls.
@@ -15,11 +16,13 @@ pub struct CallFault {
     pub key: String,
     /// The fault's name in the workflow.
     pub id: String,
-    /// The name of the call in etcd's API: `MemberAdd`.
-    pub method: String,
-    /// The members that the call must be sent to, `10.213.0.2:2379`; empty: any.
+    /// Which calls.
+    pub method: CallName,
+    /// Calls only count after the server has executed one of these.
+    pub since: Option<CallName>,
+    /// The servers that the call must be sent to, `10.213.0.2:2379`; empty: any.
     pub endpoints: Vec<String>,
-    /// The first call that is changed, counted from 1. If the answer is changed, only calls that etcd has executed count.
+    /// The first call that is changed, counted from 1. If the answer is changed, only calls that the server has executed count.
     pub nth: u32,
     /// How many calls are changed, including the first.
     pub times: u32,
@@ -28,10 +31,10 @@ pub struct CallFault {
 }
 
 impl CallFault {
-    fn matches(&self, method: &str, endpoint: &str) -> bool {
+    fn matches(&self, call: &CallName, endpoint: &str) -> bool {
         let matches_endpoint =
             self.endpoints.is_empty() || self.endpoints.iter().any(|listed| listed == endpoint);
-        self.method == method && matches_endpoint
+        self.method.selects(call) && matches_endpoint
     }
 
     /// Whether this fault changes the matching call with this number, counted from 1: it changes `times` calls, from the `nth` on.
@@ -44,15 +47,19 @@ impl CallFault {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "act", rename_all = "kebab-case")]
 pub enum CallAction {
-    /// etcd executes it, and the answer is dropped: kubeadm waits until it gives up.
+    /// The server executes it, and the answer is dropped: kubeadm waits until it gives up.
     DropAnswer,
-    /// etcd's answer is delayed.
+    /// The answer is delayed.
     Delay {
         #[serde(rename = "by")]
         millis: u64,
     },
-    /// etcd does not receive it; kubeadm gets gRPC's error `Unavailable`.
+    /// The server does not receive it; kubeadm gets gRPC's error `Unavailable`, or HTTP's 500.
     Refuse,
+    /// The same with another code of gRPC or HTTP.
+    RefuseWith { status: u16 },
+    /// Its connection breaks, and new ones are refused until the fault ends.
+    RefuseConnections,
     /// It is held until the fault ends.
     Hold {
         #[serde(rename = "at")]
@@ -65,7 +72,10 @@ impl CallAction {
     fn counting_stage(self) -> CallStage {
         match self {
             Self::DropAnswer => CallStage::Answer,
-            Self::Delay { .. } | Self::Refuse => CallStage::Request,
+            Self::Delay { .. }
+            | Self::Refuse
+            | Self::RefuseWith { .. }
+            | Self::RefuseConnections => CallStage::Request,
             Self::Hold { stage } => stage,
         }
     }
@@ -76,15 +86,17 @@ impl CallAction {
 #[serde(rename_all = "kebab-case")]
 #[schemars(rename = "Side")]
 pub enum CallStage {
-    /// Before etcd sees it.
+    /// Before the server sees it.
     Request,
-    /// When etcd has answered.
+    /// When the server has answered.
     Answer,
 }
 
 #[derive(Clone)]
 pub(super) struct ActiveFault {
     fault: CallFault,
+    /// False until the call of `since` has been executed.
+    has_begun_counting: bool,
     matching_calls: u32,
     /// Cancelled when the fault ends.
     pub(super) removed: CancellationToken,
@@ -93,6 +105,15 @@ pub(super) struct ActiveFault {
 impl ActiveFault {
     pub(super) fn key(&self) -> &str {
         &self.fault.key
+    }
+
+    pub(super) fn rule(&self) -> &CallFault {
+        &self.fault
+    }
+
+    fn waits_for(&self, call: &CallName) -> bool {
+        let since = self.fault.since.as_ref();
+        !self.has_begun_counting && since.is_some_and(|since| since.selects(call))
     }
 
     pub(super) fn name(&self) -> &str {
@@ -109,59 +130,78 @@ impl ActiveFault {
     }
 
     /// Whether this fault counts such a call at this stage. Which of the counted calls it changes depends on their number.
-    fn counts_calls_of(&self, method: &str, endpoint: &str, stage: CallStage) -> bool {
-        self.action().counting_stage() == stage && self.fault.matches(method, endpoint)
+    fn counts_calls_of(&self, call: &CallName, endpoint: &str, stage: CallStage) -> bool {
+        self.has_begun_counting
+            && self.action().counting_stage() == stage
+            && self.fault.matches(call, endpoint)
     }
 }
 
-/// All faults of the proxy. Clones share them.
+/// The faults of the node's proxies. Clones share them.
 #[derive(Clone, Default)]
 pub(in crate::agent) struct FaultRules(Arc<Mutex<Vec<ActiveFault>>>);
 
 impl FaultRules {
     pub(in crate::agent) fn add(&self, fault: CallFault) {
         lock(&self.0).push(ActiveFault {
+            has_begun_counting: fault.since.is_none(),
             fault,
             matching_calls: 0,
             removed: CancellationToken::new(),
         });
     }
 
-    /// Ends a fault: calls that it holds continue, and later calls are not changed.
-    pub(in crate::agent) fn remove(&self, key: &str) {
-        for active in lock(&self.0).extract_if(.., |active| active.key() == key) {
-            active.removed.cancel();
-        }
+    /// Ends a fault, and returns it: calls that it holds continue, and later calls are not changed.
+    pub(super) fn remove(&self, key: &str) -> Vec<CallFault> {
+        self.remove_matching(|fault| fault.key == key)
     }
 
-    /// Ends all faults.
-    pub(super) fn clear(&self) {
-        for active in lock(&self.0).drain(..) {
+    /// Ends all faults for calls to this server.
+    pub(super) fn remove_all_of(&self, server: Server) {
+        self.remove_matching(|fault| fault.method.server() == server);
+    }
+
+    fn remove_matching(&self, matches: impl Fn(&CallFault) -> bool) -> Vec<CallFault> {
+        let mut removed = Vec::new();
+        for active in lock(&self.0).extract_if(.., |active| matches(&active.fault)) {
             active.removed.cancel();
+            removed.push(active.fault);
+        }
+        removed
+    }
+
+    /// Whether a fault begins to count when this call has been executed. That must be noted before kubeadm gets the answer.
+    pub(super) fn is_awaited_by_since(&self, call: &CallName) -> bool {
+        lock(&self.0).iter().any(|active| active.waits_for(call))
+    }
+
+    pub(super) fn note_executed(&self, call: &CallName) {
+        for active in lock(&self.0).iter_mut() {
+            active.has_begun_counting |= active.waits_for(call);
         }
     }
 
     /// Whether a fault may hold or drop the answer to such a call.
-    pub(super) fn may_change_answer(&self, method: &str, endpoint: &str) -> bool {
+    pub(super) fn may_change_answer(&self, call: &CallName, endpoint: &str) -> bool {
         lock(&self.0)
             .iter()
-            .any(|active| active.counts_calls_of(method, endpoint, CallStage::Answer))
+            .any(|active| active.counts_calls_of(call, endpoint, CallStage::Answer))
     }
 
-    /// Counts a call to etcd, and returns the faults that must disturb it.
+    /// Counts a call, and returns the faults that must disturb it.
     ///
     /// A fault disturbs only certain calls, such as the second `MemberAdd` to one member. So each fault has its own count of
-    /// the calls that match its method and endpoint. It counts them at one `stage`: when the request arrives, or when etcd
+    /// the calls that match its method and endpoint. It counts them at one `stage`: when the request arrives, or when the server
     /// has executed it.
     pub(super) fn count_and_find_faults(
         &self,
-        method: &str,
+        call: &CallName,
         endpoint: &str,
         stage: CallStage,
     ) -> Vec<ActiveFault> {
         let mut applying = Vec::new();
         for active in lock(&self.0).iter_mut() {
-            if !active.counts_calls_of(method, endpoint, stage) {
+            if !active.counts_calls_of(call, endpoint, stage) {
                 continue;
             }
 
@@ -183,6 +223,7 @@ mod tests {
             key: name.into(),
             id: name.into(),
             method: "MemberAdd".into(),
+            since: None,
             endpoints: endpoints.iter().map(ToString::to_string).collect(),
             nth,
             times,
@@ -203,23 +244,44 @@ mod tests {
             ("MemberAdd", "b:2379", vec!["second"]),
             ("MemberAdd", "b:2379", vec![]),
         ] {
-            let applying = rules.count_and_find_faults(method, endpoint, CallStage::Request);
+            let applying =
+                rules.count_and_find_faults(&method.into(), endpoint, CallStage::Request);
             let names: Vec<&str> = applying.iter().map(ActiveFault::name).collect();
             assert_eq!(names, expected, "{method} to {endpoint}");
         }
     }
 
     #[test]
+    fn since_ignores_any_number_of_earlier_calls() {
+        let rules = FaultRules::default();
+        rules.add(CallFault {
+            since: Some("get nodes".into()),
+            ..refuse_member_add("first", 1, 1, &[])
+        });
+        let count = || {
+            rules
+                .count_and_find_faults(&"MemberAdd".into(), "a:2379", CallStage::Request)
+                .len()
+        };
+
+        rules.note_executed(&"list pods".into());
+        assert_eq!([count(), count()], [0, 0]);
+
+        rules.note_executed(&"get nodes/cp2".into());
+        assert_eq!([count(), count()], [1, 0]);
+    }
+
+    #[test]
     fn a_removed_fault_releases_its_calls_and_changes_no_more() {
         let rules = FaultRules::default();
         rules.add(refuse_member_add("held", 1, 5, &[]));
-        let before = rules.count_and_find_faults("MemberAdd", "a:2379", CallStage::Request);
+        let before = rules.count_and_find_faults(&"MemberAdd".into(), "a:2379", CallStage::Request);
         assert!(!before[0].removed.is_cancelled());
 
         rules.remove("held");
 
         assert!(before[0].removed.is_cancelled());
-        let after = rules.count_and_find_faults("MemberAdd", "a:2379", CallStage::Request);
+        let after = rules.count_and_find_faults(&"MemberAdd".into(), "a:2379", CallStage::Request);
         assert!(after.is_empty());
     }
 }

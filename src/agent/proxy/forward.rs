@@ -1,6 +1,6 @@
-//! Passes a request on to etcd and its response back to kubeadm: as a stream, or buffered.
+//! Passes a request on to the server and its response back to kubeadm: as a stream, or buffered.
 //!
-//! A complete request is sent to etcd, and its answer awaited, even if kubeadm has given up: this shows what etcd did.
+//! A complete request is sent to the server, and its answer awaited, even if kubeadm has given up: this shows what the server did.
 
 use std::future::poll_fn;
 use std::time::Duration;
@@ -9,10 +9,11 @@ use bytes::Bytes;
 use h2::client::{ResponseFuture, SendRequest};
 use h2::server::SendResponse;
 use h2::{Error, Reason, RecvStream, SendStream};
-use http::{HeaderMap, Request, Response, response};
+use http::{HeaderMap, Request, Response, StatusCode, response};
 
-use super::body::{BufferedBody, copy_body_or_reset, end_body, read_body, send_chunk};
+use super::body::{BufferedBody, RequestBody, end_body, read_body, send_chunk};
 use super::grpc::GrpcStatus;
+use crate::event::Server;
 use crate::sys::wait::timeout;
 
 /// How long to read the rest of a response after kubeadm has given up.
@@ -20,10 +21,12 @@ const ABANDONED_RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How a call ended.
 pub(super) struct Outcome {
-    /// gRPC's code; `None` if etcd did not answer.
+    /// gRPC's code from etcd, or HTTP's from the API server; `None` if the server did not answer.
     pub(super) code: Option<u32>,
     pub(super) message: String,
-    /// The connection to etcd broke. Then kubeadm's connection must break too, without a reset of the stream before.
+    /// etcd has answered OK, or the API server has given an answer that another attempt would get too, such as "not found".
+    pub(super) was_executed: bool,
+    /// The connection to the server broke. Then kubeadm's connection must break too, without a reset of the stream before.
     pub(super) is_connection_broken: bool,
 }
 
@@ -32,15 +35,16 @@ impl Outcome {
         Self {
             code: None,
             message: message.to_owned(),
+            was_executed: false,
             is_connection_broken: false,
         }
     }
 
-    /// The outcome of a call that has failed between the proxy and etcd: either etcd has reset the call's HTTP/2 stream, or the whole
+    /// The outcome of a call that has failed between the proxy and the server: either the server has reset the call's HTTP/2 stream, or the whole
     /// connection is broken.
     ///
-    /// kubeadm must see the same as without the proxy. So after a reset, `reset_kubeadm_stream` is called with etcd's reason.
-    pub(super) fn from_etcd_error(
+    /// kubeadm must see the same as without the proxy. So after a reset, `reset_kubeadm_stream` is called with the server's reason.
+    pub(super) fn from_server_error(
         error: &Error,
         reset_kubeadm_stream: impl FnOnce(Reason),
     ) -> Self {
@@ -52,22 +56,40 @@ impl Outcome {
         Self {
             code: None,
             message: error.to_string(),
+            was_executed: false,
             is_connection_broken: !error.is_reset(),
         }
     }
 
-    fn from_headers(headers: &HeaderMap) -> Self {
+    /// The outcome as far as the headers of a response tell it. etcd's trailers come later.
+    fn from_head(server: Server, head: &response::Parts) -> Self {
+        match server {
+            Server::Etcd => Self::from_grpc(&head.headers),
+            Server::ApiServer => Self::from_http(head.status),
+        }
+    }
+
+    fn from_grpc(headers: &HeaderMap) -> Self {
         let GrpcStatus { code, message } = GrpcStatus::from_headers(headers);
         Self {
             code,
             message,
+            was_executed: code == Some(GrpcStatus::OK),
             is_connection_broken: false,
         }
     }
 
-    /// Whether etcd has answered with the status OK.
-    pub(super) fn was_executed(&self) -> bool {
-        self.code == Some(GrpcStatus::OK)
+    fn from_http(status: StatusCode) -> Self {
+        Self {
+            code: Some(status.as_u16().into()),
+            message: status.to_string(),
+            was_executed: !status.is_server_error() && status != StatusCode::TOO_MANY_REQUESTS,
+            is_connection_broken: false,
+        }
+    }
+
+    fn with_trailers(self, trailers: Option<&HeaderMap>) -> Self {
+        trailers.map_or(self, Self::from_grpc)
     }
 
     pub(super) fn noting_that_kubeadm_gave_up(mut self) -> Self {
@@ -79,22 +101,25 @@ impl Outcome {
     }
 }
 
-/// Forwards a call to etcd and its response to kubeadm, unchanged. Both directions are copied at the same time, so that streaming
+/// Forwards a call to the server and its response to kubeadm, unchanged. Both directions are copied at the same time, so that streaming
 /// calls such as `Watch` work too.
 pub(super) async fn forward_streaming(
-    request: Request<RecvStream>,
+    server: Server,
+    request: Request<RequestBody>,
     respond: &mut SendResponse<Bytes>,
-    etcd: SendRequest<Bytes>,
+    sender: SendRequest<Bytes>,
 ) -> Outcome {
-    let (pending_response, send_request_body) = match start_request(request, etcd).await {
+    let (pending_response, send_request_body) = match start_request(request, sender).await {
         Ok(started) => started,
-        Err(error) => return Outcome::from_etcd_error(&error, |reason| respond.send_reset(reason)),
+        Err(error) => {
+            return Outcome::from_server_error(&error, |reason| respond.send_reset(reason));
+        }
     };
 
     let forward_response = async {
         match pending_response.await {
-            Ok(response) => stream_response(response, respond).await,
-            Err(error) => Outcome::from_etcd_error(&error, |reason| respond.send_reset(reason)),
+            Ok(response) => stream_response(server, response, respond).await,
+            Err(error) => Outcome::from_server_error(&error, |reason| respond.send_reset(reason)),
         }
     };
 
@@ -107,34 +132,35 @@ pub(super) async fn forward_streaming(
     }
 }
 
-/// Sends the headers of kubeadm's request to etcd. Returns two futures: etcd's response, and one that copies the request's body to
-/// etcd.
+/// Sends the headers of kubeadm's request to the server. Returns two futures: the server's response, and one that copies the request's body to
+/// the server.
 async fn start_request(
-    request: Request<RecvStream>,
-    etcd: SendRequest<Bytes>,
+    request: Request<RequestBody>,
+    sender: SendRequest<Bytes>,
 ) -> Result<(ResponseFuture, impl Future<Output = ()>), Error> {
     let (head, body) = request.into_parts();
-    let is_headers_only = body.is_end_stream();
+    let is_headers_only = body.is_empty();
 
-    let mut sender = etcd.ready().await?;
-    let (pending_response, to_etcd) =
+    let mut sender = sender.ready().await?;
+    let (pending_response, to_server) =
         sender.send_request(Request::from_parts(head, ()), is_headers_only)?;
     let send_request_body = async move {
         if !is_headers_only {
-            copy_body_or_reset(body, to_etcd).await;
+            body.send(to_server).await;
         }
     };
     Ok((pending_response, send_request_body))
 }
 
-/// Forwards etcd's response to kubeadm as it arrives, and returns its gRPC status. That is in the trailers, or in the headers of a
+/// Forwards the server's response to kubeadm as it arrives, and returns its status. That is in the trailers, or in the headers of a
 /// response without a body.
 async fn stream_response(
+    server: Server,
     response: Response<RecvStream>,
     respond: &mut SendResponse<Bytes>,
 ) -> Outcome {
     let (head, body) = response.into_parts();
-    let outcome_in_headers = Outcome::from_headers(&head.headers);
+    let outcome_in_headers = Outcome::from_head(server, &head);
     let is_headers_only = body.is_end_stream();
 
     let sent_headers = respond.send_response(Response::from_parts(head, ()), is_headers_only);
@@ -144,29 +170,28 @@ async fn stream_response(
     match sent_headers {
         Ok(to_kubeadm) => stream_body(body, to_kubeadm, outcome_in_headers).await,
         // kubeadm has given up on the call.
-        Err(_) => read_abandoned_response(body).await,
+        Err(_) => read_abandoned_response(body, outcome_in_headers).await,
     }
 }
 
-/// Forwards the body and the trailers of etcd's response to kubeadm, and returns how the call has ended. That is the gRPC status in
+/// Forwards the body and the trailers of the server's response to kubeadm, and returns how the call has ended. That is the status in
 /// the trailers; a response without trailers has the `outcome_in_headers`.
 async fn stream_body(
-    mut from_etcd: RecvStream,
+    mut from_server: RecvStream,
     mut to_kubeadm: SendStream<Bytes>,
     outcome_in_headers: Outcome,
 ) -> Outcome {
-    match forward_body(&mut from_etcd, &mut to_kubeadm).await {
+    match forward_body(&mut from_server, &mut to_kubeadm).await {
         Ok(trailers) => {
-            let outcome = match &trailers {
-                Some(trailers) => Outcome::from_headers(trailers),
-                None => outcome_in_headers,
-            };
+            let outcome = outcome_in_headers.with_trailers(trailers.as_ref());
             let _ = end_body(trailers, &mut to_kubeadm);
             outcome
         }
-        Err(Interruption::KubeadmGaveUp) => read_abandoned_response(from_etcd).await,
-        Err(Interruption::EtcdFailed(error)) => {
-            Outcome::from_etcd_error(&error, |reason| to_kubeadm.send_reset(reason))
+        Err(Interruption::KubeadmGaveUp) => {
+            read_abandoned_response(from_server, outcome_in_headers).await
+        }
+        Err(Interruption::ServerFailed(error)) => {
+            Outcome::from_server_error(&error, |reason| to_kubeadm.send_reset(reason))
         }
     }
 }
@@ -174,59 +199,66 @@ async fn stream_body(
 /// Why a response was not forwarded to its end.
 enum Interruption {
     KubeadmGaveUp,
-    EtcdFailed(Error),
+    ServerFailed(Error),
 }
 
-/// Copies the body of etcd's response to kubeadm, chunk by chunk. Returns its trailers, if it has any, without sending them.
+/// Copies the body of the server's response to kubeadm, chunk by chunk. Returns its trailers, if it has any, without sending them.
 async fn forward_body(
-    from_etcd: &mut RecvStream,
+    from_server: &mut RecvStream,
     to_kubeadm: &mut SendStream<Bytes>,
 ) -> Result<Option<HeaderMap>, Interruption> {
     loop {
-        // kubeadm may reset the stream while etcd is silent.
+        // kubeadm may reset the stream while the server is silent.
         let received = tokio::select! {
-            received = from_etcd.data() => received,
+            received = from_server.data() => received,
             _ = poll_fn(|context| to_kubeadm.poll_reset(context)) => {
                 return Err(Interruption::KubeadmGaveUp);
             }
         };
         let chunk = match received {
             Some(Ok(chunk)) => chunk,
-            Some(Err(error)) => return Err(Interruption::EtcdFailed(error)),
-            None => return from_etcd.trailers().await.map_err(Interruption::EtcdFailed),
+            Some(Err(error)) => return Err(Interruption::ServerFailed(error)),
+            None => {
+                return from_server
+                    .trailers()
+                    .await
+                    .map_err(Interruption::ServerFailed);
+            }
         };
 
         let length = chunk.len();
         if send_chunk(chunk, to_kubeadm).await.is_err() {
             return Err(Interruption::KubeadmGaveUp);
         }
-        // This lets etcd send as many bytes again.
-        let _ = from_etcd.flow_control().release_capacity(length);
+        // This lets the server send as many bytes again.
+        let _ = from_server.flow_control().release_capacity(length);
     }
 }
 
-/// Reads the rest of etcd's response after kubeadm has given up, because its trailers show whether etcd has executed the call.
-async fn read_abandoned_response(body: RecvStream) -> Outcome {
+/// Reads the rest of the server's response after kubeadm has given up, because its trailers show whether the server has executed the call.
+async fn read_abandoned_response(body: RecvStream, outcome_in_headers: Outcome) -> Outcome {
     let trailers = match timeout(ABANDONED_RESPONSE_TIMEOUT, read_body(body)).await {
-        Ok(Ok(rest)) => rest.trailers.unwrap_or_default(),
-        Ok(Err(_)) | Err(_) => HeaderMap::new(),
+        Ok(Ok(rest)) => rest.trailers,
+        Ok(Err(_)) | Err(_) => None,
     };
-    Outcome::from_headers(&trailers).noting_that_kubeadm_gave_up()
+    outcome_in_headers
+        .with_trailers(trailers.as_ref())
+        .noting_that_kubeadm_gave_up()
 }
 
-/// A complete response of etcd.
+/// A complete response of the server.
 pub(super) struct BufferedResponse {
     head: response::Parts,
     body: BufferedBody,
 }
 
 impl BufferedResponse {
-    /// Sends kubeadm's whole request to etcd, and then reads the whole response into memory.
+    /// Sends kubeadm's whole request to the server, and then reads the whole response into memory.
     pub(super) async fn fetch(
-        request: Request<RecvStream>,
-        etcd: SendRequest<Bytes>,
+        request: Request<RequestBody>,
+        sender: SendRequest<Bytes>,
     ) -> Result<Self, Error> {
-        let (pending_response, send_request_body) = start_request(request, etcd).await?;
+        let (pending_response, send_request_body) = start_request(request, sender).await?;
         send_request_body.await;
 
         let (head, body_stream) = pending_response.await?.into_parts();
@@ -234,9 +266,9 @@ impl BufferedResponse {
         Ok(Self { head, body })
     }
 
-    /// The gRPC status of the response: in its trailers, or else in its headers.
-    pub(super) fn outcome(&self) -> Outcome {
-        Outcome::from_headers(self.body.trailers.as_ref().unwrap_or(&self.head.headers))
+    /// The status of the response: in its trailers, or else in its headers.
+    pub(super) fn outcome(&self, server: Server) -> Outcome {
+        Outcome::from_head(server, &self.head).with_trailers(self.body.trailers.as_ref())
     }
 
     /// Sends the buffered response to kubeadm. Fails if kubeadm has given up.

@@ -8,7 +8,7 @@ use tokio::time::sleep;
 
 use super::connection::forward_calls;
 use super::fault_rules::{CallAction, CallFault, CallStage, FaultRules};
-use super::proxied_call::Publisher;
+use super::proxied_call::ProxyState;
 use crate::sys::wait::timeout;
 
 const CLIENT_PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
@@ -63,8 +63,12 @@ pub(crate) fn check_proxy_frames(input: &[u8]) {
 async fn proxy_ends(kubeadm_frames: &[u8], etcd_frames: &[u8], faults: &FaultRules) -> bool {
     let (kubeadm, to_kubeadm) = duplex(BUFFER_BYTES);
     let (etcd, to_etcd) = duplex(BUFFER_BYTES);
-    let ignore_reports: Publisher = Arc::new(drop);
-    let proxy = forward_calls(to_kubeadm, to_etcd, ETCD_ENDPOINT, faults, &ignore_reports);
+    let state = ProxyState {
+        traffic: Arc::default(),
+        faults: faults.clone(),
+        publish: Arc::new(drop),
+    };
+    let proxy = forward_calls(to_kubeadm, to_etcd, ETCD_ENDPOINT, &state);
 
     // An HTTP/2 client begins with a fixed preface.
     let kubeadm_bytes = [CLIENT_PREFACE, kubeadm_frames].concat();
@@ -86,6 +90,7 @@ fn choose_faults(byte: u8) -> FaultRules {
             key: FAULT_NAME.into(),
             id: FAULT_NAME.into(),
             method: "MemberAdd".into(),
+            since: None,
             endpoints: Vec::new(),
             nth: 1,
             times: 1,

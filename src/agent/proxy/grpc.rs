@@ -10,7 +10,7 @@ pub(in crate::agent) struct GrpcStatus {
 
 impl GrpcStatus {
     pub(in crate::agent) const OK: u32 = 0;
-    const UNAVAILABLE: u32 = 14;
+    pub(super) const UNAVAILABLE: u32 = 14;
 
     /// Reads it from trailers, or from the headers of a response without a body.
     pub(in crate::agent) fn from_headers(headers: &HeaderMap) -> Self {
@@ -27,12 +27,12 @@ pub(super) fn method_name<Body>(request: &Request<Body>) -> String {
     last_segment.unwrap_or_default().to_owned()
 }
 
-/// A response that has only the status `Unavailable`.
-pub(super) fn unavailable_response(message: &str) -> Response<()> {
+/// A response that has only a status.
+pub(super) fn status_response(code: u32, message: &str) -> Response<()> {
     let mut response = Response::new(());
     let headers = response.headers_mut();
     headers.insert("content-type", HeaderValue::from_static("application/grpc"));
-    headers.insert("grpc-status", HeaderValue::from(GrpcStatus::UNAVAILABLE));
+    headers.insert("grpc-status", HeaderValue::from(code));
     if let Ok(message) = HeaderValue::from_str(message) {
         headers.insert("grpc-message", message);
     }
@@ -47,9 +47,9 @@ fn header_text<'a>(headers: &'a HeaderMap, name: &str) -> &'a str {
         .unwrap_or_default()
 }
 
-/// Decodes a gRPC message, in which characters that a header cannot contain are written like `%0A`. A `%` without two hexadecimal
+/// Decodes a gRPC message or a path, in which characters that a header cannot contain are written like `%0A`. A `%` without two hexadecimal
 /// digits stays.
-fn percent_decode(text: &str) -> String {
+pub(super) fn percent_decode(text: &str) -> String {
     let mut parts = text.split('%');
     let mut bytes = parts.next().unwrap_or_default().as_bytes().to_vec();
 

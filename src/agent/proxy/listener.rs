@@ -3,29 +3,36 @@
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use rustls::pki_types::ServerName;
 use socket2::SockRef;
 use thiserror::Error;
-use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::io::{AsyncRead, AsyncWrite, copy_bidirectional};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::task::JoinSet;
 use tokio_rustls::{TlsAcceptor, TlsConnector, client, server};
 use tokio_util::sync::CancellationToken;
 
-use super::certificates::{CertificateError, ProxyTls};
+use super::api_connection::{self, ClientHello, fail_handshake};
+use super::certificates::{ApiTls, ProxyTls};
 use super::connection::forward_calls;
-use super::fault_rules::FaultRules;
-use super::proxied_call::Publisher;
+use super::connection_error::ConnectionError;
+use super::fault_rules::{CallAction, FaultRules};
+use super::kubeadm_cgroup::{KubeadmCgroup, KubeadmCgroupError};
+use super::proxied_call::{ProxyState, Publisher};
 use super::redirect::{self, BYPASS_MARK, NftError};
+use super::traffic::{ApiServers, Traffic};
 use crate::agent::node_layout::NodeLayout;
 use crate::agent::protocol::CallResult;
+use crate::event::Server;
 use crate::sys::wait::timeout;
 
 /// Where kubeadm keeps etcd's CA by default.
 const ETCD_CA_DIR: &str = "/etc/kubernetes/pki/etcd";
-/// Timeout for connecting to etcd and for the TLS handshakes. kubeadm gives up earlier.
+const CLUSTER_CA_DIR: &str = "/etc/kubernetes/pki";
+/// Timeout for connecting to the server and for the TLS handshakes. kubeadm gives up earlier.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Why the proxy cannot run.
@@ -37,68 +44,70 @@ pub(in crate::agent) enum ProxyError {
     Accept(#[source] io::Error),
     #[error(transparent)]
     Redirect(#[from] NftError),
+    #[error(transparent)]
+    Cgroup(#[from] KubeadmCgroupError),
 }
 
-/// Why one connection from kubeadm failed.
-#[derive(Debug, Error)]
-pub(super) enum ConnectionError {
-    #[error(transparent)]
-    Connect(io::Error),
-    #[error("no connection in time")]
-    ConnectTimeout,
-    #[error(transparent)]
-    Certificate(#[from] CertificateError),
-    #[error("etcd: {0}")]
-    EtcdHandshake(#[source] io::Error),
-    #[error("kubeadm: {0}")]
-    KubeadmHandshake(#[source] io::Error),
-    #[error("no handshake in time")]
-    HandshakeTimeout,
-    #[error(transparent)]
-    Http2(#[from] h2::Error),
-}
-
-/// Runs the proxy between this node's kubeadm and etcd until `stop` is cancelled: listens on a free port of `loopback`, and redirects
-/// connections to etcd there that have the same version of IP. At the end it removes the redirection and all faults.
+/// Runs a proxy for this traffic until `stop` is cancelled: listens on a free port of the loopback address, and redirects kubeadm's
+/// connections there. At the end it removes the redirection and its faults.
 pub(in crate::agent) async fn serve(
-    loopback: IpAddr,
+    traffic: Traffic,
     faults: FaultRules,
     publish: Publisher,
     stop: &CancellationToken,
 ) -> Result<(), ProxyError> {
-    let listener = TcpListener::bind((loopback, 0))
+    let server = traffic.server();
+    let (ca_dir, _kubeadm_cgroup) = match server {
+        Server::Etcd => (ETCD_CA_DIR, None),
+        Server::ApiServer => (CLUSTER_CA_DIR, Some(KubeadmCgroup::create()?)),
+    };
+
+    let listener = TcpListener::bind((traffic.loopback(), 0))
         .await
         .map_err(ProxyError::Listen)?;
-    let address = listener.local_addr().map_err(ProxyError::Listen)?;
-    redirect::install(address).await?;
-    publish(CallResult::ProxyStarted {
-        port: address.port(),
-    });
+    let port = listener.local_addr().map_err(ProxyError::Listen)?.port();
+    redirect::install(&traffic, port).await?;
+    publish(CallResult::ProxyStarted { port });
 
     let proxy = Proxy {
-        ca_dir: ETCD_CA_DIR.into(),
-        faults,
-        publish,
+        ca_dir: ca_dir.into(),
+        state: ProxyState {
+            traffic: Arc::new(traffic),
+            faults,
+            publish,
+        },
     };
     let serving_result = tokio::select! {
         () = stop.cancelled() => Ok(()),
         Err(error) = proxy.accept_connections(&listener) => Err(ProxyError::Accept(error)),
     };
 
-    // The clean-up also runs after an error. The rule is removed first, so that new connections go to etcd itself.
-    let removal_result = redirect::remove(address).await;
-    proxy.faults.clear();
+    // The clean-up also runs after an error. The rule is removed first, so that new connections go to the server itself.
+    let removal_result = redirect::remove(&proxy.state.traffic).await;
+    proxy.state.faults.remove_all_of(server);
 
     serving_result?;
     Ok(removal_result?)
 }
 
-/// What all connections share.
+/// Ends a fault: calls that it holds continue, and later calls and connections are left alone.
+pub(in crate::agent) async fn remove_fault(
+    faults: &FaultRules,
+    key: &str,
+) -> Result<(), ProxyError> {
+    for fault in faults.remove(key) {
+        if fault.action == CallAction::RefuseConnections {
+            redirect::allow_connections(&fault).await?;
+        }
+    }
+    Ok(())
+}
+
 #[derive(Clone)]
 pub(super) struct Proxy {
+    /// Where the CA is in kubeadm's default configuration.
     pub(super) ca_dir: PathBuf,
-    pub(super) faults: FaultRules,
-    pub(super) publish: Publisher,
+    pub(super) state: ProxyState,
 }
 
 impl Proxy {
@@ -117,33 +126,80 @@ impl Proxy {
         }
     }
 
-    /// Forwards a redirected connection to the member that kubeadm meant to reach, and reports to the host if that fails.
+    /// Forwards a redirected connection to the server that kubeadm meant to reach, and reports to the host if that fails.
     async fn handle_connection(self, kubeadm: TcpStream) {
-        let Some(member) = original_destination(&kubeadm) else {
+        let Some(address) = original_destination(&kubeadm) else {
             return;
         };
+        let _ = kubeadm.set_nodelay(true);
 
-        if let Err(error) = self.forward_to_member(kubeadm, member).await {
-            (self.publish)(CallResult::ProxyConnectionFailed {
-                endpoint: member.to_string(),
+        let connection = connect_without_redirect(address).await;
+        let result = match (&self.state.traffic.api_servers, connection) {
+            (Some(api_servers), connection) => {
+                self.forward_to_api_server(api_servers, kubeadm, connection, address)
+                    .await
+            }
+            (None, Ok(etcd)) => self.forward_over_tls(kubeadm, etcd, address).await,
+            (None, Err(error)) => Err(error),
+        };
+        if let Err(error) = result {
+            (self.state.publish)(CallResult::ProxyConnectionFailed {
+                endpoint: address.to_string(),
                 reason: error.to_string(),
             });
         }
     }
 
-    /// Connects to the member, and forwards kubeadm's calls to it. If the member cannot be reached, kubeadm's connection is closed.
-    async fn forward_to_member(
+    /// Forwards calls until a connection ends. A connection whose calls cannot be read is passed on as it is.
+    pub(super) async fn forward_to_api_server<K, S>(
         &self,
-        kubeadm: TcpStream,
-        member: SocketAddr,
-    ) -> Result<(), ConnectionError> {
-        let _ = kubeadm.set_nodelay(true);
-        let etcd = timeout(CONNECT_TIMEOUT, connect_without_redirect(member))
+        api_servers: &ApiServers,
+        mut kubeadm: K,
+        connection: Result<S, ConnectionError>,
+        address: SocketAddr,
+    ) -> Result<(), ConnectionError>
+    where
+        K: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+        S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    {
+        let hello = ClientHello::read(&mut kubeadm)
             .await
-            .map_err(|_| ConnectionError::ConnectTimeout)?
-            .map_err(ConnectionError::Connect)?;
+            .map_err(ConnectionError::KubeadmHandshake)?;
+        let mut api_server = match connection {
+            Ok(api_server) => api_server,
+            Err(error) => {
+                fail_handshake(&mut kubeadm).await;
+                return Err(error);
+            }
+        };
 
-        self.forward_over_tls(kubeadm, etcd, member).await
+        let name = hello.expected_name(address);
+        let is_readable = hello.offers_http2;
+        let mut kubeadm = hello.put_back(kubeadm);
+        let tls = match ApiTls::load(api_servers.authority.as_ref(), Path::new(&self.locate_ca())) {
+            Ok(tls) if is_readable => tls,
+            unusable => {
+                let _ = copy_bidirectional(&mut kubeadm, &mut api_server).await;
+                return unusable.map(drop).map_err(ConnectionError::NotRecorded);
+            }
+        };
+
+        let handshakes = api_connection::make_handshakes(&tls, name, kubeadm, api_server);
+        let (kubeadm_tls, api_server_tls) = timeout(CONNECT_TIMEOUT, handshakes)
+            .await
+            .map_err(|_| ConnectionError::HandshakeTimeout)??;
+        forward_calls(
+            kubeadm_tls,
+            api_server_tls,
+            &address.to_string(),
+            &self.state,
+        )
+        .await?;
+        Ok(())
+    }
+
+    fn locate_ca(&self) -> String {
+        NodeLayout::of_this_node().locate(&self.ca_dir.to_string_lossy())
     }
 
     /// Sets up TLS on the open connections to kubeadm and to the etcd `member`, with new certificates from etcd's CA. Then it
@@ -158,23 +214,14 @@ impl Proxy {
         K: AsyncRead + AsyncWrite + Unpin + Send + 'static,
         E: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
-        let ca_dir = NodeLayout::of_this_node().locate(&self.ca_dir.to_string_lossy());
-        let tls = ProxyTls::issue(Path::new(&ca_dir), member.ip())?;
+        let tls = ProxyTls::issue(Path::new(&self.locate_ca()), member.ip())?;
         let handshakes = make_handshakes(tls, kubeadm, etcd, member.ip());
         let (kubeadm_tls, etcd_tls) = match timeout(CONNECT_TIMEOUT, handshakes).await {
             Ok(result) => result?,
             Err(_elapsed) => return Err(ConnectionError::HandshakeTimeout),
         };
 
-        let endpoint = member.to_string();
-        forward_calls(
-            kubeadm_tls,
-            etcd_tls,
-            &endpoint,
-            &self.faults,
-            &self.publish,
-        )
-        .await?;
+        forward_calls(kubeadm_tls, etcd_tls, &member.to_string(), &self.state).await?;
         Ok(())
     }
 }
@@ -195,7 +242,7 @@ where
     let etcd_tls = TlsConnector::from(tls.as_client)
         .connect(member_name, etcd)
         .await
-        .map_err(ConnectionError::EtcdHandshake)?;
+        .map_err(ConnectionError::ServerHandshake)?;
 
     let kubeadm_tls = TlsAcceptor::from(tls.as_member)
         .accept(kubeadm)
@@ -214,8 +261,14 @@ fn original_destination(stream: &TcpStream) -> Option<SocketAddr> {
     destination.ok()?.as_socket()
 }
 
-/// Connects to a member with the mark that exempts the socket from the redirection to the proxy.
-async fn connect_without_redirect(address: SocketAddr) -> io::Result<TcpStream> {
+async fn connect_without_redirect(address: SocketAddr) -> Result<TcpStream, ConnectionError> {
+    timeout(CONNECT_TIMEOUT, connect_with_bypass_mark(address))
+        .await
+        .map_err(|_| ConnectionError::ConnectTimeout)?
+        .map_err(ConnectionError::Connect)
+}
+
+async fn connect_with_bypass_mark(address: SocketAddr) -> io::Result<TcpStream> {
     let socket = match address {
         SocketAddr::V4(_) => TcpSocket::new_v4()?,
         SocketAddr::V6(_) => TcpSocket::new_v6()?,

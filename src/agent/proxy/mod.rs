@@ -1,20 +1,28 @@
-//! A proxy between the node's kubeadm and etcd: reports each call, and drops, delays, refuses or holds those that a fault selects.
+//! A proxy between the node's kubeadm and etcd, or the API server: reports each call, and drops, delays, refuses or holds those that a
+//! fault selects.
 //!
 //! `redirect` leads kubeadm's connections to the proxy, `certificates` lets it pass for both sides, and `connection` handles one
 //! connection. `proxied_call` applies the faults that `fault_rules` selects to one call, and `forward` passes it on.
 
+mod api_connection;
+mod api_request;
 mod body;
 mod certificates;
 mod connection;
+mod connection_error;
 mod fault_rules;
 mod forward;
 #[cfg(any(test, feature = "fuzzing"))]
 pub(crate) mod frame_fuzzing;
 mod grpc;
+mod kubeadm_cgroup;
 mod listener;
 mod proxied_call;
 mod redirect;
+mod traffic;
 
+#[cfg(test)]
+mod api_tests;
 #[cfg(test)]
 mod tests;
 
@@ -22,5 +30,8 @@ pub(super) use body::{END_OF_STREAM, MORE_FOLLOWS, read_body};
 pub(super) use fault_rules::FaultRules;
 pub use fault_rules::{CallAction, CallFault, CallStage};
 pub(super) use grpc::GrpcStatus;
-pub(super) use listener::{ProxyError, serve};
+pub(super) use kubeadm_cgroup::path_to_kubeadm_cgroup;
+pub(super) use listener::{ProxyError, remove_fault, serve};
 pub(super) use redirect::BYPASS_MARK;
+pub(super) use traffic::Traffic;
+pub use traffic::{ApiServers, AuthorityFiles};

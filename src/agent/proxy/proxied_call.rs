@@ -1,4 +1,4 @@
-//! One call to etcd, and what a fault changes about it.
+//! One call to the server, and what a fault changes about it.
 
 use std::future::poll_fn;
 use std::sync::Arc;
@@ -8,15 +8,19 @@ use bytes::Bytes;
 use h2::client::SendRequest;
 use h2::server::SendResponse;
 use h2::{Reason, RecvStream};
-use http::Request;
+use http::{Request, Response, StatusCode, header};
+use serde_json::json;
 use tokio::time::sleep;
 
-use super::body::{END_OF_STREAM, read_body};
+use super::api_request::name_request;
+use super::body::{END_OF_STREAM, MORE_FOLLOWS, RequestBody, read_body, send_last_chunk};
 use super::fault_rules::{ActiveFault, CallAction, CallStage, FaultRules};
 use super::forward::{BufferedResponse, Outcome, forward_streaming};
-use super::grpc::{method_name, unavailable_response};
+use super::grpc::{GrpcStatus, method_name, status_response};
+use super::redirect;
+use super::traffic::Traffic;
 use crate::agent::protocol::CallResult;
-use crate::event::EtcdCall;
+use crate::event::{CallName, KubeadmCall, Server};
 use crate::sys::clock::Stamp;
 use crate::sys::wait::timeout;
 
@@ -26,41 +30,54 @@ const DISCONNECT_DETECTION_TIME: Duration = Duration::from_millis(100);
 /// Receives calls and what faults did to them.
 pub(super) type Publisher = Arc<dyn Fn(CallResult) + Send + Sync>;
 
+/// What all connections of a proxy share.
+#[derive(Clone)]
+pub(super) struct ProxyState {
+    pub(super) traffic: Arc<Traffic>,
+    pub(super) faults: FaultRules,
+    pub(super) publish: Publisher,
+}
+
 /// What all calls on one connection share.
 #[derive(Clone)]
 pub(super) struct CallContext {
-    /// The member, `10.213.0.2:2379`.
+    /// The server, `10.213.0.2:2379`.
     pub(super) endpoint: String,
-    pub(super) etcd: SendRequest<Bytes>,
-    pub(super) faults: FaultRules,
-    pub(super) publish: Publisher,
+    pub(super) sender: SendRequest<Bytes>,
+    pub(super) proxy: ProxyState,
 }
 
 /// How a call has ended, as far as it matters to its connection.
 pub(super) enum CallEnd {
     Finished,
-    /// The connection to etcd broke during the call. Dropping this handle would reset kubeadm's stream. It is kept instead, so that
+    /// The connection to the server broke during the call. Dropping this handle would reset kubeadm's stream. It is kept instead, so that
     /// kubeadm sees its connection end, as it would without the proxy.
-    EtcdConnectionBroken(SendResponse<Bytes>),
+    ServerConnectionBroken(SendResponse<Bytes>),
 }
 
-/// Forwards one gRPC call from kubeadm to etcd, applies the faults that select it, and reports the call to the host.
+/// Forwards one call from kubeadm to the server, applies the faults that select it, and reports the call to the host.
 pub(super) async fn handle_call(
     request: Request<RecvStream>,
     respond: SendResponse<Bytes>,
     context: CallContext,
 ) -> CallEnd {
     let began = Stamp::now();
+    let server = context.proxy.traffic.server();
+    let Ok((name, request)) = name_call(server, request).await else {
+        // kubeadm has given up before it had sent all of it.
+        return CallEnd::Finished;
+    };
+
     let mut call = ProxiedCall {
-        method: method_name(&request),
+        name,
         respond,
         context,
         fault_effect: None,
     };
     let outcome = call.forward(request).await;
 
-    let record = EtcdCall {
-        method: call.method,
+    let record = KubeadmCall {
+        method: call.name.to_string(),
         endpoint: call.context.endpoint,
         began,
         ended: Stamp::now(),
@@ -68,17 +85,34 @@ pub(super) async fn handle_call(
         message: outcome.message,
         disturbance: call.fault_effect,
     };
-    (call.context.publish)(CallResult::ProxiedCall { call: record });
+    (call.context.proxy.publish)(CallResult::ProxiedCall { call: record });
 
     if outcome.is_connection_broken {
-        CallEnd::EtcdConnectionBroken(call.respond)
+        CallEnd::ServerConnectionBroken(call.respond)
     } else {
         CallEnd::Finished
     }
 }
 
+/// Returns the name of a call, and its request. One to the API server is read to its end, because the name may be in the body.
+async fn name_call(
+    server: Server,
+    request: Request<RecvStream>,
+) -> Result<(CallName, Request<RequestBody>), h2::Error> {
+    if server == Server::Etcd {
+        let name = CallName::Etcd(method_name(&request));
+        return Ok((name, request.map(RequestBody::Stream)));
+    }
+
+    let (head, stream) = request.into_parts();
+    let body = read_body(stream).await?.chunks.concat();
+    let name = CallName::Api(name_request(&head.method, &head.uri, &body));
+    let request = Request::from_parts(head, RequestBody::Complete(body.into()));
+    Ok((name, request))
+}
+
 struct ProxiedCall {
-    method: String,
+    name: CallName,
     respond: SendResponse<Bytes>,
     context: CallContext,
     /// What the last fault did to this call, and which fault it was.
@@ -86,67 +120,74 @@ struct ProxiedCall {
 }
 
 impl ProxiedCall {
-    /// Forwards the call to etcd and the answer to kubeadm. A workflow may have set faults, which disturb certain calls on
+    /// Forwards the call to the server and the answer to kubeadm. A workflow may have set faults, which disturb certain calls on
     /// purpose. If no fault applies to this request or can apply to its answer, both are streamed unchanged.
-    async fn forward(&mut self, request: Request<RecvStream>) -> Outcome {
-        let CallContext {
-            endpoint,
-            faults,
-            etcd,
-            ..
-        } = &self.context;
-        let request_faults =
-            faults.count_and_find_faults(&self.method, endpoint, CallStage::Request);
+    async fn forward(&mut self, request: Request<RequestBody>) -> Outcome {
+        let endpoint = &self.context.endpoint;
+        let faults = self.context.proxy.faults.clone();
+        let request_faults = faults.count_and_find_faults(&self.name, endpoint, CallStage::Request);
 
-        if request_faults.is_empty() && !faults.may_change_answer(&self.method, endpoint) {
-            forward_streaming(request, &mut self.respond, etcd.clone()).await
+        let must_see_answer = faults.may_change_answer(&self.name, endpoint)
+            || faults.is_awaited_by_since(&self.name);
+        if request_faults.is_empty() && !must_see_answer {
+            let sender = self.context.sender.clone();
+            forward_streaming(self.name.server(), request, &mut self.respond, sender).await
         } else {
             self.forward_with_faults(request, &request_faults).await
         }
     }
 
-    /// Forwards a call to etcd, and disturbs it on purpose. The `request_faults` were chosen for this call when its request
+    /// Forwards a call to the server, and disturbs it on purpose. The `request_faults` were chosen for this call when its request
     /// arrived. They may refuse the request, hold it back until the fault ends, or delay the answer.
     ///
-    /// etcd's answer is read into memory, which is possible because faults only apply to calls with one request and one
+    /// The server's answer is read into memory, which is possible because faults only apply to calls with one request and one
     /// answer.
     async fn forward_with_faults(
         &mut self,
-        request: Request<RecvStream>,
+        request: Request<RequestBody>,
         request_faults: &[ActiveFault],
     ) -> Outcome {
-        if let Some(fault) = find_fault(request_faults, CallAction::Refuse) {
-            self.refuse(request, fault).await;
-            return Outcome::not_forwarded("etcd did not see it");
+        let not_seen = format!("{} did not see it", self.name.server());
+        for fault in request_faults {
+            let status = match fault.action() {
+                CallAction::Refuse => None,
+                CallAction::RefuseWith { status } => Some(status),
+                CallAction::RefuseConnections => {
+                    return self.refuse_connections(fault, &not_seen).await;
+                }
+                _ => continue,
+            };
+            self.refuse(request, fault, status).await;
+            return Outcome::not_forwarded(&not_seen);
         }
         for fault in request_faults {
             if fault.holds(CallStage::Request) {
                 self.hold_request(fault).await;
                 if self.has_kubeadm_given_up().await {
-                    return Outcome::not_forwarded("etcd did not see it: kubeadm had given up");
+                    return Outcome::not_forwarded(&format!("{not_seen}: kubeadm had given up"));
                 }
             }
         }
 
-        match BufferedResponse::fetch(request, self.context.etcd.clone()).await {
+        match BufferedResponse::fetch(request, self.context.sender.clone()).await {
             Ok(response) => self.answer_with_faults(response, request_faults).await,
             Err(error) => {
-                Outcome::from_etcd_error(&error, |reason| self.respond.send_reset(reason))
+                Outcome::from_server_error(&error, |reason| self.respond.send_reset(reason))
             }
         }
     }
 
-    /// Passes etcd's response on to kubeadm, and disturbs it on purpose: first faults may delay it, then hold it back, and
+    /// Passes the server's response on to kubeadm, and disturbs it on purpose: first faults may delay it, then hold it back, and
     /// then drop it.
     ///
     /// The faults that delay it are among the `request_faults`, which were chosen when the request arrived. The others are
-    /// only chosen now, because they apply only to calls that etcd has executed.
+    /// only chosen now, because they apply only to calls that the server has executed.
     async fn answer_with_faults(
         &mut self,
         response: BufferedResponse,
         request_faults: &[ActiveFault],
     ) -> Outcome {
-        let outcome = response.outcome();
+        let outcome = response.outcome(self.name.server());
         for fault in request_faults {
             if let CallAction::Delay { millis } = fault.action() {
                 self.delay_answer(fault, millis, &outcome).await;
@@ -170,48 +211,92 @@ impl ProxiedCall {
         }
     }
 
-    /// Counts etcd's answer for the faults that wait for their nth answer, and returns those that apply to this one. An answer
-    /// counts only if etcd has executed the call.
+    /// Counts the server's answer for the faults that wait for their nth answer, and returns those that apply to this one. An answer
+    /// counts only if the server has executed the call.
     fn count_answer_and_find_faults(&self, outcome: &Outcome) -> Vec<ActiveFault> {
-        if !outcome.was_executed() {
+        if !outcome.was_executed {
             return Vec::new();
         }
-        let CallContext {
-            endpoint, faults, ..
-        } = &self.context;
-        faults.count_and_find_faults(&self.method, endpoint, CallStage::Answer)
+
+        let faults = &self.context.proxy.faults;
+        let endpoint = &self.context.endpoint;
+        let applying = faults.count_and_find_faults(&self.name, endpoint, CallStage::Answer);
+        faults.note_executed(&self.name);
+        applying
     }
 
-    /// Answers kubeadm with gRPC's error `Unavailable`, as `fault` demands, without calling etcd.
-    async fn refuse(&mut self, request: Request<RecvStream>, fault: &ActiveFault) {
+    /// Answers kubeadm with an error, as `fault` demands, without calling the server.
+    async fn refuse(
+        &mut self,
+        request: Request<RequestBody>,
+        fault: &ActiveFault,
+        status: Option<u16>,
+    ) {
         // The request is read to its end first, because an earlier answer would make it fail with another error.
-        let _ = read_body(request.into_body()).await;
-        let message = format!("refused by joinder's fault {:?}", fault.name());
-        let _ = self
-            .respond
-            .send_response(unavailable_response(&message), END_OF_STREAM);
+        request.into_body().discard().await;
 
-        let description = format!(
-            "{} was refused and did not reach etcd",
-            self.method_and_endpoint()
+        // Reported first, because kubeadm may exit, and so end the fault, as soon as it has the answer.
+        let server = self.name.server();
+        let call = self.method_and_endpoint();
+        self.report_fault_to_host(
+            fault,
+            format!("{call} was refused and did not reach {server}"),
         );
-        self.report_fault_to_host(fault, description);
         self.record_fault_effect("refused", fault);
+
+        let message = format!("refused by joinder's fault {:?}", fault.name());
+        match server {
+            Server::Etcd => {
+                let code = status.map_or(GrpcStatus::UNAVAILABLE, u32::from);
+                let response = status_response(code, &message);
+                let _ = self.respond.send_response(response, END_OF_STREAM);
+            }
+            Server::ApiServer => drop(send_api_error(&mut self.respond, status, &message).await),
+        }
     }
 
-    /// Keeps the request from etcd until the fault ends.
+    /// Breaks this call's connection, and lets the kernel refuse all others until the fault ends.
+    async fn refuse_connections(&mut self, fault: &ActiveFault, not_seen: &str) -> Outcome {
+        let proxy = &self.context.proxy;
+        match redirect::refuse_connections(&proxy.traffic, fault.rule()).await {
+            Ok(()) => {
+                let call = self.method_and_endpoint();
+                let description =
+                    format!("{call} lost its connection, and new connections are refused");
+                self.report_fault_to_host(fault, description);
+            }
+            Err(error) => (proxy.publish)(CallResult::ProxyConnectionFailed {
+                endpoint: self.context.endpoint.clone(),
+                reason: format!("new connections cannot be refused: {error}"),
+            }),
+        }
+        if fault.removed.is_cancelled() {
+            // The fault has ended before its rule existed.
+            let _ = redirect::allow_connections(fault.rule()).await;
+        }
+
+        self.record_fault_effect("its connection broken", fault);
+        Outcome {
+            is_connection_broken: true,
+            ..Outcome::not_forwarded(not_seen)
+        }
+    }
+
+    /// Keeps the request from the server until the fault ends.
     async fn hold_request(&mut self, fault: &ActiveFault) {
         let description = format!(
-            "{} was held before it reached etcd",
-            self.method_and_endpoint()
+            "{} was held before it reached {}",
+            self.method_and_endpoint(),
+            self.name.server()
         );
         self.report_fault_to_host(fault, description);
 
         fault.removed.cancelled().await;
-        self.record_fault_effect("held before etcd saw it", fault);
+        let effect = format!("held before {} saw it", self.name.server());
+        self.record_fault_effect(&effect, fault);
     }
 
-    /// Keeps etcd's answer from kubeadm for `millis`, or until the fault ends.
+    /// Keeps the server's answer from kubeadm for `millis`, or until the fault ends.
     async fn delay_answer(&mut self, fault: &ActiveFault, millis: u64, outcome: &Outcome) {
         tokio::select! {
             () = sleep(Duration::from_millis(millis)) => {}
@@ -223,7 +308,7 @@ impl ProxiedCall {
         self.record_fault_effect("answered late", fault);
     }
 
-    /// Keeps etcd's answer from kubeadm until the fault ends.
+    /// Keeps the server's answer from kubeadm until the fault ends.
     async fn hold_answer(&mut self, fault: &ActiveFault, outcome: &Outcome) {
         self.report_fault_to_host(fault, self.describe_answer(outcome, "held"));
 
@@ -243,22 +328,23 @@ impl ProxiedCall {
     }
 
     /// Whether kubeadm has cancelled the call, or has exited. It waits briefly for that: a fault that kills kubeadm may end before
-    /// the proxy has noticed the closed connection, and etcd would then promote a learner for a kubeadm that is dead.
+    /// the proxy has noticed the closed connection, and the server would then promote a learner for a kubeadm that is dead.
     async fn has_kubeadm_given_up(&mut self) -> bool {
         let reset = poll_fn(|context| self.respond.poll_reset(context));
         timeout(DISCONNECT_DETECTION_TIME, reset).await.is_ok()
     }
 
     fn method_and_endpoint(&self) -> String {
-        format!("{} to {}", self.method, self.context.endpoint)
+        format!("{} to {}", self.name, self.context.endpoint)
     }
 
-    /// Describes what etcd did with the call and what a fault did to the answer. `effect` completes "the answer was …".
+    /// Describes what the server did with the call and what a fault did to the answer. `effect` completes "the answer was …".
     fn describe_answer(&self, outcome: &Outcome, effect: &str) -> String {
-        let result = if outcome.was_executed() {
+        let server = self.name.server();
+        let result = if server == Server::Etcd && outcome.was_executed {
             "etcd had carried it out".to_owned()
         } else {
-            format!("etcd had answered {}", outcome.message)
+            format!("{server} had answered {}", outcome.message)
         };
         format!(
             "{}: {result}, and the answer was {effect}",
@@ -268,7 +354,7 @@ impl ProxiedCall {
 
     /// Tells the host that a fault has changed this call.
     fn report_fault_to_host(&self, fault: &ActiveFault, description: String) {
-        (self.context.publish)(CallResult::FaultApplied {
+        (self.context.proxy.publish)(CallResult::FaultApplied {
             key: fault.key().to_owned(),
             description,
             held: matches!(fault.action(), CallAction::Hold { .. }),
@@ -278,6 +364,32 @@ impl ProxiedCall {
     fn record_fault_effect(&mut self, effect: &str, fault: &ActiveFault) {
         self.fault_effect = Some(format!("{effect} by {:?}", fault.name()));
     }
+}
+
+/// Answers with a `Status` object, as the API server does. Without `Retry-After`, so that the client library does not hide the error
+/// from kubeadm.
+async fn send_api_error(
+    respond: &mut SendResponse<Bytes>,
+    code: Option<u16>,
+    message: &str,
+) -> Result<(), h2::Error> {
+    let status = code
+        .and_then(|code| StatusCode::from_u16(code).ok())
+        .unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+    // Without a `reason`, clients go by the code.
+    let object = json!({
+        "kind": "Status", "apiVersion": "v1", "status": "Failure", "message": message, "code": status.as_u16(),
+    });
+
+    let mut response = Response::new(());
+    *response.status_mut() = status;
+    let json_type = header::HeaderValue::from_static("application/json");
+    response
+        .headers_mut()
+        .insert(header::CONTENT_TYPE, json_type);
+
+    let mut body = respond.send_response(response, MORE_FOLLOWS)?;
+    send_last_chunk(object.to_string().into(), &mut body).await
 }
 
 fn find_fault(faults: &[ActiveFault], action: CallAction) -> Option<&ActiveFault> {

@@ -1,18 +1,24 @@
-//! The `nft` rule that redirects connections from etcd to the proxy. It exists only in the node's network namespace.
+//! The `nft` rules that redirect kubeadm's connections to the proxy, or refuse them. They exist only in the node's network namespace.
 
+use std::fmt::Write as _;
 use std::io;
 use std::net::SocketAddr;
 use std::process::{Output, Stdio};
 use std::time::Duration;
 
+use sha2::{Digest, Sha256};
 use thiserror::Error;
 use tokio::io::AsyncWriteExt;
 use tokio::process::Command;
 
+use super::fault_rules::CallFault;
+use super::kubeadm_cgroup::group_path;
+use super::traffic::Traffic;
+use crate::event::Server;
 use crate::sys::wait::timeout;
 
-/// The table of the proxy; it contains nothing else.
-const TABLE: &str = "joinder";
+/// How deep below the machine's root a node's control groups may be.
+const MAX_CGROUP_DEPTH: u8 = 12;
 const ETCD_CLIENT_PORT: u16 = 2379;
 /// Connections with this mark are not redirected.
 pub(in crate::agent) const BYPASS_MARK: u32 = 1;
@@ -31,39 +37,120 @@ pub(in crate::agent) enum NftError {
     TimedOut,
 }
 
-/// Adds the nftables rule that redirects this node's outgoing connections to etcd's client port to the proxy, which listens on a
-/// loopback address. Connections to loopback and those with [`BYPASS_MARK`] are exempt. A rule that a killed agent has left is removed
+/// Redirects this traffic to the proxy, which listens on `port` of the loopback address. Rules that a killed agent has left are removed
 /// first.
-pub(super) async fn install(proxy: SocketAddr) -> Result<(), NftError> {
-    remove(proxy).await?;
+pub(super) async fn install(traffic: &Traffic, port: u16) -> Result<(), NftError> {
+    remove(traffic).await?;
 
-    let family = nft_family(proxy);
-    let loopback = if proxy.is_ipv4() {
-        "127.0.0.0/8"
+    let action = format!("counter redirect to :{port}");
+    let chain = chain("proxy", "nat hook output priority -100", traffic, &action);
+    apply_rules(&format!("table {} {{\n{chain}}}", redirect_table(traffic))).await
+}
+
+/// Removes the redirection, and all rules that refuse this traffic.
+pub(super) async fn remove(traffic: &Traffic) -> Result<(), NftError> {
+    remove_table(&redirect_table(traffic)).await?;
+    remove_table(refusal_table(traffic.server())).await
+}
+
+/// Lets the kernel answer with a reset, before the redirection: open connections break, and new ones are refused.
+pub(super) async fn refuse_connections(
+    traffic: &Traffic,
+    fault: &CallFault,
+) -> Result<(), NftError> {
+    let addresses: Vec<String> = fault
+        .endpoints
+        .iter()
+        .filter_map(|endpoint| endpoint.parse::<SocketAddr>().ok())
+        .map(|endpoint| endpoint.ip().to_string())
+        .collect();
+    let action = if addresses.is_empty() {
+        "reject with tcp reset".to_owned()
     } else {
-        "::1"
+        let family = nft_family(traffic);
+        let addresses = addresses.join(", ");
+        format!("{family} daddr {{ {addresses} }} reject with tcp reset")
     };
-    let port = proxy.port();
-    let rules = format!(
-        "table {family} {TABLE} {{
-           chain proxy {{
-             type nat hook output priority -100
-             tcp dport {ETCD_CLIENT_PORT} {family} daddr != {loopback} meta mark != {BYPASS_MARK} counter redirect to :{port}
-           }}
-         }}"
+
+    let chain = chain(
+        &refusal_chain(fault),
+        "filter hook output priority -150",
+        traffic,
+        &action,
     );
-    apply_rules(&rules).await
+    let table = refusal_table(traffic.server());
+    apply_rules(&format!("table {table} {{\n{chain}}}")).await
 }
 
-/// Removes the table if it exists.
-pub(super) async fn remove(proxy: SocketAddr) -> Result<(), NftError> {
-    let table = format!("table {} {TABLE}", nft_family(proxy));
+pub(super) async fn allow_connections(fault: &CallFault) -> Result<(), NftError> {
+    let table = refusal_table(fault.method.server());
+    let chain = format!("chain {table} {}", refusal_chain(fault));
+    apply_rules(&format!(
+        "add table {table}\nadd {chain}\nflush {chain}\ndelete {chain}\n"
+    ))
+    .await
+}
+
+fn redirect_table(traffic: &Traffic) -> String {
+    let name = match traffic.server() {
+        Server::Etcd => "joinder",
+        Server::ApiServer => "joinder_api",
+    };
+    format!("{} {name}", nft_family(traffic))
+}
+
+fn refusal_table(server: Server) -> &'static str {
+    match server {
+        Server::Etcd => "inet joinder_refuse",
+        Server::ApiServer => "inet joinder_refuse_api",
+    }
+}
+
+fn refusal_chain(fault: &CallFault) -> String {
+    format!("fault_{:.8x}", Sha256::digest(&fault.key))
+}
+
+/// A chain of this type that takes `action` on each packet of the traffic.
+fn chain(name: &str, chain_type: &str, traffic: &Traffic, action: &str) -> String {
+    let mut chain = format!("chain {name} {{\ntype {chain_type}\n");
+    for condition in conditions(traffic) {
+        let _ = writeln!(chain, "{condition} {action}");
+    }
+    chain + "}\n"
+}
+
+/// A packet belongs to the traffic if it meets one of these.
+fn conditions(traffic: &Traffic) -> Vec<String> {
+    let Some(api_servers) = &traffic.api_servers else {
+        // Besides kubeadm, only the API server and joinder call etcd, and they use the loopback address.
+        let family = nft_family(traffic);
+        let loopback = if traffic.is_ipv6 {
+            "::1"
+        } else {
+            "127.0.0.0/8"
+        };
+        return vec![format!(
+            "tcp dport {ETCD_CLIENT_PORT} {family} daddr != {loopback} meta mark != {BYPASS_MARK}"
+        )];
+    };
+
+    let ports: Vec<String> = api_servers.ports.iter().map(u16::to_string).collect();
+    let ports = ports.join(", ");
+    let group = group_path().unwrap_or_default();
+    // Older kernels count a group's level from the machine's root, which a node cannot see. Only the right level can match.
+    (1..=MAX_CGROUP_DEPTH)
+        .map(|level| format!("tcp dport {{ {ports} }} socket cgroupv2 level {level} \"{group}\""))
+        .collect()
+}
+
+/// Removes a table if it exists.
+async fn remove_table(table: &str) -> Result<(), NftError> {
     // add it first: deleting a table that does not exist is an error
-    apply_rules(&format!("add {table}\ndelete {table}\n")).await
+    apply_rules(&format!("add table {table}\ndelete table {table}\n")).await
 }
 
-fn nft_family(address: SocketAddr) -> &'static str {
-    if address.is_ipv4() { "ip" } else { "ip6" }
+fn nft_family(traffic: &Traffic) -> &'static str {
+    if traffic.is_ipv6 { "ip6" } else { "ip" }
 }
 
 /// Runs `nft` with these rules as its input, and fails if it does not succeed in time.

@@ -27,11 +27,11 @@ use super::connection::forward_calls;
 use super::fault_rules::{CallAction, CallFault, CallStage, FaultRules};
 use super::grpc::method_name;
 use super::listener::Proxy;
-use super::proxied_call::Publisher;
+use super::proxied_call::{ProxyState, Publisher};
 use crate::agent::pki::{Authority, CertificateSpec, KeyUsage};
 use crate::agent::protocol::CallResult;
 use crate::agent::tls::Identity;
-use crate::event::EtcdCall;
+use crate::event::KubeadmCall;
 use crate::sys::lock;
 use crate::sys::wait::timeout;
 
@@ -216,7 +216,7 @@ impl Reports {
         report.expect("another report")
     }
 
-    async fn next_call(&mut self) -> EtcdCall {
+    async fn next_call(&mut self) -> KubeadmCall {
         loop {
             if let CallResult::ProxiedCall { call } = self.next().await {
                 return call;
@@ -256,11 +256,15 @@ impl Fixture {
         etcd_connection.spawn(etcd.clone().serve(etcd_end));
 
         let faults = FaultRules::default();
-        let proxy_faults = faults.clone();
         let (publish, reports) = Reports::channel();
+        let state = ProxyState {
+            traffic: Arc::default(),
+            faults: faults.clone(),
+            publish,
+        };
         let mut proxy = JoinSet::new();
         proxy.spawn(async move {
-            forward_calls(to_kubeadm, to_etcd, ENDPOINT, &proxy_faults, &publish)
+            forward_calls(to_kubeadm, to_etcd, ENDPOINT, &state)
                 .await
                 .expect("both handshakes succeed");
         });
@@ -284,7 +288,8 @@ impl Fixture {
         fixture.faults.add(CallFault {
             key: name.to_owned(),
             id: name.to_owned(),
-            method: method.to_owned(),
+            method: method.into(),
+            since: None,
             endpoints: Vec::new(),
             nth: 1,
             times: 1,
@@ -556,8 +561,11 @@ async fn kubeadm_takes_the_proxy_for_etcd_and_etcd_takes_it_for_a_client() {
     let (publish, mut reports) = Reports::channel();
     let proxy = Proxy {
         ca_dir: ca_dir.path().to_owned(),
-        faults: FaultRules::default(),
-        publish,
+        state: ProxyState {
+            traffic: Arc::default(),
+            faults: FaultRules::default(),
+            publish,
+        },
     };
     tasks.spawn(async move {
         let _ = proxy

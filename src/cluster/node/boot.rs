@@ -50,12 +50,19 @@ pub struct NodePlan {
 }
 
 impl NodePlan {
+    pub(crate) fn has_disks(&self) -> bool {
+        self.files
+            .iter()
+            .any(|file| file.path == path::DISKS_SCRIPT)
+    }
+
     fn identity(&self) -> NodeIdentity {
         NodeIdentity {
             name: self.name.clone(),
             role: self.role,
             index: self.index,
             address: self.address,
+            has_disks: self.has_disks(),
         }
     }
 

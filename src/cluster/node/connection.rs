@@ -3,6 +3,7 @@
 use std::fmt;
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use tokio::sync::watch;
@@ -27,6 +28,10 @@ pub struct Node {
     pub(super) engine: Arc<dyn ContainerEngine>,
     /// Replaced after each restart.
     agent: watch::Sender<Arc<Agent>>,
+    /// Whether it was created with disks of its own.
+    pub(super) has_disks: bool,
+    /// Whether a fault limits the writes to its disk.
+    pub(super) has_disk_limit: AtomicBool,
 }
 
 /// What is known of a [`Node`] before there is a connection to it.
@@ -36,6 +41,8 @@ pub struct NodeIdentity {
     pub role: Role,
     pub index: u8,
     pub address: IpAddr,
+    /// Whether it was created with disks of its own.
+    pub has_disks: bool,
 }
 
 /// Why the container of a node does not run. Its text continues a sentence: `has exited with code 137`, `is paused`.
@@ -87,8 +94,10 @@ impl Node {
             role: identity.role,
             index: identity.index,
             address: identity.address,
+            has_disks: identity.has_disks,
             engine: engine.clone(),
             agent: watch::Sender::new(Arc::new(agent)),
+            has_disk_limit: AtomicBool::new(false),
         })
     }
 

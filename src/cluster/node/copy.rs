@@ -35,8 +35,10 @@ from=$1 stage=$2
 [ -e "$from" ] || { echo "there is no $from"; exit 1; }
 [ -f "$from" ] || [ -d "$from" ] || { echo "$from is neither a file nor a folder"; exit 1; }
 real=$(readlink -f -- "$from")
-case $(stat -f -c %T -- "$real") in
-tmpfs | ramfs | proc | sysfs | cgroup*)
+kind=$(stat -f -c %T -- "$real")
+case $real/ in /etc/kubernetes/* | /var/lib/etcd/*) [ ! -e /kind/disks ] || kind=disk ;; esac
+case $kind in
+disk | tmpfs | ramfs | proc | sysfs | cgroup*)
   mkdir -p -m 700 -- "$stage"
   cp -RP --preserve=mode,timestamps,links -- "$real" "$stage/" 2>&1 || { rm -rf -- "$stage"; exit 1; }
   echo "$stage/$(basename -- "$real")" ;;
@@ -103,7 +105,7 @@ impl Node {
     }
 
     /// The path of a folder that does not exist yet.
-    fn new_staging_dir(&self) -> Result<String> {
+    pub(super) fn new_staging_dir(&self) -> Result<String> {
         let name = random::word(8).map_err(|source| NodeError::files(&self.name, source))?;
         Ok(format!("{}/{name}", path::STAGING_DIR))
     }

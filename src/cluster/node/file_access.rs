@@ -1,6 +1,8 @@
 //! Reads and writes single files of a node, through the engine.
 
 use std::io::{self, Read};
+use std::path::Path;
+use std::time::Duration;
 
 use bytes::Bytes;
 
@@ -11,9 +13,36 @@ use crate::agent::node_layout::{API_SERVER_MANIFEST_NAME, ETCD_MANIFEST_NAME, No
 use crate::engine::{Tar, api};
 use crate::event::inspection::MANIFESTS_DIR;
 
+const STAGING_TIMEOUT: Duration = Duration::from_secs(30);
+/// Copies `$1` into the new folder `$2`, if it exists. kubeadm may delete files meanwhile.
+const COPY_TO_STAGING: &str = r#"mkdir -p -m 700 "$2" && { cp -a "$1" "$2/" || true; }"#;
+/// Moves the file `$1` to `$2`, and removes its folder.
+const MOVE_FROM_STAGING: &str = r#"mkdir -p "${2%/*}" && mv "$1" "$2" && rmdir "${1%/*}""#;
+
 impl Node {
     /// Writes one file into the node. Paths on tmpfs (`/tmp`, `/run`) cannot be written.
     pub async fn write_file(&self, path: &str, mode: u32, bytes: &[u8]) -> Result<()> {
+        if !self.is_on_own_disk(path) {
+            return self.upload_file(path, mode, bytes).await;
+        }
+
+        let staged = format!("{}/file", self.new_staging_dir()?);
+        self.upload_file(&staged, mode, bytes).await?;
+        self.run_script(MOVE_FROM_STAGING, &[&staged, path], STAGING_TIMEOUT)
+            .await?;
+        Ok(())
+    }
+
+    /// The engine does not see what a node has mounted itself, so such files go through the staging folder.
+    fn is_on_own_disk(&self, path: &str) -> bool {
+        let folders = [path::KUBERNETES_DIR, path::ETCD_DATA];
+        self.has_disks
+            && folders
+                .iter()
+                .any(|folder| Path::new(path).starts_with(folder))
+    }
+
+    async fn upload_file(&self, path: &str, mode: u32, bytes: &[u8]) -> Result<()> {
         let tar = Tar::with_single_file(path, mode, bytes)
             .map_err(|source| NodeError::files(&self.name, source))?;
         self.engine.upload_archive(&self.name, tar).await?;
@@ -25,6 +54,21 @@ impl Node {
     /// # Errors
     /// The engine's; `NotFound` if it does not exist.
     pub async fn read_tar(&self, path: &str) -> Result<Vec<u8>> {
+        if !self.is_on_own_disk(path) {
+            return self.download_tar(path).await;
+        }
+
+        let staging_dir = self.new_staging_dir()?;
+        self.run_script(COPY_TO_STAGING, &[path, &staging_dir], STAGING_TIMEOUT)
+            .await?;
+        let name = Path::new(path).file_name().unwrap_or_default().display();
+        let result = self.download_tar(&format!("{staging_dir}/{name}")).await;
+        self.run(&["rm", "-rf", &staging_dir], STAGING_TIMEOUT)
+            .await?;
+        result
+    }
+
+    async fn download_tar(&self, path: &str) -> Result<Vec<u8>> {
         let mut tar = Vec::new();
         self.engine
             .download_archive(&self.name, path, &mut tar)

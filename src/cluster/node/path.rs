@@ -34,6 +34,11 @@ pub(crate) const POD_RANGE: &str = "/kind/pod-range";
 pub(crate) const SET_POD_CIDR_SCRIPT: &str = "/kind/set-pod-cidr";
 pub(crate) const POD_RESOLV_CONF: &str = "/kind/resolv.conf";
 pub(crate) const CNI_CONFIG: &str = "/etc/cni/net.d/10-pods.conflist";
+/// Mounts a control plane's own disks, if it has any.
+pub(crate) const DISKS_SCRIPT: &str = "/kind/disks";
+pub(crate) const LIMIT_DISK_SCRIPT: &str = "/kind/limit-disk";
+/// The file system that each disk begins with.
+pub(crate) const EMPTY_DISK: &str = "/kind/empty-disk.tar.gz";
 /// Where a node packs its files for `joinder save`.
 pub(crate) const SAVE_DIR: &str = "/kind/save";
 /// The files of a saved node, which a fork unpacks when it starts.
@@ -47,6 +52,7 @@ pub(crate) const STAGING_DIR: &str = "/kind/copy";
 
 pub(crate) const KUBEADM: &str = "/usr/bin/kubeadm";
 pub(crate) const KUBELET: &str = "/usr/bin/kubelet";
+pub(crate) const KUBERNETES_DIR: &str = "/etc/kubernetes";
 /// The administrator's kubeconfig.
 pub(crate) const ADMIN_CONF: &str = "/etc/kubernetes/admin.conf";
 pub(crate) const API_SERVER_MANIFEST: &str = "/etc/kubernetes/manifests/kube-apiserver.yaml";

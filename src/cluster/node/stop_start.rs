@@ -35,6 +35,9 @@ impl Node {
         grace: Option<Duration>,
         stop: &CancellationToken,
     ) -> Result<ContainerProblem> {
+        // A process that waits for its disk cannot be killed. An error means that the node is down already.
+        let _ = self.lift_disk_limit().await;
+
         match grace {
             Some(grace) => self.engine.stop_container(&self.name, grace).await?,
             None => self.engine.signal_container(&self.name, "SIGKILL").await?,

@@ -17,7 +17,7 @@ use crate::workflow::Selector;
 ///   - {id: dark, on: {after: 1s}, do: {crashAll: {}}}
 /// ```
 ///
-/// Written data is not lost, because the machine keeps the page cache.
+/// Written data is not lost, because the machine keeps the page cache; `powerOff` loses it.
 ///
 /// Proof: the exit codes of the containers.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]

@@ -1,4 +1,4 @@
-//! `delay`: etcd's answer to a call arrives late.
+//! `delay`: the answer to a call arrives late.
 
 use std::num::NonZeroU32;
 
@@ -9,7 +9,7 @@ use crate::agent::CallAction;
 use crate::fault::{CallDisturbance, CheckContext, FaultAction, describe_calls};
 use crate::workflow::{DurationSpec, Findings};
 
-/// Delays etcd's answer to a call.
+/// Delays the answer to a call.
 ///
 /// ```yaml
 /// - name: join

@@ -1,14 +1,29 @@
-//! `diskFull`: the machine's own disk is shared by all nodes and never filled. Instead, an etcd that has not started yet gets a small disk.
+//! `diskFull`: a node's own disk has no space left. The machine's disk, which all nodes share, is never filled.
 
 use async_trait::async_trait;
+use futures_util::future::try_join_all;
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
+use crate::cluster::node::path;
+use crate::fault::disk::{etcd_data_dir, require_disk};
 use crate::fault::{FaultAction, FaultContext, Guard, InjectError, ScriptFailure, Scripts, Target};
+use crate::sys::string_enum;
 use crate::workflow::Selector;
 
-const SCRIPTS: Scripts = Scripts {
+/// `$1`: where the disk is mounted. The files are next to the folder that etcd and kubeadm see.
+const FILL_DISK: Scripts = Scripts {
+    // `fallocate` takes no space on the machine, but may leave some blocks
+    inject: r#"fallocate --length "$(df --output=avail --block-size=1 "$1" | tail -n 1)" "$1/filler" 2>/dev/null
+dd if=/dev/zero of="$1/rest" bs=4096 count=16384 2>&1 | grep -q 'No space left' || { echo 'the disk still has space'; exit 1; }"#,
+    prove: r#"dd if=/dev/zero of="$1/failed-write" bs=4096 count=16 2>&1 | grep -q 'No space left' && echo 'a write fails with "No space left on device"'"#,
+    heal: r#"rm -f "$1/filler" "$1/rest" "$1/failed-write"; sync --file-system "$1""#,
+    failure_means: ScriptFailure::Failed,
+};
+
+/// For a node without disks of its own.
+const MOUNT_SMALL_DISK: Scripts = Scripts {
     // `$2`: the data folder. Its new size is less than etcd's first log segment, which is 64 MB
     inject: r#"set -eu
 dir=$2
@@ -24,7 +39,17 @@ umount -l "$2" 2>&1"#,
     failure_means: ScriptFailure::NotApplicable,
 };
 
-/// Fills the disk for etcd's data, before etcd has started.
+string_enum! {
+    /// One of a control plane's disks.
+    Disk {
+        /// The one for etcd's data.
+        Etcd = "etcd",
+        /// The one for `/etc/kubernetes`.
+        Kubernetes = "kubernetes",
+    }
+}
+
+/// Fills the disk for etcd's data or for `/etc/kubernetes`, until the fault ends.
 ///
 /// ```yaml
 /// - name: join
@@ -33,34 +58,64 @@ umount -l "$2" 2>&1"#,
 ///   - {id: full, on: {phase: kubelet-start}, do: {diskFull: {nodes: cp2}}}
 /// ```
 ///
-/// etcd gets a disk of 16 MiB, which is less than its first log segment.
+/// Control planes get [disks of their own](fault-injection.md#disks) for this. A running etcd has reserved 64 MB for its log, and notices
+/// when its database grows. On a machine without such disks, only an etcd that has no data yet can be given a full one.
 ///
-/// Proof: etcd logs that there is no space left. Does not apply if etcd already has data, because that is on the disk that all nodes share.
+/// Proof: a write fails because no space is left.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DiskFull {
     /// On which nodes.
     pub nodes: Selector,
+    /// Which disk. Default: `etcd`.
+    pub disk: Option<Disk>,
 }
 
 #[async_trait]
 impl FaultAction for DiskFull {
     fn describe(&self) -> String {
-        format!("fill the disk for etcd's data on {}", self.nodes)
+        let content = match self.disk() {
+            Disk::Etcd => "etcd's data",
+            Disk::Kubernetes => path::KUBERNETES_DIR,
+        };
+        format!("fill the disk for {content} on {}", self.nodes)
     }
 
     fn targets(&self) -> Vec<Target> {
-        vec![Target::file("etcd data", &self.nodes)]
+        let name = match self.disk() {
+            Disk::Etcd => "etcd data",
+            Disk::Kubernetes => "disk for /etc/kubernetes",
+        };
+        vec![Target::file(name, &self.nodes)]
+    }
+
+    fn needs_disks(&self) -> bool {
+        true
     }
 
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
         let now = Timestamp::now().to_string();
         let nodes = context.select_nodes(&self.nodes).await?;
-        // These nodes have no manifest of etcd yet, but all members use the same folder.
-        let layout = context.shared.cluster.first_node().layout().await?;
-        let data_dir = layout.etcd_data_dir().to_owned();
+        let folder = match self.disk() {
+            Disk::Etcd => etcd_data_dir(context).await?,
+            Disk::Kubernetes => path::KUBERNETES_DIR.to_owned(),
+        };
 
-        let guard = SCRIPTS.inject_on(nodes, vec![now, data_dir]).await?;
+        let disks = try_join_all(nodes.iter().map(|node| require_disk(node, &folder))).await;
+        let guard = match disks {
+            // all nodes mount it at the same place
+            Ok(mount_points) => FILL_DISK.inject_on(nodes, mount_points).await?,
+            Err(InjectError::NotApplicable(_)) if self.disk() == Disk::Etcd => {
+                MOUNT_SMALL_DISK.inject_on(nodes, vec![now, folder]).await?
+            }
+            Err(error) => return Err(error),
+        };
         Ok(Box::new(guard))
+    }
+}
+
+impl DiskFull {
+    fn disk(&self) -> Disk {
+        self.disk.unwrap_or(Disk::Etcd)
     }
 }

@@ -1,15 +1,25 @@
-//! `diskSlow`: accepted in workflows, but never injected.
+//! `diskSlow`: etcd's disk writes slowly, or not at all.
+
+use std::sync::Arc;
 
 use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
+use crate::cluster::node::{Node, path};
+use crate::fault::disk::{etcd_data_dir, not_applicable_if_refused, require_disk};
+use crate::fault::fault_context::node_names;
+use crate::fault::scripts::run_proof;
 use crate::fault::{
-    CheckContext, FaultAction, FaultContext, Guard, InjectError, NotApplicable, Target,
+    FaultAction, FaultContext, Guard, InjectError, NodeErrors, Outage, Target, heal_after_failure,
+    join_proofs, join_results,
 };
-use crate::workflow::{Findings, Selector, Size};
+use crate::workflow::{Selector, Size};
 
-/// Is meant to slow down the disk for etcd's data. joinder cannot do that, so its verdict is always inconclusive.
+/// The lowest limit that the kernel accepts, in bytes per second. One block takes half an hour.
+const STALLED_RATE: u64 = 2;
+
+/// Limits how fast etcd can write to its disk, until the fault ends.
 ///
 /// ```yaml
 /// - name: join
@@ -18,40 +28,98 @@ use crate::workflow::{Findings, Selector, Size};
 ///   - {id: slow, on: {phase: etcd}, do: {diskSlow: {nodes: cp2, rate: 1MiB}}}
 /// ```
 ///
-/// The step runs without the fault. Unless something fails, the run ends with exit code 102.
+/// Control planes get [disks of their own](fault-injection.md#disks) for this. The limit also applies to an etcd that starts later.
+///
+/// Proof: a write from etcd's control group is slow.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DiskSlow {
     /// On which nodes.
     pub nodes: Selector,
-    /// Bytes per second.
+    /// Bytes per second. With `0B` the disk stalls, and the member counts as down on purpose.
     pub rate: Size,
 }
 
 #[async_trait]
 impl FaultAction for DiskSlow {
     fn describe(&self) -> String {
-        format!(
-            "limit the disk for etcd's data on {} to {} per second",
-            self.nodes, self.rate
-        )
+        let Self { nodes, rate } = self;
+        if self.stalls() {
+            format!("stall the disk for etcd's data on {nodes}")
+        } else {
+            format!("limit the disk for etcd's data on {nodes} to {rate} per second")
+        }
     }
 
     fn targets(&self) -> Vec<Target> {
         vec![Target::file("etcd data", &self.nodes)]
     }
 
-    fn check(&self, context: &CheckContext<'_>, findings: &mut Findings<'_>) {
-        if self.rate == Size(0) {
-            findings.report_with_help(
-                &context.path.key("rate"),
-                "nothing can be written at this rate",
-                "use `pause` to stop etcd",
-            );
+    fn needs_disks(&self) -> bool {
+        true
+    }
+
+    async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
+        let nodes = context.select_nodes(&self.nodes).await?;
+        let data_dir = etcd_data_dir(context).await?;
+        let mut disk = String::new();
+        for node in &nodes {
+            disk = require_disk(node, &data_dir).await?;
+        }
+
+        let guard = LimitedDisks {
+            nodes,
+            disk,
+            rate: self.rate.0.max(STALLED_RATE),
+            is_stalled: self.stalls(),
+        };
+        for node in &guard.nodes {
+            if let Err(error) = node.limit_disk(&guard.disk, guard.rate).await {
+                return Err(heal_after_failure(&guard, not_applicable_if_refused(error)).await);
+            }
+        }
+        Ok(Box::new(guard))
+    }
+}
+
+impl DiskSlow {
+    fn stalls(&self) -> bool {
+        self.rate == Size(0)
+    }
+}
+
+struct LimitedDisks {
+    nodes: Vec<Arc<Node>>,
+    /// Its mount point, which is the same in all nodes.
+    disk: String,
+    rate: u64,
+    is_stalled: bool,
+}
+
+#[async_trait]
+impl Guard for LimitedDisks {
+    fn outage(&self) -> Outage {
+        if !self.is_stalled {
+            return Outage::default();
+        }
+        Outage {
+            nodes: node_names(&self.nodes),
+            lasts_until_healed: true,
         }
     }
 
-    async fn inject(&self, _: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
-        Err(NotApplicable::SlowDisk.into())
+    async fn proof(&self) -> Option<String> {
+        let rate = self.rate.to_string();
+        let command = [path::LIMIT_DISK_SCRIPT, "prove", &self.disk, &rate];
+        let proofs = self
+            .nodes
+            .iter()
+            .map(|node| run_proof(node, r#"exec "$@""#, &command));
+        join_proofs(proofs).await
+    }
+
+    async fn heal(&self) -> Result<(), NodeErrors> {
+        join_results(self.nodes.iter().map(|node| node.lift_disk_limit())).await?;
+        Ok(())
     }
 }

@@ -1,4 +1,4 @@
-//! `dropAnswer`: etcd executes a call, but kubeadm never receives the answer.
+//! `dropAnswer`: the server executes a call, but kubeadm never receives the answer.
 
 use std::num::NonZeroU32;
 
@@ -8,7 +8,7 @@ use serde::Deserialize;
 use crate::agent::CallAction;
 use crate::fault::{CallDisturbance, FaultAction, describe_calls};
 
-/// Drops etcd's answer to a call that etcd has executed.
+/// Drops the answer to a call that etcd or the API server has executed.
 ///
 /// ```yaml
 /// - name: join
@@ -17,7 +17,8 @@ use crate::fault::{CallDisturbance, FaultAction, describe_calls};
 ///   - {id: lost, on: {call: MemberPromote, node: cp2}, do: {dropAnswer: {times: 1}}}
 /// ```
 ///
-/// kubeadm waits until its timeout of 2 s. Errors are passed on, and do not count.
+/// kubeadm waits until its timeout: 2 s for etcd, 10 s for the API server. etcd's errors, and the API server's 429 and 5xx, are passed on and
+/// do not count.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DropAnswer {

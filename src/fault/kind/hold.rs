@@ -15,7 +15,7 @@ use crate::fault::{CallDisturbance, FaultAction};
 ///   - {id: held, on: {call: MemberList, nth: 2}, do: {hold: {at: request}}, until: 3s}
 /// ```
 ///
-/// With `at: request`, etcd only receives the call when the fault ends, and never if kubeadm has already given up.
+/// With `at: request`, the server only receives the call when the fault ends, and never if kubeadm has already given up.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Hold {
@@ -26,7 +26,7 @@ pub struct Hold {
 impl FaultAction for Hold {
     fn describe(&self) -> String {
         match self.at {
-            CallStage::Request => "hold a call before etcd sees it".into(),
+            CallStage::Request => "hold a call before the server sees it".into(),
             CallStage::Answer => "hold the answer to a call".into(),
         }
     }

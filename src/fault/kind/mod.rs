@@ -13,6 +13,7 @@ mod kill;
 mod manifest;
 mod partition;
 mod pause;
+mod power_off;
 mod refuse;
 mod restart;
 
@@ -25,6 +26,7 @@ super::action_trait::faults! {
     "pause": pause::Pause,
     "restart": restart::Restart,
     "crashAll": crash_all::CrashAll,
+    "powerOff": power_off::PowerOff,
     "partition": partition::Partition,
     "bandwidth": bandwidth::Bandwidth,
     "diskFull": disk_full::DiskFull,

@@ -1,39 +1,98 @@
-//! `refuse`: a call does not reach etcd.
+//! `refuse`: a call does not reach its server.
 
 use std::num::NonZeroU32;
+use std::ops::RangeInclusive;
 
 use schemars::JsonSchema;
 use serde::Deserialize;
 
 use crate::agent::CallAction;
-use crate::fault::{CallDisturbance, FaultAction, describe_calls};
+use crate::event::Server;
+use crate::fault::{CallDisturbance, CheckContext, FaultAction, describe_calls};
+use crate::workflow::Findings;
 
-/// Refuses a call before etcd sees it.
+const GRPC_ERRORS: RangeInclusive<u16> = 1..=16;
+const HTTP_ERRORS: RangeInclusive<u16> = 400..=599;
+
+/// Refuses a call before etcd or the API server sees it.
 ///
 /// ```yaml
 /// - name: join
 ///   join: {nodes: cp2}
 ///   faults:
 ///   - {id: refused, on: {call: MemberAdd}, do: {refuse: {times: 3}}}
+///   - {id: busy, on: {call: patch nodes}, do: {refuse: {status: 503}}}
+///   - {id: away, on: {call: list pods}, do: {refuse: {connection: true}}, until: 3s}
 /// ```
 ///
-/// kubeadm gets gRPC's `Unavailable` immediately.
+/// kubeadm gets the error immediately.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Refuse {
-    /// How many calls, including the one that triggers the fault.
-    pub times: NonZeroU32,
+    /// How many calls, including the one that triggers the fault. Default: 1.
+    pub times: Option<NonZeroU32>,
+    /// The error, as a code of gRPC for etcd, or of HTTP for the API server. Default: 14 (`Unavailable`), or 500.
+    pub status: Option<u16>,
+    /// Instead of an answer, the call's connection breaks. Until the fault ends, each connection of this kubeadm to etcd, or to the API
+    /// server, gets "connection refused".
+    #[serde(default)]
+    pub connection: bool,
 }
 
 impl FaultAction for Refuse {
     fn describe(&self) -> String {
-        format!("refuse {}", describe_calls(self.times.get()))
+        let calls = describe_calls(self.times());
+        match self.status {
+            _ if self.connection => "refuse connections".to_owned(),
+            Some(status) => format!("refuse {calls} with {status}"),
+            None => format!("refuse {calls}"),
+        }
+    }
+
+    fn check(&self, context: &CheckContext<'_>, findings: &mut Findings<'_>) {
+        if self.connection && (self.times.is_some() || self.status.is_some()) {
+            return findings.report_with_help(
+                &context.path.key("connection"),
+                "refused connections have no `status` and no `times`",
+                "remove them; the fault's `until` says for how long connections are refused",
+            );
+        }
+
+        let (Some(status), Some(server)) = (self.status, context.fault.on.called_server()) else {
+            return;
+        };
+        let (errors, protocol) = match server {
+            Server::Etcd => (GRPC_ERRORS, "gRPC"),
+            Server::ApiServer => (HTTP_ERRORS, "HTTP"),
+        };
+        if !errors.contains(&status) {
+            findings.report_with_help(
+                &context.path.key("status"),
+                format!("{status} is not an error of {server}"),
+                format!(
+                    "use a code of {protocol}, from {} to {}",
+                    errors.start(),
+                    errors.end()
+                ),
+            );
+        }
     }
 
     fn call_disturbance(&self) -> Option<CallDisturbance> {
+        let action = match self.status {
+            _ if self.connection => CallAction::RefuseConnections,
+            Some(status) => CallAction::RefuseWith { status },
+            None => CallAction::Refuse,
+        };
         Some(CallDisturbance {
-            action: CallAction::Refuse,
-            times: self.times.get(),
+            action,
+            times: self.times(),
         })
+    }
+}
+
+impl Refuse {
+    fn times(&self) -> u32 {
+        self.times.map_or(1, NonZeroU32::get)
     }
 }

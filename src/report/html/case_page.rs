@@ -77,7 +77,7 @@ pub(super) struct PageView<'a> {
     plots: Vec<Plot>,
 
     #[serde(rename = "calls")]
-    etcd_calls: Table,
+    kubeadm_calls: Table,
     #[serde(rename = "figures")]
     node_times: Table,
     pub(super) tasks: Vec<TaskRow<'a>>,
@@ -130,7 +130,7 @@ impl<'a> PageView<'a> {
             plots: plots(&run.cluster, case, scale),
 
             // The tables.
-            etcd_calls: etcd_calls_table(&run.cluster, case),
+            kubeadm_calls: kubeadm_calls_table(&run.cluster, case),
             node_times: NodeTimes::new(&run.cluster, case).to_cells(),
             tasks: case.tasks.iter().map(TaskRow::new).collect(),
 
@@ -239,9 +239,9 @@ fn describe_invariant_counts(case: &Case) -> String {
     ])
 }
 
-/// The table of kubeadm's calls to etcd that joinder's proxy has recorded, with a row for each node
-/// and gRPC method. Empty if no call was recorded.
-fn etcd_calls_table(cluster: &ClusterState, case: &Case) -> Table {
+/// The table of kubeadm's calls that joinder's proxies have recorded, with a row for each node
+/// and name. Empty if no call was recorded.
+fn kubeadm_calls_table(cluster: &ClusterState, case: &Case) -> Table {
     if cluster.faults.call_stats.is_empty() {
         return Table::new();
     }
@@ -270,7 +270,7 @@ fn format_call_count(count: u64) -> String {
     }
 }
 
-/// How often etcd refused these calls, by gRPC status code.
+/// How often the server refused these calls, by status code.
 fn describe_refusals(calls: &ProxiedCallStats) -> String {
     if calls.refused.is_empty() {
         return NO_CALLS.to_owned();

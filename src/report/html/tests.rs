@@ -10,8 +10,8 @@ use super::markup_checks::assert_safe_page;
 use super::scale::Scale;
 use super::{render_index, render_page};
 use crate::event::{
-    CallKind, CallOutcome, ClientCall, EtcdCall, EtcdMetrics, EtcdSample, Event, EventRecord,
-    FaultStatus, MemberId, MemberMilestone, MemberStatus, Outcome, ResourceUsage, SpanKind,
+    CallKind, CallOutcome, ClientCall, EtcdMetrics, EtcdSample, Event, EventRecord, FaultStatus,
+    KubeadmCall, MemberId, MemberMilestone, MemberStatus, Outcome, ResourceUsage, SpanKind,
     Verdict,
 };
 use crate::state::fixture::{RunFixture, final_state, fixture_time, make_judgement, node_name};
@@ -153,7 +153,7 @@ fn publish_proxied_calls(fixture: &mut RunFixture) {
         ("MemberAdd", Some(0), None),
         ("MemberPromote", None, Some("x")),
     ] {
-        let call = EtcdCall {
+        let call = KubeadmCall {
             method: method.into(),
             endpoint: "10.0.0.1:2379".into(),
             began: fixture.now(),

@@ -11,7 +11,9 @@ use super::css_class;
 use super::join_spans::{describe_span_kind, is_publish_timeout};
 use super::lanes::{LANE_GAP, LOW_LANE_HEIGHT, LabelStyle, Lanes, TALL_LANE_HEIGHT, assign_rows};
 use super::scale::{Scale, ZOOM_LEVELS};
-use crate::event::{FaultStatus, Judgement, MemberId, MemberMilestone, Operation, SpanKind};
+use crate::event::{
+    FaultStatus, Judgement, KubeadmCall, MemberId, MemberMilestone, Operation, SpanKind,
+};
 use crate::report::case_queries::all_verdicts;
 use crate::report::periods::{
     join_spans, kubeadm_phases, leader_node, leader_terms, learner_period, milestone_time,
@@ -582,6 +584,7 @@ impl<'a> ClusterPainter<'a> {
             self.draw_kubeadm_run(run);
         }
 
+        self.draw_calls_lane(name);
         self.draw_member_lane(name, node);
         self.draw_spans_lane(node);
     }
@@ -634,6 +637,38 @@ impl<'a> ClusterPainter<'a> {
                 self.scale.format_time(time)
             );
             self.lanes.add_flag(time, text, tooltip);
+        }
+    }
+
+    /// Draws the lane of the calls that a node's kubeadm has made, if a proxy has recorded any.
+    fn draw_calls_lane(&mut self, node: &str) {
+        let calls: Vec<&KubeadmCall> = self
+            .cluster
+            .faults
+            .recent_calls
+            .iter()
+            .filter(|recorded| recorded.node == node)
+            .map(|recorded| &recorded.call)
+            .collect();
+        if calls.is_empty() {
+            return;
+        }
+
+        self.lanes
+            .start_lane("calls", LabelStyle::Indented, LOW_LANE_HEIGHT);
+        for call in calls {
+            let (class, result) = match &call.disturbance {
+                Some(disturbance) => (css_class::FAULT_ACTIVE, disturbance.as_str()),
+                None if call.has_succeeded() => (css_class::CALLS_SUCCEED, "ok"),
+                None => (css_class::CALL_FAILED, call.message.as_str()),
+            };
+            let tooltip = format!("{} to {}: {result}", call.method, call.endpoint);
+            self.lanes.add_bar(
+                TimeRange::new(call.began, call.ended),
+                class,
+                &call.method,
+                &tooltip,
+            );
         }
     }
 

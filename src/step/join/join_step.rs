@@ -54,7 +54,7 @@ pub struct Join {
     /// Succeed when there is no node to join.
     #[serde(default)]
     pub allow_empty: bool,
-    /// Put a proxy between kubeadm and etcd, and record each call. Faults that wait for a call enable this anyway.
+    /// The same as the task's `watchCalls`: record kubeadm's calls to etcd and to the API server.
     #[serde(default)]
     pub watch_calls: bool,
     /// Changes to the `JoinConfiguration` for these joins only, after those of `cluster`.
@@ -109,7 +109,7 @@ impl RunStep for Join {
         let jitter = with_prefix(", jitter up to ", self.jitter);
         let seed = with_prefix(", seed ", self.seed);
         let calls = if self.watch_calls {
-            ", calls to etcd recorded"
+            ", calls recorded"
         } else {
             ""
         };
@@ -151,8 +151,10 @@ impl RunStep for Join {
         let joining_nodes = selected.certain_nodes();
         Some(StepActivity {
             calls: &[MemberAdd, MemberList, MemberPromote, Status],
+            api_calls: true,
             phases: true,
             kubeadm_on: joining_nodes,
+            ..StepActivity::default()
         })
     }
 

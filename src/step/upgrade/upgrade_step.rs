@@ -15,7 +15,7 @@ use crate::cluster::{
     Cluster, ClusterImages, EmptySelection, FIRST_CONTROL_PLANE, NumberedNode, Topology,
     check_selector, member_status,
 };
-use crate::fault::StepActivity;
+use crate::fault::{EtcdMethod, StepActivity};
 use crate::image::version::VersionRequest;
 use crate::kubeadm::version_rules::VersionRules;
 use crate::step::describe::describe_expected_failure;
@@ -89,6 +89,8 @@ impl RunStep for Upgrade {
     fn fault_points(&self, topology: &Topology) -> Option<StepActivity> {
         let selected = topology.select(&self.selector());
         Some(StepActivity {
+            calls: &[EtcdMethod::MemberList, EtcdMethod::Status],
+            api_calls: true,
             phases: true,
             kubeadm_on: selected.certain_nodes(),
             ..StepActivity::default()

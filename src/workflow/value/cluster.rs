@@ -58,6 +58,9 @@ pub struct ClusterSpec {
     /// Shortens the waits around kubeadm's joins, as `--fast` does. It leaves RSA keys and the kubelet's own retries untested.
     #[serde(default)]
     pub fast: bool,
+    /// Gives control planes disks of their own, for etcd's data and for `/etc/kubernetes`. A workflow whose faults need them gets them anyway.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub disks: bool,
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {

@@ -100,7 +100,15 @@ impl CallHandler {
             Call::Usage => CallResult::Usage {
                 usage: ResourceUsage::default(),
             },
-            Call::Proxy { .. } => self.run_proxy().await,
+            Call::Proxy {
+                api_servers: None, ..
+            } => self.run_proxy().await,
+            // The fake kubeadm makes no requests to the API server, so this proxy only waits for its end.
+            Call::Proxy { .. } => {
+                self.reply(CallResult::ProxyStarted { port: 4001 });
+                self.stop.cancelled().await;
+                CallResult::Done
+            }
             Call::AddFault { fault } => self.add_call_fault(fault),
             Call::RemoveFault { key } => self.remove_call_fault(&key),
             Call::Inspect { options } => CallResult::Inspected {

@@ -95,7 +95,9 @@ impl CallHandler {
                     sleep(Duration::from_secs(2)).await;
                     return false;
                 }
-                CallAction::Refuse => {
+                CallAction::Refuse
+                | CallAction::RefuseWith { .. }
+                | CallAction::RefuseConnections => {
                     self.report_disturbed_call(&active, method, "refused");
                     return false;
                 }
@@ -136,7 +138,7 @@ impl CallHandler {
 
         let mut due = Vec::new();
         for active in &mut state.call_faults {
-            if active.node != self.node || active.fault.method != method {
+            if active.node != self.node || active.fault.method != method.into() {
                 continue;
             }
             active.call_count += 1;
@@ -198,6 +200,9 @@ impl CallHandler {
         } else if script.contains("grep -oE \"(x509|tls)") {
             let expected_error = argument(args, 1);
             self.print(&format!("x509: certificate {expected_error}"));
+        } else if script.contains("no disks of its own") {
+            self.print("a fake node has no loop devices");
+            return Some(exited(1));
         } else if script.contains("nft list") {
             self.print("5 packets dropped");
         } else if script.contains("nft -f") {

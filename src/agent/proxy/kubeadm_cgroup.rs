@@ -1,0 +1,82 @@
+//! A control group that contains only kubeadm, so that `nft` can tell its connections from those of the kubelet and the pods.
+//!
+//! While it exists, the commands that the agent starts find a script named `kubeadm` first, which enters the group.
+
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use thiserror::Error;
+
+/// `nft` looks for a group below this folder.
+const CGROUP_ROOT: &str = "/sys/fs/cgroup";
+/// The group on a machine with cgroup v2, and on one with both versions.
+const GROUP_PATHS: [&str; 2] = ["joinder-kubeadm", "unified/joinder-kubeadm"];
+/// Not below `/run`, where nothing may be executed.
+const SCRIPT_DIR: &str = "/kind/kubeadm-cgroup";
+
+#[derive(Debug, Error)]
+pub(in crate::agent) enum KubeadmCgroupError {
+    #[error(
+        "this machine has only cgroup v1, with which kubeadm's connections cannot be told from the kubelet's"
+    )]
+    NoVersion2,
+    #[error("cannot give kubeadm a control group: {0}")]
+    Create(#[from] io::Error),
+}
+
+/// Removed when it is dropped.
+pub(super) struct KubeadmCgroup {
+    dir: PathBuf,
+}
+
+impl KubeadmCgroup {
+    pub(super) fn create() -> Result<Self, KubeadmCgroupError> {
+        let path = group_path().ok_or(KubeadmCgroupError::NoVersion2)?;
+        let group = Self {
+            dir: Path::new(CGROUP_ROOT).join(path),
+        };
+        fs::create_dir_all(&group.dir)?;
+
+        let script_path = Path::new(SCRIPT_DIR).join("kubeadm");
+        fs::create_dir_all(SCRIPT_DIR)?;
+        fs::write(&script_path, group.script())?;
+        fs::set_permissions(&script_path, fs::Permissions::from_mode(0o755))?;
+        Ok(group)
+    }
+
+    fn script(&self) -> String {
+        let dir = self.dir.display();
+        format!(
+            "#!/bin/bash\n\
+             echo $$ >{dir}/cgroup.procs\n\
+             folder={SCRIPT_DIR}:\n\
+             PATH=${{PATH//$folder}}\n\
+             exec kubeadm \"$@\"\n"
+        )
+    }
+}
+
+impl Drop for KubeadmCgroup {
+    fn drop(&mut self) {
+        let _ = fs::remove_dir_all(SCRIPT_DIR);
+        // This fails while a kubeadm still runs. The group then ends with the node.
+        let _ = fs::remove_dir(&self.dir);
+    }
+}
+
+/// The group's path as `nft` takes it; `None` if no hierarchy of cgroup v2 is mounted.
+pub(super) fn group_path() -> Option<&'static str> {
+    GROUP_PATHS.into_iter().find(|path| {
+        let group = Path::new(CGROUP_ROOT).join(path);
+        group.with_file_name("cgroup.controllers").exists()
+    })
+}
+
+/// The `PATH` with which a command's kubeadm enters the group; `None` while there is no group.
+pub(in crate::agent) fn path_to_kubeadm_cgroup(usual_path: &str) -> Option<String> {
+    // A node that was killed still has the script, but not the group.
+    let exists = Path::new(SCRIPT_DIR).exists()
+        && group_path().is_some_and(|path| Path::new(CGROUP_ROOT).join(path).exists());
+    exists.then(|| format!("{SCRIPT_DIR}:{usual_path}"))
+}

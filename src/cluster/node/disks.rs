@@ -1,0 +1,82 @@
+//! A control plane's own disks, for etcd's data and for `/etc/kubernetes`. The scripts in `images/disk` do the work in the node.
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use super::connection::Node;
+use super::initial_files::NodeFile;
+use super::path;
+use crate::agent::AgentError;
+
+/// Copying a disk takes as long as its data needs.
+const DISK_COMMAND_TIMEOUT: Duration = Duration::from_mins(2);
+/// `$1` is the script `disks`, and `$2` a folder.
+const FIND_DISK: &str = r#"[ -e "$1" ] || { echo 'the node has no disks of its own; create the cluster with `disks: true`'; exit 1; }
+exec "$1" check "$2""#;
+
+/// With these files, a node mounts its disks when it boots.
+pub(crate) fn disk_files() -> [NodeFile; 3] {
+    let disks = include_str!("../../../images/disk/disks");
+    let limit_disk = include_str!("../../../images/disk/limit-disk");
+    let empty_disk = include_bytes!("../../../images/disk/empty-disk.tar.gz");
+    [
+        NodeFile::new(path::DISKS_SCRIPT, 0o755, disks),
+        NodeFile::new(path::LIMIT_DISK_SCRIPT, 0o755, limit_disk),
+        NodeFile::new(path::EMPTY_DISK, 0o644, empty_disk.as_slice()),
+    ]
+}
+
+impl Node {
+    /// Checks that a new node has mounted its disks. If not, it is from now on treated as a node without them.
+    pub(crate) async fn check_disks(&mut self) -> Result<(), AgentError> {
+        let result = self.find_disk(path::KUBERNETES_DIR).await;
+        self.has_disks = result.as_ref().is_ok_and(|mount| !mount.is_empty());
+        result.map(drop)
+    }
+
+    /// Where the disk that has `folder` is mounted as a whole.
+    ///
+    /// # Errors
+    /// [`AgentError::Refused`] with the reason, if the folder is not on a disk of its own.
+    pub(crate) async fn find_disk(&self, folder: &str) -> Result<String, AgentError> {
+        let args = [path::DISKS_SCRIPT, folder];
+        let output = self
+            .run_script(FIND_DISK, &args, DISK_COMMAND_TIMEOUT)
+            .await?;
+        Ok(output.trim().to_owned())
+    }
+
+    /// Stops all processes, and lets the next boot find only what has reached the disks. The container must be killed afterwards.
+    pub(crate) async fn discard_unsynced_writes(&self) -> Result<(), AgentError> {
+        self.run(&[path::DISKS_SCRIPT, "cut-power"], DISK_COMMAND_TIMEOUT)
+            .await?;
+        Ok(())
+    }
+
+    /// Limits writes to a disk that [`Self::find_disk`] has returned.
+    pub(crate) async fn limit_disk(
+        &self,
+        disk: &str,
+        bytes_per_second: u64,
+    ) -> Result<(), AgentError> {
+        self.has_disk_limit.store(true, Ordering::Relaxed);
+        let rate = bytes_per_second.to_string();
+        self.run_with_error_prefix(
+            &[path::LIMIT_DISK_SCRIPT, "set", disk, &rate],
+            "",
+            DISK_COMMAND_TIMEOUT,
+        )
+        .await?;
+        Ok(())
+    }
+
+    /// Does nothing without a limit.
+    pub(crate) async fn lift_disk_limit(&self) -> Result<(), AgentError> {
+        if self.has_disk_limit.load(Ordering::Relaxed) {
+            self.run(&[path::LIMIT_DISK_SCRIPT, "lift"], DISK_COMMAND_TIMEOUT)
+                .await?;
+            self.has_disk_limit.store(false, Ordering::Relaxed);
+        }
+        Ok(())
+    }
+}

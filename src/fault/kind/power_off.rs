@@ -1,0 +1,118 @@
+//! `powerOff`: a power failure, which loses what was not synced.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use futures_util::future::try_join_all;
+use schemars::JsonSchema;
+use serde::Deserialize;
+
+use super::kill::kill_nodes;
+use crate::cluster::node::{Node, Role};
+use crate::fault::disk::{etcd_data_dir, require_disk};
+use crate::fault::fault_context::node_names;
+use crate::fault::{
+    Component, FaultAction, FaultContext, Guard, InjectError, NodeErrors, Outage, Target,
+    heal_after_failure, join_results,
+};
+use crate::workflow::Selector;
+
+/// Cuts the power of nodes, and starts them when the fault ends. What they have not synced to etcd's data or to `/etc/kubernetes` is lost.
+///
+/// ```yaml
+/// - name: power failure
+///   wait: {time: 3s}
+///   faults:
+///   - {id: dark, on: {after: 1s}, do: {powerOff: {}}}
+/// ```
+///
+/// Control planes get [disks of their own](fault-injection.md#disks) for this. Other folders, and workers, lose nothing.
+///
+/// Proof: the disks were copied without the page cache, and the exit codes of the containers.
+#[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct PowerOff {
+    /// Which nodes. Default: all.
+    pub nodes: Option<Selector>,
+}
+
+impl PowerOff {
+    fn selector(&self) -> Selector {
+        self.nodes.clone().unwrap_or_else(Selector::all)
+    }
+}
+
+#[async_trait]
+impl FaultAction for PowerOff {
+    fn describe(&self) -> String {
+        match &self.nodes {
+            Some(nodes) => format!("cut the power of {nodes}"),
+            None => "cut the power of all nodes".to_owned(),
+        }
+    }
+
+    fn targets(&self) -> Vec<Target> {
+        vec![Target::component(Component::Node, &self.selector())]
+    }
+
+    fn needs_disks(&self) -> bool {
+        true
+    }
+
+    async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
+        let nodes = context.select_nodes(&self.selector()).await?;
+        let mut control_planes = nodes.clone();
+        control_planes.retain(|node| node.role == Role::ControlPlane);
+
+        let data_dir = etcd_data_dir(context).await?;
+        try_join_all(
+            control_planes
+                .iter()
+                .map(|node| require_disk(node, &data_dir)),
+        )
+        .await?;
+
+        // The nodes are killed even if this fails, because their processes are stopped by then.
+        let discards = control_planes
+            .iter()
+            .map(|node| node.discard_unsynced_writes());
+        let discard_result = join_results(discards).await;
+        let guard = NodesWithoutPower {
+            killed: kill_nodes(nodes, context).await?,
+            control_planes,
+        };
+
+        match discard_result {
+            Ok(_) => Ok(Box::new(guard)),
+            Err(errors) => Err(heal_after_failure(&guard, errors.into()).await),
+        }
+    }
+}
+
+struct NodesWithoutPower {
+    killed: Box<dyn Guard>,
+    control_planes: Vec<Arc<Node>>,
+}
+
+#[async_trait]
+impl Guard for NodesWithoutPower {
+    fn outage(&self) -> Outage {
+        self.killed.outage()
+    }
+
+    async fn proof(&self) -> Option<String> {
+        let exits = self.killed.proof().await?;
+        if self.control_planes.is_empty() {
+            return Some(exits);
+        }
+
+        let names = node_names(&self.control_planes).join(", ");
+        Some(format!(
+            "{names}: only what had reached the disks is kept; {exits}"
+        ))
+    }
+
+    async fn heal(&self) -> Result<(), NodeErrors> {
+        self.killed.heal().await
+    }
+}
