@@ -30,7 +30,7 @@ impl Node {
     /// Checks that a new node has mounted its disks. If not, it is from now on treated as a node without them.
     pub(crate) async fn check_disks(&mut self) -> Result<(), AgentError> {
         let result = self.find_disk(path::KUBERNETES_DIR).await;
-        self.has_disks = result.as_ref().is_ok_and(|mount| !mount.is_empty());
+        self.has_disks = result.as_ref().is_ok_and(|mount| mount.starts_with('/'));
         result.map(drop)
     }
 
