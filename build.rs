@@ -28,11 +28,12 @@ const PACKED: [&str; 11] = [
 ];
 
 /// Example workflows that `joinder run join/parallel` finds in any folder.
-const EXAMPLES: [&str; 9] = [
+const EXAMPLES: [&str; 10] = [
     "bugs",
     "capi",
     "cluster",
     "etcd",
+    "explore",
     "faults",
     "join",
     "lifecycle",

@@ -17,6 +17,7 @@ mod config_file;
 pub mod engine;
 pub mod event;
 pub mod expect;
+pub mod explore;
 pub mod fault;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;

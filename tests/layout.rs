@@ -10,7 +10,7 @@ use std::path::Path;
 use crate::files::files_below;
 
 /// The folders below `src/`, lowest first: each imports only from those above it in this list.
-const FOLDERS: [&str; 24] = [
+const FOLDERS: [&str; 25] = [
     "sys",
     "event",
     "cause",
@@ -34,6 +34,7 @@ const FOLDERS: [&str; 24] = [
     "report",
     "runner",
     "qualify",
+    "explore",
     "cli",
 ];
 

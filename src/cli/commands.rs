@@ -13,6 +13,7 @@ use super::args::{
 use super::build::{BaseImageArgs, CapiManagersArgs, EtcdImageArgs, NodeImageArgs};
 use super::create::CreateArgs;
 use super::explain::ExplainArgs;
+use super::explore::ExploreArgs;
 use super::fork::{ForkArgs, SaveArgs};
 use super::kinder::action::Do;
 use super::kinder::e2e::{E2eArgs, E2eKubeadmArgs};
@@ -40,6 +41,8 @@ pub struct Cli {
 pub(super) enum Command {
     /// Run workflows and check their expectations
     Run(RunArgs),
+    /// Search for bugs: disturb each call and phase of a kubeadm command, and compare with good runs
+    Explore(ExploreArgs),
     /// Compare two versions of Kubernetes: run the examples with both, and write a page with what differs
     Qualify(QualifyArgs),
     /// Run kinder's tests

@@ -12,8 +12,8 @@ use super::pflag::is_help_or_version;
 use super::run::OutputStyle;
 use super::{
     CommandResult, Exit, InvokedAs, advise, agent, build, cp, create, delete, doctor, exec,
-    explain, export, fork, gc, get, help, kinder, kubeconfig, lint, list_runs, load, migrate,
-    parse, qualify, report, run, scale, schema, stderr, version, watch,
+    explain, explore, export, fork, gc, get, help, kinder, kubeconfig, lint, list_runs, load,
+    migrate, parse, qualify, report, run, scale, schema, stderr, version, watch,
 };
 use crate::report::sanitize_for_output;
 use crate::sys::secret;
@@ -115,6 +115,7 @@ fn exit_on_panic() {
 async fn dispatch(command: Command, invoked_as: InvokedAs) -> CommandResult {
     match command {
         Command::Run(args) => run::run(&args, OutputStyle::Joinder).await,
+        Command::Explore(args) => explore::explore(&args).await,
         Command::Qualify(args) => qualify::qualify(&args).await,
         Command::Lint { files, vars } => lint::lint(&files, &vars),
         Command::Migrate(args) => migrate::migrate(&args),

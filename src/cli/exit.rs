@@ -9,6 +9,7 @@ use crate::agent::AgentError;
 use crate::cluster::node::NodeError;
 use crate::cluster::{CreateError, ForkError, InventoryError, KubeconfigError, SelectError};
 use crate::engine::EngineError;
+use crate::explore::ExploreError;
 use crate::image::ImageError;
 use crate::qualify::QualifyError;
 use crate::record::RecordError;
@@ -168,6 +169,9 @@ fn classify(error: &anyhow::Error) -> Exit {
     if let Some(setup_error) = error.downcast_ref::<SetupError>() {
         return classify_setup_error(setup_error);
     }
+    if let Some(explore_error) = error.downcast_ref::<ExploreError>() {
+        return classify_explore_error(explore_error);
+    }
     if let Some(qualify_error) = error.downcast_ref::<QualifyError>() {
         return classify_qualify_error(qualify_error);
     }
@@ -211,6 +215,22 @@ fn classify_setup_error(error: &SetupError) -> Exit {
         | SetupError::UnreadableProgram { .. }
         | SetupError::NotLinuxProgram { .. } => Exit::BadEnvironment,
         SetupError::KubeadmDocuments { .. } => Exit::Unexpected,
+    }
+}
+
+fn classify_explore_error(error: &ExploreError) -> Exit {
+    match error {
+        ExploreError::UnknownTask { .. }
+        | ExploreError::UnsuitableTask { .. }
+        | ExploreError::NoPoints { .. }
+        | ExploreError::OtherSearch(_) => Exit::BadCommandLine,
+        ExploreError::FailsWithoutFault { .. } => Exit::Failed,
+        ExploreError::RepeatedSetupFailure { .. }
+        | ExploreError::FolderInUse(_)
+        | ExploreError::DamagedJournal { .. }
+        | ExploreError::File { .. } => Exit::BadEnvironment,
+        ExploreError::InvalidWorkflow(_) => Exit::Unexpected,
+        ExploreError::Run(cause) => classify(cause),
     }
 }
 

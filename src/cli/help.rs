@@ -15,7 +15,8 @@ const GROUPS: &[(&str, &[&str])] = &[
     (
         "Runs",
         &[
-            "run", "qualify", "lint", "schema", "report", "explain", "watch", "advise", "test",
+            "run", "explore", "qualify", "lint", "schema", "report", "explain", "watch", "advise",
+            "test",
         ],
     ),
     (

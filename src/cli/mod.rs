@@ -17,6 +17,7 @@ mod exec;
 mod exec_interactive;
 mod exit;
 mod explain;
+mod explore;
 mod export;
 mod fork;
 mod frontend;

@@ -118,6 +118,7 @@ fn run_options(args: &RunArgs, style: OutputStyle, run_id: &str) -> Result<RunOp
         },
         retain: args.nodes.retain,
         verbose: args.verbose,
+        is_quiet: false,
     })
 }
 

@@ -6,7 +6,7 @@ use thiserror::Error;
 
 use super::node::Node;
 use crate::agent::{AgentError, Call, CallResult};
-use crate::event::{Member, MemberStatus};
+use crate::event::{EtcdSample, Member, MemberStatus};
 use crate::sys::wait::timeout;
 
 const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
@@ -49,10 +49,22 @@ pub(crate) async fn member_list(
     }
 }
 
+/// The member list as the node's member holds it, which needs no quorum. `None` if it gives none.
+pub(super) async fn own_member_list(node: &Node) -> Option<Vec<Member>> {
+    take_sample(node).await.ok()?.members
+}
+
 /// Asks the node's etcd member for its current status.
-///
-/// The agent has no call for a single status, so this starts its periodic sampling and takes the first sample.
 pub(crate) async fn member_status(node: &Node) -> Result<MemberStatus, EtcdQueryError> {
+    let sample = take_sample(node).await?;
+    match sample.status {
+        Some(status) => Ok(status),
+        None => Err(EtcdQueryError::NoStatus(sample.error.unwrap_or_default())),
+    }
+}
+
+/// The agent has no call for a single sample, so this starts its periodic sampling and takes the first one.
+async fn take_sample(node: &Node) -> Result<EtcdSample, EtcdQueryError> {
     let mut replies = node.agent().call(Call::SampleEtcd {
         etcd: node.etcd_access(),
         interval: SAMPLE_INTERVAL,
@@ -62,12 +74,8 @@ pub(crate) async fn member_status(node: &Node) -> Result<MemberStatus, EtcdQuery
         return Err(EtcdQueryError::TimedOut);
     };
 
-    let sample = match first_reply? {
-        CallResult::Sample { sample } => sample,
-        other => return Err(EtcdQueryError::NotASample(Box::new(other))),
-    };
-    match sample.status {
-        Some(status) => Ok(status),
-        None => Err(EtcdQueryError::NoStatus(sample.error.unwrap_or_default())),
+    match first_reply? {
+        CallResult::Sample { sample } => Ok(sample),
+        other => Err(EtcdQueryError::NotASample(Box::new(other))),
     }
 }

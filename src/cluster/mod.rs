@@ -14,6 +14,7 @@ pub(crate) mod etcd_flags;
 mod etcd_only;
 mod etcd_queries;
 mod export_logs;
+mod facts;
 mod fork;
 mod fork_readiness;
 mod garbage;

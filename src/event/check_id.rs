@@ -224,6 +224,7 @@ expectation_keys! {
     StaleReads = "staleReads",
     Calls = "calls",
     Progress = "progress",
+    State = "state",
 }
 
 impl ExpectationKey {

@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{CheckId, Collected, FinalRead, JoinPreconditions, Member, Outcome, StepFailure};
+use super::{
+    CheckId, ClusterFacts, Collected, FinalRead, JoinPreconditions, Member, Outcome, StepFailure,
+};
 use crate::sys::clock::Stamp;
 
 /// A fact that a task is judged by.
@@ -69,6 +71,8 @@ pub enum Evidence {
         #[serde(rename = "after")]
         elapsed: Duration,
     },
+    /// `state`.
+    State { facts: ClusterFacts },
     /// `progress`: a new Deployment.
     Deployment {
         /// Whether it is available; the reason if not.

@@ -12,16 +12,6 @@ use crate::fault::CallSelector;
 use crate::state::RecordedCall;
 use crate::workflow::Bounds;
 
-/// The methods of etcd that kubeadm calls.
-const METHODS: [&str; 7] = [
-    "MemberAdd",
-    "MemberList",
-    "MemberPromote",
-    "MemberRemove",
-    "MemberUpdate",
-    "Status",
-    "Range",
-];
 /// A verdict names at most this many events.
 const MAX_EVIDENCE: usize = 20;
 /// How a workflow writes the answer to a call that has succeeded.
@@ -49,8 +39,7 @@ pub struct CallCounts(Vec<CallCount>);
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct CallCount {
-    /// `MemberAdd`, `MemberList`, `MemberPromote`, `MemberRemove`, `MemberUpdate`, `Status` or `Range` for etcd; for the API server a request as
-    /// in a fault's `call`.
+    /// A method of etcd such as `MemberAdd`, or a request to the API server, as in a fault's `call`.
     pub method: String,
     /// `ok`, a part of etcd's error, or the API server's status such as `404`. Default: any answer, or none.
     pub answer: Option<String>,
@@ -132,10 +121,10 @@ impl CallCount {
                     "write it as in `get configmaps/kubeadm-config`",
                 );
             }
-        } else if !METHODS.contains(&self.method.as_str()) {
+        } else if self.method.parse::<CallSelector>().is_err() {
             context.at_key("method").report_with_help(
                 format!("{:?} is not a call to etcd", self.method),
-                format!("use {}", METHODS.join(", ")),
+                "use a method such as MemberAdd, MemberList, MemberPromote, MemberRemove or Status",
             );
         }
     }

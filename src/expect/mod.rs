@@ -31,6 +31,7 @@ mod promotion;
 mod register_writes;
 mod resources;
 mod stale_reads;
+mod state;
 mod time;
 mod write_gap;
 
@@ -44,6 +45,7 @@ pub(crate) use known_bad::FailedTask;
 pub use known_bad::{Affected, Build, Builds, KnownBad};
 pub use members::Members;
 pub use nodes::NodesReady;
+pub(crate) use state::{Difference, ExpectedState, describe_differences};
 
 use component::Component;
 use conclusion::Conclusion;
@@ -66,4 +68,5 @@ expectation::expectations! {
     "staleReads" StaleReads => stale_reads::StaleReads,
     "calls" Calls => calls::CallCounts,
     "progress" Progress => progress::Progress,
+    "state" State => state::ExpectedState,
 }

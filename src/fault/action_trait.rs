@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 
-use super::{CheckContext, FaultContext, Guard, InjectError, Target};
+use super::{CheckContext, Fault, FaultContext, Guard, InjectError, Target};
 use crate::agent::CallAction;
 use crate::workflow::Findings;
 
@@ -50,9 +50,9 @@ pub(crate) trait FaultAction: Send + Sync {
 /// What the proxies do to kubeadm's calls, from the one that triggers the fault on.
 #[derive(Clone, Copy)]
 pub(crate) struct CallDisturbance {
-    pub(super) action: CallAction,
+    pub(crate) action: CallAction,
     /// To how many calls.
-    pub(super) times: u32,
+    pub(crate) times: u32,
 }
 
 pub(super) fn describe_calls(count: u32) -> String {
@@ -89,3 +89,10 @@ macro_rules! faults {
     };
 }
 pub(super) use faults;
+
+impl Fault {
+    /// What it does to the call that triggers it, if anything.
+    pub(crate) fn call_disturbance(&self) -> Option<CallDisturbance> {
+        self.action.implementation().call_disturbance()
+    }
+}

@@ -45,45 +45,33 @@ const SUBRESOURCES: [&str; 6] = ["approval", "eviction", "log", "scale", "status
 /// A resource that differs from a common one by this many letters or fewer is taken for a mistake.
 const MAX_TYPO_DISTANCE: usize = 2;
 
-/// A call to etcd, by its name in etcd's API.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema)]
-#[schemars(rename = "EtcdCall")]
-pub enum EtcdMethod {
-    /// `MemberAdd`, as a learner or not.
-    MemberAdd,
-    /// `MemberList`.
-    MemberList,
-    /// `MemberPromote`.
-    MemberPromote,
-    /// `MemberRemove`.
-    MemberRemove,
-    /// `MemberUpdate`.
-    MemberUpdate,
-    /// `Status`.
-    Status,
+macro_rules! etcd_methods {
+    ($($method:ident,)*) => {
+        /// A call to etcd, by its name in etcd's API.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema)]
+        #[schemars(rename = "EtcdCall")]
+        pub enum EtcdMethod {
+            $($method,)*
+        }
+
+        impl EtcdMethod {
+            pub(crate) const ALL: &[Self] = &[$(Self::$method,)*];
+
+            /// The name in etcd's gRPC API, by which the proxies recognize a call.
+            pub fn as_str(self) -> &'static str {
+                match self {
+                    $(Self::$method => stringify!($method),)*
+                }
+            }
+        }
+    };
 }
 
-impl EtcdMethod {
-    pub(crate) const ALL: &[Self] = &[
-        Self::MemberAdd,
-        Self::MemberList,
-        Self::MemberPromote,
-        Self::MemberRemove,
-        Self::MemberUpdate,
-        Self::Status,
-    ];
-
-    /// The name in etcd's gRPC API, by which the proxies recognize a call.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::MemberAdd => "MemberAdd",
-            Self::MemberList => "MemberList",
-            Self::MemberPromote => "MemberPromote",
-            Self::MemberRemove => "MemberRemove",
-            Self::MemberUpdate => "MemberUpdate",
-            Self::Status => "Status",
-        }
-    }
+// The methods of etcd's services Cluster, Maintenance and KV that have one answer.
+etcd_methods! {
+    MemberAdd, MemberList, MemberPromote, MemberRemove, MemberUpdate,
+    Status, Alarm, Defragment, Downgrade, Hash, HashKV, MoveLeader,
+    Range, Put, DeleteRange, Txn, Compact,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -119,7 +107,7 @@ impl fmt::Display for CallSelector {
 #[derive(Debug, Error)]
 pub enum ParseCallError {
     #[error(
-        "{0:?} is not a call; use MemberAdd, MemberList, MemberPromote, MemberRemove, MemberUpdate or Status for etcd, \
+        "{0:?} is not a call; use a method of etcd, such as MemberAdd, MemberList, MemberPromote, MemberRemove or Status, \
          or `VERB RESOURCE/NAME` for the API server, as in `get configmaps/kubeadm-config`"
     )]
     UnknownCall(String),

@@ -38,6 +38,13 @@ impl StepActivity {
         phases: true,
         kubeadm_on: None,
     };
+
+    /// Another kubeadm than the known ones may make other calls. Steps whose calls are not recorded stay as they are.
+    pub(crate) fn allow_any_etcd_call(&mut self) {
+        if self.api_calls {
+            self.calls = EtcdMethod::ALL;
+        }
+    }
 }
 
 /// A fault and its surroundings in a workflow, for the checks of its action.
@@ -198,7 +205,10 @@ impl FaultChecker<'_> {
         }
         if matches!(&trigger.cause, Some(TriggerCause::Line(text)) if text.trim().is_empty() || text.contains('\n'))
         {
-            findings.report(&path.key("line"), "`line` takes a part of one line");
+            findings.report(
+                &path.key("line"),
+                "`line` takes a part of one line: not empty, and without a line break",
+            );
         }
 
         let is_delay = matches!(trigger.cause, Some(TriggerCause::After(_)));
@@ -206,7 +216,7 @@ impl FaultChecker<'_> {
             findings.report(path, "`node` and `nth` have no effect with `after`");
         }
 
-        let disturbs_calls = fault.action.implementation().call_disturbance().is_some();
+        let disturbs_calls = fault.call_disturbance().is_some();
         if disturbs_calls && (!is_call || trigger.at.is_some()) {
             let message = format!(
                 "`{}` is triggered by a `call`, without `at`",
@@ -485,7 +495,7 @@ fn check_until(fault: &Fault, path: &KeyPath, findings: &mut Findings<'_>) {
 
 /// Which occurrences of its call a fault disturbs, counted from 1; `None` if it does not disturb calls.
 fn disturbed_occurrences(fault: &Fault) -> Option<Range<u32>> {
-    let disturbance = fault.action.implementation().call_disturbance()?;
+    let disturbance = fault.call_disturbance()?;
     let first = fault.on.occurrence();
     Some(first..first.saturating_add(disturbance.times))
 }

@@ -75,7 +75,8 @@ pub struct Trigger {
 #[serde(rename_all = "camelCase")]
 #[schemars(rename = "Cause")]
 pub enum TriggerCause {
-    /// A call of kubeadm. To etcd: `MemberAdd`, `MemberList`, `MemberPromote`, `MemberRemove`, `MemberUpdate` or `Status`. To the API
+    /// A call of kubeadm. To etcd: `MemberAdd`, `MemberList`, `MemberPromote`, `MemberRemove`, `MemberUpdate` or `Status`; for other builds also
+    /// `Alarm`, `Defragment`, `Downgrade`, `Hash`, `HashKV`, `MoveLeader`, `Range`, `Put`, `DeleteRange`, `Txn` or `Compact`. To the API
     /// server: `VERB RESOURCE` or `VERB RESOURCE/NAME`, as in `get configmaps/kubeadm-config`; a name may end in `*`.
     Call(CallSelector),
     /// Something that was observed.

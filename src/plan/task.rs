@@ -41,7 +41,8 @@ pub struct Task {
     /// Faults that are injected while the step runs.
     #[serde(default)]
     pub faults: Vec<Fault>,
-    /// Record kubeadm's calls to etcd and to the API server while the step runs.
+    /// Record kubeadm's calls to etcd and to the API server while the step runs. Faults may then also wait for calls that no known kubeadm
+    /// makes in this step.
     #[serde(default)]
     pub watch_calls: bool,
     /// What it does.

@@ -172,7 +172,12 @@ impl TaskChecker<'_> {
         }
 
         // A fault can be triggered by something that happens in the step, such as a phase of kubeadm. `None`: the step allows no faults.
-        let possible_triggers = task.step.fault_points(&self.cluster.topology);
+        let mut possible_triggers = task.step.fault_points(&self.cluster.topology);
+        if let Some(activity) = &mut possible_triggers
+            && task.watch_calls
+        {
+            activity.allow_any_etcd_call();
+        }
         checker.check_faults_of_step(
             &task.faults,
             step_key,

@@ -61,6 +61,26 @@ pub(crate) fn render_issue(dir: &Path) -> Result<Issue, RecordError> {
     }
 }
 
+/// What is known of a failure from other runs.
+pub(crate) struct Confirmation {
+    /// The command that repeats it.
+    pub(crate) command: String,
+    /// All of these runs have failed.
+    pub(crate) run_count: usize,
+}
+
+/// As [`render_issue`], for one of several runs that have failed alike. `None` if its record shows no failure.
+pub(crate) fn render_confirmed_issue(dir: &Path, confirmation: &Confirmation) -> Option<String> {
+    let mut search = FailureSearch::default();
+    read_events(dir, |entry| search.apply(entry)).ok()?;
+
+    let failure = Failure {
+        confirmation: Some(confirmation),
+        ..search.first_failure()?
+    };
+    Some(failure.to_markdown())
+}
+
 /// Replays a run, and remembers its first failed case.
 #[derive(Default)]
 struct FailureSearch {
@@ -105,6 +125,7 @@ impl FailureSearch {
             run: &self.run,
             case,
             history,
+            confirmation: None,
         })
     }
 }
@@ -252,6 +273,7 @@ struct Failure<'a> {
     run: &'a RunState,
     case: &'a Case,
     history: &'a CaseHistory,
+    confirmation: Option<&'a Confirmation>,
 }
 
 impl Failure<'_> {
@@ -334,7 +356,8 @@ impl Failure<'_> {
             );
         }
 
-        if let Some(command) = self.case.repeat_command() {
+        let confirmed_command = self.confirmation.map(|known| known.command.as_str());
+        if let Some(command) = confirmed_command.or(self.case.repeat_command()) {
             let _ = write!(
                 text,
                 "\n[joinder]({}) repeats it:\n\n{}",
@@ -362,6 +385,10 @@ impl Failure<'_> {
                 CaseStatus::Passed => passed += 1,
                 _ => {}
             }
+        }
+
+        if let Some(confirmation) = self.confirmation {
+            failed = confirmation.run_count;
         }
 
         let total: usize = failed + passed;

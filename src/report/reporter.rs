@@ -64,6 +64,21 @@ impl Reporter {
         }
     }
 
+    /// Only records events.
+    pub(crate) fn quiet(artifacts: ArtifactsWriter) -> Self {
+        Self {
+            artifacts: Some(artifacts),
+            mode: OutputMode {
+                view: View::Plain,
+                use_colour: false,
+                reader: LogReader::Person,
+            },
+            output: Output::Lines(Box::new(io::sink())),
+            run: RunState::default(),
+            slow_tasks: SlowTasks::default(),
+        }
+    }
+
     /// Shows and records events until their channel closes, and refreshes the live view in between.
     /// Then prints the run's summary, and returns where the artifacts are.
     pub(crate) async fn listen(

@@ -19,6 +19,8 @@ pub(crate) struct RunOptions {
     /// Keep the clusters, also after a failure.
     pub(crate) retain: bool,
     pub(crate) verbose: bool,
+    /// Show nothing: the caller follows the events itself.
+    pub(crate) is_quiet: bool,
 }
 
 /// Whose rules apply to the artifacts of a workflow in kinder's language.

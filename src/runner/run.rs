@@ -152,7 +152,11 @@ impl Run<'_> {
             artifacts.open_ledger(ledger)?;
         }
 
-        let reporter = Reporter::new(Some(artifacts), self.options.verbose);
+        let reporter = if self.options.is_quiet {
+            Reporter::quiet(artifacts)
+        } else {
+            Reporter::new(Some(artifacts), self.options.verbose)
+        };
         let engine = self.engine.map(|engine| &engine.info);
         Ok(Recording::start(reporter, self.events, self.id, engine))
     }

@@ -106,7 +106,8 @@ async fn create_nodes_and_arm_faults(
     context: &mut CaseContext,
     stop: &Stop,
 ) -> Result<Option<ArmedFaults>, StepError> {
-    if matches!(task.step, Step::Init(_)) && !task.faults.is_empty() {
+    let needs_nodes = !task.faults.is_empty() || task.watches_calls();
+    if matches!(task.step, Step::Init(_)) && needs_nodes {
         step::create_cluster(context, stop).await?;
     }
     arm_faults(task, context, stop).await

@@ -99,6 +99,7 @@ pub(crate) use restore::Restore;
 pub use scale::Scale;
 pub(crate) use step_trait::{RunStep, TaskContext};
 pub(crate) use upgrade::{Upgrade, UpgradeProcedure};
+pub(crate) use versions::kubernetes_minor;
 pub use wait::{State, Wait, WaitFor};
 
 use condition::NotYet;

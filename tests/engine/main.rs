@@ -11,6 +11,7 @@ mod docker_errors;
 mod etcd_alone;
 mod event_order;
 mod exit_codes;
+mod explore;
 mod failures;
 mod fake_engine;
 mod fast;

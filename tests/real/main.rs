@@ -14,6 +14,7 @@ mod assertions;
 mod cluster;
 mod engines;
 mod etcd;
+mod explore;
 mod faults;
 mod kinder;
 mod own_config;

@@ -77,6 +77,14 @@ pub fn parse_phase(line: &str) -> Option<&str> {
     }
 }
 
+/// The text of a warning that kubeadm has logged: `W0512 12:00:00.000000 42 reset.go:141] TEXT`.
+pub(crate) fn parse_warning(line: &str) -> Option<&str> {
+    let (header, text) = line.strip_prefix('W')?.split_once("] ")?;
+    header
+        .starts_with(|c: char| c.is_ascii_digit())
+        .then_some(text)
+}
+
 /// The address of the API server in an error about a request, as in `Get "https://10.0.0.1:6443/api/v1/…"`; `None` if it has a name.
 pub(crate) fn called_api_server(error: &str) -> Option<SocketAddr> {
     let (before_path, _) = error.split_once("/api/v1/")?;

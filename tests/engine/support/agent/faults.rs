@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use joinder::agent::{CallAction, CallFault, CallResult, CallStage, Pipe, Reply};
+use joinder::event::KubeadmCall;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
@@ -92,6 +93,7 @@ impl CallHandler {
             match active.fault.action {
                 CallAction::DropAnswer => {
                     self.report_disturbed_call(&active, method, "dropped");
+                    self.report_call(method, Some(0));
                     sleep(Duration::from_secs(2)).await;
                     return false;
                 }
@@ -99,6 +101,7 @@ impl CallHandler {
                 | CallAction::RefuseWith { .. }
                 | CallAction::RefuseConnections => {
                     self.report_disturbed_call(&active, method, "refused");
+                    self.report_call(method, None);
                     return false;
                 }
                 CallAction::Delay { millis } => {
@@ -115,7 +118,35 @@ impl CallHandler {
         if let Some(effect) = pending_effect {
             self.with_cluster(effect);
         }
+        self.report_call(method, Some(0));
         true
+    }
+
+    /// Lets the node's proxy report a call, if the test has asked for that.
+    fn report_call(&self, method: &str, status_code: Option<u32>) {
+        let now = self.nodes.now();
+        let state = self.nodes.lock();
+        let Some(proxy) = state
+            .proxies
+            .get(&self.node)
+            .filter(|_| state.reports_calls)
+        else {
+            return;
+        };
+
+        let call = KubeadmCall {
+            method: method.to_owned(),
+            endpoint: "10.213.0.11:2379".to_owned(),
+            began: now,
+            ended: now,
+            status_code,
+            message: String::new(),
+            disturbance: None,
+        };
+        let _ = proxy.replies.send(Reply {
+            id: proxy.call_id,
+            result: CallResult::ProxiedCall { call },
+        });
     }
 
     fn kill_proxy_if_fatal(&self, method: &str) {

@@ -94,6 +94,7 @@ impl CallHandler {
             Behavior::NeverServesApi
             | Behavior::WaitsForLoadBalancer
             | Behavior::LeavesMember
+            | Behavior::PromotesOnce { .. }
             | Behavior::Named(_) => None,
         }
     }
@@ -175,7 +176,9 @@ impl CallHandler {
             if let Some(code) = self.misbehave(behavior).await {
                 return code;
             }
-            self.join_etcd().await;
+            if let Some(code) = self.join_etcd(behavior).await {
+                return code;
+            }
         }
 
         if phases.after_etcd {
@@ -189,14 +192,17 @@ impl CallHandler {
     }
 
     /// Adds this node as a learner, starts it and promotes it. Like kubeadm, it retries while etcd refuses or does not answer.
-    async fn join_etcd(&self) {
+    /// Returns the exit code if kubeadm ends early.
+    async fn join_etcd(&self, behavior: Option<&Behavior>) -> Option<i32> {
         while let Err(error) =
             self.with_cluster(|cluster| cluster.add_learner(&self.node, self.address))
         {
             self.print_slowly(error).await;
         }
         // The learner is added already; this call only lets faults on `MemberAdd` trigger.
-        self.call_etcd("MemberAdd", |_| {}).await;
+        while !self.call_etcd("MemberAdd", |_| {}).await {
+            sleep(Duration::from_millis(500)).await;
+        }
         sleep(Duration::from_millis(500)).await;
         self.with_cluster(|cluster| cluster.start_member(&self.node));
         sleep(Duration::from_millis(500)).await;
@@ -208,10 +214,16 @@ impl CallHandler {
             if is_answered {
                 break;
             }
+            if let Some(Behavior::PromotesOnce { exit_code }) = behavior {
+                self.print_slowly("error execution phase etcd-join: the learner was not promoted")
+                    .await;
+                return Some(*exit_code);
+            }
             sleep(Duration::from_millis(500)).await;
         }
         // kubeadm checks the whole cluster's health before it goes on
         self.print_slowly("[etcd] Waiting for the new etcd member to join the cluster")
             .await;
+        None
     }
 }

@@ -72,6 +72,8 @@ pub(super) struct NodesState {
     /// Processes that have ended, and for how many samples they are not back yet.
     pub(super) absent_samples: BTreeMap<NodeItem, u32>,
     pub(super) hidden_evidence: Option<HiddenEvidence>,
+    /// Whether proxies report each call, and not only those that a fault disturbs.
+    pub(super) reports_calls: bool,
 }
 
 #[derive(Clone, Default)]
@@ -111,6 +113,8 @@ pub(crate) enum Behavior {
     WaitsForLoadBalancer,
     /// `reset` ends well, but only warns that the member is still there.
     LeavesMember,
+    /// `join` ends with this code if its first `MemberPromote` gets no answer.
+    PromotesOnce { exit_code: i32 },
     /// `join` gives the node this name.
     Named(&'static str),
 }
@@ -128,6 +132,10 @@ impl Nodes {
     /// Sets how kubeadm behaves on this node.
     pub(crate) fn set_behavior(&self, node: &str, behavior: Behavior) {
         self.lock().behaviors.insert(node.to_owned(), behavior);
+    }
+
+    pub(crate) fn report_calls(&self) {
+        self.lock().reports_calls = true;
     }
 
     /// Makes the agent of this node never answer anything.

@@ -40,6 +40,8 @@ impl CallHandler {
             self.print("yes");
         } else if script.contains("delete node") {
             self.with_cluster(|cluster| cluster.unregister(argument(args, 2)));
+        } else if script.contains("has a manifest for") {
+            self.print(argument(args, 1));
         } else if script.contains("readlink") {
             self.print(argument(args, 0));
         } else if script.contains("crictl inspect") || script.contains("systemctl restart") {

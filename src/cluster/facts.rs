@@ -1,0 +1,183 @@
+//! Describes a cluster by what kubeadm is responsible for: etcd's members, the Node objects, and the files on each node.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use serde_json::Value;
+
+use super::etcd_queries::{member_list, own_member_list};
+use super::node::Node;
+use super::running::Cluster;
+use crate::event::cluster_facts::{API_SERVER, ETCD, HAS_QUORUM, RUNS};
+use crate::event::{ClusterFacts, Collected, Member, NotCollected};
+
+const QUORUM_TIMEOUT: Duration = Duration::from_secs(3);
+const SCRIPT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Taints that follow a node's conditions, and come and go by themselves.
+const CONDITION_TAINT_PREFIX: &str = "node.kubernetes.io/";
+const KUBEADM_ANNOTATION_PREFIX: &str = "kubeadm.";
+
+/// Prints one fact per line. `$1` is etcd's data folder, and `$2` the last line. kubeadm's backups in `tmp` have a time in their names.
+const LIST_FILES: &str = r#"
+for file in $(find /etc/kubernetes/ -path /etc/kubernetes/tmp -prune -o -type f -print) /var/lib/kubelet/config.yaml /var/lib/kubelet/kubeadm-flags.env; do
+  if [ -s "$file" ]; then echo "has $file"; elif [ -e "$file" ]; then echo "has an empty $file"; fi
+done 2>/dev/null
+sed -n 's/^ *image: */has a manifest for /p' /etc/kubernetes/manifests/*.yaml 2>/dev/null
+[ ! -e "$1/member" ] || echo "has etcd's data"
+echo "$2""#;
+
+type Facts = BTreeSet<String>;
+
+impl Cluster {
+    /// Asks etcd, an API server and all nodes at the same time.
+    pub(crate) async fn collect_facts(&self, etcd_data_dir: &str) -> ClusterFacts {
+        let ask_nodes = self.nodes.iter().map(async |node| {
+            let facts = file_facts(node, etcd_data_dir).await;
+            (self.short_name(node), facts)
+        });
+        let (members, node_objects, files) = tokio::join!(
+            self.member_facts(),
+            self.node_object_facts(),
+            join_all(ask_nodes)
+        );
+
+        let mut facts = BTreeMap::from_iter(files);
+        facts.insert(ETCD.to_owned(), members);
+        facts.insert(API_SERVER.to_owned(), node_objects);
+        ClusterFacts(facts)
+    }
+
+    /// The list of the first member that has a quorum, or else that of the first one that answers at all.
+    async fn member_facts(&self) -> Collected<Facts> {
+        for node in self.member_nodes() {
+            if let Ok(members) = member_list(node, QUORUM_TIMEOUT).await {
+                let mut facts = self.describe_members(&members);
+                facts.insert(HAS_QUORUM.to_owned());
+                return Ok(facts);
+            }
+        }
+
+        for node in self.member_nodes() {
+            if let Some(members) = own_member_list(node).await {
+                return Ok(self.describe_members(&members));
+            }
+        }
+        Err(NotCollected::from_error("no member answers"))
+    }
+
+    fn describe_members(&self, members: &[Member]) -> Facts {
+        let describe = |member: &Member| {
+            let node = self
+                .nodes
+                .iter()
+                .find(|node| member.has_address(node.address));
+            let name = node.map_or_else(|| member.label(), |node| self.short_name(node));
+            let role = if member.is_learner {
+                "learner"
+            } else {
+                "voter"
+            };
+            if member.has_started() {
+                format!("{name} is a {role}")
+            } else {
+                format!("{name} is a {role} that has not started")
+            }
+        };
+        members.iter().map(describe).collect()
+    }
+
+    async fn node_object_facts(&self) -> Collected<Facts> {
+        let list = self
+            .get_json("/api/v1/nodes")
+            .await
+            .map_err(NotCollected::from_error)?;
+        let Some(objects) = list["items"].as_array() else {
+            return Err(NotCollected::from_error("no list of nodes"));
+        };
+
+        let mut facts = Facts::new();
+        for object in objects {
+            let name = object["metadata"]["name"].as_str().unwrap_or_default();
+            let node = self.nodes.iter().find(|node| node.name == name);
+            let name = node.map_or_else(|| name.to_owned(), |node| self.short_name(node));
+            facts.extend(describe_node_object(&name, object));
+        }
+        Ok(facts)
+    }
+
+    /// `cp2`, as selectors call it.
+    fn short_name(&self, node: &Node) -> String {
+        let planned = self.as_topology().nodes;
+        match planned.iter().find(|planned| planned.name == node.name) {
+            Some(planned) => planned.numbered().to_string(),
+            None => node.name.clone(),
+        }
+    }
+}
+
+fn describe_node_object(name: &str, object: &Value) -> Facts {
+    let mut facts = Facts::from([format!("{name} has a Node")]);
+
+    for label in keys(&object["metadata"]["labels"]) {
+        facts.insert(format!("{name} has the label {label}"));
+    }
+    for annotation in keys(&object["metadata"]["annotations"]) {
+        if annotation.starts_with(KUBEADM_ANNOTATION_PREFIX) {
+            facts.insert(format!("{name} has the annotation {annotation}"));
+        }
+    }
+    for taint in object["spec"]["taints"].as_array().into_iter().flatten() {
+        if let Some(key) = taint["key"].as_str()
+            && !key.starts_with(CONDITION_TAINT_PREFIX)
+        {
+            facts.insert(format!("{name} has the taint {key}"));
+        }
+    }
+    facts
+}
+
+fn keys(map: &Value) -> impl Iterator<Item = &String> {
+    map.as_object().into_iter().flat_map(|map| map.keys())
+}
+
+async fn file_facts(node: &Node, etcd_data_dir: &str) -> Collected<Facts> {
+    let output = node
+        .run_script(LIST_FILES, &[etcd_data_dir, RUNS], SCRIPT_TIMEOUT)
+        .await
+        .map_err(NotCollected::from_error)?;
+
+    if output.lines().last() != Some(RUNS) {
+        return Err(NotCollected::from_error("its list of files is incomplete"));
+    }
+    Ok(output.lines().map(str::to_owned).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_node_object_is_described_without_what_changes_by_itself() {
+        let object = json!({
+            "metadata": {
+                "labels": {"kubernetes.io/hostname": "a-control-plane-2"},
+                "annotations": {"kubeadm.alpha.kubernetes.io/cri-socket": "x", "node.alpha.kubernetes.io/ttl": "0"},
+            },
+            "spec": {"taints": [{"key": "node.kubernetes.io/not-ready"}, {"key": "dedicated"}]},
+        });
+
+        assert_eq!(
+            Vec::from_iter(describe_node_object("cp2", &object)),
+            [
+                "cp2 has a Node",
+                "cp2 has the annotation kubeadm.alpha.kubernetes.io/cri-socket",
+                "cp2 has the label kubernetes.io/hostname",
+                "cp2 has the taint dedicated",
+            ]
+        );
+    }
+}

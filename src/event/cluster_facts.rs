@@ -1,0 +1,88 @@
+//! The state of a cluster as short facts that are the same in each run: without IDs, addresses and times.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use super::Collected;
+
+/// The source of the facts about members. Each node is a source too, by its short name: `cp2`.
+pub const ETCD: &str = "etcd";
+/// The source of the facts about Node objects.
+pub const API_SERVER: &str = "api";
+/// A fact of [`ETCD`].
+pub const HAS_QUORUM: &str = "has a quorum";
+/// A fact of each node that could be asked.
+pub const RUNS: &str = "runs";
+
+/// Facts by their source.
+pub type FactLists = BTreeMap<String, BTreeSet<String>>;
+
+/// What each source has reported, or why it could not be asked.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct ClusterFacts(pub BTreeMap<String, Collected<BTreeSet<String>>>);
+
+impl ClusterFacts {
+    /// `None` if the source has not answered.
+    pub fn of(&self, source: &str) -> Option<&BTreeSet<String>> {
+        self.0.get(source)?.as_ref().ok()
+    }
+
+    /// Whether no member has a quorum, although a node could be asked.
+    pub fn lacks_quorum(&self) -> bool {
+        match self.of(ETCD) {
+            Some(facts) => !facts.contains(HAS_QUORUM),
+            None => self.0.values().flatten().any(|facts| facts.contains(RUNS)),
+        }
+    }
+}
+
+/// Whether `source` can report this fact at all.
+pub(crate) fn is_possible(source: &str, fact: &str) -> bool {
+    let words: Vec<&str> = fact.split(' ').collect();
+    forms_of(source).iter().any(|form| {
+        let parts: Vec<&str> = form.split(' ').collect();
+        parts.len() == words.len()
+            && parts
+                .iter()
+                .zip(&words)
+                .all(|(part, word)| matches_part(part, word))
+    })
+}
+
+fn matches_part(part: &str, word: &str) -> bool {
+    match part {
+        "NODE" | "KEY" | "IMAGE" => !word.is_empty(),
+        "FILE" => ["/etc/kubernetes/", "/var/lib/kubelet/"]
+            .iter()
+            .any(|folder| word.starts_with(folder)),
+        _ => part == word,
+    }
+}
+
+/// The facts that a source reports, with placeholders in capitals.
+pub(crate) fn forms_of(source: &str) -> &'static [&'static str] {
+    match source {
+        ETCD => &[
+            HAS_QUORUM,
+            "NODE is a voter",
+            "NODE is a learner",
+            "NODE is a voter that has not started",
+            "NODE is a learner that has not started",
+        ],
+        API_SERVER => &[
+            "NODE has a Node",
+            "NODE has the label KEY",
+            "NODE has the taint KEY",
+            "NODE has the annotation KEY",
+        ],
+        _ => &[
+            RUNS,
+            "has FILE",
+            "has an empty FILE",
+            "has a manifest for IMAGE",
+            "has etcd's data",
+        ],
+    }
+}

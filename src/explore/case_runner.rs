@@ -1,0 +1,152 @@
+//! Runs the workflows of a search.
+
+use std::ops::ControlFlow;
+use std::path::{Path, PathBuf};
+
+use async_trait::async_trait;
+
+use super::error::ExploreError;
+use crate::event::EventRecord;
+use crate::plan::{Plan, PlanOptions};
+use crate::runner::{
+    Conclusion, ConnectedEngine, FolderLayout, Frontend, InconclusivePolicy, NodeOptions,
+    RoundOptions, Run, RunOptions, ScheduledCase,
+};
+use crate::state::Bus;
+use crate::sys::clock::Stamp;
+use crate::sys::stop::Stop;
+use crate::sys::{random, shell};
+
+const RUN_ID_LENGTH: usize = 8;
+/// The same for all runs, so that two searches do the same.
+const SEED: u64 = 1;
+
+/// Gets each event of a run. `Break` ends the run's tasks; it still gets the events of the clean-up.
+pub type OnEvent<'a> = &'a mut dyn FnMut(&EventRecord) -> ControlFlow<()>;
+
+#[async_trait(?Send)]
+pub trait CaseRunner {
+    /// Runs the plan on a new cluster, with its artifacts in `folder`, and removes the cluster.
+    async fn run(
+        &self,
+        plan: Plan,
+        folder: &Path,
+        on_event: OnEvent<'_>,
+    ) -> Result<(), ExploreError>;
+
+    /// The command with which a user runs a workflow file in the same way.
+    fn command_for(&self, file: &Path) -> String;
+}
+
+/// Runs cases as `joinder run` does, but shows nothing.
+pub(crate) struct LocalRunner<'a> {
+    pub(crate) engine: &'a ConnectedEngine,
+    pub(crate) frontend: &'a dyn Frontend,
+    pub(crate) nodes: NodeOptions,
+    pub(crate) ledger: PathBuf,
+    pub(crate) stop: &'a Stop,
+    /// The exit code that a run's record ends with.
+    pub(crate) exit_code: fn(Conclusion) -> u8,
+}
+
+#[async_trait(?Send)]
+impl CaseRunner for LocalRunner<'_> {
+    async fn run(
+        &self,
+        plan: Plan,
+        folder: &Path,
+        on_event: OnEvent<'_>,
+    ) -> Result<(), ExploreError> {
+        let events = Bus::new();
+        let mut subscription = events.subscribe();
+        let stop = self.stop.child();
+
+        let execute = async {
+            let result = self.execute(plan, folder, &events, &stop).await;
+            events.close();
+            result
+        };
+        let follow = async {
+            while let Some(entry) = subscription.recv().await {
+                if on_event(&entry).is_break() {
+                    stop.soft.cancel();
+                }
+            }
+        };
+        let (result, ()) = tokio::join!(execute, follow);
+        result.map_err(ExploreError::Run)
+    }
+
+    fn command_for(&self, file: &Path) -> String {
+        let mut words = vec![
+            "joinder".to_owned(),
+            "run".to_owned(),
+            file.display().to_string(),
+        ];
+        let images = [
+            ("--image", &self.nodes.image),
+            ("--upgrade-image", &self.nodes.upgrade_image),
+        ];
+        for (flag, image) in images {
+            if let Some(image) = image {
+                words.extend([flag.to_owned(), image.clone()]);
+            }
+        }
+        for (name, path) in self.nodes.replaced_programs() {
+            words.extend([format!("--{name}"), path.display().to_string()]);
+        }
+        shell::command_line(&words)
+    }
+}
+
+impl LocalRunner<'_> {
+    async fn execute(
+        &self,
+        plan: Plan,
+        folder: &Path,
+        events: &Bus,
+        stop: &Stop,
+    ) -> anyhow::Result<()> {
+        let started = Stamp::now();
+        let run = Run {
+            id: &random::word(RUN_ID_LENGTH)?,
+            options: &self.run_options(folder),
+            engine: Some(self.engine),
+            events,
+            stop,
+            frontend: self.frontend,
+            repeat_command: &|case| self.command_for(Path::new(&case.plan.file)),
+        };
+        let ended = run.execute(vec![ScheduledCase::single(plan, SEED)]).await?;
+
+        let conclusion = match ended.setup_error {
+            Some(_) => Conclusion::Inconclusive,
+            None => ended.summary.conclusion,
+        };
+        let exit_code = (self.exit_code)(conclusion);
+        let duration = Stamp::now().since(started);
+        let artifacts_error = ended.recording.finish(exit_code, duration).await;
+
+        if let Some(error) = ended.setup_error {
+            return Err(error.into());
+        }
+        artifacts_error.map_or(Ok(()), |error| Err(error.into()))
+    }
+
+    fn run_options(&self, folder: &Path) -> RunOptions {
+        RunOptions {
+            plan_options: PlanOptions::default(),
+            nodes: self.nodes.clone(),
+            rounds: RoundOptions {
+                ledger: Some(self.ledger.clone()),
+                ..RoundOptions::default()
+            },
+            inconclusive: InconclusivePolicy::Report,
+            artifacts: Some(folder.to_owned()),
+            layout: FolderLayout::Joinder,
+            retain: false,
+            verbose: false,
+            is_quiet: true,
+        }
+    }
+}

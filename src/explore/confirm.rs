@@ -1,0 +1,315 @@
+//! Turns a suspect into a finding: repeats it alone, makes its workflow smaller, and tries it with the other version.
+
+use serde_json::{Value, json};
+
+use super::baseline::Baseline;
+use super::case_runner::CaseRunner;
+use super::error::ExploreError;
+use super::finding::RUNS_TO_CONFIRM;
+use super::journal::{Entry, Verification, VerificationVerdict};
+use super::judge::{Judge, TrialResult};
+use super::search::Search;
+use super::subject::Subject;
+use super::symptom::Symptom;
+use super::trial::Trial;
+use super::workflows::plan_workflow;
+
+/// One trial, ready to run alone.
+#[derive(Clone, Copy)]
+struct Repetition<'a> {
+    subject: &'a Subject,
+    baseline: &'a Baseline,
+    trial: &'a Trial,
+    /// If given, the workflow only expects what has gone wrong here.
+    symptom: Option<&'a Symptom>,
+    runner: &'a dyn CaseRunner,
+}
+
+/// A run of one trial.
+struct Repeated {
+    /// `None` if the run has not come as far.
+    result: Option<TrialResult>,
+    run: String,
+}
+
+impl Repeated {
+    fn symptom(&self) -> Option<&Symptom> {
+        match &self.result {
+            Some(TrialResult::Suspect { symptom }) => Some(symptom),
+            _ => None,
+        }
+    }
+
+    fn has_passed(&self) -> bool {
+        matches!(self.result, Some(TrialResult::Passed { .. }))
+    }
+
+    fn shows_bug(&self, bug: &Symptom) -> bool {
+        self.symptom().is_some_and(|symptom| {
+            symptom.severity == bug.severity && symptom.signature() == bug.signature()
+        })
+    }
+
+    fn into_verification(self, verdict: VerificationVerdict) -> Verification {
+        Verification {
+            verdict,
+            symptom: self.symptom().cloned(),
+            run: self.run,
+        }
+    }
+}
+
+impl Search<'_> {
+    pub(super) async fn confirm(
+        &mut self,
+        trial: &Trial,
+        symptom: &Symptom,
+    ) -> Result<(), ExploreError> {
+        let Some((subject, baseline)) = self.progress().subject_of(trial) else {
+            return Ok(());
+        };
+        self.show(&format!("confirming on new clusters: {trial}"));
+        let repetition = Repetition {
+            subject: &subject,
+            baseline: &baseline,
+            trial,
+            symptom: Some(symptom),
+            runner: self.options.runner,
+        };
+
+        let first = self.repeat(repetition).await?;
+        let verification = match first.symptom().cloned() {
+            Some(bug) => self.verify_bug(repetition, first, &bug).await?,
+            None => self.verify_pass(repetition, first).await?,
+        };
+        if self.is_stopped() {
+            return Ok(());
+        }
+
+        self.show(match verification.verdict {
+            VerificationVerdict::Confirmed => "confirmed",
+            VerificationVerdict::Dismissed => {
+                "dismissed: it passes alone, with kubeadm's own timeouts"
+            }
+            VerificationVerdict::Intermittent => {
+                "undecided: it does not go wrong in the same way each time"
+            }
+        });
+        self.folder.append(Entry::Verified {
+            trial: trial.clone(),
+            verification,
+        })
+    }
+
+    /// `bug` is what the `first` run alone has shown. With the short timeouts of a batch, it may have looked different.
+    async fn verify_bug(
+        &self,
+        original: Repetition<'_>,
+        first: Repeated,
+        bug: &Symptom,
+    ) -> Result<Verification, ExploreError> {
+        let (subject, first) = self.shrink(original, first, bug).await?;
+        for _ in 1..RUNS_TO_CONFIRM {
+            let next = self
+                .repeat(Repetition {
+                    subject: &subject,
+                    ..original
+                })
+                .await?;
+            if next
+                .symptom()
+                .is_none_or(|symptom| symptom.severity != bug.severity)
+            {
+                return Ok(first.into_verification(VerificationVerdict::Intermittent));
+            }
+        }
+        Ok(first.into_verification(VerificationVerdict::Confirmed))
+    }
+
+    /// The `first` run alone has only expected what had gone wrong, so the second one expects everything.
+    async fn verify_pass(
+        &self,
+        original: Repetition<'_>,
+        first: Repeated,
+    ) -> Result<Verification, ExploreError> {
+        if !first.has_passed() {
+            return Ok(first.into_verification(VerificationVerdict::Intermittent));
+        }
+
+        let second = self
+            .repeat(Repetition {
+                symptom: None,
+                ..original
+            })
+            .await?;
+        let verdict = if second.has_passed() {
+            VerificationVerdict::Dismissed
+        } else {
+            VerificationVerdict::Intermittent
+        };
+        Ok(second.into_verification(verdict))
+    }
+
+    /// Leaves out tasks and nodes as long as the bug still shows. Returns the smallest subject, and its run.
+    async fn shrink(
+        &self,
+        original: Repetition<'_>,
+        mut last_failure: Repeated,
+        bug: &Symptom,
+    ) -> Result<(Subject, Repeated), ExploreError> {
+        let mut smallest = original.subject.clone();
+        for reduction in reductions(original.subject) {
+            let Some(smaller) = reduction.apply(&smallest) else {
+                continue;
+            };
+            let written =
+                smaller.single_workflow(original.baseline, original.trial, original.symptom);
+            if plan_workflow(&written.workflow).is_err() || !self.may_go_on() {
+                continue;
+            }
+
+            let repeated = self
+                .run_once(Repetition {
+                    subject: &smaller,
+                    ..original
+                })
+                .await?;
+            if repeated.shows_bug(bug) {
+                smallest = smaller;
+                last_failure = repeated;
+            }
+        }
+        Ok((smallest, last_failure))
+    }
+
+    /// Runs a finding's trial with the other version, and records whether that has the bug too.
+    pub(super) async fn compare(
+        &mut self,
+        trial: &Trial,
+        bug: &Symptom,
+    ) -> Result<(), ExploreError> {
+        let Some(other) = &self.options.other_version else {
+            return Ok(());
+        };
+
+        let mut has_bug = false;
+        let mut pairs = self.options.subjects.iter().zip(other.subjects);
+        if let Some((_, subject)) = pairs.find(|(tested, _)| tested.name == trial.subject) {
+            let key = format!("{} with {}", trial.subject, other.version);
+            self.record(subject, &key, other.runner).await?;
+            if let Some(baseline) = self.folder.journal.baselines.get(&key) {
+                let repetition = Repetition {
+                    subject,
+                    baseline,
+                    trial,
+                    symptom: None,
+                    runner: other.runner,
+                };
+                has_bug = self.repeat(repetition).await?.shows_bug(bug);
+            }
+        }
+        if self.is_stopped() {
+            return Ok(());
+        }
+
+        let version = other.version.clone();
+        self.show(&format!(
+            "{version} {} this bug: {trial}",
+            if has_bug { "has" } else { "does not show" }
+        ));
+        self.folder.append(Entry::Compared {
+            trial: trial.clone(),
+            version,
+            has_bug,
+        })
+    }
+
+    /// A run without a verdict, as when its cluster could not be set up, gets one more attempt.
+    async fn repeat(&self, repetition: Repetition<'_>) -> Result<Repeated, ExploreError> {
+        let repeated = self.run_once(repetition).await?;
+        if repeated.has_passed() || repeated.symptom().is_some() {
+            return Ok(repeated);
+        }
+        self.run_once(repetition).await
+    }
+
+    async fn run_once(&self, repetition: Repetition<'_>) -> Result<Repeated, ExploreError> {
+        let Repetition {
+            subject,
+            baseline,
+            trial,
+            symptom,
+            runner,
+        } = repetition;
+        let run = self.folder.next_run("alone");
+        if self.is_stopped() {
+            return Ok(Repeated { result: None, run });
+        }
+
+        let written = subject.single_workflow(baseline, trial, symptom);
+        let log = self
+            .run_to_end(subject, &written.workflow, &run, runner)
+            .await?;
+        let result = Judge { subject, baseline }.judge(trial, &written.trials[0], &log);
+        Ok(Repeated { result, run })
+    }
+}
+
+/// A way to make a subject smaller.
+enum Reduction {
+    WithoutTask(Value),
+    WithoutWorkers,
+    OneControlPlaneLess,
+}
+
+fn reductions(subject: &Subject) -> Vec<Reduction> {
+    let builds_cluster = |task: &&Value| {
+        ["create", "init", "join"]
+            .iter()
+            .any(|step| task.get(step).is_some())
+    };
+    let optional_tasks = subject
+        .setup
+        .iter()
+        .rev()
+        .filter(|task| !builds_cluster(task));
+
+    let mut reductions: Vec<Reduction> = optional_tasks
+        .cloned()
+        .map(Reduction::WithoutTask)
+        .collect();
+    reductions.push(Reduction::WithoutWorkers);
+    reductions.extend(
+        subject
+            .short_names
+            .iter()
+            .map(|_| Reduction::OneControlPlaneLess),
+    );
+    reductions
+}
+
+impl Reduction {
+    /// `None` if there is nothing to leave out.
+    fn apply(&self, subject: &Subject) -> Option<Subject> {
+        let mut smaller = subject.clone();
+        let cluster = &mut smaller.settings["cluster"];
+        match self {
+            Self::WithoutTask(task) => smaller.setup.retain(|other| other != task),
+            Self::WithoutWorkers => {
+                count_at(cluster, "workers").filter(|count| *count > 0)?;
+                cluster["workers"] = json!(0);
+            }
+            Self::OneControlPlaneLess => {
+                let count = count_at(cluster, "controlPlanes").filter(|count| *count > 1)?;
+                cluster["controlPlanes"] = json!(count - 1);
+            }
+        }
+        Some(smaller)
+    }
+}
+
+/// A number that came from a template is still text.
+fn count_at(cluster: &Value, key: &str) -> Option<u64> {
+    let value = cluster.get(key)?;
+    value.as_u64().or_else(|| value.as_str()?.parse().ok())
+}

@@ -1,0 +1,121 @@
+//! `search.jsonl`: each result of a search as a line, from which a stopped search continues.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::baseline::Baseline;
+use super::judge::TrialResult;
+use super::symptom::Symptom;
+use super::trial::Trial;
+
+pub(super) const JOURNAL_FORMAT: u32 = 1;
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(tag = "type", rename_all = "kebab-case")]
+pub(super) enum Entry {
+    /// The first line.
+    Started {
+        format: u32,
+        fingerprint: String,
+    },
+    Recorded {
+        subject: String,
+        baseline: Box<Baseline>,
+    },
+    Tried {
+        trial: Trial,
+        attempt: Attempt,
+    },
+    Verified {
+        trial: Trial,
+        verification: Verification,
+    },
+    /// A finding was tried with another version.
+    Compared {
+        trial: Trial,
+        version: String,
+        has_bug: bool,
+    },
+}
+
+/// A trial in a batch.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Attempt {
+    pub(super) result: TrialResult,
+    /// The folder of its run, below that of the search.
+    pub(super) run: String,
+    pub(super) duration: Duration,
+}
+
+/// What has come of a suspect when it was repeated alone.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Verification {
+    pub(super) verdict: VerificationVerdict,
+    /// How it has gone wrong alone.
+    pub(super) symptom: Option<Symptom>,
+    /// The run that shows the verdict.
+    pub(super) run: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum VerificationVerdict {
+    /// It has gone wrong each time.
+    Confirmed,
+    /// It has passed each time: the short timeouts or the reused cluster were the cause.
+    Dismissed,
+    Intermittent,
+}
+
+/// What the entries say.
+#[derive(Default)]
+pub(super) struct Journal {
+    pub(super) fingerprint: Option<String>,
+    pub(super) baselines: BTreeMap<String, Baseline>,
+    /// In the order in which they ran.
+    pub(super) attempts: Vec<(Trial, Attempt)>,
+    pub(super) verifications: BTreeMap<Trial, Verification>,
+    pub(super) comparisons: BTreeMap<(Trial, String), bool>,
+}
+
+impl Journal {
+    pub(super) fn apply(&mut self, entry: Entry) {
+        match entry {
+            Entry::Started {
+                format,
+                fingerprint,
+            } => {
+                // A journal of another format counts as that of another search.
+                self.fingerprint = Some(if format == JOURNAL_FORMAT {
+                    fingerprint
+                } else {
+                    String::new()
+                });
+            }
+            Entry::Recorded { subject, baseline } => {
+                self.baselines.insert(subject, *baseline);
+            }
+            Entry::Tried { trial, attempt } => self.attempts.push((trial, attempt)),
+            Entry::Verified {
+                trial,
+                verification,
+            } => {
+                self.verifications.insert(trial, verification);
+            }
+            Entry::Compared {
+                trial,
+                version,
+                has_bug,
+            } => {
+                self.comparisons.insert((trial, version), has_bug);
+            }
+        }
+    }
+
+    pub(super) fn attempts_of(&self, trial: &Trial) -> Vec<&Attempt> {
+        let attempts = self.attempts.iter().filter(|(tried, _)| tried == trial);
+        attempts.map(|(_, attempt)| attempt).collect()
+    }
+}

@@ -1,0 +1,39 @@
+//! Searches for bugs of kubeadm: records good runs of a task, disturbs each of its calls and phases in turn, and compares the results.
+//!
+//! Start at `search.rs`. Everything that runs is an ordinary workflow, which `workflows.rs` writes and `judge.rs` reads the events of.
+
+mod baseline;
+mod case_runner;
+mod confirm;
+mod error;
+mod finding;
+mod finding_files;
+mod folder;
+mod journal;
+mod judge;
+mod known_bugs;
+mod options;
+mod page;
+mod point;
+mod progress;
+#[cfg(test)]
+mod recorded_tests;
+mod search;
+mod subject;
+mod sweep;
+mod symptom;
+mod task_log;
+mod trace;
+mod trial;
+mod workflows;
+mod yaml_text;
+
+pub use case_runner::{CaseRunner, OnEvent};
+pub use error::ExploreError;
+pub use folder::SearchFolder;
+pub use options::{OtherVersion, SearchOptions};
+pub use progress::{ListedPoint, SearchResult};
+pub use search::Search;
+pub use subject::Subject;
+
+pub(crate) use case_runner::LocalRunner;

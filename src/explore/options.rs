@@ -1,0 +1,29 @@
+//! What a search explores, and with what.
+
+use std::time::Duration;
+
+use super::case_runner::CaseRunner;
+use super::subject::Subject;
+use crate::sys::stop::Stop;
+
+pub struct SearchOptions<'a> {
+    /// The first is what the user has asked for; the others are variants of it.
+    pub subjects: &'a [Subject],
+    pub is_deep: bool,
+    /// Whether kubeadm or the image is the user's, so that its version does not say which bugs it has.
+    pub is_own_build: bool,
+    /// No trial and no confirmation starts after this time.
+    pub budget: Duration,
+    pub runner: &'a dyn CaseRunner,
+    pub other_version: Option<OtherVersion<'a>>,
+    pub stop: &'a Stop,
+    pub show: &'a dyn Fn(&str),
+}
+
+/// A version whose bugs are not reported.
+pub struct OtherVersion<'a> {
+    pub version: String,
+    /// The same subjects with that version.
+    pub subjects: &'a [Subject],
+    pub runner: &'a dyn CaseRunner,
+}

@@ -1,0 +1,73 @@
+//! The places in a run of kubeadm at which a fault can be injected. They have the same names in each run.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use crate::event::CallName;
+
+/// The methods of etcd's API that change nothing.
+const ETCD_READS: [&str; 5] = ["MemberList", "Status", "Range", "Hash", "HashKV"];
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Point {
+    Call(CallPoint),
+    Phase { node: String, phase: String },
+}
+
+/// A call, with the keys by which a fault's trigger selects it.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) struct CallPoint {
+    pub(super) node: String,
+    pub(super) call: String,
+    /// The last write before it.
+    pub(super) since: Option<String>,
+    /// Counts from 1, among the calls with its name since that write.
+    pub(super) nth: u32,
+}
+
+impl Point {
+    /// The node whose kubeadm gets there.
+    pub(super) fn node(&self) -> &str {
+        match self {
+            Self::Call(CallPoint { node, .. }) | Self::Phase { node, .. } => node,
+        }
+    }
+}
+
+impl CallPoint {
+    pub(super) fn name(&self) -> CallName {
+        self.call.as_str().into()
+    }
+}
+
+/// Whether a call asks its server to change something.
+pub(super) fn is_write(call: &CallName) -> bool {
+    match call {
+        CallName::Etcd(method) => !ETCD_READS.contains(&method.as_str()),
+        CallName::Api(request) => {
+            // A review, such as SelfSubjectReview, is a question that is sent with `create`.
+            let is_question = request.resource.ends_with("reviews");
+            !is_question && !matches!(request.verb.as_str(), "get" | "list" | "watch")
+        }
+    }
+}
+
+impl fmt::Display for Point {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Phase { node, phase } => write!(f, "{node}: phase {phase}"),
+            Self::Call(point) => {
+                write!(f, "{}: {}", point.node, point.call)?;
+                if point.nth > 1 {
+                    write!(f, " #{}", point.nth)?;
+                }
+                match &point.since {
+                    Some(write) => write!(f, " after {write}"),
+                    None => Ok(()),
+                }
+            }
+        }
+    }
+}

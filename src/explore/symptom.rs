@@ -1,0 +1,113 @@
+//! How a trial has gone wrong.
+
+use serde::{Deserialize, Serialize};
+
+use crate::expect::{Difference, describe_differences};
+
+/// Later parts of an error name addresses, and the fault itself.
+const GIST_CLAUSES: usize = 3;
+
+/// The worst comes first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Severity {
+    LostData,
+    LostQuorum,
+    FalseSuccess,
+    FailureWithRemains,
+    CleanFailure,
+}
+
+impl Severity {
+    pub(super) fn label(self) -> &'static str {
+        match self {
+            Self::LostData => "lost data",
+            Self::LostQuorum => "lost quorum",
+            Self::FalseSuccess => "false success",
+            Self::FailureWithRemains => "failure with remains",
+            Self::CleanFailure => "clean failure",
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Symptom {
+    pub(super) severity: Severity,
+    /// `None` if kubeadm has reported success.
+    pub(super) error: Option<String>,
+    /// kubeadm's first warning that no good run has.
+    pub(super) warning: Option<String>,
+    /// After an error, what has changed since before the task. Otherwise, what differs from a good run.
+    pub(super) differences: Vec<Difference>,
+    /// Writes of all good runs that have not succeeded.
+    pub(super) missing_writes: Vec<String>,
+    /// Only an invariant has noticed it, some seconds after the task.
+    #[serde(default)]
+    pub(super) shows_late: bool,
+    /// The first thing that has failed, in joinder's words.
+    pub(super) failure: String,
+}
+
+impl Symptom {
+    /// Equal for two failures that the same code of kubeadm has caused, as far as its output shows that.
+    pub(super) fn signature(&self) -> String {
+        match (&self.error, &self.warning) {
+            (Some(error), _) => gist(error),
+            // The first clause says which error is ignored. That is the bug, wherever the error has come from.
+            (None, Some(warning)) => gist(warning.split(": ").next().unwrap_or(warning)),
+            (None, None) => gist(&self.failure),
+        }
+    }
+
+    /// What has happened, as sentences without a full stop.
+    pub(super) fn describe(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+        match (&self.error, &self.warning) {
+            (Some(error), _) => lines.push(format!("it fails: {error}")),
+            (None, Some(warning)) => lines.push(format!(
+                "kubeadm reports success, and only warns: {warning}"
+            )),
+            (None, None) => lines.push("kubeadm reports success".to_owned()),
+        }
+        if !self.missing_writes.is_empty() {
+            lines.push(format!("never done: {}", self.missing_writes.join(", ")));
+        }
+
+        let differences = describe_differences(&self.differences);
+        match (&self.error, self.differences.is_empty()) {
+            (Some(_), true) => {}
+            (Some(_), false) => lines.push(format!("compared with before: {differences}")),
+            (None, true) => lines.push(self.failure.clone()),
+            (None, false) => lines.push(format!("compared with a good run: {differences}")),
+        }
+        lines
+    }
+}
+
+/// The beginning of a message, without numbers and quoted names.
+pub(super) fn gist(message: &str) -> String {
+    let outside_quotes: String = message.split('"').step_by(2).collect();
+    let clauses: Vec<&str> = outside_quotes.split(": ").take(GIST_CLAUSES).collect();
+    let beginning = clauses.join(": ");
+
+    let words = beginning.split_whitespace();
+    let without_numbers: Vec<&str> = words
+        .filter(|word| !word.contains(|c: char| c.is_ascii_digit()))
+        .collect();
+    without_numbers.join(" ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_gist_is_the_same_for_other_addresses_ids_and_causes() {
+        let first = r#"cannot remove 8e9e05c5 on "a": at 10.0.0.1:2379 failed: rpc error: refused"#;
+        let second =
+            r#"cannot remove 77f3 on "b": at 10.0.0.2:2379 failed: rpc error: deadline exceeded"#;
+
+        assert_eq!(gist(first), gist(second));
+        assert_ne!(gist(first), gist(&first.replace("remove", "promote")));
+    }
+}

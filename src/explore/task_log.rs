@@ -1,0 +1,223 @@
+//! What a search needs to know of a run, by task.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::subject::Subject;
+use crate::event::upstream::kubeadm;
+use crate::event::{
+    CheckId, ClusterFacts, Event, EventRecord, Evidence, Judgement, KubeadmCall, Outcome, Verdict,
+};
+use crate::plan::Plan;
+use crate::sys::clock::Stamp;
+
+const MAX_WARNINGS: usize = 50;
+
+#[derive(Clone, Debug)]
+pub(super) struct NodeCall {
+    pub(super) node: String,
+    pub(super) call: KubeadmCall,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct PhaseEntry {
+    pub(super) node: String,
+    pub(super) phase: String,
+    pub(super) time: Stamp,
+}
+
+/// The end of a kubeadm command.
+#[derive(Clone, Debug)]
+pub(super) struct CommandEnd {
+    pub(super) node: String,
+    pub(super) time: Stamp,
+    pub(super) has_succeeded: bool,
+    pub(super) error: Option<String>,
+}
+
+/// What has happened from the start of a task until the start of the next one. Nodes have their short names.
+#[derive(Clone, Debug, Default)]
+pub(super) struct TaskLog {
+    /// `None` while it runs.
+    pub(super) outcome: Option<Outcome>,
+    pub(super) fails_case: bool,
+    pub(super) duration: Duration,
+    pub(super) calls: Vec<NodeCall>,
+    pub(super) phases: Vec<PhaseEntry>,
+    pub(super) commands: Vec<CommandEnd>,
+    pub(super) warnings: Vec<String>,
+    /// The verdicts on its faults and expectations, and the violations of invariants.
+    pub(super) verdicts: Vec<Judgement>,
+    pub(super) facts: Option<ClusterFacts>,
+    /// The version of Kubernetes in the nodes afterwards.
+    pub(super) kubernetes: Option<String>,
+}
+
+impl TaskLog {
+    /// Whether it has run until its own end.
+    pub(super) fn has_ended(&self) -> bool {
+        !matches!(
+            self.outcome,
+            None | Some(Outcome::Stopped | Outcome::Skipped { .. })
+        )
+    }
+
+    pub(super) fn has_step_passed(&self) -> bool {
+        self.outcome.as_ref().is_some_and(Outcome::passed)
+    }
+
+    pub(super) fn with_verdict(&self, verdict: Verdict) -> impl Iterator<Item = &Judgement> {
+        let verdicts = self.verdicts.iter();
+        verdicts.filter(move |judgement| judgement.verdict == verdict)
+    }
+
+    pub(super) fn violations(&self) -> impl Iterator<Item = &Judgement> {
+        self.with_verdict(Verdict::Fail)
+            .filter(|judgement| matches!(judgement.name, CheckId::Invariant { .. }))
+    }
+
+    pub(super) fn violates_invariant(&self) -> bool {
+        self.violations().next().is_some()
+    }
+
+    /// The error of its step, or else its first failed verdict.
+    pub(super) fn failure(&self) -> Option<String> {
+        let step_error = self.outcome.as_ref().and_then(Outcome::reason);
+        step_error.or_else(|| {
+            self.with_verdict(Verdict::Fail)
+                .next()
+                .map(describe_verdict)
+        })
+    }
+
+    fn apply(&mut self, entry: &EventRecord, subject: &Subject) {
+        let short = |node: &String| subject.short_names.get(node).unwrap_or(node).clone();
+        match &entry.event {
+            Event::EtcdCallProxied { node, call } | Event::ApiCallProxied { node, call } => {
+                self.calls.push(NodeCall {
+                    node: short(node),
+                    call: call.clone(),
+                });
+            }
+            Event::KubeadmPhase {
+                node,
+                observed_at,
+                phase,
+            } => self.phases.push(PhaseEntry {
+                node: short(node),
+                phase: phase.clone(),
+                time: *observed_at,
+            }),
+            Event::KubeadmFinished {
+                node,
+                exit_code,
+                error,
+                ..
+            } => self.commands.push(CommandEnd {
+                node: short(node),
+                time: entry.time,
+                has_succeeded: *exit_code == Some(0),
+                error: error.clone(),
+            }),
+            Event::KubeadmLine { line, .. } | Event::Output { line, .. } => {
+                if let Some(warning) = kubeadm::parse_warning(line)
+                    && self.warnings.len() < MAX_WARNINGS
+                {
+                    self.warnings.push(warning.to_owned());
+                }
+            }
+            Event::Evidence { evidence, .. } => match evidence {
+                Evidence::State { facts } => self.facts = Some(facts.clone()),
+                Evidence::StepEnded { kubernetes, .. } => self.kubernetes.clone_from(kubernetes),
+                _ => {}
+            },
+            Event::Judged { judgement, .. } => {
+                // That an invariant holds, or lacks evidence, is said of the whole case.
+                let is_invariant = matches!(judgement.name, CheckId::Invariant { .. });
+                if !is_invariant || judgement.verdict == Verdict::Fail {
+                    self.verdicts.push(judgement.clone());
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+pub(super) fn describe_verdict(judgement: &Judgement) -> String {
+    format!("{}: {}", judgement.name, judgement.actual)
+}
+
+/// The logs of a run's tasks. A group has one log for all of its tasks.
+pub(super) struct RunLog<'a> {
+    subject: &'a Subject,
+    tasks: BTreeMap<String, TaskLog>,
+    /// The tasks that are not in a group, by their index.
+    names: BTreeMap<usize, String>,
+    current: String,
+    /// The version of Kubernetes that the cluster was created with.
+    pub(super) kubernetes: String,
+    /// Those of joinder, not of kubeadm.
+    pub(super) warnings: Vec<String>,
+}
+
+impl<'a> RunLog<'a> {
+    pub(super) fn new(subject: &'a Subject, plan: &Plan) -> Self {
+        Self {
+            subject,
+            tasks: BTreeMap::new(),
+            names: plan
+                .tasks
+                .iter()
+                .map(|task| (task.index, task.name.clone()))
+                .collect(),
+            current: String::new(),
+            kubernetes: String::new(),
+            warnings: Vec::new(),
+        }
+    }
+
+    /// Returns the name of the task that this event ends, if any.
+    pub(super) fn apply(&mut self, entry: &EventRecord) -> Option<String> {
+        match &entry.event {
+            Event::CaseStarted { kubernetes, .. } => self.kubernetes.clone_from(kubernetes),
+            Event::Warning { text } if self.warnings.len() < MAX_WARNINGS => {
+                self.warnings.push(text.clone())
+            }
+            Event::TaskStarted { index, name } if self.names.contains_key(index) => {
+                self.current.clone_from(name);
+            }
+            Event::TaskFinished {
+                index,
+                outcome,
+                counts_as_failure,
+                duration,
+                ..
+            } => {
+                let name = self.names.get(index)?;
+                let log = self.tasks.entry(name.clone()).or_default();
+                log.outcome = Some(outcome.clone());
+                log.fails_case = *counts_as_failure;
+                log.duration = *duration;
+                return Some(name.clone());
+            }
+            _ => {
+                let log = self.tasks.entry(self.current.clone()).or_default();
+                log.apply(entry, self.subject);
+            }
+        }
+        None
+    }
+
+    /// `None` unless the task has run until its own end.
+    pub(super) fn ended(&self, name: &str) -> Option<&TaskLog> {
+        self.tasks.get(name).filter(|log| log.has_ended())
+    }
+
+    /// What has gone wrong in any task, if anything.
+    pub(super) fn any_failure(&self) -> Option<String> {
+        let mut in_order = self.names.values().filter_map(|name| self.tasks.get(name));
+        in_order
+            .find(|log| log.fails_case || log.violates_invariant())?
+            .failure()
+    }
+}

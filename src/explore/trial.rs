@@ -1,0 +1,262 @@
+//! The trials of a search: which fault at which point, the most promising first.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::baseline::Baseline;
+use super::point::{CallPoint, Point, is_write};
+use super::subject::Subject;
+use crate::fault::CallSelector;
+
+/// Long enough to break the connection, and shorter than any pause before a retry.
+const BROKEN_CONNECTION_TIME: &str = "50ms";
+/// As long as a server needs to restart.
+const OUTAGE_TIME: &str = "3s";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum FaultKind {
+    Refused,
+    LostAnswer,
+    BrokenConnection,
+    KilledBefore,
+    KilledAfter,
+    Outage,
+    LeaderKilledBefore,
+    LeaderKilledAfter,
+    PowerOff,
+}
+
+impl FaultKind {
+    pub(super) fn label(self) -> &'static str {
+        match self {
+            Self::Refused => "refused",
+            Self::LostAnswer => "answer lost",
+            Self::BrokenConnection => "connection broken",
+            Self::KilledBefore => "killed before",
+            Self::KilledAfter => "killed after",
+            Self::Outage => "outage",
+            Self::LeaderKilledBefore => "leader killed before",
+            Self::LeaderKilledAfter => "leader killed after",
+            Self::PowerOff => "power off after",
+        }
+    }
+
+    /// Then the task fails, and it is the next attempt that must succeed.
+    pub(super) fn ends_kubeadm(self) -> bool {
+        matches!(
+            self,
+            Self::KilledBefore | Self::KilledAfter | Self::PowerOff
+        )
+    }
+
+    /// Whether it touches nothing but the call at its point.
+    pub(super) fn is_about_one_call(self) -> bool {
+        matches!(self, Self::Refused | Self::LostAnswer)
+    }
+
+    fn needs_deep_search(self) -> bool {
+        self >= Self::Outage
+    }
+
+    /// Where the call is held until the fault is injected.
+    fn held_at(self) -> Option<&'static str> {
+        match self {
+            Self::KilledBefore | Self::LeaderKilledBefore => Some("request"),
+            Self::KilledAfter | Self::LeaderKilledAfter | Self::PowerOff => Some("answer"),
+            Self::Refused | Self::LostAnswer | Self::BrokenConnection | Self::Outage => None,
+        }
+    }
+
+    fn action(self, node: &str) -> Value {
+        match self {
+            Self::Refused => json!({"refuse": {}}),
+            Self::LostAnswer => json!({"dropAnswer": {"times": 1}}),
+            Self::BrokenConnection | Self::Outage => json!({"refuse": {"connection": true}}),
+            Self::KilledBefore | Self::KilledAfter => {
+                json!({"kill": {"what": "kubeadm", "nodes": node}})
+            }
+            Self::LeaderKilledBefore | Self::LeaderKilledAfter => {
+                json!({"kill": {"what": "etcd", "nodes": "leader"}})
+            }
+            Self::PowerOff => json!({"powerOff": {"nodes": node}}),
+        }
+    }
+}
+
+/// One fault at one point.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) struct Disturbance {
+    pub(super) point: Point,
+    pub(super) kind: FaultKind,
+}
+
+impl Disturbance {
+    /// As an item of a task's `faults`.
+    fn to_fault(&self, id: &str) -> Value {
+        let mut fault =
+            json!({"id": id, "on": self.trigger(), "do": self.kind.action(self.point.node())});
+        match self.kind {
+            FaultKind::BrokenConnection => fault["until"] = json!(BROKEN_CONNECTION_TIME),
+            FaultKind::Outage => fault["until"] = json!(OUTAGE_TIME),
+            _ => {}
+        }
+        fault
+    }
+
+    fn trigger(&self) -> Value {
+        let point = match &self.point {
+            Point::Phase { node, phase } => return json!({"phase": phase, "node": node}),
+            Point::Call(point) => point,
+        };
+
+        let mut trigger = json!({"call": point.call, "node": point.node});
+        if let Some(write) = &point.since {
+            trigger["since"] = json!(write);
+        }
+        if point.nth > 1 {
+            trigger["nth"] = json!(point.nth);
+        }
+        if let Some(stage) = self.kind.held_at() {
+            trigger["at"] = json!(stage);
+        }
+        trigger
+    }
+
+    /// Lower is more promising: a write can half succeed, and the second call of a kind often runs the same code as the first.
+    fn rank(&self) -> u8 {
+        let Point::Call(point) = &self.point else {
+            return 6;
+        };
+        match self.kind {
+            FaultKind::Refused | FaultKind::LostAnswer if is_write(&point.name()) => 0,
+            FaultKind::Refused if point.nth == 1 => 1,
+            FaultKind::Refused => 2,
+            FaultKind::KilledBefore | FaultKind::KilledAfter => 3,
+            FaultKind::LostAnswer => 4,
+            FaultKind::BrokenConnection => 5,
+            FaultKind::LeaderKilledBefore | FaultKind::LeaderKilledAfter => 7,
+            FaultKind::PowerOff => 8,
+            FaultKind::Outage => 9,
+        }
+    }
+}
+
+impl fmt::Display for Disturbance {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}, {}", self.point, self.kind.label())
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) struct Trial {
+    /// The name of its subject.
+    pub(super) subject: String,
+    pub(super) fault: Disturbance,
+    /// A fault without which kubeadm does not get to the point of the other.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) earlier_fault: Option<Disturbance>,
+}
+
+impl Trial {
+    /// As items of a task's `faults`.
+    pub(super) fn to_faults(&self) -> Vec<Value> {
+        let earlier = self
+            .earlier_fault
+            .iter()
+            .map(|fault| fault.to_fault("earlier"));
+        earlier
+            .chain([self.fault.to_fault(self.fault.kind.label())])
+            .collect()
+    }
+
+    /// Whether a workflow can name its calls. `watch`, for example, cannot be disturbed.
+    pub(super) fn can_be_written(&self) -> bool {
+        let Point::Call(point) = &self.fault.point else {
+            return true;
+        };
+        let mut calls = std::iter::once(&point.call).chain(&point.since);
+        calls.all(|call| call.parse::<CallSelector>().is_ok())
+    }
+
+    /// The trials of a call that kubeadm has only made because of this trial's fault.
+    pub(super) fn follow_ups(&self, call: &CallPoint) -> [Self; 2] {
+        [FaultKind::Refused, FaultKind::LostAnswer].map(|kind| Self {
+            subject: self.subject.clone(),
+            fault: Disturbance {
+                point: Point::Call(call.clone()),
+                kind,
+            },
+            earlier_fault: Some(self.fault.clone()),
+        })
+    }
+
+    /// Its point, and how kubeadm is made to get there.
+    pub(super) fn describe_point(&self) -> String {
+        match &self.earlier_fault {
+            Some(earlier) => format!("{} (following {earlier})", self.fault.point),
+            None => self.fault.point.to_string(),
+        }
+    }
+}
+
+impl fmt::Display for Trial {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}, {}", self.describe_point(), self.fault.kind.label())
+    }
+}
+
+/// All trials with one fault, the most promising first.
+pub(super) fn single_fault_trials(
+    subject: &Subject,
+    baseline: &Baseline,
+    is_deep: bool,
+) -> Vec<Trial> {
+    let mut disturbances = Vec::new();
+    let mut connections = BTreeSet::new();
+    for point in &baseline.points {
+        let mut kinds = kinds_for(point);
+        // kubeadm connects to a server again for each part of its work, so after each write.
+        if let Point::Call(call) = point
+            && connections.insert((&call.node, call.name().server(), &call.since))
+        {
+            kinds.push(FaultKind::BrokenConnection);
+        }
+
+        kinds.retain(|kind| is_deep || !kind.needs_deep_search());
+        kinds.retain(|kind| subject.can_be_repeated() || !kind.ends_kubeadm());
+        disturbances.extend(kinds.into_iter().map(|kind| Disturbance {
+            point: point.clone(),
+            kind,
+        }));
+    }
+
+    disturbances.sort_by_key(Disturbance::rank);
+    let to_trial = |fault| Trial {
+        subject: subject.name.clone(),
+        fault,
+        earlier_fault: None,
+    };
+    disturbances.into_iter().map(to_trial).collect()
+}
+
+fn kinds_for(point: &Point) -> Vec<FaultKind> {
+    let Point::Call(call) = point else {
+        return vec![FaultKind::KilledBefore];
+    };
+
+    let mut kinds = vec![FaultKind::LostAnswer, FaultKind::Refused, FaultKind::Outage];
+    if is_write(&call.name()) {
+        kinds.extend([
+            FaultKind::KilledBefore,
+            FaultKind::KilledAfter,
+            FaultKind::LeaderKilledBefore,
+            FaultKind::LeaderKilledAfter,
+            FaultKind::PowerOff,
+        ]);
+    }
+    kinds
+}

@@ -1,0 +1,151 @@
+//! Writes a workflow as people do: its keys in the usual order, and short values on one line. A YAML library would sort them by the alphabet.
+
+use std::fmt::Write as _;
+
+use serde_json::{Map, Value};
+
+/// These keys come first, in this order.
+const FIRST_KEYS: [&str; 9] = [
+    "version",
+    "summary",
+    "cluster",
+    "name",
+    "description",
+    "timeout",
+    "id",
+    "on",
+    "call",
+];
+const LAST_KEYS: [&str; 4] = ["watchCalls", "faults", "expect", "tasks"];
+const MAX_LINE_LENGTH: usize = 140;
+/// Without quotes, YAML would not read these as text.
+const RESERVED_WORDS: [&str; 3] = ["true", "false", "null"];
+
+pub(super) fn to_yaml(workflow: &Value) -> String {
+    let mut text = String::new();
+    if let Value::Object(keys) = workflow {
+        write_map(&mut text, keys, "", "");
+    }
+    text
+}
+
+/// `first_prefix` begins the first line, and `indent` all others.
+fn write_map(text: &mut String, map: &Map<String, Value>, first_prefix: &str, indent: &str) {
+    for (position, (key, value)) in in_usual_order(map).into_iter().enumerate() {
+        let prefix = if position == 0 { first_prefix } else { indent };
+        let start = format!("{prefix}{}:", quote(key));
+        let in_one_line = format!("{start} {}", flow_style(value));
+        let fits =
+            in_one_line.len() <= MAX_LINE_LENGTH && !matches!(key.as_str(), "tasks" | "faults");
+
+        match value {
+            Value::Object(inner) if !fits && !inner.is_empty() => {
+                let _ = writeln!(text, "{start}");
+                let deeper = format!("{indent}  ");
+                write_map(text, inner, &deeper, &deeper);
+            }
+            Value::Array(items) if !fits && !items.is_empty() => {
+                let _ = writeln!(text, "{start}");
+                write_list(text, items, indent);
+            }
+            _ => {
+                let _ = writeln!(text, "{in_one_line}");
+            }
+        }
+    }
+}
+
+fn write_list(text: &mut String, items: &[Value], indent: &str) {
+    for item in items {
+        match item {
+            Value::Object(map) if !map.is_empty() => {
+                write_map(text, map, &format!("{indent}- "), &format!("{indent}  "));
+            }
+            _ => {
+                let _ = writeln!(text, "{indent}- {}", flow_style(item));
+            }
+        }
+    }
+}
+
+fn flow_style(value: &Value) -> String {
+    match value {
+        // The workflow's templates were evaluated long ago, so what still looks like one is text.
+        Value::String(text) => quote(&text.replace("{{", r#"{{ "{{" }}"#)),
+        Value::Array(items) => {
+            let items: Vec<String> = items.iter().map(flow_style).collect();
+            format!("[{}]", items.join(", "))
+        }
+        Value::Object(map) => {
+            let entries: Vec<String> = in_usual_order(map)
+                .into_iter()
+                .map(|(key, value)| format!("{}: {}", quote(key), flow_style(value)))
+                .collect();
+            format!("{{{}}}", entries.join(", "))
+        }
+        other => other.to_string(),
+    }
+}
+
+fn in_usual_order(map: &Map<String, Value>) -> Vec<(&String, &Value)> {
+    let mut entries: Vec<_> = map.iter().collect();
+    entries.sort_by_key(|(key, _)| {
+        let among_first = FIRST_KEYS.iter().position(|first| first == key);
+        let among_last = LAST_KEYS.iter().position(|last| last == key);
+        (among_last, among_first.unwrap_or(FIRST_KEYS.len()))
+    });
+    entries
+}
+
+/// A string of JSON is also one of YAML.
+fn quote(text: &str) -> String {
+    let is_plain = text.starts_with(|c: char| c.is_ascii_alphabetic())
+        && !text.ends_with(' ')
+        && text
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || " -_./".contains(c))
+        && !RESERVED_WORDS.contains(&text.to_ascii_lowercase().as_str());
+    if is_plain {
+        text.to_owned()
+    } else {
+        Value::from(text).to_string()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use serde_json::json;
+
+    use super::*;
+    use crate::plan::{PlanOptions, plan_text};
+    use crate::workflow::list_examples;
+
+    fn plan_first_case(text: &str) -> Option<Value> {
+        let file = plan_text(Path::new("a.yaml"), text, &PlanOptions::default(), None).ok()?;
+        Some(file.plans[0].workflow.clone())
+    }
+
+    #[test]
+    fn each_example_is_read_as_it_was_written() {
+        let workflows: Vec<Value> = list_examples()
+            .iter()
+            .filter_map(|example| plan_first_case(&example.text))
+            .collect();
+        assert!(workflows.len() > 100);
+
+        for workflow in workflows {
+            let text = to_yaml(&workflow);
+            assert_eq!(plan_first_case(&text), Some(workflow), "{text}");
+        }
+    }
+
+    #[test]
+    fn text_that_looks_like_a_template_or_a_number_stays_text() {
+        let exec = json!({"nodes": "cp1", "command": ["echo", "{{ .a }}", "1e3", "True", "a: b #c", "ä\n"]});
+        let workflow = json!({"version": 2, "tasks": [{"name": "a", "init": {}}, {"name": "b", "exec": exec}]});
+
+        assert_eq!(plan_first_case(&to_yaml(&workflow)), Some(workflow));
+    }
+}

@@ -1,0 +1,279 @@
+//! A search over the fake engine, whose kubeadm can be given bugs that the search knows nothing of.
+
+use std::cell::{Cell, RefCell};
+use std::fs;
+use std::path::Path;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use joinder::explore::{
+    CaseRunner, ExploreError, OnEvent, OtherVersion, Search, SearchFolder, SearchOptions,
+    SearchResult, Subject,
+};
+use joinder::plan::Plan;
+use joinder::sys::stop::Stop;
+
+use crate::assertions::assert_contains;
+use crate::support::{Behavior, Rig, plan};
+
+const JOINING_NODE: &str = "one-control-plane-2";
+const WORKFLOW: &str = "
+version: 2
+cluster: {name: one, controlPlanes: 2, workers: 1}
+load: {off: true}
+tasks:
+- {name: init, init: {}}
+- {name: unrelated, exec: {nodes: first, command: [date]}}
+- {name: join, join: {nodes: cp2}}
+";
+
+/// Runs each workflow on a new fake engine.
+#[derive(Default)]
+struct FakeRunner {
+    behavior: Option<Behavior>,
+    /// The behavior only shows in fast clusters, as an effect of the short timeouts would.
+    is_only_in_batches: bool,
+    /// Requests the stop during the run with this number.
+    stops_in_run: Option<usize>,
+    stop: Stop,
+    run_count: Cell<usize>,
+}
+
+impl FakeRunner {
+    fn with(behavior: Behavior) -> Self {
+        Self {
+            behavior: Some(behavior),
+            ..Self::default()
+        }
+    }
+
+    fn rig_for(&self, plan: &Plan) -> Rig {
+        let rig = Rig::new();
+        rig.nodes.report_calls();
+        if let Some(behavior) = &self.behavior
+            && (plan.cluster.fast || !self.is_only_in_batches)
+        {
+            rig.nodes.set_behavior(JOINING_NODE, behavior.clone());
+        }
+        rig
+    }
+}
+
+#[async_trait(?Send)]
+impl CaseRunner for FakeRunner {
+    async fn run(&self, plan: Plan, _: &Path, on_event: OnEvent<'_>) -> Result<(), ExploreError> {
+        self.run_count.set(self.run_count.get() + 1);
+        if self.stops_in_run == Some(self.run_count.get()) {
+            self.stop.soft.cancel();
+        }
+
+        let run = self.rig_for(&plan).run_with_stop(&plan, &self.stop).await;
+        run.assert_nothing_left();
+        for record in &run.records {
+            let _ = on_event(record);
+        }
+        Ok(())
+    }
+
+    fn command_for(&self, file: &Path) -> String {
+        format!("joinder run {}", file.display())
+    }
+}
+
+async fn search(
+    folder: &Path,
+    runner: &FakeRunner,
+    against: Option<&FakeRunner>,
+) -> Result<SearchResult, ExploreError> {
+    let subjects = [Subject::new(&plan(WORKFLOW), "join")?];
+    let output = RefCell::new(Vec::new());
+    let options = SearchOptions {
+        subjects: &subjects,
+        is_deep: false,
+        is_own_build: false,
+        budget: Duration::from_hours(1000),
+        runner,
+        other_version: against.map(|runner| OtherVersion {
+            version: "v1.35.0".to_owned(),
+            subjects: &subjects,
+            runner,
+        }),
+        stop: &runner.stop,
+        show: &|line| output.borrow_mut().push(line.to_owned()),
+    };
+    Search::new(&options, SearchFolder::open(folder, "a")?)
+        .run()
+        .await
+}
+
+async fn search_once(runner: &FakeRunner) -> SearchResult {
+    let folder = tempfile::tempdir().expect("a folder");
+    search(folder.path(), runner, None).await.expect("a result")
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_kubeadm_without_bugs_passes_all_trials_in_one_cluster() {
+    let runner = FakeRunner::default();
+
+    let result = search_once(&runner).await;
+
+    assert_eq!(
+        (result.new_findings, result.open),
+        (0, 0),
+        "{}",
+        result.summary
+    );
+    assert!(result.passed >= 8, "{}", result.summary);
+    assert_eq!(runner.run_count.get(), 2, "the good runs, and one batch");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_that_is_not_repeated_becomes_a_small_workflow_that_fails_until_it_is_fixed() {
+    let folder = tempfile::tempdir().unwrap();
+    let runner = FakeRunner::with(Behavior::PromotesOnce { exit_code: 1 });
+
+    let result = search(folder.path(), &runner, None).await.unwrap();
+
+    assert_eq!(
+        (result.new_findings, result.open),
+        (1, 0),
+        "{}",
+        result.summary
+    );
+    assert_contains(
+        &result.summary,
+        "failure with remains: cp2: MemberPromote after MemberAdd",
+    );
+    assert_contains(
+        &result.summary,
+        "the same with cp2: MemberPromote after MemberAdd",
+    );
+
+    let text = fs::read_to_string(&result.workflows[0]).unwrap();
+    assert!(
+        !text.contains("unrelated") && text.contains("workers: 0"),
+        "{text}"
+    );
+    let finding = plan(&text);
+    runner
+        .rig_for(&finding)
+        .run(&finding)
+        .await
+        .assert_first_failure("join");
+    FakeRunner::default()
+        .rig_for(&finding)
+        .run(&finding)
+        .await
+        .assert_no_failure();
+
+    let page = fs::read_to_string(folder.path().join("explore.html")).unwrap();
+    assert_contains(&page, "finding 1");
+    assert!(result.workflows[0].with_extension("md").exists());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_success_without_the_work_is_a_finding() {
+    let result = search_once(&FakeRunner::with(Behavior::PromotesOnce { exit_code: 0 })).await;
+
+    assert_eq!(result.new_findings, 1, "{}", result.summary);
+    assert_contains(
+        &result.summary,
+        "false success: cp2: MemberPromote after MemberAdd",
+    );
+    assert_contains(&result.summary, "missing on api: \"cp2 has a Node\"");
+}
+
+#[tokio::test(start_paused = true)]
+async fn what_only_fails_in_a_batch_is_no_finding() {
+    let runner = FakeRunner {
+        is_only_in_batches: true,
+        ..FakeRunner::with(Behavior::PromotesOnce { exit_code: 1 })
+    };
+
+    let result = search_once(&runner).await;
+
+    assert_eq!(
+        (result.new_findings, result.open),
+        (0, 0),
+        "{}",
+        result.summary
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_bug_that_the_other_version_has_too_is_not_new() {
+    let buggy = || FakeRunner::with(Behavior::PromotesOnce { exit_code: 1 });
+
+    for (other, new_findings) in [(buggy(), 0), (FakeRunner::default(), 1)] {
+        let folder = tempfile::tempdir().unwrap();
+        let result = search(folder.path(), &buggy(), Some(&other)).await.unwrap();
+
+        assert_eq!(result.new_findings, new_findings, "{}", result.summary);
+        assert_eq!(
+            result.summary.contains("also in v1.35.0"),
+            new_findings == 0
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_search_that_is_stopped_in_any_run_continues_to_the_same_result() {
+    let buggy = || FakeRunner::with(Behavior::PromotesOnce { exit_code: 1 });
+    let uninterrupted = buggy();
+    let expected = search_once(&uninterrupted).await;
+
+    for number in 1..=uninterrupted.run_count.get() {
+        let folder = tempfile::tempdir().unwrap();
+        let stopped = FakeRunner {
+            stops_in_run: Some(number),
+            ..buggy()
+        };
+        search(folder.path(), &stopped, None).await.unwrap();
+        let journal = folder.path().join("search.jsonl");
+        let cut_off = fs::read_to_string(&journal).unwrap() + r#"{"type":"tri"#;
+        fs::write(&journal, cut_off).unwrap();
+
+        let result = search(folder.path(), &buggy(), None).await.unwrap();
+        assert_eq!(
+            (result.passed, result.open, result.new_findings),
+            (expected.passed, 0, 1),
+            "{number}"
+        );
+
+        let finished = buggy();
+        search(folder.path(), &finished, None).await.unwrap();
+        assert_eq!(finished.run_count.get(), 0);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_task_that_fails_without_a_fault_is_not_explored() {
+    let folder = tempfile::tempdir().unwrap();
+    let runner = FakeRunner::with(Behavior::Fails("error execution phase etcd: broken"));
+
+    let error = search(folder.path(), &runner, None).await.unwrap_err();
+
+    assert!(
+        matches!(error, ExploreError::FailsWithoutFault { .. }),
+        "{error}"
+    );
+    assert_contains(&error.to_string(), "broken");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_folder_belongs_to_one_search_and_one_process() {
+    let folder = tempfile::tempdir().unwrap();
+    search(folder.path(), &FakeRunner::default(), None)
+        .await
+        .unwrap();
+
+    assert!(matches!(
+        SearchFolder::open(folder.path(), "b"),
+        Err(ExploreError::OtherSearch(_))
+    ));
+    let _open = SearchFolder::open(folder.path(), "a").unwrap();
+    assert!(matches!(
+        SearchFolder::open(folder.path(), "a"),
+        Err(ExploreError::FolderInUse(_))
+    ));
+}
