@@ -190,13 +190,13 @@ impl Expectation for ExpectedState {
         let mut known: Vec<String> = nodes.map(|node| node.numbered().to_string()).collect();
         known.extend([ETCD.to_owned(), API_SERVER.to_owned()]);
         for source in self.sources() {
-            if !known.iter().any(|name| name == source) {
+            if known.iter().any(|name| name == source) {
+                self.check_facts(source, context);
+            } else {
                 context.report_with_help(
                     format!("{source:?} is not a source of facts"),
                     format!("use {}", known.join(", ")),
                 );
-            } else {
-                self.check_facts(source, context);
             }
         }
     }

@@ -181,7 +181,7 @@ impl<'a> RunLog<'a> {
         match &entry.event {
             Event::CaseStarted { kubernetes, .. } => self.kubernetes.clone_from(kubernetes),
             Event::Warning { text } if self.warnings.len() < MAX_WARNINGS => {
-                self.warnings.push(text.clone())
+                self.warnings.push(text.clone());
             }
             Event::TaskStarted { index, name } if self.names.contains_key(index) => {
                 self.current.clone_from(name);
