@@ -47,6 +47,8 @@ impl Subject {
                 setup = tasks;
             }
         }
+        // `--name` is not part of a plan's workflow.
+        settings["cluster"]["name"] = json!(plan.topology.name);
         if !plan.env.is_empty() {
             let variables = plan
                 .env
