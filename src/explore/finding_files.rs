@@ -115,7 +115,7 @@ impl Progress<'_> {
         header + "\n"
     }
 
-    /// `52 of 66 trials passed, 9 belong to 4 findings, 5 not tried`.
+    /// `66 trials: 52 passed, 9 with 4 findings, 5 not tried`.
     pub(super) fn describe_counts(&self) -> String {
         let findings = match self.findings.len() {
             1 => "with 1 finding".to_owned(),

@@ -65,7 +65,7 @@ struct BatchFollower<'a, 's> {
     run: &'a str,
     log: RunLog<'a>,
     judged_count: usize,
-    /// Whether the run was told to end.
+    /// Whether the remaining trials are given up.
     is_over: bool,
     error: Option<ExploreError>,
 }

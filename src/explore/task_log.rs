@@ -132,7 +132,7 @@ impl TaskLog {
                 _ => {}
             },
             Event::Judged { judgement, .. } => {
-                // That an invariant holds, or lacks evidence, is said of the whole case.
+                // Only a violation belongs to a task. An invariant's other verdicts are about the whole case.
                 let is_invariant = matches!(judgement.name, CheckId::Invariant { .. });
                 if !is_invariant || judgement.verdict == Verdict::Fail {
                     self.verdicts.push(judgement.clone());
