@@ -25,6 +25,11 @@ pub(crate) trait FaultAction: Send + Sync {
         true
     }
 
+    /// Are its targets off until it is healed?
+    fn turns_nodes_off(&self) -> bool {
+        false
+    }
+
     /// Must control planes have disks of their own?
     fn needs_disks(&self) -> bool {
         false

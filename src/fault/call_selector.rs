@@ -111,6 +111,11 @@ pub enum ParseCallError {
          or `VERB RESOURCE/NAME` for the API server, as in `get configmaps/kubeadm-config`"
     )]
     UnknownCall(String),
+    #[error("{written:?} is not a method of etcd; did you mean `{similar}`?")]
+    MisspelledMethod {
+        written: String,
+        similar: &'static str,
+    },
     #[error("{0:?} is not a verb that can be selected; use {verbs}", verbs = VERBS.join(", "))]
     UnknownVerb(String),
     #[error("{written:?} is not a resource; did you mean `{similar}`?")]
@@ -147,11 +152,13 @@ impl FromStr for CallSelector {
             return Ok(Self::Api(request));
         }
 
-        let method = EtcdMethod::ALL
-            .iter()
-            .find(|method| method.as_str() == text);
-        match method {
-            Some(method) => Ok(Self::Etcd(*method)),
+        let mut methods = EtcdMethod::ALL.iter();
+        match methods.find(|method| method.as_str().eq_ignore_ascii_case(text)) {
+            Some(method) if method.as_str() == text => Ok(Self::Etcd(*method)),
+            Some(method) => Err(ParseCallError::MisspelledMethod {
+                written: text.to_owned(),
+                similar: method.as_str(),
+            }),
             None => Err(ParseCallError::UnknownCall(text.to_owned())),
         }
     }
@@ -271,7 +278,7 @@ mod tests {
     #[test]
     fn a_selector_that_can_match_nothing_is_refused() {
         for (text, expected) in [
-            ("memberAdd", "is not a call"),
+            ("memberAdd", "did you mean `MemberAdd`?"),
             ("nodes", "is not a call"),
             ("GET nodes", "is not a verb"),
             ("watch pods", "is not a verb"),

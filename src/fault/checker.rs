@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 
+use super::phase_name::intended_phase;
 use super::workflow_keys::Trigger;
 use super::{CallSelector, EtcdMethod, Fault, Target, TriggerCause, Until};
 use crate::cluster::node::Role;
@@ -170,7 +171,44 @@ impl FaultChecker<'_> {
             );
         }
 
+        self.check_nodes_are_on(fault, &path.key("do"), findings);
         self.check_action(fault, activity, &path.key("do"), findings);
+    }
+
+    /// Reports a fault on a process or a disk of a node that an earlier task has turned off.
+    fn check_nodes_are_on(&self, fault: &Fault, path: &KeyPath, findings: &mut Findings<'_>) {
+        let targets = fault.action.implementation().targets();
+        let mut needed = targets.iter().filter(|target| target.is_inside_node());
+        let cause = needed.find_map(|target| {
+            let mut others = self
+                .active_faults
+                .iter()
+                .filter(|other| other.id != fault.id);
+            others.find(|other| self.keeps_off(other, &target.nodes))
+        });
+
+        if let Some(other) = cause {
+            findings.report_with_help(
+                path,
+                format!("the fault {:?} has turned this node off", other.id),
+                format!("add a task with `heal: {}` before this one", other.id),
+            );
+        }
+    }
+
+    /// Whether the fault of a task `fault` certainly has one of these nodes off until it is healed.
+    fn keeps_off(&self, fault: &Fault, nodes: &Selector) -> bool {
+        let action = fault.action.implementation();
+        let is_in_effect = fault.on.cause.is_none() && fault.until == Until::StepEnd;
+        let is_selected = |target: &Target| {
+            !self
+                .topology
+                .select(&target.nodes)
+                .nodes
+                .is_disjoint(&self.topology.select(nodes).nodes)
+        };
+
+        action.turns_nodes_off() && is_in_effect && action.targets().iter().any(is_selected)
     }
 
     /// Checks a fault's `on`: its selectors must select nodes, and its keys must fit each other and the fault's action.
@@ -208,6 +246,16 @@ impl FaultChecker<'_> {
             findings.report(
                 &path.key("line"),
                 "`line` takes a part of one line: not empty, and without a line break",
+            );
+        }
+
+        if let Some(TriggerCause::Phase(phase)) = &trigger.cause
+            && let Some(intended) = intended_phase(phase)
+        {
+            findings.report_with_help(
+                &path.key("phase"),
+                format!("kubeadm has no phase {phase:?}"),
+                format!("did you mean {intended:?}?"),
             );
         }
 

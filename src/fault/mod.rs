@@ -18,6 +18,7 @@ mod fault_errors;
 mod guard;
 mod kind;
 mod lifecycle;
+mod phase_name;
 mod processes;
 mod proxies;
 mod scripts;

@@ -62,6 +62,11 @@ impl Target {
         }
     }
 
+    /// Whether it only exists while its node runs.
+    pub(super) fn is_inside_node(&self) -> bool {
+        matches!(self.resource, Resource::Component(_) | Resource::File(_))
+    }
+
     pub(super) fn is_process_or_network(&self) -> bool {
         !matches!(self.resource, Resource::File(_))
     }

@@ -84,7 +84,7 @@ pub enum TriggerCause {
     /// kubeadm enters this phase, as its output names it in brackets: `preflight`, `certs`, `kubelet-start`. `etcd` comes after
     /// `MemberAdd`.
     Phase(String),
-    /// kubeadm prints a line that contains this text. It does not wait for the fault.
+    /// kubeadm prints a line that contains this text. kubeadm goes on while the fault is injected.
     Line(String),
     /// This long after the start of the step.
     After(DurationSpec),

@@ -34,6 +34,10 @@ impl FaultAction for CrashAll {
         vec![Target::component(Component::Node, &Selector::all())]
     }
 
+    fn turns_nodes_off(&self) -> bool {
+        true
+    }
+
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
         kill_nodes(context.shared.cluster.nodes.clone(), context).await
     }

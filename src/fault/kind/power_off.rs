@@ -59,6 +59,10 @@ impl FaultAction for PowerOff {
         true
     }
 
+    fn turns_nodes_off(&self) -> bool {
+        true
+    }
+
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
         let nodes = context.select_nodes(&self.selector()).await?;
         let mut control_planes = nodes.clone();

@@ -31,7 +31,7 @@ const HTTP_ERRORS: RangeInclusive<u16> = 400..=599;
 pub struct Refuse {
     /// How many calls, including the one that triggers the fault. Default: 1.
     pub times: Option<NonZeroU32>,
-    /// The error, as a code of gRPC for etcd, or of HTTP for the API server. Default: 14 (`Unavailable`), or 500.
+    /// The error, as a code of gRPC for etcd, by default 14 (`Unavailable`); or of HTTP for the API server, by default 500.
     pub status: Option<u16>,
     /// Instead of an answer, the call's connection breaks. Until the fault ends, each connection of this kubeadm to etcd, or to the API
     /// server, gets "connection refused".
