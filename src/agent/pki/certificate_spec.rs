@@ -20,7 +20,7 @@ pub(crate) enum KeyUsage {
 }
 
 /// A certificate to be signed.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct CertificateSpec {
     pub common_name: String,
     pub organization: Option<String>,

@@ -16,7 +16,7 @@ use tokio_rustls::client::TlsStream;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use super::body::{read_body, send_last_chunk};
-use super::certificates::{ApiTls, HTTP2_PROTOCOL};
+use super::certificates::{ApiTls, HTTP2_PROTOCOL, IssuedCertificates};
 use super::connection_error::ConnectionError;
 use super::fault_rules::{CallAction, CallFault, FaultRules};
 use super::listener::Proxy;
@@ -58,7 +58,12 @@ impl Fixture {
     }
 
     fn server_config(&self) -> ServerConfig {
-        let tls = ApiTls::load(Some(&self.authority_files()), &PathBuf::new()).expect("a CA");
+        let tls = ApiTls::load(
+            Some(&self.authority_files()),
+            &PathBuf::new(),
+            IssuedCertificates::default(),
+        )
+        .expect("a CA");
         tls.as_api_server(&server_name()).expect("a certificate")
     }
 
@@ -94,6 +99,7 @@ impl Fixture {
         };
         let calls = self.calls.clone();
         let proxy = Proxy {
+            certificates: IssuedCertificates::default(),
             ca_dir: PathBuf::new(),
             state: ProxyState {
                 traffic: Arc::new(Traffic {

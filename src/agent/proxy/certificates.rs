@@ -2,7 +2,8 @@
 
 use std::net::IpAddr;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::server::{VerifierBuilderError, WebPkiClientVerifier};
@@ -13,8 +14,11 @@ use super::traffic::AuthorityFiles;
 use crate::agent::file_error::{FileError, read_file};
 use crate::agent::pki::{Authority, CertificateSpec, IssuedCertificate, KeyUsage, PkiError};
 use crate::agent::tls::{self, Identity, TlsError};
+use crate::sys::lock;
 
 const COMMON_NAME: &str = "joinder-proxy";
+/// Far below the lifetime of a certificate.
+const MAX_AGE_FOR_REUSE: Duration = Duration::from_hours(1);
 /// gRPC clients require it.
 pub(super) const HTTP2_PROTOCOL: &[u8] = b"h2";
 
@@ -65,31 +69,90 @@ impl ProxyTls {
 /// Makes the TLS settings for connections to the API server.
 pub(super) struct ApiTls {
     authority: Authority,
+    issued: IssuedCertificates,
+}
+
+/// Signing with an RSA key takes milliseconds, which would delay the first call of each connection. Clones share the list.
+#[derive(Clone, Default)]
+pub(super) struct IssuedCertificates(Arc<Mutex<Vec<SignedSpec>>>);
+
+struct SignedSpec {
+    ca_cert: String,
+    spec: CertificateSpec,
+    issued: IssuedCertificate,
+}
+
+impl SignedSpec {
+    /// Returns whether this cached certificate can be used instead of signing `spec` with `authority`. That is the case
+    /// if it is recent, comes from the same CA, and differs from `spec` only in its period of validity.
+    fn can_be_reused_for(&self, spec: &CertificateSpec, authority: &Authority) -> bool {
+        let with_same_times = CertificateSpec {
+            not_before: self.spec.not_before,
+            not_after: self.spec.not_after,
+            ..spec.clone()
+        };
+        let is_recent = spec.not_after < self.spec.not_after + MAX_AGE_FOR_REUSE;
+        is_recent && with_same_times == self.spec && self.ca_cert == authority.cert()
+    }
+}
+
+impl IssuedCertificates {
+    /// Returns a cached certificate that matches `spec`, or else signs a new one with `authority` and caches it.
+    fn find_or_issue(
+        &self,
+        authority: &Authority,
+        spec: CertificateSpec,
+    ) -> Result<IssuedCertificate, PkiError> {
+        let mut cache = lock(&self.0);
+        if let Some(signed) = cache
+            .iter()
+            .find(|signed| signed.can_be_reused_for(&spec, authority))
+        {
+            return Ok(signed.issued.clone());
+        }
+
+        let issued = authority.issue(&spec)?;
+        cache.push(SignedSpec {
+            ca_cert: authority.cert().to_owned(),
+            spec,
+            issued: issued.clone(),
+        });
+        Ok(issued)
+    }
 }
 
 impl ApiTls {
-    /// Uses the CA in `ca_dir`, which may be newer than the proxy. Until the node has one, it uses the one that the host has sent.
+    /// Loads the cluster's CA from `ca_dir`. A joining node does not have those files at first, and then the CA that
+    /// the host has sent is used. The node's own files are preferred, because they may be newer than the proxy.
     pub(super) fn load(
         from_host: Option<&AuthorityFiles>,
         ca_dir: &Path,
+        issued: IssuedCertificates,
     ) -> Result<Self, CertificateError> {
-        let authority = match (read_authority(ca_dir), from_host) {
-            (Err(_), Some(files)) => Authority::from_pem(&files.cert, files.key.as_bytes())?,
-            (own, _) => own?,
+        let authority = match read_authority(ca_dir) {
+            Ok(authority) => authority,
+            Err(read_error) => {
+                let files = from_host.ok_or(read_error)?;
+                Authority::from_pem(&files.cert, files.key.as_bytes())?
+            }
         };
-        Ok(Self { authority })
+        Ok(Self { authority, issued })
     }
 
-    /// Like the API server, it asks for a client certificate and does not require one.
+    /// Returns the TLS settings with which the proxy appears to kubeadm as the API server `name`. Like the real API
+    /// server, it asks for a client certificate but does not require one.
     pub(super) fn as_api_server(
         &self,
         name: &ServerName<'_>,
     ) -> Result<ServerConfig, CertificateError> {
-        let issued = self.authority.issue(&CertificateSpec {
-            // the library recognizes an address among the names
-            dns_names: vec![name.to_str().into_owned()],
-            ..CertificateSpec::new(COMMON_NAME, KeyUsage::ServerAndClient)
-        })?;
+        let issued = self.issued.find_or_issue(
+            &self.authority,
+            CertificateSpec {
+                // the library recognizes an address among the names
+                dns_names: vec![name.to_str().into_owned()],
+                ..CertificateSpec::new(COMMON_NAME, KeyUsage::ServerAndClient)
+            },
+        )?;
         let identity = Identity::from_pem(issued.cert.as_bytes(), issued.key.as_bytes())?;
 
         let roots = tls::trusted_roots(self.authority.cert().as_bytes())?;
@@ -104,7 +167,8 @@ impl ApiTls {
         Ok(config)
     }
 
-    /// A client with the user and group of the verified certificate that kubeadm has presented, if any.
+    /// Returns the TLS settings with which the proxy appears to the API server as kubeadm. If kubeadm has `presented` a
+    /// certificate, the proxy uses one for the same user and group. Otherwise it sends no certificate either.
     pub(super) fn as_kubeadm(
         &self,
         presented: Option<&CertificateDer<'_>>,
@@ -112,7 +176,8 @@ impl ApiTls {
         let ca = self.authority.cert().as_bytes();
         if let Some(certificate) = presented {
             let spec = with_same_subject(certificate).ok_or(CertificateError::UnusualSubject)?;
-            return Ok(client_config(ca, &self.authority.issue(&spec)?)?);
+            let issued = self.issued.find_or_issue(&self.authority, spec)?;
+            return Ok(client_config(ca, &issued)?);
         }
 
         let mut config = ClientConfig::builder()
@@ -129,7 +194,10 @@ fn read_authority(ca_dir: &Path) -> Result<Authority, CertificateError> {
     Ok(Authority::from_pem(&String::from_utf8_lossy(&cert), &key)?)
 }
 
-/// The API server takes the common name as the user, and the organization as the group.
+/// Describes a new client certificate for the same user and group as `certificate`. The API server takes the common
+/// name as the user, and the organization as the group.
+///
+/// Returns `None` if the certificate cannot be parsed, has no common name, or has more than one organization.
 fn with_same_subject(certificate: &CertificateDer<'_>) -> Option<CertificateSpec> {
     let (_, parsed) = x509_parser::parse_x509_certificate(certificate).ok()?;
     let subject = parsed.subject();
@@ -161,4 +229,28 @@ fn client_config(ca: &[u8], issued: &IssuedCertificate) -> Result<ClientConfig, 
     let mut config = tls::authenticated_client(ca, issued.cert.as_bytes(), issued.key.as_bytes())?;
     config.alpn_protocols = vec![HTTP2_PROTOCOL.to_vec()];
     Ok(config)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_certificate_is_only_used_again_for_the_same_user_and_the_same_ca() {
+        let [first_ca, second_ca] =
+            ["first", "second"].map(|name| Authority::generate(name).unwrap());
+        let certificates = IssuedCertificates::default();
+        let cert_of = |ca, user| {
+            certificates
+                .find_or_issue(ca, CertificateSpec::new(user, KeyUsage::Client))
+                .unwrap()
+                .cert
+        };
+
+        let admin = cert_of(&first_ca, "admin");
+
+        assert_eq!(cert_of(&first_ca, "admin"), admin);
+        assert_ne!(cert_of(&first_ca, "node"), admin);
+        assert_ne!(cert_of(&second_ca, "admin"), admin);
+    }
 }

@@ -16,7 +16,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector, client, server};
 use tokio_util::sync::CancellationToken;
 
 use super::api_connection::{self, ClientHello, fail_handshake};
-use super::certificates::{ApiTls, ProxyTls};
+use super::certificates::{ApiTls, IssuedCertificates, ProxyTls};
 use super::connection::forward_calls;
 use super::connection_error::ConnectionError;
 use super::fault_rules::{CallAction, FaultRules};
@@ -57,6 +57,7 @@ pub(in crate::agent) async fn serve(
     stop: &CancellationToken,
 ) -> Result<(), ProxyError> {
     let server = traffic.server();
+    // kubeadm's connections to an API server are recognised by its cgroup, which exists until this function returns.
     let (ca_dir, _kubeadm_cgroup) = match server {
         Server::Etcd => (ETCD_CA_DIR, None),
         Server::ApiServer => (CLUSTER_CA_DIR, Some(KubeadmCgroup::create()?)),
@@ -70,6 +71,7 @@ pub(in crate::agent) async fn serve(
     publish(CallResult::ProxyStarted { port });
 
     let proxy = Proxy {
+        certificates: IssuedCertificates::default(),
         ca_dir: ca_dir.into(),
         state: ProxyState {
             traffic: Arc::new(traffic),
@@ -105,6 +107,7 @@ pub(in crate::agent) async fn remove_fault(
 
 #[derive(Clone)]
 pub(super) struct Proxy {
+    pub(super) certificates: IssuedCertificates,
     /// Where the CA is in kubeadm's default configuration.
     pub(super) ca_dir: PathBuf,
     pub(super) state: ProxyState,
@@ -133,14 +136,15 @@ impl Proxy {
         };
         let _ = kubeadm.set_nodelay(true);
 
-        let connection = connect_without_redirect(address).await;
-        let result = match (&self.state.traffic.api_servers, connection) {
-            (Some(api_servers), connection) => {
-                self.forward_to_api_server(api_servers, kubeadm, connection, address)
-                    .await
+        let connect_result = connect_without_redirect(address).await;
+        let result = if let Some(api_servers) = &self.state.traffic.api_servers {
+            self.forward_to_api_server(api_servers, kubeadm, connect_result, address)
+                .await
+        } else {
+            match connect_result {
+                Ok(etcd) => self.forward_over_tls(kubeadm, etcd, address).await,
+                Err(error) => Err(error),
             }
-            (None, Ok(etcd)) => self.forward_over_tls(kubeadm, etcd, address).await,
-            (None, Err(error)) => Err(error),
         };
         if let Err(error) = result {
             (self.state.publish)(CallResult::ProxyConnectionFailed {
@@ -150,12 +154,16 @@ impl Proxy {
         }
     }
 
-    /// Forwards calls until a connection ends. A connection whose calls cannot be read is passed on as it is.
+    /// Forwards kubeadm's calls to the API server at `address`, until one of the two connections ends. `connect_result`
+    /// is the proxy's own connection to that server; if it has failed, kubeadm's handshake is made to fail too.
+    ///
+    /// The proxy can only read the calls if it has the cluster's CA and kubeadm speaks HTTP/2. Otherwise it copies the
+    /// encrypted bytes unchanged.
     pub(super) async fn forward_to_api_server<K, S>(
         &self,
         api_servers: &ApiServers,
         mut kubeadm: K,
-        connection: Result<S, ConnectionError>,
+        connect_result: Result<S, ConnectionError>,
         address: SocketAddr,
     ) -> Result<(), ConnectionError>
     where
@@ -165,7 +173,7 @@ impl Proxy {
         let hello = ClientHello::read(&mut kubeadm)
             .await
             .map_err(ConnectionError::KubeadmHandshake)?;
-        let mut api_server = match connection {
+        let mut api_server = match connect_result {
             Ok(api_server) => api_server,
             Err(error) => {
                 fail_handshake(&mut kubeadm).await;
@@ -174,15 +182,24 @@ impl Proxy {
         };
 
         let name = hello.expected_name(address);
-        let is_readable = hello.offers_http2;
+        let offers_http2 = hello.offers_http2;
         let mut kubeadm = hello.put_back(kubeadm);
-        let tls = match ApiTls::load(api_servers.authority.as_ref(), Path::new(&self.locate_ca())) {
-            Ok(tls) if is_readable => tls,
-            unusable => {
+        let load_result = ApiTls::load(
+            api_servers.authority.as_ref(),
+            Path::new(&self.locate_ca()),
+            self.certificates.clone(),
+        );
+        let tls = match load_result {
+            Ok(tls) => tls,
+            Err(error) => {
                 let _ = copy_bidirectional(&mut kubeadm, &mut api_server).await;
-                return unusable.map(drop).map_err(ConnectionError::NotRecorded);
+                return Err(ConnectionError::NotRecorded(error));
             }
         };
+        if !offers_http2 {
+            let _ = copy_bidirectional(&mut kubeadm, &mut api_server).await;
+            return Ok(());
+        }
 
         let handshakes = api_connection::make_handshakes(&tls, name, kubeadm, api_server);
         let (kubeadm_tls, api_server_tls) = timeout(CONNECT_TIMEOUT, handshakes)
@@ -198,6 +215,8 @@ impl Proxy {
         Ok(())
     }
 
+    /// Returns the folder that holds the CA on this node, which kubeadm's configuration may have moved from its
+    /// default.
     fn locate_ca(&self) -> String {
         NodeLayout::of_this_node().locate(&self.ca_dir.to_string_lossy())
     }
@@ -268,6 +287,8 @@ async fn connect_without_redirect(address: SocketAddr) -> Result<TcpStream, Conn
         .map_err(ConnectionError::Connect)
 }
 
+/// Connects to `address` with a socket that carries [`BYPASS_MARK`], so that the connection is not redirected back to
+/// the proxy.
 async fn connect_with_bypass_mark(address: SocketAddr) -> io::Result<TcpStream> {
     let socket = match address {
         SocketAddr::V4(_) => TcpSocket::new_v4()?,

@@ -22,6 +22,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 use tokio_util::sync::CancellationToken;
 
 use super::body::{read_body, send_chunk};
+use super::certificates::IssuedCertificates;
 use super::certificates::ProxyTls;
 use super::connection::forward_calls;
 use super::fault_rules::{CallAction, CallFault, CallStage, FaultRules};
@@ -560,6 +561,7 @@ async fn kubeadm_takes_the_proxy_for_etcd_and_etcd_takes_it_for_a_client() {
 
     let (publish, mut reports) = Reports::channel();
     let proxy = Proxy {
+        certificates: IssuedCertificates::default(),
         ca_dir: ca_dir.path().to_owned(),
         state: ProxyState {
             traffic: Arc::default(),
