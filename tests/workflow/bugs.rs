@@ -231,14 +231,18 @@ fn known_bad_covers_the_images_that_kind_has_published() {
     ];
 
     let examined_from_1_36 = [
+        "backup-is-torn",
+        "corefile-answer-lost",
         "foreign-pod-rolls-back",
         "join-read-refused",
+        "killed-between-renames",
         "member-leaves-during-join",
         "reset-founds-empty-cluster",
         "reset-read-refused",
         "reset-without-manifest",
         "token-ends-during-join",
         "upgrade-node-goes-back",
+        "upgrade-takes-quorum",
         "voter-without-taint",
     ];
 
