@@ -3,6 +3,7 @@
 //! - Since 1.34: `error: MESSAGE`, then a stack or a hint (`util/errors/errors.go`).
 //! - Before, with `--v=5`: the cause first, then each message that wraps it, each followed by a stack (`util/error.go`).
 //! - Before, with a lower level: `MESSAGE`, then a hint.
+//! - A crash: `panic: MESSAGE`, then the stack of the goroutine.
 
 use crate::sys::process::Pipe;
 
@@ -14,9 +15,18 @@ const ERROR_PREFIX: &str = "error: ";
 const HINTS: [&str; 2] = ["no stack trace", "To see the stack trace of this error"];
 /// Begins a failed preflight check. Since 1.34 these are printed before the error, and are not a part of it.
 const FAILED_CHECK: &str = "[ERROR ";
+const PANIC_PREFIX: &str = "panic: ";
+/// Begins the names of kubeadm's own functions in a stack.
+const OWN_PACKAGES: &str = "k8s.io/kubernetes/cmd/kubeadm/app/";
 
 /// Extracts kubeadm's whole error message from its output, with the preflight checks that failed. `None` if it printed no error.
 pub(crate) fn find_error(output: &[(Pipe, String)]) -> Option<String> {
+    // An error that quotes another program's crash begins before that.
+    if let Some(panic) = find_panic(output)
+        && !output.iter().any(|(_, line)| begins_error(line))
+    {
+        return Some(panic);
+    }
     let lines = lines_of_error_stream(output)?;
 
     let mut error = match start_of_single_message(&lines) {
@@ -27,6 +37,20 @@ pub(crate) fn find_error(output: &[(Pipe, String)]) -> Option<String> {
         append_failed_checks(&mut error, output);
     }
     Some(error)
+}
+
+/// The message of a crash, with the function of kubeadm in which it has happened.
+fn find_panic(output: &[(Pipe, String)]) -> Option<String> {
+    let lines = output.iter().map(|(_, line)| line.as_str());
+    let mut lines = lines.skip_while(|line| !line.starts_with(PANIC_PREFIX));
+    let message = lines.next()?;
+    lines.find(|line| line.starts_with("goroutine "))?;
+
+    let call = lines.find_map(|line| line.strip_prefix(OWN_PACKAGES));
+    Some(match call.and_then(|call| call.rsplit_once('(')) {
+        Some((function, _arguments)) => format!("{message}, in {function}"),
+        None => message.to_owned(),
+    })
 }
 
 /// All lines of the stream, stdout or stderr, that has the last trace of an error. `None` if neither has one.
@@ -342,12 +366,20 @@ mod tests {
     #[test]
     fn output_without_an_error_has_none() {
         assert_eq!(error_after_log("all well"), None);
-        assert_eq!(
-            error_after_log(&format!(
-                "panic: nil map\n\ngoroutine 1 [running]:\n{STACK}"
-            )),
-            None
-        );
         assert_eq!(failed_phase("it was killed"), None);
+    }
+
+    #[test]
+    fn a_crash_is_named_with_the_first_function_of_kubeadm() {
+        let crash = "panic: nil map\n\ngoroutine 1 [running]:\n\
+                     panic({0x26c4820?, 0x4b34b00?})\n\truntime/panic.go:860 +0x13a\n\
+                     k8s.io/kubernetes/cmd/kubeadm/app/util/etcd.(*Client).Sync.func1({0xf6e0?})\n\tetcd.go:742 +0x361";
+
+        assert_eq!(
+            error_after_log(crash).as_deref(),
+            Some("panic: nil map, in util/etcd.(*Client).Sync.func1")
+        );
+        let quoted = error_after_log(&format!("error: the kubelet says:\n{crash}"));
+        assert!(quoted.is_some_and(|error| error.starts_with("the kubelet says")));
     }
 }
