@@ -12,7 +12,7 @@ use serde::Deserialize;
 
 use super::member::{ChangeRequest, first_answering_voter, voter_to_ask_about};
 use super::reset::{delete_node_object, remove_backend_and_reset};
-use super::residue::{find_member, residue_of};
+use super::residue::{find_join_residue, find_member, residue_of};
 use super::{
     CaseContext, Concurrency, PlannedCluster, Prerequisite, Result, RunStep, StepError,
     TaskContext, for_each_node, list_members, with_prefix,
@@ -27,7 +27,7 @@ use crate::event::upstream::etcd;
 use crate::event::{Member, MemberId};
 use crate::fault::StepActivity;
 use crate::sys::stop::Stop;
-use crate::workflow::{Findings, KeyPath, Selector};
+use crate::workflow::{Findings, KeyPath, Residue, Selector};
 
 /// How long to retry a removal that etcd refuses: it requires connections to be 5 s old.
 const REMOVAL_RETRY_TIME: Duration = Duration::from_secs(30);
@@ -49,6 +49,10 @@ pub struct Repair {
     /// Succeed when `nodes` selects none.
     #[serde(default)]
     pub allow_empty: bool,
+    /// Leave the node's learner in etcd if kubeadm had not yet written its manifest, as `kubeadm reset` alone does. The node's next
+    /// join must then reuse it, and no other node can join before that.
+    #[serde(default)]
+    pub keep_unused_learner: bool,
 }
 
 impl RunStep for Repair {
@@ -109,7 +113,7 @@ impl RunStep for Repair {
             &failed_nodes,
             Concurrency::Sequential,
             task.stop,
-            async |node| repair_node(context, &cluster, node, task.stop).await,
+            async |node| self.repair(context, &cluster, node, task.stop).await,
         )
         .await?;
 
@@ -123,6 +127,41 @@ impl RunStep for Repair {
         }
         Ok(())
     }
+}
+
+impl Repair {
+    async fn repair(
+        &self,
+        context: &CaseContext,
+        cluster: &Cluster,
+        node: &Node,
+        stop: &Stop,
+    ) -> Result<()> {
+        if !self.keep_unused_learner || !has_unused_learner(cluster, node).await {
+            return repair_node(context, cluster, node, stop).await;
+        }
+
+        remove_backend_and_reset(context, cluster, node, stop).await?;
+        delete_node_object(context, cluster, node).await?;
+        context.events.note(format!(
+            "repaired {}: kubeadm reset; its unused learner is left to kubeadm",
+            node.name
+        ));
+        Ok(())
+    }
+}
+
+/// Whether etcd lists a learner for the node, and that has certainly never run. An unnamed learner with a manifest may be starting.
+async fn has_unused_learner(cluster: &Cluster, node: &Node) -> bool {
+    let Ok(via) = voter_to_ask_about(cluster, node).await else {
+        return false;
+    };
+    let (Ok(members), Ok(layout)) = (list_members(&via).await, node.layout().await) else {
+        return false;
+    };
+
+    let residue = find_join_residue(&members, &node.name, Some(node.address));
+    residue == Residue::UnnamedLearner && layout.etcd_manifest.is_empty()
 }
 
 fn has_failed_join(context: &CaseContext, node: &Node) -> bool {

@@ -45,6 +45,23 @@ async fn a_learner_that_the_reset_leaves_is_taken_out_and_the_node_joins_again()
 }
 
 #[tokio::test(start_paused = true)]
+async fn only_a_learner_that_has_never_run_can_be_kept_for_the_next_join() {
+    for (call, stage, kept_count) in [("MemberAdd", "answer", 1), ("MemberPromote", "request", 0)] {
+        let rig = Rig::new();
+        rig.nodes
+            .set_behavior("one-control-plane-2", Behavior::LeavesMember);
+        let repair = format!(
+            "{{name: repair, repair: {{keepUnusedLearner: true}}, expect: {{members: {{voters: 1, learners: {kept_count}}}}}}}"
+        );
+
+        let run = run_tasks(&rig, &[&join_killed_at(call, stage), &repair, JOIN_AGAIN]).await;
+
+        run.assert_no_failure();
+        assert_eq!(run.reset_nodes().len(), 1);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn what_the_reset_itself_removes_is_attributed_to_it() {
     let rig = Rig::new();
     let repair = "{name: repair, repair: {nodes: cp2}}";

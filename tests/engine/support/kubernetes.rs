@@ -52,17 +52,25 @@ impl Kubernetes {
         self.start_member(node);
     }
 
-    /// Adds a learner; etcd has one slot for them.
+    /// Adds a learner, unless the node has one to reuse. etcd has one slot for them.
     pub(super) fn add_learner(
         &mut self,
         node: &str,
         address: Option<Ipv4Addr>,
     ) -> Result<(), &'static str> {
+        if self.has_unstarted_learner(node) {
+            return Ok(());
+        }
         if self.has_learner() {
             return Err("etcdserver: too many learner members in cluster");
         }
         self.add_member(&peer_url_of(address), node, Role::Learner);
         Ok(())
+    }
+
+    pub(super) fn has_unstarted_learner(&self, node: &str) -> bool {
+        let member = self.members.get(node);
+        member.is_some_and(|member| member.is_learner && member.name.is_empty())
     }
 
     fn has_learner(&self) -> bool {

@@ -94,6 +94,7 @@ impl CallHandler {
             Behavior::NeverServesApi
             | Behavior::WaitsForLoadBalancer
             | Behavior::LeavesMember
+            | Behavior::RefusesItsLearner
             | Behavior::PromotesOnce { .. }
             | Behavior::Named(_) => None,
         }
@@ -140,10 +141,15 @@ impl CallHandler {
         }
         if behavior == Some(&Behavior::LeavesMember) {
             self.print_slowly("Failed to remove etcd member: context deadline exceeded, please manually remove this etcd member").await;
-        } else {
+        } else if !self.refuses_its_learner(behavior) {
             self.with_cluster(|cluster| cluster.leave(&self.node));
         }
         0
+    }
+
+    fn refuses_its_learner(&self, behavior: Option<&Behavior>) -> bool {
+        behavior == Some(&Behavior::RefusesItsLearner)
+            && self.with_cluster(|cluster| cluster.has_unstarted_learner(&self.node))
     }
 
     /// Imitates these phases of `kubeadm join`, and returns the exit code.
@@ -194,6 +200,11 @@ impl CallHandler {
     /// Adds this node as a learner, starts it and promotes it. Like kubeadm, it retries while etcd refuses or does not answer.
     /// Returns the exit code if kubeadm ends early.
     async fn join_etcd(&self, behavior: Option<&Behavior>) -> Option<i32> {
+        if self.refuses_its_learner(behavior) {
+            self.print_slowly("error execution phase etcd-join: the peer URL is in use")
+                .await;
+            return Some(1);
+        }
         while let Err(error) =
             self.with_cluster(|cluster| cluster.add_learner(&self.node, self.address))
         {

@@ -113,6 +113,8 @@ pub(crate) enum Behavior {
     WaitsForLoadBalancer,
     /// `reset` ends well, but only warns that the member is still there.
     LeavesMember,
+    /// `reset` leaves a learner that has not started, as the real one does, but `join` fails instead of reusing it.
+    RefusesItsLearner,
     /// `join` ends with this code if its first `MemberPromote` gets no answer.
     PromotesOnce { exit_code: i32 },
     /// `join` gives the node this name.
