@@ -10,7 +10,7 @@ use std::path::Path;
 use crate::files::files_below;
 
 /// The folders below `src/`, lowest first: each imports only from those above it in this list.
-const FOLDERS: [&str; 25] = [
+const FOLDERS: [&str; 27] = [
     "sys",
     "event",
     "cause",
@@ -31,6 +31,8 @@ const FOLDERS: [&str; 25] = [
     "kinder",
     "record",
     "ledger",
+    "split",
+    "pods",
     "report",
     "runner",
     "qualify",

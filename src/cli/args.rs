@@ -10,6 +10,7 @@ use clap::{Args, ValueEnum};
 use super::arg_parsers::{
     Partition, parse_assignment, parse_path, parse_patience, parse_rounds, parse_seed,
 };
+use super::placement::PlacementArgs;
 use crate::config_file::ConfigFile;
 use crate::plan::ClusterFlags;
 use crate::runner::{LoadError, NodeOptions};
@@ -72,8 +73,8 @@ pub(super) struct OutputArgs {
 }
 
 impl OutputArgs {
-    /// The format that `--output` asks for, or the default for the name that the program was called by. kinder always prints
-    /// names.
+    /// Returns the format that `--output` asks for. Without that flag, the default is only names if the program is
+    /// called as `kinder`, and otherwise depends on whether standard output is a terminal.
     pub(super) fn format(self, is_kinder: bool) -> OutputFormat {
         if is_kinder {
             self.output.unwrap_or(OutputFormat::Name)
@@ -170,6 +171,8 @@ pub(super) struct RunArgs {
     /// Also show the phases and times of each node
     #[arg(long, short)]
     pub(super) verbose: bool,
+    #[command(flatten)]
+    pub(super) placement: PlacementArgs,
 }
 
 impl RunArgs {
@@ -180,7 +183,8 @@ impl RunArgs {
         }
     }
 
-    /// Each flag that changes what runs in the nodes, whether it was given or not. A command that repeats a run needs the same ones.
+    /// Lists all flags that change what runs in the nodes, including those that were not given. A command that
+    /// repeats this run has to pass the same flags.
     pub(super) fn node_flags(&self) -> [NodeFlag; 11] {
         let Self { nodes, cluster, .. } = self;
         [
@@ -247,8 +251,8 @@ pub(super) struct SelectArgs {
     /// Run only the cases with these matrix values, as in 'order=parallel,n=3'; can be repeated
     #[arg(long = "case", value_name = "NAME=VALUE,…")]
     pub(super) cases: Vec<CaseFilter>,
-    /// Run only this part of the cases, as in 2/6, to split a matrix between jobs
-    #[arg(long, value_name = "PART/PARTS")]
+    /// Run only this part of the cases, as in 2/6, chosen by position; --part balances the parts, and also splits rounds
+    #[arg(long, value_name = "PART/PARTS", conflicts_with = "part")]
     pub(super) partition: Option<Partition>,
 }
 
@@ -269,7 +273,7 @@ pub(super) struct RoundArgs {
     #[arg(long, allow_negative_numbers = true, value_parser = parse_seed)]
     pub(super) seed: Option<u64>,
     /// Run the failed and inconclusive cases of an earlier run again, with the same seeds; DIR is that run's artifacts folder
-    #[arg(long, value_name = "DIR", conflicts_with_all = ["files", "cases", "partition", "seed"])]
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["files", "cases", "partition", "seed", "on"])]
     pub(super) rerun_failed: Option<PathBuf>,
 }
 
@@ -329,7 +333,7 @@ pub(super) struct ClusterArgs {
 }
 
 impl ClusterArgs {
-    /// Reads the file of `--config`.
+    /// Converts the arguments into the planner's `ClusterFlags`, and reads the file that `--config` names.
     pub(super) fn load(&self) -> Result<ClusterFlags, LoadError> {
         let config = self.config.as_deref().map(ConfigFile::read).transpose()?;
         Ok(ClusterFlags {

@@ -20,6 +20,7 @@ use super::kinder::e2e::{E2eArgs, E2eKubeadmArgs};
 use super::kinder::variant::{ArtifactsArgs, VariantArgs};
 use super::load::LoadArgs;
 use super::migrate::MigrateArgs;
+use super::pod::PodCommand;
 use super::qualify::QualifyArgs;
 use super::scale::ScaleArgs;
 
@@ -176,6 +177,9 @@ pub(super) enum Command {
     /// Serve requests inside a node (internal)
     #[command(hide = true)]
     Agent(AgentArgs),
+    /// Run a part of a command inside a pod (internal)
+    #[command(hide = true, subcommand)]
+    Pod(PodCommand),
 }
 
 #[derive(Debug, Subcommand)]

@@ -28,7 +28,7 @@ pub(super) async fn connect_runtime() -> Result<Arc<dyn ContainerEngine>, Engine
 pub(super) async fn connect_engine() -> Result<ConnectedEngine, EngineError> {
     let runtime = connect_runtime().await?;
     let info = runtime.info().await?;
-    Ok(ConnectedEngine { runtime, info })
+    Ok(ConnectedEngine::new(runtime, info))
 }
 
 pub(super) async fn attach_cluster(

@@ -11,7 +11,6 @@ use super::args::{ClusterArgs, NodeArgs};
 use super::exit::describe_error;
 use super::kept_cluster::{JoinOrder, KeptClusterRun, number_tasks, plan_kept_cluster, ready_task};
 use super::planned_addresses::{find_networks_in_the_way, print_config_changes};
-use super::run::RUN_ID_LENGTH;
 use super::{
     CommandResult, Exit, Failure, InvokedAs, Signals, doctor, dry_run, kinder, kubeconfig, stderr,
     stdout,
@@ -124,31 +123,36 @@ impl CreateArgs {
         Ok(())
     }
 
+    /// Refuses combinations of flags that contradict `--nodes-only`, or that require it.
     fn check_nodes_only(&self) -> Result<(), Failure> {
-        let flag_for_kubeadm = match (self.nodes.fast, &self.cluster.config) {
-            (true, _) => Some("--fast"),
-            (false, Some(_)) => Some("--config"),
-            (false, None) => None,
-        };
+        if self.external_etcd && !self.nodes_only {
+            return Err(Exit::BadCommandLine.because(anyhow!(
+                "--external-etcd requires --nodes-only; then run `joinder do kubeadm-init`"
+            )));
+        }
 
-        let mistake = match flag_for_kubeadm {
-            _ if self.external_etcd && !self.nodes_only => {
-                anyhow!("--external-etcd requires --nodes-only; then run `joinder do kubeadm-init`")
-            }
-            Some(flag) if self.nodes_only => {
-                anyhow!(
-                    "{flag} changes how kubeadm is run, but this command only creates the nodes; leave it out"
-                )
-            }
-            _ => return Ok(()),
+        let flag_for_kubeadm = if self.nodes.fast {
+            Some("--fast")
+        } else if self.cluster.config.is_some() {
+            Some("--config")
+        } else {
+            None
         };
-        Err(Exit::BadCommandLine.because(mistake))
+        if self.nodes_only
+            && let Some(flag) = flag_for_kubeadm
+        {
+            return Err(Exit::BadCommandLine.because(anyhow!(
+"{flag} changes how kubeadm is run, but this command only creates the nodes; leave it out"
+)));
+        }
+        Ok(())
     }
 
-    /// The `cluster` section that a workflow would have for these flags. `options` has the file of `--config`.
+    /// Builds the `cluster` section that a workflow would have for these flags. A number of nodes that no flag sets
+    /// is taken from the file of `--config`, which is in `options`.
     fn cluster_spec(&self, options: &PlanOptions) -> ClusterSpec {
-        let file = options.cluster.config.as_ref();
-        let (control_planes, workers) = file
+        let config_file = options.cluster.config.as_ref();
+        let (control_planes_in_file, workers_in_file) = config_file
             .map(|file| file.size(self.cluster.endpoint))
             .unwrap_or_default();
         let mounts = NodeSettings {
@@ -160,7 +164,7 @@ impl CreateArgs {
         } else {
             self.etcd_version.clone()
         };
-        // Without the flag, the number of control planes decides.
+        // `None` lets the number of control planes decide whether there is a load balancer.
         let load_balancer = if self.external_load_balancer {
             Some(true)
         } else {
@@ -173,8 +177,8 @@ impl CreateArgs {
                 version: stacked_etcd_version,
                 ..EtcdSpec::default()
             },
-            control_planes: Some(self.control_plane_nodes.unwrap_or(control_planes)),
-            workers: self.worker_nodes.unwrap_or(workers),
+            control_planes: Some(self.control_plane_nodes.unwrap_or(control_planes_in_file)),
+            workers: self.worker_nodes.unwrap_or(workers_in_file),
             nodes: if self.volume.is_empty() {
                 Vec::new()
             } else {
@@ -206,6 +210,7 @@ pub(super) async fn create_cluster(args: CreateArgs, invoked_as: InvokedAs) -> C
         runner::check_replaced_programs(&plan, &nodes)?;
         return stdout::print_text(&make_printable(&dry_run::describe_plan(&plan, &nodes)));
     }
+    // If the planned subnet is already in use, plan again and avoid the engine's networks.
     if let Some(networks) = find_networks_in_the_way(&[&plan]).await {
         options.networks = networks;
         plan = plan_creation(&args, &options)?;
@@ -270,7 +275,7 @@ async fn prepare_run<'a>(
         engine,
         events: Bus::new(),
         case: ScheduledCase::single(plan, random::seed()?),
-        run_id: random::word(RUN_ID_LENGTH)?,
+        run_id: random::run_id()?,
         node_options: args.nodes.options(),
         verbose: args.verbose,
     })

@@ -13,7 +13,7 @@ use super::run::OutputStyle;
 use super::{
     CommandResult, Exit, InvokedAs, advise, agent, build, cp, create, delete, doctor, exec,
     explain, explore, export, fork, gc, get, help, kinder, kubeconfig, lint, list_runs, load,
-    migrate, parse, qualify, report, run, scale, schema, stderr, version, watch,
+    migrate, parse, pod, qualify, report, run, scale, schema, stderr, version, watch,
 };
 use crate::report::sanitize_for_output;
 use crate::sys::secret;
@@ -57,7 +57,8 @@ fn run_to_completion(cli: Cli, invoked_as: InvokedAs) -> CommandResult {
     result
 }
 
-/// An agent or a load balancer gets a single thread: its tasks are so short that waking a second one for them would cost more than they do.
+/// Builds the async runtime for a command. `joinder agent` gets a single thread, because its tasks are so short that
+/// waking a second thread would cost more than running them.
 fn build_runtime(command: &Command) -> io::Result<Runtime> {
     if matches!(command, Command::Agent(_)) {
         return runtime::Builder::new_current_thread().enable_all().build();
@@ -83,7 +84,7 @@ fn report_parse_error(error: &clap::Error) -> Exit {
     }
 }
 
-/// kinder's warning for an invalid level. The level has no other effect.
+/// Warns if the value of `--loglevel` is invalid, as kinder does. The flag has no other effect.
 fn check_log_level(level: &str) {
     if !LOG_LEVELS.contains(&level.to_ascii_lowercase().as_str()) {
         stderr::warn(format!(
@@ -157,6 +158,7 @@ async fn dispatch(command: Command, invoked_as: InvokedAs) -> CommandResult {
         Command::Completion { shell } => help::print_completion(shell),
         Command::Man { dir } => help::write_man_pages(&dir),
         Command::Agent(args) => agent::run_agent(&args).await,
+        Command::Pod(command) => pod::run_in_pod(&command).await,
     }
 }
 

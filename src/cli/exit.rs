@@ -11,6 +11,7 @@ use crate::cluster::{CreateError, ForkError, InventoryError, KubeconfigError, Se
 use crate::engine::EngineError;
 use crate::explore::ExploreError;
 use crate::image::ImageError;
+use crate::pods::PodsError;
 use crate::qualify::QualifyError;
 use crate::record::RecordError;
 use crate::runner::{
@@ -53,7 +54,7 @@ impl Exit {
         }
     }
 
-    /// As kinder's users expect: any failure is 1.
+    /// Converts this to the exit code that kinder would use: 0 for success, and 1 for any failure.
     #[must_use]
     pub(super) fn as_kinder(self) -> Self {
         if self.code() == 0 {
@@ -63,7 +64,7 @@ impl Exit {
         }
     }
 
-    /// A failure with this exit code, and with an error and its causes as the message.
+    /// Creates a failure with this exit code, whose message shows `error` and its causes.
     pub(super) fn because(self, error: impl Into<anyhow::Error>) -> Failure {
         Failure {
             exit: self,
@@ -176,6 +177,10 @@ fn classify(error: &anyhow::Error) -> Exit {
         return classify_qualify_error(qualify_error);
     }
 
+    if let Some(pods_error) = error.downcast_ref::<PodsError>() {
+        return classify_pods_error(pods_error);
+    }
+
     if error.is::<UsageError>() || error.is::<TooManyRounds>() {
         Exit::BadCommandLine
     } else if error.is::<OutputError>() {
@@ -198,6 +203,7 @@ fn classify_run_error(error: &RunError) -> Exit {
     match error {
         RunError::CreateRoot(_) | RunError::CreateArtifacts(_) => Exit::BadEnvironment,
         RunError::Replan(_) => Exit::BadFile,
+        RunError::Pods(cause) => classify_pods_error(cause),
     }
 }
 
@@ -206,7 +212,9 @@ fn classify_setup_error(error: &SetupError) -> Exit {
         SetupError::WrongUpgradeImage { .. } | SetupError::KubernetesProgramForEtcd { .. } => {
             Exit::BadCommandLine
         }
-        SetupError::Cluster(_)
+        SetupError::Pods(cause) => classify_pods_error(cause),
+        SetupError::Artifacts(_)
+        | SetupError::Cluster(_)
         | SetupError::Preflight(_)
         | SetupError::Image(_)
         | SetupError::UnsupportedImage { .. }
@@ -215,6 +223,29 @@ fn classify_setup_error(error: &SetupError) -> Exit {
         | SetupError::UnreadableProgram { .. }
         | SetupError::NotLinuxProgram { .. } => Exit::BadEnvironment,
         SetupError::KubeadmDocuments { .. } => Exit::Unexpected,
+    }
+}
+
+fn classify_pods_error(error: &PodsError) -> Exit {
+    match error {
+        PodsError::BadTemplate(_)
+        | PodsError::AbsolutePath(_)
+        | PodsError::FailedInPod { exit_code: 3, .. } => Exit::BadFile,
+        PodsError::OtherInputs(_) | PodsError::FailedInPod { exit_code: 2, .. } => {
+            Exit::BadCommandLine
+        }
+        PodsError::NoKubectl(_)
+        | PodsError::NoContext(_)
+        | PodsError::Unreachable(_)
+        | PodsError::Kubectl { .. }
+        | PodsError::MissingRights(_)
+        | PodsError::InboxInUse(_)
+        | PodsError::CannotStart { .. }
+        | PodsError::OtherVersion { .. }
+        | PodsError::FailedInPod { .. }
+        | PodsError::ConnectionLost { .. }
+        | PodsError::UnusableResult(_)
+        | PodsError::File { .. } => Exit::BadEnvironment,
     }
 }
 
@@ -246,6 +277,8 @@ fn classify_qualify_error(error: &QualifyError) -> Exit {
         | QualifyError::WaitForLock(_)
         | QualifyError::ReadLedger(_)
         | QualifyError::WriteFile { .. }
+        | QualifyError::NoResults(_)
+        | QualifyError::Deliver(_)
         | QualifyError::FindOwnProgram(_) => Exit::BadEnvironment,
     }
 }

@@ -1,8 +1,9 @@
 //! `joinder explore`: its flags, and the order of its work.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
-use anyhow::Context;
+use anyhow::{Context, anyhow};
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use serde_json::json;
@@ -11,22 +12,26 @@ use sha2::{Digest, Sha256};
 use super::arg_parsers::{parse_duration, parse_path, parse_patience};
 use super::args::{ClusterArgs, SelectArgs, VarArgs};
 use super::frontend::CliFrontend;
+use super::placement::{Placement, PlacementArgs, files_needed_by};
 use super::planned_addresses::{find_networks_in_the_way, print_config_changes};
 use super::select_cases::load_selected_cases;
 use super::stdout::Printout;
-use super::{CommandResult, Exit, Failure, OutputFormat, Signals, UsageError, stderr};
+use super::{CommandResult, Exit, Failure, OutputFormat, Signals, UsageError, stderr, stdout};
 use crate::explore::{
-    ListedPoint, LocalRunner, OtherVersion, Search, SearchFolder, SearchOptions, SearchResult,
-    Subject,
+    CaseRunner, ExploreError, ListedPoint, LocalRunner, OtherVersion, RemoteRunner, Search,
+    SearchFolder, SearchOptions, SearchResult, Subject,
 };
 use crate::image::ImageProvider;
 use crate::image::version::VersionRequest;
 use crate::plan::{Plan, PlanOptions};
+use crate::pods::{RunIdentity, collect_into_folder};
 use crate::runner::{
     ARTIFACTS_ROOT, ConnectedEngine, LoadError, NodeOptions, base_plan_options,
-    check_replaced_programs, describe_node_image,
+    check_replaced_programs, describe_node_image, load_workflows,
 };
+use crate::split::{MAX_PARTS, Part};
 use crate::step::kubernetes_minor;
+use crate::sys::random;
 use crate::sys::wait::set_patience_factor;
 use crate::workflow::{CaseFilter, DurationSpec};
 
@@ -46,12 +51,16 @@ Examples:
 const COMMANDS: [&str; 3] = ["join", "reset", "upgrade"];
 /// A deep search of `join` also explores this example.
 const PARALLEL_JOIN: &str = "explore/parallel-join";
+/// For the clusters of further jobs and of pods, unless the user names one.
+const CLUSTER_NAME: &str = "explore";
 const VERSION_VAR: &str = "kubernetes";
 /// In `explore/upgrade`.
 const OLD_VERSION_VAR: &str = "from";
 
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
+// Each machine would need the journals of the others, and trials have no recorded times.
+#[command(mut_arg("part", |arg| arg.hide(true)), mut_arg("durations", |arg| arg.hide(true)))]
 pub(super) struct ExploreArgs {
     /// join, reset or upgrade; or with --task a workflow
     #[arg(value_name = "COMMAND|FILE")]
@@ -95,13 +104,19 @@ pub(super) struct ExploreArgs {
     #[arg(long, value_name = "DIR", value_parser = parse_path)]
     artifacts: Option<PathBuf>,
     /// Only run the task without faults, which takes minutes, and print its calls and phases and the expected time
-    #[arg(long, conflicts_with_all = ["against", "budget"])]
+    #[arg(long, conflicts_with_all = ["against", "budget", "jobs", "on"])]
     list: bool,
     /// Output format of the list [default: a table on a terminal, else names]
     #[arg(long, short, requires = "list")]
     output: Option<OutputFormat>,
+    /// Print the Job of --on, and touch nothing
+    #[arg(long, requires = "on")]
+    dry_run: bool,
+    #[command(flatten)]
+    placement: PlacementArgs,
 }
 
+/// Checks that the text is a version of Kubernetes, and returns it with a leading `v`.
 fn parse_version(text: &str) -> anyhow::Result<String> {
     if kubernetes_minor(text).is_none() || VersionRequest::parse(text).is_err() {
         anyhow::bail!("write it as in v1.37.3, or v1.37 for any patch version");
@@ -109,22 +124,43 @@ fn parse_version(text: &str) -> anyhow::Result<String> {
     Ok(format!("v{}", text.trim_start_matches('v')))
 }
 
+/// Runs `joinder explore`: checks the flags, plans the workflow, and searches for bugs on this machine, or with
+/// `--on` in the pods of a Kubernetes Job. With `--list`, only prints the points at which kubeadm can be disturbed.
 pub(super) async fn explore(args: &ExploreArgs) -> CommandResult {
     set_patience_factor(args.patience);
     args.check_versions()?;
-    let tested = args.load(args.kubernetes.as_deref()).await?;
-    let against = match &args.against {
-        Some(version) => Some((version.clone(), args.load(Some(version)).await?)),
-        None => None,
-    };
-    let nodes = args.node_options(&tested)?;
-    print_config_changes(&[&tested.plan]);
+    let placement = args.placement.resolve()?;
+    args.check_placement_flags()?;
+
+    let first_job = args.load_job(&Placement::Here(None), &[]).await?;
+    let nodes = args.node_options(&first_job.tested)?;
+    if matches!(placement, Placement::OnPods) {
+        return explore_on_pods(args, &first_job, &nodes).await;
+    }
+    print_config_changes(&[&first_job.tested.plan]);
 
     let signals = Signals::listen();
     let engine = signals.apply_to_result(signals.connect_engine().await)?;
-    let fingerprint = signals
-        .apply_to_result(fingerprint(&tested.subjects[0], &nodes, &engine, &signals).await)?;
-    let folder = SearchFolder::open(&args.folder(&fingerprint), &fingerprint)?;
+    let fingerprint = fingerprint(
+        &first_job.tested.subjects[0],
+        &nodes,
+        Some(&engine),
+        &signals,
+    )
+    .await;
+    let fingerprint = signals.apply_to_result(fingerprint)?;
+
+    // Each of the `--jobs` is planned separately, because it needs its own cluster name and subnet.
+    let job_count = args
+        .placement
+        .job_count(&engine.info, [&first_job.tested.plan.topology]);
+    let mut jobs = Vec::new();
+    for _ in 0..job_count {
+        jobs.push(args.load_job(&placement, &jobs).await?);
+    }
+    let part = placement.part().unwrap_or(Part::WHOLE);
+    let is_in_pod = placement.outbox().is_some();
+    let folder = open_folder(args, &fingerprint, placement)?;
 
     let runner_with = |nodes| LocalRunner {
         engine: &engine,
@@ -135,43 +171,118 @@ pub(super) async fn explore(args: &ExploreArgs) -> CommandResult {
         exit_code: |conclusion| Exit::from(conclusion).code(),
     };
     let runner = runner_with(nodes);
+    // The version of `--against` runs as released, without the user's kubeadm or image.
     let release_runner = runner_with(NodeOptions::default());
-    let options = SearchOptions {
-        subjects: &tested.subjects,
-        is_deep: args.deep,
-        is_own_build: args.has_own_build(),
-        budget: args.budget.0,
-        runner: &runner,
-        other_version: against.as_ref().map(|(version, loaded)| OtherVersion {
-            version: version.clone(),
-            subjects: &loaded.subjects,
-            runner: &release_runner,
-        }),
-        stop: &signals.stop,
-        show: &stderr::print,
+    let options_of = |(index, job)| SearchOptions {
+        part: part.subdivide(index, jobs.len()),
+        ..args.search_options(job, &runner, &release_runner, &signals)
     };
-
-    let mut search = Search::new(&options, folder);
+    let job_options: Vec<SearchOptions<'_>> = jobs.iter().enumerate().map(options_of).collect();
+    let (first_job_options, other_job_options) = (&job_options[0], &job_options[1..]);
+    let mut search = Search::new(first_job_options, folder);
     let exit = if args.list {
         let points = signals.apply_to_result(search.list().await)?;
         print_points(&points, args.output)?
     } else {
-        report(&signals.apply_to_result(search.run().await)?)
+        // In a pod, the process that started the Job has already reopened the trials.
+        if !is_in_pod {
+            search.reopen_undecided_trials()?;
+        }
+        let result = search.run_with_jobs(other_job_options).await;
+        print_summary(&signals.apply_to_result(result)?)
     };
     Ok(signals.apply_to_exit(exit))
 }
 
-/// What is explored with one version.
-struct Loaded {
+/// Opens the folder that holds the journal and the results of the search with this fingerprint. In a pod, the folder
+/// is inside the pod's outbox, through which the results reach the process that started the Job.
+fn open_folder(
+    args: &ExploreArgs,
+    fingerprint: &str,
+    placement: Placement,
+) -> Result<SearchFolder, ExploreError> {
+    let Placement::InPod(outbox) = placement else {
+        return SearchFolder::open(&args.folder(fingerprint), fingerprint);
+    };
+
+    let mut folder = SearchFolder::open(&outbox.artifacts(), fingerprint)?;
+    folder.deliver_to(Arc::new(outbox))?;
+    Ok(folder)
+}
+
+/// Runs the search in the pods of a Kubernetes Job, collects their journals into the local folder, and writes the
+/// report page and the findings from them. With `--dry-run`, only prints the Job's manifest.
+async fn explore_on_pods(
+    args: &ExploreArgs,
+    job: &LoadedJob,
+    nodes: &NodeOptions,
+) -> CommandResult {
+    let options = args.plan_options(args.kubernetes.as_deref())?;
+    let workflows = load_workflows(&[args.workflow()?], &options)?;
+    let inputs = files_needed_by(&workflows, nodes, &options)?;
+    let identity = RunIdentity {
+        run_id: random::run_id()?,
+        // A search does not use this seed: all its trials run with a fixed one.
+        seed: 0,
+    };
+    let request = args.placement.pods_request(inputs, MAX_PARTS, identity)?;
+    if args.dry_run {
+        return stdout::print_yaml(&request.to_manifest()?);
+    }
+
+    let signals = Signals::listen();
+    let fingerprint = fingerprint(&job.tested.subjects[0], nodes, None, &signals).await?;
+    let path = args.folder(&fingerprint);
+    args.placement.check_inputs_stay_unchanged(&path, None)?;
+    let runner = RemoteRunner {
+        nodes: nodes.clone(),
+    };
+    let search_options = SearchOptions {
+        part: Part {
+            index: 0,
+            count: request.part_count,
+        },
+        ..args.search_options(job, &runner, &runner, &signals)
+    };
+    let mut search = Search::new(&search_options, SearchFolder::open(&path, &fingerprint)?);
+    search.reopen_undecided_trials()?;
+
+    let collected = signals
+        .apply_to_result(collect_into_folder(request, &path, &mut search, &signals.stop).await)?;
+    let exit = print_summary(&search.conclude()?);
+
+    // If a pod has reported a failure although there is no new finding, the task has failed there without any fault.
+    let has_new_finding = exit == Exit::Failed;
+    if !has_new_finding && let Some(output) = collected.output_of_failure {
+        return Err(Exit::Failed.because(anyhow!(
+            "the search has failed in a pod:
+{output}"
+        )));
+    }
+    Ok(signals.apply_to_exit(exit))
+}
+
+/// What one of `--jobs` explores, in clusters of its own name.
+struct LoadedJob {
+    tested: LoadedVersion,
+    /// The same workflow, planned with the version of `--against`.
+    against: Option<LoadedVersion>,
+}
+
+/// The workflow, planned with one version of Kubernetes, and the tasks that are explored.
+struct LoadedVersion {
     plan: Plan,
     subjects: Vec<Subject>,
 }
 
 impl ExploreArgs {
+    /// Returns the name of the explored task: that of `--task`, or else the kubeadm command, whose example workflow
+    /// has a task of the same name.
     fn task_name(&self) -> &str {
         self.task.as_ref().unwrap_or(&self.target)
     }
 
+    /// Refuses a version that is set twice, and an `--against` that would compare a release with itself.
     fn check_versions(&self) -> Result<(), UsageError> {
         let sets_variable = self.vars.vars.iter().any(|(name, _)| name == VERSION_VAR);
         if self.kubernetes.is_some() && sets_variable {
@@ -186,42 +297,124 @@ impl ExploreArgs {
         Ok(())
     }
 
+    /// Refuses the flags for dividing work that a search does not support, and inputs that `--jobs` or `--on` cannot use.
+    fn check_placement_flags(&self) -> Result<(), UsageError> {
+        if self.placement.part.is_some() || !self.placement.durations.is_empty() {
+            return Err(UsageError(
+"--part and --durations are for `run` and `qualify`; share a search with --jobs or --on".to_owned(),
+));
+        }
+        self.placement
+            .check_image_is_pinned(self.image.as_deref())?;
+
+        let workflow = self.workflow()?;
+        let input_files = [&workflow].into_iter().chain(&self.cluster.config);
+        self.placement.check_files_can_be_read_again(input_files)
+    }
+
+    /// Whether the user's own kubeadm or node image is explored, instead of a release.
     fn has_own_build(&self) -> bool {
         self.kubeadm.is_some() || self.image.is_some()
     }
 
+    /// Returns the path of the workflow to explore. The target is either a kubeadm command, which stands for its
+    /// example workflow, or together with `--task` a workflow file.
     fn workflow(&self) -> Result<PathBuf, UsageError> {
-        match (&self.task, COMMANDS.contains(&self.target.as_str())) {
-            (None, true) => Ok(format!("explore/{}", self.target).into()),
-            (Some(_), false) => Ok(self.target.clone().into()),
-            (Some(_), true) => Err(UsageError(format!(
-                "--task is for a workflow; remove it, or write a file of this name as ./{}",
-                self.target
-            ))),
-            (None, false) => Err(UsageError(format!(
+        let is_kubeadm_command = COMMANDS.contains(&self.target.as_str());
+        if is_kubeadm_command {
+            if self.task.is_some() {
+                return Err(UsageError(format!(
+                    "--task is for a workflow; remove it, or write a file of this name as ./{}",
+                    self.target
+                )));
+            }
+            return Ok(format!("explore/{}", self.target).into());
+        }
+
+        if self.task.is_none() {
+            return Err(UsageError(format!(
                 "{:?} is not join, reset or upgrade; if it is a workflow, name one of its tasks with --task",
                 self.target
-            ))),
+            )));
+        }
+        Ok(self.target.clone().into())
+    }
+
+    /// Builds the options for a search of all trials of `job`. `runner` runs the explored version, and
+    /// `release_runner` runs the version of `--against`.
+    fn search_options<'a>(
+        &self,
+        job: &'a LoadedJob,
+        runner: &'a dyn CaseRunner,
+        release_runner: &'a dyn CaseRunner,
+        signals: &'a Signals,
+    ) -> SearchOptions<'a> {
+        let other_version = self.against.clone().zip(job.against.as_ref());
+        SearchOptions {
+            subjects: &job.tested.subjects,
+            is_deep: self.deep,
+            is_own_build: self.has_own_build(),
+            budget: self.budget.0,
+            runner,
+            other_version: other_version.map(|(version, loaded)| OtherVersion {
+                version,
+                subjects: &loaded.subjects,
+                runner: release_runner,
+            }),
+            part: Part::WHOLE,
+            stop: &signals.stop,
+            show: &stderr::print,
         }
     }
 
-    async fn load(&self, version: Option<&str>) -> Result<Loaded, Failure> {
+    /// Plans the workflow for one of the `--jobs`, with the explored version and with that of `--against`. The job's
+    /// cluster gets a name and a subnet that differ from those of `earlier_jobs`.
+    async fn load_job(
+        &self,
+        placement: &Placement,
+        earlier_jobs: &[LoadedJob],
+    ) -> Result<LoadedJob, Failure> {
+        let options_for = |version| {
+            let mut options = self.plan_options(version)?;
+            let earlier_plans = earlier_jobs.iter().map(|job| &job.tested.plan);
+            let base_name = self.name.as_deref().unwrap_or(CLUSTER_NAME);
+            let job_index = earlier_jobs.len();
+            placement.adapt_to_job(&mut options, Some(base_name), job_index, earlier_plans);
+            Ok::<_, Failure>(options)
+        };
+
+        let tested = self
+            .load_version(options_for(self.kubernetes.as_deref())?)
+            .await?;
+        let against = match &self.against {
+            Some(version) => Some(self.load_version(options_for(Some(version))?).await?),
+            None => None,
+        };
+        Ok(LoadedJob { tested, against })
+    }
+
+    /// Plans the workflow with these options, and picks out the task to explore. A deep search of `join` also
+    /// explores a second example, in which nodes join in parallel.
+    async fn load_version(&self, mut options: PlanOptions) -> Result<LoadedVersion, Failure> {
         let workflow = self.workflow()?;
-        let mut options = self.plan_options(version)?;
         let mut plan = self.load_plan(&workflow, &options)?;
+        // If the planned subnet is already in use, plan again and avoid the engine's networks.
         if let Some(networks) = find_networks_in_the_way(&[&plan]).await {
-            options.networks = networks;
+            options.networks.extend(networks);
             plan = self.load_plan(&workflow, &options)?;
         }
 
         let mut subjects = vec![Subject::new(&plan, self.task_name())?];
         if self.deep && self.target == "join" {
-            let variant = self.load_plan(Path::new(PARALLEL_JOIN), &options)?;
-            subjects.push(Subject::new(&variant, self.task_name())?);
+            let parallel_join = self.load_plan(Path::new(PARALLEL_JOIN), &options)?;
+            subjects.push(Subject::new(&parallel_join, self.task_name())?);
         }
-        Ok(Loaded { plan, subjects })
+        Ok(LoadedVersion { plan, subjects })
     }
 
+    /// Builds the options for planning the workflow. A given `version` becomes the workflow's variable for the
+    /// version of Kubernetes. An upgrade then starts from the previous minor version, unless the user has chosen
+    /// where it starts.
     fn plan_options(&self, version: Option<&str>) -> Result<PlanOptions, Failure> {
         let mut vars = self.vars.vars.clone();
         if let Some(version) = version {
@@ -246,24 +439,15 @@ impl ExploreArgs {
         })
     }
 
+    /// Plans the one case of the workflow that is explored. Fails if the workflow has several cases, and `--case`
+    /// does not select a single one.
     fn load_plan(&self, workflow: &Path, options: &PlanOptions) -> Result<Plan, Failure> {
         let selection = SelectArgs {
             cases: options.cases.clone(),
             partition: None,
         };
-        let plans = load_selected_cases(&[workflow.to_owned()], options, &selection).map_err(|error| {
-            let sets_version = self.kubernetes.is_some() || self.against.is_some();
-            match error.downcast_ref() {
-                Some(LoadError::UnknownVariable { name, .. }) if name == VERSION_VAR && sets_version => {
-                    UsageError(format!(
-                        "{} has no variable `{VERSION_VAR}` that VERSION or --against could set; add it to `vars`, and use it in `cluster.kubernetes`",
-                        self.target
-                    ))
-                    .into()
-                }
-                _ => error,
-            }
-        })?;
+        let plans = load_selected_cases(&[workflow.to_owned()], options, &selection)
+            .map_err(|error| self.explain_missing_version_variable(error))?;
         match <[Plan; 1]>::try_from(plans) {
             Ok([plan]) => Ok(plan),
             Err(plans) => Err(UsageError(format!(
@@ -275,24 +459,48 @@ impl ExploreArgs {
         }
     }
 
-    fn node_options(&self, tested: &Loaded) -> Result<NodeOptions, Failure> {
+    /// If loading has failed because the workflow lacks the variable that `VERSION` or `--against` sets, replaces the error
+    /// by one that says how to add it. Other errors are returned unchanged.
+    fn explain_missing_version_variable(&self, error: anyhow::Error) -> anyhow::Error {
+        let sets_version = self.kubernetes.is_some() || self.against.is_some();
+        let lacks_variable = matches!(
+        error.downcast_ref(),
+        Some(LoadError::UnknownVariable { name, .. }) if name == VERSION_VAR
+        );
+        if !sets_version || !lacks_variable {
+            return error;
+        }
+
+        UsageError(format!(
+            "{} has no variable `{VERSION_VAR}` that VERSION or --against could set; add it to `vars`, and use it in `cluster.kubernetes`",
+            self.target
+        ))
+        .into()
+    }
+
+    /// Returns the kubeadm and the image that the user has chosen for the nodes. If an upgrade is explored, `--image` is the
+    /// image that the upgrade goes to, and `--kubeadm` is refused.
+    fn node_options(&self, tested: &LoadedVersion) -> Result<NodeOptions, Failure> {
         let mut nodes = NodeOptions {
             kubeadm: self.kubeadm.clone(),
             ..NodeOptions::default()
         };
-        if !tested.subjects[0].is_upgrade() {
-            nodes.image.clone_from(&self.image);
-        } else if self.kubeadm.is_some() {
-            let message = "an upgrade runs the kubeadm of the new node image, not that of --kubeadm; build an image with it, and name that with --image";
-            return Err(UsageError(message.to_owned()).into());
-        } else {
+        if tested.subjects[0].is_upgrade() {
+            if self.kubeadm.is_some() {
+                let message = "an upgrade runs the kubeadm of the new node image, not that of --kubeadm; build an image with it, and name that with --image";
+                return Err(UsageError(message.to_owned()).into());
+            }
             nodes.upgrade_image.clone_from(&self.image);
+        } else {
+            nodes.image.clone_from(&self.image);
         }
 
         check_replaced_programs(&tested.plan, &nodes)?;
         Ok(nodes)
     }
 
+    /// Returns the folder of the search: that of `--artifacts`, or else one that is named after the task and the
+    /// start of the fingerprint, so that the same search finds its folder again.
     fn folder(&self, fingerprint: &str) -> PathBuf {
         self.artifacts.clone().unwrap_or_else(|| {
             let task = self
@@ -303,11 +511,14 @@ impl ExploreArgs {
     }
 }
 
-/// Changes with everything that the results depend on, also if the user's kubeadm or image was built again under the same name.
+/// Computes a hash that identifies a search, from the explored task and the user's kubeadm and node image. It uses
+/// their contents, so it also changes if one of them is rebuilt under the same name.
+///
+/// `engine` is `None` if the search runs in pods.
 async fn fingerprint(
     subject: &Subject,
     nodes: &NodeOptions,
-    engine: &ConnectedEngine,
+    engine: Option<&ConnectedEngine>,
     signals: &Signals,
 ) -> anyhow::Result<String> {
     let mut hasher = Sha256::new_with_prefix(subject.fingerprint());
@@ -316,9 +527,15 @@ async fn fingerprint(
         hasher.update(program.with_context(|| format!("cannot read {}", path.display()))?);
     }
     if let Some(name) = nodes.image.as_ref().or(nodes.upgrade_image.as_ref()) {
+        let Some(engine) = engine else {
+            // Only the pods can inspect the image. Its name is enough, because `--on` requires a name with a digest.
+            hasher.update(name);
+            return Ok(format!("{:x}", hasher.finalize()));
+        };
         let provider = ImageProvider::new(engine.runtime.as_ref(), &signals.stop, &stderr::print)?;
         let image = provider.named_image(name).await?;
-        hasher.update(json!(describe_node_image(&image, name, &provider).await?).to_string());
+        let description = describe_node_image(&image, name, &provider).await?;
+        hasher.update(json!(description).to_string());
     }
     Ok(format!("{:x}", hasher.finalize()))
 }
@@ -338,11 +555,17 @@ fn print_points(points: &[ListedPoint], format: Option<OutputFormat>) -> Command
         .print(format.unwrap_or_else(OutputFormat::default_for_stdout))
 }
 
-fn report(result: &SearchResult) -> Exit {
+/// Prints the summary of a search, and returns its exit code: failed if there is a new finding, inconclusive if the
+/// search is incomplete or has shown nothing, and otherwise passed.
+fn print_summary(result: &SearchResult) -> Exit {
     stderr::print(&format!("\n{}", result.summary));
+    let is_incomplete = result.open > 0 || result.lacks_points || result.has_unexplained_failure;
+    // `workflows` has the workflows that reproduce the findings, whether those are new or not.
+    let has_no_results = result.passed == 0 && result.workflows.is_empty();
+
     if result.new_findings > 0 {
         Exit::Failed
-    } else if result.open > 0 || result.passed + result.workflows.len() == 0 {
+    } else if is_incomplete || has_no_results {
         Exit::Inconclusive
     } else {
         Exit::Passed

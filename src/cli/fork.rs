@@ -11,7 +11,6 @@ use clap::Args;
 use super::arg_parsers::parse_path;
 use super::args::NameArgs;
 use super::connect::attach_cluster;
-use super::run::RUN_ID_LENGTH;
 use super::{CommandResult, Exit, Failure, InvokedAs, Signals, doctor, kubeconfig, stderr};
 use crate::cluster::node::FileOverrides;
 use crate::cluster::{self, CreateOptions, ForkPlan, SavedCluster};
@@ -87,7 +86,8 @@ pub(super) async fn save(args: &SaveArgs) -> CommandResult {
     Ok(Exit::Passed)
 }
 
-/// A temporary folder that can be renamed to `dir` once it is complete.
+/// Creates a temporary folder that only this user can read. It is next to `dir`, so that it can be renamed to `dir`
+/// once it is complete.
 fn create_private_folder(dir: &Path) -> std::io::Result<tempfile::TempDir> {
     let parent = dir.parent().unwrap_or(dir);
     std::fs::create_dir_all(parent)?;
@@ -115,7 +115,7 @@ pub(super) async fn fork(args: &ForkArgs, invoked_as: InvokedAs) -> CommandResul
         saved.name, saved.kubernetes, saved.time
     ));
     // The ID becomes a label of all containers, by which they are found if they must be removed.
-    let run_id = format!("fork-{}", random::word(RUN_ID_LENGTH)?);
+    let run_id = format!("fork-{}", random::run_id()?);
     let options = CreateOptions {
         topology: &topology,
         images: &images,

@@ -8,18 +8,24 @@ use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use semver::Version;
 use serde_json::json;
+use tokio::time::Instant;
 
 use super::arg_parsers::{Partition, parse_duration};
 use super::args::CountAs;
+use super::placement::{Placement, PlacementArgs};
 use super::stdout::Printout;
 use super::{CommandResult, Exit, Failure, OutputFormat, Signals, doctor, stderr, stdout};
 use crate::image::ImageProvider;
+use crate::pods::{RunIdentity, collect_into_folder};
 use crate::qualify::{
-    self, Candidate, Comparison, ComparisonFolder, Finding, ImagePair, Page, RoundRunner, Side,
-    Test, VersionPair, next_round,
+    self, Candidate, Comparison, ComparisonFolder, Finding, ImagePair, Page, RoundReceiver,
+    RoundRunner, Side, Test, VersionPair, next_round,
 };
 use crate::runner::ARTIFACTS_ROOT;
+use crate::sys::random;
 use crate::workflow::DurationSpec;
+
+const CLUSTER_NAME: &str = "qualify";
 
 const AFTER_HELP: &str = "\
 Runs the most valuable tests first: joins, known bugs, the upgrade from the old version, faults, recovery. Each release gets the etcd that its \
@@ -31,7 +37,8 @@ is damaged, or with --merge a test has no result.
 Examples:
   joinder qualify v1.37.3 --against v1.36.3
   joinder qualify v1.37.3 --image my/node:fix --against v1.37.3
-  joinder qualify v1.37.3 --against v1.36.3 --partition 1/4 --budget 30m
+  joinder qualify v1.37.3 --against v1.36.3 --on kubernetes --parts 20
+  joinder qualify v1.37.3 --against v1.36.3 --part 1/4 --artifacts part-1
   joinder qualify v1.37.3 --against v1.36.3 --merge part-*/rounds.jsonl
   joinder qualify --list";
 
@@ -50,17 +57,17 @@ pub(super) struct QualifyArgs {
     /// Compare with this node image, which has the version of --against [default: the release]
     #[arg(long, value_name = "IMAGE", value_parser = NonEmptyStringValueParser::new())]
     against_image: Option<String>,
-    /// Start no more tests after this time
+    /// Start no more tests after this time, which includes pulling and building images
     #[arg(long, value_name = "TIME", default_value = "2h", value_parser = parse_duration)]
     budget: DurationSpec,
-    /// Run only this part of the tests, as in 2/6, to share them between machines
-    #[arg(long, value_name = "PART/PARTS")]
+    /// Run only this part of the tests, as in 2/6, chosen by position; --part balances the parts
+    #[arg(long, value_name = "PART/PARTS", conflicts_with = "part")]
     partition: Option<Partition>,
     /// Folder for the page, the ledger and the logs [default: ./_artifacts/qualify-VERSION, or qualify-VERSION-custom with an image]
     #[arg(long, value_name = "DIR")]
     artifacts: Option<PathBuf>,
     /// Run nothing, and print the page of these ledgers, which other machines have written
-    #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with_all = ["budget", "partition", "artifacts", "dry_run", "list"])]
+    #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with_all = ["partition", "part", "on", "artifacts", "dry_run", "list"])]
     merge: Vec<PathBuf>,
     /// What an inconclusive or incomplete comparison counts as [default: exit code 102, but 0 if it is only incomplete and not merged]
     #[arg(long, value_name = "RESULT")]
@@ -74,6 +81,8 @@ pub(super) struct QualifyArgs {
     /// Output format of the list [default: a table on a terminal, else names]
     #[arg(long, short, requires = "list")]
     output: Option<OutputFormat>,
+    #[command(flatten)]
+    placement: PlacementArgs,
 }
 
 fn parse_version(text: &str) -> anyhow::Result<Version> {
@@ -100,6 +109,25 @@ impl QualifyArgs {
         self.output.unwrap_or_else(OutputFormat::default_for_stdout)
     }
 
+    /// The tests that this process is responsible for.
+    fn load_tests(&self, placement: &Placement) -> Result<Vec<Test>, Failure> {
+        let mut tests = qualify::load_tests(self.versions(), &self.placement.load_durations()?)?;
+
+        let is_whole_and_alone = matches!(placement, Placement::Here(None))
+            && self.partition.is_none()
+            && !self.placement.asks_for_jobs();
+        if !is_whole_and_alone {
+            qualify::limit_timed_rounds(&mut tests);
+        }
+        if let Some(partition) = self.partition {
+            tests = partition.select(tests);
+        }
+        if let Some(part) = placement.part() {
+            tests = qualify::select_part(&tests, part);
+        }
+        Ok(tests)
+    }
+
     fn folder(&self, new_version: &Version) -> ComparisonFolder {
         if let Some(path) = &self.artifacts {
             return ComparisonFolder::new(path.clone());
@@ -115,10 +143,12 @@ impl QualifyArgs {
 /// Instead it may only list the tests (`--list`), combine results of other machines (`--merge`), or say what is left to run
 /// (`--dry-run`).
 pub(super) async fn qualify(args: &QualifyArgs) -> CommandResult {
-    let mut tests = qualify::load_tests(args.versions())?;
-    if let Some(partition) = args.partition {
-        tests = partition.select(tests);
-    }
+    let placement = args.placement.resolve()?;
+    args.placement
+        .check_image_is_pinned(args.image.as_deref())?;
+    args.placement
+        .check_image_is_pinned(args.against_image.as_deref())?;
+    let tests = args.load_tests(&placement)?;
     // clap requires the two versions, except with `--list`.
     let Some(versions) = args.versions() else {
         return list_tests(&tests, args.list_format());
@@ -132,14 +162,26 @@ pub(super) async fn qualify(args: &QualifyArgs) -> CommandResult {
         return print_merged_page(args, comparison);
     }
 
-    let folder = args.folder(versions.new);
+    let folder = match placement.outbox() {
+        Some(outbox) => {
+            outbox.continue_ledger()?;
+            ComparisonFolder::new(outbox.artifacts())
+        }
+        None => args.folder(versions.new),
+    };
+    args.placement
+        .check_inputs_stay_unchanged(folder.path(), Some(&folder.ledger_path()))?;
+
     // Earlier calls may have stored results in the folder, which need not be repeated.
     let warnings = folder.read_rounds(&mut comparison)?;
+    if matches!(placement, Placement::OnPods) {
+        return compare_on_pods(args, comparison, &folder).await;
+    }
     if args.dry_run {
         stderr::warn_each(&warnings);
         return stdout::print_text(&describe_remaining_work(&comparison, &folder, args.budget));
     }
-    run_missing_tests(args, comparison, &folder).await
+    run_missing_tests(args, comparison, &folder, &placement).await
 }
 
 fn list_tests(tests: &[Test], format: OutputFormat) -> CommandResult {
@@ -197,7 +239,9 @@ async fn run_missing_tests(
     args: &QualifyArgs,
     mut comparison: Comparison,
     folder: &ComparisonFolder,
+    placement: &Placement,
 ) -> CommandResult {
+    let started = Instant::now();
     let signals = Signals::listen();
     // An image that the user names may have been rebuilt since the stored results, so it is looked at even if no test is missing.
     let needs_images = has_missing_rounds(&comparison) || args.names_an_image();
@@ -218,6 +262,9 @@ async fn run_missing_tests(
             folder,
             stop: &signals.stop,
             show_message: &stderr::print,
+            cluster_names: name_clusters(args, placement, &signals).await?,
+            outbox: placement.outbox(),
+            started,
         };
         runner
             .run_missing_rounds(&mut comparison, args.budget.0)
@@ -231,7 +278,79 @@ async fn run_missing_tests(
     ));
     // An incomplete comparison passes, because the user has limited the tests with the budget.
     let if_incomplete = Exit::Passed;
-    let exit = exit_code(finding, args.inconclusive, if_incomplete);
+    // A part may lack the other version's results even so. Only the merge can tell.
+    let is_finished_part = placement.part().is_some() && !has_missing_rounds(&comparison);
+    let exit = match finding {
+        Finding::Unknown | Finding::Incomplete if is_finished_part => Exit::Passed,
+        finding => exit_code(finding, args.inconclusive, if_incomplete),
+    };
+    Ok(signals.apply_to_exit(exit))
+}
+
+/// One name for each of `--jobs`.
+async fn name_clusters(
+    args: &QualifyArgs,
+    placement: &Placement,
+    signals: &Signals,
+) -> Result<Vec<String>, Failure> {
+    let engine = signals.apply_to_result(signals.connect_engine().await)?;
+    let job_count = args
+        .placement
+        .job_count(&engine.info, &qualify::largest_cluster()?);
+
+    let name_of = |job| {
+        placement
+            .cluster_name(CLUSTER_NAME, job)
+            .unwrap_or_else(|| CLUSTER_NAME.to_owned())
+    };
+    Ok((0..job_count).map(name_of).collect())
+}
+
+/// Lets the pods of a Job run the tests that have no result in `folder` yet.
+async fn compare_on_pods(
+    args: &QualifyArgs,
+    mut comparison: Comparison,
+    folder: &ComparisonFolder,
+) -> CommandResult {
+    let identity = RunIdentity {
+        run_id: random::run_id()?,
+        seed: 0,
+    };
+    let unit_count = comparison.tests().len() * Side::BOTH.len();
+    let request = args
+        .placement
+        .pods_request(Vec::new(), unit_count, identity)?;
+    if args.dry_run {
+        return stdout::print_yaml(&request.to_manifest()?);
+    }
+
+    let signals = Signals::listen();
+    let _lock = signals.apply_to_result(folder.lock(&signals.stop, stderr::print).await)?;
+    let mut receiver = RoundReceiver {
+        comparison: &mut comparison,
+        folder,
+        show_message: &stderr::print,
+    };
+    let result = collect_into_folder(request, folder.path(), &mut receiver, &signals.stop).await;
+    let collected = signals.apply_to_result(result)?;
+
+    stderr::warn_each(&folder.read_rounds(&mut comparison)?);
+    let finding = folder.write_page(&comparison)?;
+    stderr::print(&format!(
+        "the result is in {}",
+        folder.page_path().display()
+    ));
+
+    let exit = match finding {
+        Finding::Worse => Exit::Failed,
+        // `--inconclusive pass` is for tests that have run, and does not excuse a lost part.
+        _ if !collected.is_complete => match args.inconclusive {
+            Some(CountAs::Fail) => Exit::Failed,
+            Some(CountAs::Pass) | None => Exit::Inconclusive,
+        },
+        // All parts have ended, so only the budget has left tests out.
+        finding => exit_code(finding, args.inconclusive, Exit::Passed),
+    };
     Ok(signals.apply_to_exit(exit))
 }
 
@@ -273,6 +392,13 @@ fn describe_remaining_work(
     );
     let _ = writeln!(text, "folder: {}", folder.path().display());
     let _ = writeln!(text, "budget: {budget}");
+    let minutes = qualify::expected_time(comparison.tests())
+        .as_secs()
+        .div_ceil(60);
+    let _ = writeln!(
+        text,
+        "time:   about {minutes} min for all of these tests, by their recorded times"
+    );
     let _ = writeln!(text, "next:   {}\n", describe_next_round(comparison));
 
     let rows = comparison.tests().iter().map(|test| {

@@ -9,18 +9,21 @@ use anyhow::anyhow;
 use super::args::{CountAs, NodeFlag, RunArgs};
 use super::frontend::CliFrontend;
 use super::kinder::workflow_output::{self, KinderConsole};
+use super::placement::{JobCount, Placement, files_needed_by};
 use super::planned_addresses::{find_networks_in_the_way, print_config_changes};
 use super::select_cases::load_selected_cases;
 use super::{
-    CommandResult, Exit, Failure, InvokedAs, OutputFormat, Signals, dry_run, list_cases, rerun,
-    stderr, stdout,
+    CommandResult, Exit, Failure, InvokedAs, OutputFormat, Signals, UsageError, dry_run,
+    list_cases, rerun, stderr, stdout,
 };
 use crate::plan::{ArtifactsLocation, Language, Plan, PlanOptions};
+use crate::pods::{JobRequest, PodJob, RunIdentity};
 use crate::report::ArtifactsError;
 use crate::runner::{
-    ConnectedEngine, EndedRun, FolderLayout, InconclusivePolicy, LATEST_LINK, LoadError,
-    NodeOptions, RoundOptions, Run, RunFolder, RunOptions, RunSummary, ScheduledCase, SeededCase,
-    base_plan_options, check_replaced_programs, schedule_rounds,
+    ConnectedEngine, EndedRun, ExtraJob, FolderLayout, InconclusivePolicy, LATEST_LINK, LoadError,
+    NodeOptions, RoundOptions, Run, RunError, RunFolder, RunOptions, RunSummary, ScheduledCase,
+    SeededCase, base_plan_options, check_replaced_programs, load_workflows, renumber,
+    schedule_rounds,
 };
 use crate::state::Bus;
 use crate::sys::clock::Stamp;
@@ -30,8 +33,6 @@ use crate::sys::self_usage::ProcessUsage;
 use crate::sys::shell::{self, quoted};
 use crate::sys::wait::set_patience_factor;
 use crate::text::make_printable;
-
-pub(super) const RUN_ID_LENGTH: usize = 8;
 
 /// Which program's output and exit codes to use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,52 +47,174 @@ pub(super) enum OutputStyle {
 /// or runs them.
 pub(super) async fn run(args: &RunArgs, style: OutputStyle) -> CommandResult {
     set_patience_factor(args.nodes.patience);
-    let run_id = random::word(RUN_ID_LENGTH)?;
-    let mut options = run_options(args, style, &run_id)?;
+    let placement = args.placement.resolve()?;
+    check_retain(args)?;
+    args.placement
+        .check_files_can_be_read_again(args.files.iter().chain(&args.cluster.config))?;
+    let identity = identify_run(args, &placement)?;
+    let mut options = run_options(args, style, &identity.run_id, &placement)?;
 
-    let mut cases = load_cases(args, &options.plan_options)?;
-    if !args.list
-        && !args.dry_run
+    let folder = RunFolder::choose(options.artifacts.as_deref(), &identity.run_id);
+    args.placement.check_inputs_stay_unchanged(
+        folder.path(),
+        folder.ledger_path(&options.rounds).as_deref(),
+    )?;
+
+    let mut cases = load_cases(args, &options.plan_options, identity.seed)?;
+    // If a planned subnet is already in use, plan again and avoid the engine's networks.
+    let creates_clusters_here =
+        !args.list && !args.dry_run && !matches!(placement, Placement::OnPods);
+    if creates_clusters_here
         && let Some(networks) = find_networks_in_the_way(&plans_of(&cases)).await
     {
         options.plan_options.networks = networks;
-        cases = load_cases(args, &options.plan_options)?;
+        cases = load_cases(args, &options.plan_options, identity.seed)?;
     }
 
-    let plans = plans_of(&cases);
+    let schedule = select_part(schedule_rounds(&cases, &options.rounds)?, args, &placement)?;
+    let plans = scheduled_plans(&cases, &schedule);
     if args.list {
         let format = args.output.unwrap_or_else(OutputFormat::default_for_stdout);
         return list_cases::list_cases(&plans, format);
     }
-    if cases.is_empty() {
-        // An empty partition, or a rerun without failed cases, is not an error.
-        stderr::print(&explain_empty_selection(args));
+    if schedule.is_empty() {
+        // An empty part, or a rerun without failed cases, is not an error.
+        stderr::print(&explain_empty_selection(args, &placement));
         return Ok(Exit::Passed);
     }
-    warn_of_flags_without_effect(args, &plans);
-    if args.dry_run {
-        return print_dry_run(&plans, &options.nodes, style);
-    }
 
-    let schedule = schedule_rounds(&cases, &options.rounds)?;
+    warn_of_flags_without_effect(args, &plans);
+    let pods_request = match placement {
+        Placement::OnPods => Some(request_pods(args, &options, &schedule, identity.clone())?),
+        Placement::Here(_) | Placement::InPod(_) => None,
+    };
+    if args.dry_run {
+        return match pods_request {
+            Some(request) => stdout::print_yaml(&request.to_manifest()?),
+            None => print_dry_run(&plans, &options.nodes, style),
+        };
+    }
     print_config_changes(&plans);
+
     let command = RunCommand {
         args,
         style,
-        run_id,
         options,
+        placement,
+        cases,
         signals: Signals::listen(),
     };
-    let result = command.execute(schedule).await;
+    let result = match pods_request {
+        Some(request) => command.execute_on_pods(request).await,
+        None => command.execute_here(schedule, &identity).await,
+    };
     command.signals.apply_to_result(result)
+}
+
+fn check_retain(args: &RunArgs) -> Result<(), UsageError> {
+    if args.nodes.retain && (args.placement.asks_for_jobs() || args.placement.on.is_some()) {
+        return Err(UsageError(
+            "--retain keeps one cluster on this machine; remove --jobs and --on".to_owned(),
+        ));
+    }
+    Ok(())
+}
+
+/// Chooses the run's ID and seed. A pod takes both from its assignment, because all pods of a Job belong to one run.
+fn identify_run(args: &RunArgs, placement: &Placement) -> std::io::Result<RunIdentity> {
+    if let Some(outbox) = placement.outbox() {
+        return Ok(outbox.assignment.identity.clone());
+    }
+    Ok(RunIdentity {
+        run_id: random::run_id()?,
+        seed: args.rounds.seed.map_or_else(random::seed, Ok)?,
+    })
+}
+
+/// Returns the cases of `schedule` that this process has to run. That is all of them, unless the work is divided by
+/// `--part` or among pods. The parts are balanced by how long their cases are expected to take.
+fn select_part(
+    schedule: Vec<ScheduledCase>,
+    args: &RunArgs,
+    placement: &Placement,
+) -> Result<Vec<ScheduledCase>, Failure> {
+    let Some(part) = placement.part() else {
+        return Ok(schedule);
+    };
+    let durations = args.placement.load_durations()?;
+    let total = schedule.len();
+    let mut selected = part.select(schedule, |case| durations.of(&case.plan));
+
+    match placement.outbox() {
+        // A pod skips the cases that already have a result. Its cases keep their numbers, because the results of all
+        // pods are merged into one run.
+        Some(outbox) => {
+            let finished_numbers = &outbox.assignment.earlier_results;
+            selected.retain(|case| !finished_numbers.contains(&case.number.to_string()));
+        }
+        None => renumber(&mut selected),
+    }
+    stderr::print(&format!(
+        "part {part}: {} of {total} cases, counting each round",
+        selected.len()
+    ));
+    Ok(selected)
+}
+
+/// Describes the Kubernetes Job that runs `schedule` for `--on`. It first makes the checks that each pod would make,
+/// so that a mistake is reported before any pod starts.
+fn request_pods(
+    args: &RunArgs,
+    options: &RunOptions,
+    schedule: &[ScheduledCase],
+    identity: RunIdentity,
+) -> Result<JobRequest, Failure> {
+    // Only the pods use the durations. They are loaded here to check that they can be read.
+    args.placement.load_durations()?;
+
+    let options_in_pods = PlanOptions {
+        cluster_name: args
+            .placement
+            .longest_name_in_pods(args.nodes.name.as_deref()),
+        ..options.plan_options.clone()
+    };
+    let workflows = load_workflows(&args.files, &options_in_pods)?;
+    for plan in workflows.iter().flat_map(|file| &file.contents.plans) {
+        if plan.language == Language::V2 {
+            check_replaced_programs(plan, &options.nodes)?;
+        }
+    }
+
+    let inputs = files_needed_by(&workflows, &options.nodes, &options.plan_options)?;
+    args.placement
+        .pods_request(inputs, schedule.len(), identity)
 }
 
 fn plans_of(cases: &[SeededCase]) -> Vec<&Plan> {
     cases.iter().map(|case| case.plan.as_ref()).collect()
 }
 
-fn run_options(args: &RunArgs, style: OutputStyle, run_id: &str) -> Result<RunOptions, LoadError> {
-    Ok(RunOptions {
+/// Returns the plans of those `cases` that occur in `schedule`, each once however many rounds it has.
+fn scheduled_plans<'a>(cases: &'a [SeededCase], schedule: &[ScheduledCase]) -> Vec<&'a Plan> {
+    let mut plans = plans_of(cases);
+    // A scheduled case shares the plan of the case that it was made from, so comparing addresses is enough.
+    plans.retain(|plan| {
+        schedule
+            .iter()
+            .any(|case| std::ptr::eq(case.plan.as_ref(), *plan))
+    });
+    plans
+}
+
+/// Converts the command line into the options of a run. In a pod, the artifacts and the ledger go into the pod's outbox
+/// instead of where the command line says, and the cluster gets a name that is unique to the pod.
+fn run_options(
+    args: &RunArgs,
+    style: OutputStyle,
+    run_id: &str,
+    placement: &Placement,
+) -> Result<RunOptions, LoadError> {
+    let mut options = RunOptions {
         plan_options: PlanOptions {
             cluster_name: args.nodes.name.clone(),
             fast: args.nodes.fast,
@@ -104,6 +227,7 @@ fn run_options(args: &RunArgs, style: OutputStyle, run_id: &str) -> Result<RunOp
         rounds: RoundOptions {
             repeat: args.rounds.repeat,
             until_fail: args.rounds.until_fail,
+            is_part: args.placement.part.is_some(),
             ledger: args.rounds.ledger.clone(),
         },
         inconclusive: match args.inconclusive {
@@ -119,7 +243,18 @@ fn run_options(args: &RunArgs, style: OutputStyle, run_id: &str) -> Result<RunOp
         retain: args.nodes.retain,
         verbose: args.verbose,
         is_quiet: false,
-    })
+    };
+
+    if let Some(outbox) = placement.outbox() {
+        options.artifacts = Some(outbox.artifacts());
+        options.plan_options.artifacts = ArtifactsLocation::Fixed(outbox.artifacts());
+        options.rounds.ledger = Some(outbox.ledger());
+
+        let base_name = args.nodes.name.as_deref();
+        let job_index = 0;
+        placement.adapt_to_job(&mut options.plan_options, base_name, job_index, []);
+    }
+    Ok(options)
 }
 
 /// The folder that a workflow in kinder's language sees as `ARTIFACTS`. A folder from the command line is `Fixed`. Any other is
@@ -145,52 +280,65 @@ fn absolute_if_possible(path: &Path) -> PathBuf {
 
 /// Plans the cases to run, each with its seed: the failed ones of an earlier run with `--rerun-failed`, and otherwise the
 /// selected ones of the files.
-fn load_cases(args: &RunArgs, request: &PlanOptions) -> Result<Vec<SeededCase>, Failure> {
+fn load_cases(
+    args: &RunArgs,
+    plan_options: &PlanOptions,
+    seed: u64,
+) -> Result<Vec<SeededCase>, Failure> {
     if let Some(dir) = &args.rounds.rerun_failed {
-        return rerun::plan_failed_cases(dir, request, args);
+        return rerun::plan_failed_cases(dir, plan_options, args);
     }
 
-    let plans = load_selected_cases(&args.files, request, &args.select)?;
-    let seed = match args.rounds.seed {
-        Some(seed) => seed,
-        None => random::seed()?,
-    };
+    let plans = load_selected_cases(&args.files, plan_options, &args.select)?;
     Ok(plans
         .into_iter()
         .map(|plan| SeededCase::new(plan, seed))
         .collect())
 }
 
+/// Warns, once for each file, about flags that its workflow ignores. That concerns workflows in kinder's language,
+/// and those whose cluster consists of etcd alone.
 fn warn_of_flags_without_effect(args: &RunArgs, plans: &[&Plan]) {
-    const FOR_KUBERNETES: [&str; 3] = ["--config", "--endpoint", "--fast"];
+    const KUBERNETES_ONLY_FLAGS: [&str; 3] = ["--config", "--endpoint", "--fast"];
 
     let mut warned_files = BTreeSet::new();
     for plan in plans.iter().filter(|plan| warned_files.insert(&plan.file)) {
-        let (is_kinders, reason) = match plan.language {
-            Language::V1 { .. } => (true, "it is in kinder's language, and only runs commands"),
-            Language::V2 if plan.topology.is_etcd_only() => (false, "its cluster is etcd alone"),
-            Language::V2 => continue,
+        let is_kinder_workflow = plan.language != Language::V2;
+        let reason = if is_kinder_workflow {
+            "it is in kinder's language, and only runs commands"
+        } else if plan.topology.is_etcd_only() {
+            "its cluster is etcd alone"
+        } else {
+            continue;
         };
+
+        if is_kinder_workflow && args.placement.asks_for_jobs() {
+            stderr::warn(format!(
+                "{} runs one round at a time in spite of --jobs: it is in kinder's language, and names its clusters itself",
+                plan.file
+            ));
+        }
         for NodeFlag { name, is_given, .. } in args.node_flags() {
-            if is_given && (FOR_KUBERNETES.contains(&name) || (is_kinders && name == "--ip-family"))
-            {
+            let is_ignored = KUBERNETES_ONLY_FLAGS.contains(&name)
+                || (is_kinder_workflow && name == "--ip-family");
+            if is_given && is_ignored {
                 stderr::warn(format!("{name} changes nothing in {}: {reason}", plan.file));
             }
         }
     }
 }
 
-/// Says why there is no case to run. Only `--rerun-failed` and `--partition` can cause that.
-fn explain_empty_selection(args: &RunArgs) -> String {
-    if let Some(dir) = &args.rounds.rerun_failed {
-        return format!("no case of {} failed; nothing to run", dir.display());
+/// Says why there is no case to run.
+fn explain_empty_selection(args: &RunArgs, placement: &Placement) -> String {
+    if let Some(part) = placement.part() {
+        format!("part {part} has no cases left; nothing to run")
+    } else if let Some(dir) = &args.rounds.rerun_failed {
+        format!("no case of {} failed; nothing to run", dir.display())
+    } else if let Some(partition) = args.select.partition {
+        format!("partition {partition} contains no cases; nothing to run")
+    } else {
+        "nothing to run".to_owned()
     }
-    let partition = args
-        .select
-        .partition
-        .map(|partition| partition.to_string())
-        .unwrap_or_default();
-    format!("partition {partition} contains no cases; nothing to run")
 }
 
 /// Prints the plans for `--dry-run`. Fails if a real run would refuse the programs that `node_options` put into the nodes.
@@ -218,23 +366,142 @@ fn print_dry_run(plans: &[&Plan], node_options: &NodeOptions, style: OutputStyle
 struct RunCommand<'a> {
     args: &'a RunArgs,
     style: OutputStyle,
-    run_id: String,
     options: RunOptions,
+    placement: Placement,
+    /// The cases of one round, including those that belong to another part.
+    cases: Vec<SeededCase>,
     signals: Signals,
 }
 
 impl RunCommand<'_> {
-    /// Runs the scheduled cases, completes their reports, prints hints at what to do next, and returns the exit code.
-    async fn execute(&self, schedule: Vec<ScheduledCase>) -> CommandResult {
-        let started = Stamp::now();
+    /// Runs the scheduled cases on this machine, with `--jobs` several at a time, and returns the exit code.
+    async fn execute_here(
+        &self,
+        schedule: Vec<ScheduledCase>,
+        identity: &RunIdentity,
+    ) -> CommandResult {
         let engine = self.connect_if_needed(&schedule).await?;
+        let extra_jobs = match &engine {
+            Some(engine) => {
+                self.plan_extra_jobs(engine, schedule.len(), identity.seed)
+                    .await?
+            }
+            None => Vec::new(),
+        };
+        let outbox = self.placement.outbox();
+
+        let cluster_names = cluster_names(&schedule);
+        self.execute(
+            &identity.run_id,
+            engine.as_ref(),
+            &cluster_names,
+            async |run| {
+                if extra_jobs.is_empty() && outbox.is_none() {
+                    run.execute(schedule).await
+                } else {
+                    run.execute_in_jobs(schedule, &extra_jobs, outbox).await
+                }
+            },
+        )
+        .await
+    }
+
+    /// Plans the cases again for each of the `--jobs` after the first, so that each job has its own cluster name and
+    /// subnets. The first job uses `self.cases`. There are never more jobs than the `case_count` cases to run.
+    async fn plan_extra_jobs(
+        &self,
+        engine: &ConnectedEngine,
+        case_count: usize,
+        seed: u64,
+    ) -> Result<Vec<ExtraJob>, Failure> {
+        let first_plans = plans_of(&self.cases);
+        let topologies = first_plans.iter().map(|plan| &plan.topology);
+        let job_count = self
+            .args
+            .placement
+            .job_count(&engine.info, topologies)
+            .min(case_count);
+        if self.args.placement.jobs == Some(JobCount::Auto) {
+            stderr::print(&format!("--jobs auto: {job_count} at a time"));
+        }
+        if job_count == 1 {
+            return Ok(Vec::new());
+        }
+
+        let mut options = self.options.plan_options.clone();
+        options.networks = engine.runtime.list_networks(&[]).await?;
+        let base_name = self.args.nodes.name.as_deref();
+        // The options always describe the next job to plan, and avoid the subnets of all jobs before it.
+        self.placement
+            .adapt_to_job(&mut options, base_name, 1, first_plans.iter().copied());
+
+        let mut jobs = Vec::new();
+        for job_index in 1..job_count {
+            let cases = load_cases(self.args, &options, seed)?;
+            self.placement
+                .adapt_to_job(&mut options, base_name, job_index + 1, plans_of(&cases));
+            jobs.push(ExtraJob::new(&first_plans, cases));
+        }
+        Ok(jobs)
+    }
+
+    /// Starts the Kubernetes Job, or attaches to it if it is already running, and collects the results of its pods
+    /// into one run. Returns the exit code.
+    async fn execute_on_pods(&self, request: JobRequest) -> CommandResult {
+        self.options.check_outputs(&request.identity.run_id)?;
+        let job = PodJob::start(request).await?;
+        // The schedule is made again with the Job's seed, which differs from ours if the Job was already running.
+        let RunIdentity { run_id, seed } = job.identity();
+        let cases: Vec<SeededCase> = self
+            .cases
+            .iter()
+            .map(|case| SeededCase {
+                plan: case.plan.clone(),
+                seed: *seed,
+            })
+            .collect();
+        let schedule = schedule_rounds(&cases, &self.options.rounds)?;
+
+        let local_engine = None;
+        let local_clusters = BTreeSet::new();
+        self.execute(run_id, local_engine, &local_clusters, async |run| {
+            let ended_run = run.collect_from_pods(&schedule, &job).await;
+            if ended_run.is_err() {
+                job.abandon().await;
+            }
+            ended_run
+        })
+        .await
+    }
+
+    /// Calls `run_cases`, which runs the cases or collects their results from pods. Then completes the reports,
+    /// prints hints at what to do next, and returns the exit code.
+    ///
+    /// `engine` is `None` if no case needs this machine's container engine. `cluster_names` are the clusters to
+    /// mention if `--retain` keeps them.
+    async fn execute(
+        &self,
+        run_id: &str,
+        engine: Option<&ConnectedEngine>,
+        cluster_names: &BTreeSet<String>,
+        run_cases: impl AsyncFnOnce(&Run<'_>) -> Result<EndedRun, RunError>,
+    ) -> CommandResult {
+        let started = Stamp::now();
         // Each run leaves a link to its folder, so without that link the user is probably new.
         let is_first_run = !Path::new(LATEST_LINK).exists();
-        let cluster_names = cluster_names(&schedule);
 
         let events = Bus::new();
         let kinder_console = self.start_kinder_console(&events);
-        let ended_run = self.run_cases(schedule, engine.as_ref(), &events).await?;
+        let run = Run {
+            id: run_id,
+            options: &self.options,
+            engine,
+            events: &events,
+            stop: &self.signals.stop,
+            frontend: &CliFrontend,
+            repeat_command: &|case| self.repeat_command(case),
+        };
+        let ended_run = run_cases(&run).await?;
 
         // A case that could not be set up, for example for lack of an image, ends the run, but the reports are still completed.
         let setup_failure = ended_run.setup_error.map(Failure::from);
@@ -246,7 +513,7 @@ impl RunCommand<'_> {
             let has_complete_record = artifacts_error.is_none();
             console.finish(duration, has_complete_record).await;
         }
-        self.print_hints(ended_run.ledger.as_deref(), &cluster_names);
+        self.print_hints(ended_run.ledger.as_deref(), cluster_names);
 
         if let Some(failure) = setup_failure {
             return Err(failure);
@@ -266,25 +533,6 @@ impl RunCommand<'_> {
             OutputStyle::Kinder => Some(KinderConsole::start(events)),
             OutputStyle::Joinder => None,
         }
-    }
-
-    /// Hands the scheduled cases to the runner. `engine` is `None` if no case needs the container engine.
-    async fn run_cases(
-        &self,
-        schedule: Vec<ScheduledCase>,
-        engine: Option<&ConnectedEngine>,
-        events: &Bus,
-    ) -> Result<EndedRun, Failure> {
-        let run = Run {
-            id: &self.run_id,
-            options: &self.options,
-            engine,
-            events,
-            stop: &self.signals.stop,
-            frontend: &CliFrontend,
-            repeat_command: &|case| self.repeat_command(case),
-        };
-        Ok(run.execute(schedule).await?)
     }
 
     /// With `--verbose`, tells how much of the machine joinder's own process has used in a run of this `duration`.

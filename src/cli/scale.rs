@@ -11,7 +11,6 @@ use super::connect::attach_cluster;
 use super::kept_cluster::{
     JoinOrder, KeptClusterRun, number_tasks, plan_without_tasks, ready_task,
 };
-use super::run::RUN_ID_LENGTH;
 use super::{CommandResult, EnvironmentError, Exit, Failure, Signals, stderr};
 use crate::cluster::node::Role;
 use crate::cluster::{self, Cluster, ExistingCluster, Topology};
@@ -53,8 +52,13 @@ pub(super) struct ScaleArgs {
 
 impl ScaleArgs {
     fn adds_nodes_to(&self, topology: &Topology) -> bool {
-        self.control_plane_nodes > Some(topology.count_nodes(Role::ControlPlane))
-            || self.worker_nodes > Some(topology.count_nodes(Role::Worker))
+        let adds_control_planes = self
+            .control_plane_nodes
+            .is_some_and(|wanted| wanted > topology.count_nodes(Role::ControlPlane));
+        let adds_workers = self
+            .worker_nodes
+            .is_some_and(|wanted| wanted > topology.count_nodes(Role::Worker));
+        adds_control_planes || adds_workers
     }
 }
 
@@ -65,6 +69,8 @@ pub(super) async fn scale(args: &ScaleArgs) -> CommandResult {
     signals.apply_to_result(result)
 }
 
+/// Does the work of `joinder scale`: reads the cluster's current size, plans the change, and carries it out. If that
+/// fails, prints the command that returns to the previous size.
 async fn plan_and_run(args: &ScaleArgs, signals: &Signals) -> CommandResult {
     let engine = signals.connect_engine().await?;
     let name = &args.cluster.name;
@@ -84,7 +90,7 @@ async fn plan_and_run(args: &ScaleArgs, signals: &Signals) -> CommandResult {
         engine,
         events: Bus::new(),
         case: ScheduledCase::single(plan, random::seed()?),
-        run_id: random::word(RUN_ID_LENGTH)?,
+        run_id: random::run_id()?,
         node_options: NodeOptions::default(),
         verbose: args.verbose,
     };
@@ -97,27 +103,35 @@ async fn plan_and_run(args: &ScaleArgs, signals: &Signals) -> CommandResult {
     Ok(exit)
 }
 
+/// Fails if the cluster cannot be scaled: it belongs to a run, consists of etcd alone, has a node that is not
+/// running, or has no control plane that is ready.
 async fn check_can_scale(
     containers: &ExistingCluster,
     cluster: &Cluster,
 ) -> Result<(), EnvironmentError> {
-    let reason = if containers.owner.is_some() {
-        "it belongs to a run, which removes it at its end".to_owned()
-    } else if cluster.is_etcd_only() {
-        "it is etcd alone".to_owned()
-    } else if let Some(node) = cluster.absent.first() {
-        format!("{node}; start its container first")
-    } else if let Err(error) = cluster.first_ready_control_plane().await {
-        error.to_string()
-    } else {
-        return Ok(());
+    let refuse = |reason: &str| {
+        Err(EnvironmentError(format!(
+            "cannot scale cluster {:?}: {reason}",
+            cluster.name
+        )))
     };
-    Err(EnvironmentError(format!(
-        "cannot scale cluster {:?}: {reason}",
-        cluster.name
-    )))
+
+    if containers.owner.is_some() {
+        return refuse("it belongs to a run, which removes it at its end");
+    }
+    if cluster.is_etcd_only() {
+        return refuse("it is etcd alone");
+    }
+    if let Some(node) = cluster.absent.first() {
+        return refuse(&format!("{node}; start its container first"));
+    }
+    if let Err(error) = cluster.first_ready_control_plane().await {
+        return refuse(&error.to_string());
+    }
+    Ok(())
 }
 
+/// Returns the flags of `joinder scale` that ask for the size of this topology.
 fn size_flags(topology: &Topology) -> String {
     let control_planes = topology.count_nodes(Role::ControlPlane);
     format!(
@@ -126,7 +140,8 @@ fn size_flags(topology: &Topology) -> String {
     )
 }
 
-/// `None` if nothing would change.
+/// Plans two tasks: one that changes the cluster from `topology` to the requested size, and one that waits until all
+/// nodes are Ready. Returns `None` if the cluster already has that size.
 fn plan_scaling(args: &ScaleArgs, topology: Topology) -> Result<Option<Plan>, Failure> {
     let scale = Scale {
         control_planes: args.control_plane_nodes,
@@ -150,6 +165,8 @@ fn plan_scaling(args: &ScaleArgs, topology: Topology) -> Result<Option<Plan>, Fa
     }))
 }
 
+/// Runs the planned tasks on an existing cluster, records them in an artifacts folder, and returns the exit code. The
+/// cluster is kept whatever the result.
 async fn run_on_cluster(
     run: &KeptClusterRun<'_>,
     args: &ScaleArgs,
@@ -163,7 +180,8 @@ async fn run_on_cluster(
     };
     let mut context = run.context_builder().build(&run.case, paths).await?;
     runner::adopt_cluster(&mut context, containers, cluster).await?;
-    let _programs = if args.adds_nodes_to(&context.topology) {
+    // New nodes get copies of the first node's programs. This temporary folder holds them until the function returns.
+    let _programs_folder = if args.adds_nodes_to(&context.topology) {
         Some(runner::adopt_programs(&mut context).await?)
     } else {
         None

@@ -85,7 +85,7 @@ pub(super) fn print_json(data: &Value) -> CommandResult {
     print_verbatim(&escape_ci_commands_in_json(&indented))
 }
 
-fn print_yaml(data: &Value) -> CommandResult {
+pub(super) fn print_yaml(data: &Value) -> CommandResult {
     let yaml = serde_saphyr::to_string(&mask_json(data)).context("cannot write YAML")?;
     print_document(&yaml)
 }
@@ -95,7 +95,8 @@ pub(super) fn print_text(text: &str) -> CommandResult {
     print_verbatim(&sanitize_for_output(text))
 }
 
-/// Prints Markdown or YAML whose values were masked and quoted: masking the whole could break its syntax.
+/// Prints Markdown or YAML in which the caller has already masked the secrets. Only commands for a CI system are
+/// escaped, because masking the finished document could break its syntax.
 pub(super) fn print_document(text: &str) -> CommandResult {
     print_verbatim(&escape_ci_commands(text))
 }

@@ -46,6 +46,12 @@ pub enum Event {
         /// The container engine.
         engine: String,
     },
+    /// The cases of this run are recorded one after the other, each with the clock of its machine, but have run at the same time.
+    MergingStarted,
+    /// How many other clusters the engine had while the current case ran.
+    NeighboursCounted {
+        clusters: usize,
+    },
     /// A case begins: one workflow with one combination of its matrix.
     CaseStarted {
         /// Counts from 1.
@@ -338,6 +344,10 @@ pub enum Event {
     },
     Warning {
         text: String,
+    },
+    /// The proxy for the API server could not be started. A `Warning` tells the user.
+    ApiCallsUnwatched {
+        reason: String,
     },
     /// The last event.
     RunFinished {

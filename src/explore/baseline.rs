@@ -36,6 +36,11 @@ pub(super) struct Baseline {
     pub(super) duration: Duration,
     /// How long it takes until the task can run again: to undo it, or to set up another cluster.
     pub(super) preparation: Duration,
+    /// Why it lacks the calls to the API server, if it does.
+    pub(super) api_calls_unwatched: Option<String>,
+    /// The folders of runs that have failed although they had no fault.
+    #[serde(default)]
+    pub(super) failed_runs: Vec<String>,
 }
 
 /// What was recorded.
@@ -46,6 +51,10 @@ pub(super) struct GoodRuns {
     pub(super) facts_before: Vec<ClusterFacts>,
     pub(super) preparation: Duration,
     pub(super) initial_kubernetes: String,
+    pub(super) api_calls_unwatched: Option<String>,
+    /// The folder of the last good run, and those of the runs that had to be repeated.
+    pub(super) last_run: String,
+    pub(super) failed_runs: Vec<String>,
 }
 
 impl Baseline {
@@ -95,6 +104,8 @@ impl Baseline {
                 .max()
                 .unwrap_or_default(),
             preparation: runs.preparation,
+            api_calls_unwatched: runs.api_calls_unwatched.clone(),
+            failed_runs: runs.failed_runs.clone(),
             stable_names,
         }
     }

@@ -17,7 +17,6 @@ use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
 use crate::sys::{random, shell};
 
-const RUN_ID_LENGTH: usize = 8;
 /// The same for all runs, so that two searches do the same.
 const SEED: u64 = 1;
 
@@ -78,24 +77,7 @@ impl CaseRunner for LocalRunner<'_> {
     }
 
     fn command_for(&self, file: &Path) -> String {
-        let mut words = vec![
-            "joinder".to_owned(),
-            "run".to_owned(),
-            file.display().to_string(),
-        ];
-        let images = [
-            ("--image", &self.nodes.image),
-            ("--upgrade-image", &self.nodes.upgrade_image),
-        ];
-        for (flag, image) in images {
-            if let Some(image) = image {
-                words.extend([flag.to_owned(), image.clone()]);
-            }
-        }
-        for (name, path) in self.nodes.replaced_programs() {
-            words.extend([format!("--{name}"), path.display().to_string()]);
-        }
-        shell::command_line(&words)
+        run_command(file, &self.nodes)
     }
 }
 
@@ -109,7 +91,7 @@ impl LocalRunner<'_> {
     ) -> anyhow::Result<()> {
         let started = Stamp::now();
         let run = Run {
-            id: &random::word(RUN_ID_LENGTH)?,
+            id: &random::run_id()?,
             options: &self.run_options(folder),
             engine: Some(self.engine),
             events,
@@ -149,4 +131,43 @@ impl LocalRunner<'_> {
             is_quiet: true,
         }
     }
+}
+
+/// For a search that only merges what pods have run.
+pub(crate) struct RemoteRunner {
+    pub(crate) nodes: NodeOptions,
+}
+
+#[async_trait(?Send)]
+impl CaseRunner for RemoteRunner {
+    async fn run(&self, _: Plan, _: &Path, _: OnEvent<'_>) -> Result<(), ExploreError> {
+        Err(ExploreError::Run(anyhow::anyhow!(
+            "only the pods of this search run cases"
+        )))
+    }
+
+    fn command_for(&self, file: &Path) -> String {
+        run_command(file, &self.nodes)
+    }
+}
+
+fn run_command(file: &Path, nodes: &NodeOptions) -> String {
+    let mut words = vec![
+        "joinder".to_owned(),
+        "run".to_owned(),
+        file.display().to_string(),
+    ];
+    let images = [
+        ("--image", &nodes.image),
+        ("--upgrade-image", &nodes.upgrade_image),
+    ];
+    for (flag, image) in images {
+        if let Some(image) = image {
+            words.extend([flag.to_owned(), image.clone()]);
+        }
+    }
+    for (name, path) in nodes.replaced_programs() {
+        words.extend([format!("--{name}"), path.display().to_string()]);
+    }
+    shell::command_line(&words)
 }

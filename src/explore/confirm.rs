@@ -14,6 +14,9 @@ use super::symptom::Symptom;
 use super::trial::Trial;
 use super::workflows::plan_workflow;
 
+/// All of them must go wrong. On a busy machine, some do so in another way.
+const MAX_RUNS_TO_CONFIRM: usize = 5;
+
 /// One trial, ready to run alone.
 #[derive(Clone, Copy)]
 struct Repetition<'a> {
@@ -95,7 +98,7 @@ impl Search<'_> {
                 "undecided: it does not go wrong in the same way each time"
             }
         });
-        self.folder.append(Entry::Verified {
+        self.folder.append(&Entry::Verified {
             trial: trial.clone(),
             verification,
         })
@@ -109,21 +112,23 @@ impl Search<'_> {
         bug: &Symptom,
     ) -> Result<Verification, ExploreError> {
         let (subject, first) = self.shrink(original, first, bug).await?;
-        for _ in 1..RUNS_TO_CONFIRM {
-            let next = self
-                .repeat(Repetition {
-                    subject: &subject,
-                    ..original
-                })
-                .await?;
-            if next
-                .symptom()
-                .is_none_or(|symptom| symptom.severity != bug.severity)
-            {
-                return Ok(first.into_verification(VerificationVerdict::Intermittent));
+        let smallest = Repetition {
+            subject: &subject,
+            ..original
+        };
+
+        let mut equal_count = 1;
+        for _ in 1..MAX_RUNS_TO_CONFIRM {
+            let next = self.repeat(smallest).await?;
+            let Some(symptom) = next.symptom() else {
+                break;
+            };
+            equal_count += usize::from(symptom.severity == bug.severity);
+            if equal_count == RUNS_TO_CONFIRM {
+                return Ok(first.into_verification(VerificationVerdict::Confirmed));
             }
         }
-        Ok(first.into_verification(VerificationVerdict::Confirmed))
+        Ok(first.into_verification(VerificationVerdict::Intermittent))
     }
 
     /// The `first` run alone has only expected what had gone wrong, so the second one expects everything.
@@ -217,7 +222,7 @@ impl Search<'_> {
             "{version} {} this bug: {trial}",
             if has_bug { "has" } else { "does not show" }
         ));
-        self.folder.append(Entry::Compared {
+        self.folder.append(&Entry::Compared {
             trial: trial.clone(),
             version,
             has_bug,

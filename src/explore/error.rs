@@ -15,11 +15,13 @@ pub enum ExploreError {
     UnsuitableTask { task: String, reason: &'static str },
     #[error("the task {task:?} has run no kubeadm that calls etcd or the API server; see {}", report.display())]
     NoPoints { task: String, report: PathBuf },
-    #[error("the task {task:?} fails without any fault: {reason}\nsee {}", report.display())]
+    #[error("the task {task:?} has failed without any fault, on {cluster_count} clusters: {reason}\nsee {}\nto repeat it: {command}", report.display())]
     FailsWithoutFault {
         task: String,
+        cluster_count: usize,
         reason: String,
         report: PathBuf,
+        command: String,
     },
     #[error("{count} clusters in a row could not be set up; see {}", report.display())]
     RepeatedSetupFailure { count: usize, report: PathBuf },

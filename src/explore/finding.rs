@@ -88,7 +88,15 @@ pub(super) fn merge_suspects(journal: &Journal) -> (Vec<Finding<'_>>, Vec<Suspec
         });
 
         match (verification, same_cause) {
-            (Some(verification), _) if verification.verdict == VerificationVerdict::Confirmed => {
+            // Two parts have confirmed the same bug, because neither knew of the other.
+            (Some(verification), Some(finding))
+                if verification.verdict == VerificationVerdict::Confirmed =>
+            {
+                finding.suspects.push(suspect);
+            }
+            (Some(verification), None)
+                if verification.verdict == VerificationVerdict::Confirmed =>
+            {
                 findings.push(Finding {
                     confirmed: Suspect {
                         trial,

@@ -45,8 +45,14 @@ impl Finding<'_> {
                 .iter()
                 .map(|other| format!("the same with {}", other.trial)),
         );
-        lines.iter().map(|line| one_line(line)).collect()
+        lines.iter().map(|line| join_lines(line)).collect()
     }
+}
+
+/// kubeadm's errors can have several lines.
+fn join_lines(text: &str) -> String {
+    let words: Vec<&str> = text.split_whitespace().collect();
+    one_line(&words.join(" "))
 }
 
 impl Progress<'_> {
@@ -143,7 +149,14 @@ impl Progress<'_> {
                 "not tried",
             ),
         ]);
-        format!("{} trials: {counts}", self.trials.len())
+        let mut text = format!("{} trials: {counts}", self.trials.len());
+        if let Some(reason) = self.reason_without_api_calls() {
+            let _ = write!(text, "; no call to the API server was tried: {reason}");
+        }
+        for run in self.failures_without_fault() {
+            let _ = write!(text, "; {run} has failed without any fault");
+        }
+        text
     }
 
     /// The end of a search's output. Findings that are no news get one line each.
@@ -178,6 +191,8 @@ impl Progress<'_> {
         let _ = writeln!(text, "\n{}", self.describe_counts());
         if self.count(|status| matches!(status, Status::NotTried | Status::Suspect(_))) > 0 {
             text += "the same command continues the search\n";
+        } else if !self.undecided_trials().is_empty() {
+            text += "the same command repeats the undecided trials\n";
         }
         let _ = write!(
             text,

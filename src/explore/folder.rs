@@ -1,23 +1,33 @@
 //! The folder of a search: its journal, its runs, its findings and its page.
 
 use std::fs::{self, File, OpenOptions, TryLockError};
-use std::io::{Read, Write};
+use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use super::error::ExploreError;
 use super::journal::{Entry, JOURNAL_FORMAT, Journal};
+use crate::pods::Outbox;
 use crate::sys::file::write_atomic;
+use crate::sys::random;
 
 const JOURNAL_FILE: &str = "search.jsonl";
 const RUNS_FOLDER: &str = "runs";
 /// In the folder of each run.
 pub(super) const WORKFLOW_FILE: &str = "workflow.yaml";
 
-/// Only one process has it open.
+/// Only one process has it open. Each of its jobs has a clone.
 pub struct SearchFolder {
     path: PathBuf,
-    journal_file: File,
+    journal_file: Arc<File>,
+    /// As far as the file was read.
     pub(super) journal: Journal,
+    read_bytes: u64,
+    read_lines: usize,
+    /// Gets each result and each run, if this process is a part of a Job.
+    outbox: Option<Arc<Outbox>>,
+    /// Ends the names of runs, so that those of several pods can be in one folder.
+    run_suffix: String,
 }
 
 impl SearchFolder {
@@ -41,15 +51,26 @@ impl SearchFolder {
 
         let mut folder = Self {
             path: path.to_owned(),
-            journal: read_journal(&journal_file, &journal_path)?,
-            journal_file,
+            journal_file: Arc::new(journal_file),
+            journal: Journal::default(),
+            read_bytes: 0,
+            read_lines: 0,
+            outbox: None,
+            run_suffix: String::new(),
         };
+        folder.refresh()?;
+        // This removes a last line that a killed process has left incomplete.
+        folder
+            .journal_file
+            .set_len(folder.read_bytes)
+            .map_err(ExploreError::file(&journal_path))?;
+
         let has_results = !folder.journal.baselines.is_empty();
         if folder.journal.fingerprint.as_deref() != Some(fingerprint) {
             if has_results {
                 return Err(ExploreError::OtherSearch(path.to_owned()));
             }
-            folder.append(Entry::Started {
+            folder.append(&Entry::Started {
                 format: JOURNAL_FORMAT,
                 fingerprint: fingerprint.to_owned(),
             })?;
@@ -61,13 +82,120 @@ impl SearchFolder {
         &self.path
     }
 
-    pub(super) fn append(&mut self, entry: Entry) -> Result<(), ExploreError> {
-        serde_json::to_string(&entry)
-            .map_err(std::io::Error::other)
-            .and_then(|line| self.journal_file.write_all(format!("{line}\n").as_bytes()))
-            .map_err(ExploreError::file(&self.path.join(JOURNAL_FILE)))?;
-        self.journal.apply(entry);
+    /// Continues with the results that the Job already has, and hands over all further ones.
+    pub(crate) fn deliver_to(&mut self, outbox: Arc<Outbox>) -> Result<(), ExploreError> {
+        self.import(&outbox.assignment.earlier_results)?;
+        // A part's next pod counts its runs from 1 again.
+        let pod = random::word(4).map_err(ExploreError::file(&self.path))?;
+        self.run_suffix = format!("-part{}-{pod}", outbox.assignment.part.number());
+        self.outbox = Some(outbox);
         Ok(())
+    }
+
+    /// The same folder, for another job of this process.
+    pub fn share(&self) -> Result<Self, ExploreError> {
+        let mut shared = Self {
+            path: self.path.clone(),
+            journal_file: self.journal_file.clone(),
+            journal: Journal::default(),
+            read_bytes: 0,
+            read_lines: 0,
+            outbox: self.outbox.clone(),
+            run_suffix: self.run_suffix.clone(),
+        };
+        shared.refresh()?;
+        Ok(shared)
+    }
+
+    pub(super) fn append(&mut self, entry: &Entry) -> Result<(), ExploreError> {
+        let line = serde_json::to_string(entry)
+            .map_err(|error| ExploreError::file(&self.journal_path())(error.into()))?;
+        self.append_line(&line)?;
+        self.deliver(vec![line], &[])?;
+        self.refresh()
+    }
+
+    /// Adds the lines of another machine's journal that this one lacks, and returns their entries.
+    pub(super) fn import(&mut self, lines: &[String]) -> Result<Vec<Entry>, ExploreError> {
+        if lines.is_empty() {
+            return Ok(Vec::new());
+        }
+        let known_lines = self
+            .result_lines()
+            .map_err(ExploreError::file(&self.journal_path()))?;
+
+        let mut entries = Vec::new();
+        for line in lines.iter().filter(|line| !known_lines.contains(line)) {
+            entries.push(self.parse(line.as_bytes())?);
+            self.append_line(line)?;
+        }
+        self.refresh()?;
+        Ok(entries)
+    }
+
+    /// The lines of the journal, but those that say which search it is.
+    pub(super) fn result_lines(&self) -> io::Result<Vec<String>> {
+        let is_result = |line: &&str| {
+            serde_json::from_str(line)
+                .is_ok_and(|entry: Entry| !matches!(entry, Entry::Started { .. }))
+        };
+        let text = fs::read_to_string(self.journal_path())?;
+        Ok(text.lines().filter(is_result).map(str::to_owned).collect())
+    }
+
+    /// Reads the complete lines that are new, which other jobs may have written.
+    pub(super) fn refresh(&mut self) -> Result<(), ExploreError> {
+        let mut bytes = Vec::new();
+        let mut file = self.journal_file.as_ref();
+        file.seek(SeekFrom::Start(self.read_bytes))
+            .and_then(|_| file.read_to_end(&mut bytes))
+            .map_err(ExploreError::file(&self.journal_path()))?;
+
+        for line in bytes
+            .split_inclusive(|byte| *byte == b'\n')
+            .filter(|line| line.ends_with(b"\n"))
+        {
+            if !line.trim_ascii().is_empty() {
+                let entry = self.parse(line)?;
+                self.journal.apply(entry);
+            }
+            self.read_bytes += line.len() as u64;
+            self.read_lines += 1;
+        }
+        Ok(())
+    }
+
+    /// Parses the line that follows those that were read.
+    fn parse(&self, line: &[u8]) -> Result<Entry, ExploreError> {
+        serde_json::from_slice(line).map_err(|source| ExploreError::DamagedJournal {
+            path: self.journal_path(),
+            line: self.read_lines + 1,
+            source,
+        })
+    }
+
+    fn append_line(&self, line: &str) -> Result<(), ExploreError> {
+        let mut file = self.journal_file.as_ref();
+        file.write_all(format!("{line}\n").as_bytes())
+            .map_err(ExploreError::file(&self.journal_path()))
+    }
+
+    fn journal_path(&self) -> PathBuf {
+        self.path.join(JOURNAL_FILE)
+    }
+
+    /// To be called when a run has written all its files.
+    pub(super) fn finish_run(&self, run: &str) -> Result<(), ExploreError> {
+        self.deliver(Vec::new(), &[self.path.join(run)])
+    }
+
+    fn deliver(&self, journal: Vec<String>, artifacts: &[PathBuf]) -> Result<(), ExploreError> {
+        let Some(outbox) = &self.outbox else {
+            return Ok(());
+        };
+        random::run_id()
+            .and_then(|unit| outbox.send(&unit, journal, artifacts))
+            .map_err(ExploreError::file(&self.path))
     }
 
     /// A name for the next run's folder, below that of the search: `runs/007-trials`.
@@ -81,7 +209,7 @@ impl SearchFolder {
             name.to_str()?.split('-').next()?.parse::<u64>().ok()
         });
         let number = numbers.max().unwrap_or(0).saturating_add(1);
-        format!("{RUNS_FOLDER}/{number:03}-{purpose}")
+        format!("{RUNS_FOLDER}/{number:03}-{purpose}{}", self.run_suffix)
     }
 
     pub(super) fn report_of(&self, run: &str) -> PathBuf {
@@ -96,36 +224,4 @@ impl SearchFolder {
             .map_err(ExploreError::file(&path))?;
         Ok(path)
     }
-}
-
-/// Also removes a last line that a killed process has left incomplete.
-fn read_journal(mut file: &File, path: &Path) -> Result<Journal, ExploreError> {
-    let mut bytes = Vec::new();
-    file.read_to_end(&mut bytes)
-        .map_err(ExploreError::file(path))?;
-    let complete_length = bytes
-        .iter()
-        .rposition(|byte| *byte == b'\n')
-        .map_or(0, |end| end + 1);
-
-    let mut journal = Journal::default();
-    for (index, line) in bytes[..complete_length]
-        .split(|byte| *byte == b'\n')
-        .enumerate()
-    {
-        if line.trim_ascii().is_empty() {
-            continue;
-        }
-        let entry =
-            serde_json::from_slice(line).map_err(|source| ExploreError::DamagedJournal {
-                path: path.to_owned(),
-                line: index + 1,
-                source,
-            })?;
-        journal.apply(entry);
-    }
-
-    file.set_len(complete_length as u64)
-        .map_err(ExploreError::file(path))?;
-    Ok(journal)
 }

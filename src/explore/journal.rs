@@ -32,6 +32,10 @@ pub(super) enum Entry {
         trial: Trial,
         verification: Verification,
     },
+    /// An undecided trial starts over.
+    Reopened {
+        trial: Trial,
+    },
     /// A finding was tried with another version.
     Compared {
         trial: Trial,
@@ -47,6 +51,16 @@ pub(super) struct Attempt {
     /// The folder of its run, below that of the search.
     pub(super) run: String,
     pub(super) duration: Duration,
+}
+
+impl Attempt {
+    pub(super) fn has_passed(&self) -> bool {
+        matches!(self.result, TrialResult::Passed { .. })
+    }
+
+    pub(super) fn is_undecided(&self) -> bool {
+        matches!(self.result, TrialResult::Undecided { .. })
+    }
 }
 
 /// What has come of a suspect when it was repeated alone.
@@ -95,7 +109,8 @@ impl Journal {
                 });
             }
             Entry::Recorded { subject, baseline } => {
-                self.baselines.insert(subject, *baseline);
+                // Several pods record the same subject. All later results refer to the first one.
+                self.baselines.entry(subject).or_insert(*baseline);
             }
             Entry::Tried { trial, attempt } => self.attempts.push((trial, attempt)),
             Entry::Verified {
@@ -103,6 +118,10 @@ impl Journal {
                 verification,
             } => {
                 self.verifications.insert(trial, verification);
+            }
+            Entry::Reopened { trial } => {
+                self.attempts.retain(|(tried, _)| *tried != trial);
+                self.verifications.remove(&trial);
             }
             Entry::Compared {
                 trial,

@@ -79,14 +79,15 @@ impl Judge<'_> {
         let mut without_evidence = logs
             .iter()
             .flat_map(|log| log.with_verdict(Verdict::Inconclusive));
-        Some(match without_evidence.next() {
-            Some(verdict) => TrialResult::Undecided {
-                reason: describe_verdict(verdict),
+        let missing_evidence = without_evidence.next().map(describe_verdict);
+        Some(
+            match missing_evidence.or_else(|| run.unproven_invariant.clone()) {
+                Some(reason) => TrialResult::Undecided { reason },
+                None => TrialResult::Passed {
+                    unusual_calls: self.baseline.unusual_calls(self.subject, disturbed),
+                },
             },
-            None => TrialResult::Passed {
-                unusual_calls: self.baseline.unusual_calls(self.subject, disturbed),
-            },
-        })
+        )
     }
 
     fn describe_failure(&self, log: &TaskLog, trial: &Trial) -> Symptom {

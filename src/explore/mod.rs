@@ -12,6 +12,7 @@ mod folder;
 mod journal;
 mod judge;
 mod known_bugs;
+mod on_pods;
 mod options;
 mod page;
 mod point;
@@ -36,4 +37,4 @@ pub use progress::{ListedPoint, SearchResult};
 pub use search::Search;
 pub use subject::Subject;
 
-pub(crate) use case_runner::LocalRunner;
+pub(crate) use case_runner::{LocalRunner, RemoteRunner};

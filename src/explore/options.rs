@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::case_runner::CaseRunner;
 use super::subject::Subject;
+use crate::split::Part;
 use crate::sys::stop::Stop;
 
 pub struct SearchOptions<'a> {
@@ -16,6 +17,8 @@ pub struct SearchOptions<'a> {
     pub budget: Duration,
     pub runner: &'a dyn CaseRunner,
     pub other_version: Option<OtherVersion<'a>>,
+    /// The trials that this search runs. It shows the results of all that are in its folder.
+    pub part: Part,
     pub stop: &'a Stop,
     pub show: &'a dyn Fn(&str),
 }

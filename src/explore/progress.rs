@@ -16,7 +16,6 @@ use super::options::SearchOptions;
 use super::subject::Subject;
 use super::symptom::Symptom;
 use super::trial::{Trial, single_fault_trials};
-use crate::sys::clock::human_duration;
 
 /// This bounds what a run keeps in memory, and the size of its report.
 const MAX_TRIALS_PER_BATCH: usize = 20;
@@ -64,6 +63,10 @@ pub struct SearchResult {
     pub passed: usize,
     /// Trials that were not tried, or have no verdict.
     pub open: usize,
+    /// Whether some kinds of points could not be recorded, so that they have no trials.
+    pub lacks_points: bool,
+    /// Whether the task has failed without any fault, but not often enough to confirm that.
+    pub has_unexplained_failure: bool,
     pub new_findings: usize,
     /// The workflows of all findings, the worst first.
     pub workflows: Vec<PathBuf>,
@@ -196,7 +199,9 @@ impl<'a> Progress<'a> {
     pub(super) fn next_suspect(&self) -> Option<(Trial, Symptom)> {
         let verifications = &self.journal().verifications;
         let mut suspects = self.other_suspects.iter();
-        let suspect = suspects.find(|suspect| !verifications.contains_key(suspect.trial))?;
+        let suspect = suspects.find(|suspect| {
+            self.is_own(suspect.trial) && !verifications.contains_key(suspect.trial)
+        })?;
         Some((suspect.trial.clone(), suspect.symptom.clone()))
     }
 
@@ -206,12 +211,14 @@ impl<'a> Progress<'a> {
             .findings
             .iter()
             .flat_map(|finding| self.unexplained_suspects(finding));
-        let suspect = suspects.find(|suspect| self.comparison(suspect).is_none())?;
+        let suspect = suspects
+            .find(|suspect| self.is_own(suspect.trial) && self.comparison(suspect).is_none())?;
         Some((suspect.trial.clone(), suspect.symptom.clone()))
     }
 
     pub(super) fn next_batch(&self) -> Option<Batch> {
         let mut trials = self.pending_trials();
+        trials.retain(|trial| self.is_own(trial));
         let first = trials.first()?.clone();
         let (subject, baseline) = self.subject_of(&first)?;
 
@@ -228,18 +235,34 @@ impl<'a> Progress<'a> {
         })
     }
 
+    /// Whether it belongs to the part of this search. A trial that another has led to stays in that one's part, which alone knows of it.
+    fn is_own(&self, trial: &Trial) -> bool {
+        let first_fault = trial.earlier_fault.as_ref().unwrap_or(&trial.fault);
+        self.options
+            .part
+            .has_name(&format!("{} {first_fault}", trial.subject))
+    }
+
     /// Those that were not tried, and then those that get another attempt.
     fn pending_trials(&self) -> Vec<Trial> {
         let mut pending = self.trials.clone();
         pending.retain(|trial| {
             let attempts = self.journal().attempts_of(trial);
-            let has_no_verdict = attempts
-                .iter()
-                .all(|attempt| matches!(attempt.result, TrialResult::Undecided { .. }));
-            trial.can_be_written() && has_no_verdict && attempts.len() < MAX_ATTEMPTS
+            let has_no_verdict = attempts.last().is_none_or(|last| last.is_undecided());
+            let fruitless_attempts = attempts.iter().filter(|attempt| attempt.is_undecided());
+            trial.can_be_written() && has_no_verdict && fruitless_attempts.count() < MAX_ATTEMPTS
         });
         pending.sort_by_key(|trial| self.journal().attempts_of(trial).len());
         pending
+    }
+
+    /// Those that have run, but have no verdict.
+    pub(super) fn undecided_trials(&self) -> Vec<Trial> {
+        let mut trials = self.trials.clone();
+        trials.retain(|trial| {
+            trial.can_be_written() && matches!(self.status(trial), Status::Undecided(_))
+        });
+        trials
     }
 
     /// Without confirmations, which cannot be foreseen.
@@ -257,7 +280,8 @@ impl<'a> Progress<'a> {
                 baseline.duration + baseline.preparation
             })
         };
-        trials.iter().filter_map(time_of).sum()
+        let on_one_cluster: Duration = trials.iter().filter_map(time_of).sum();
+        on_one_cluster / u32::try_from(self.options.part.count).unwrap_or(u32::MAX)
     }
 
     pub(super) fn describe_remaining_work(&self) -> String {
@@ -327,11 +351,27 @@ impl<'a> Progress<'a> {
             .count()
     }
 
+    pub(super) fn reason_without_api_calls(&self) -> Option<&'a str> {
+        let mut baselines = self.journal().baselines.values();
+        baselines.find_map(|baseline| baseline.api_calls_unwatched.as_deref())
+    }
+
+    /// The folders of the runs in which an explored task has failed without any fault.
+    pub(super) fn failures_without_fault(&self) -> impl Iterator<Item = &'a String> {
+        let baselines = &self.journal().baselines;
+        let subjects = self.options.subjects.iter();
+        subjects
+            .filter_map(|subject| baselines.get(&subject.name))
+            .flat_map(|baseline| &baseline.failed_runs)
+    }
+
     pub(super) fn result(&self) -> SearchResult {
         let is_new = |finding: &&Finding<'_>| matches!(self.novelty(finding), Novelty::New);
         SearchResult {
             passed: self.count(|status| matches!(status, Status::Passed)),
             open: self.count(|status| !matches!(status, Status::Passed | Status::Finding(_))),
+            lacks_points: self.reason_without_api_calls().is_some(),
+            has_unexplained_failure: self.failures_without_fault().next().is_some(),
             new_findings: self.findings.iter().filter(is_new).count(),
             workflows: self
                 .findings
@@ -356,6 +396,16 @@ fn list_trials(options: &SearchOptions<'_>, journal: &Journal) -> Vec<Trial> {
         if is_deep {
             trials.extend(follow_up_trials(subject, journal));
         }
+
+        // Another pod may have recorded more points, or have come to a call after another fault.
+        for (trial, _) in &journal.attempts {
+            if trial.subject == subject.name
+                && (is_deep || !trial.needs_deep_search())
+                && !trials.contains(trial)
+            {
+                trials.push(trial.clone());
+            }
+        }
     }
     trials
 }
@@ -376,8 +426,5 @@ fn follow_up_trials(subject: &Subject, journal: &Journal) -> Vec<Trial> {
 }
 
 fn in_minutes(duration: Duration) -> String {
-    match duration.as_secs().div_ceil(60) {
-        minutes @ ..120 => format!("{minutes} min"),
-        minutes => human_duration(Duration::from_mins(minutes)),
-    }
+    format!("{} min", duration.as_secs().div_ceil(60))
 }

@@ -3,12 +3,14 @@
 use std::ops::ControlFlow;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use serde_json::Value;
 use tokio::time::Instant;
 
 use super::baseline::{Baseline, GoodRuns};
 use super::case_runner::CaseRunner;
 use super::error::ExploreError;
+use super::finding::RUNS_TO_CONFIRM;
 use super::folder::{SearchFolder, WORKFLOW_FILE};
 use super::journal::Entry;
 use super::known_bugs::{KnownBug, load_known_bugs};
@@ -43,13 +45,58 @@ impl<'a> Search<'a> {
         }
     }
 
+    /// Gives the trials that an earlier call has left undecided another chance, as the machine may be less busy now.
+    ///
+    /// # Errors
+    /// If the journal cannot be written.
+    pub fn reopen_undecided_trials(&mut self) -> Result<(), ExploreError> {
+        for trial in self.progress().undecided_trials() {
+            self.folder.append(&Entry::Reopened { trial })?;
+        }
+        Ok(())
+    }
+
     /// Goes on from where the folder's search has stopped, until nothing is left to do, the budget is used up, or a stop is requested.
     ///
     /// # Errors
     /// If the task fails without a fault, or nothing can be run or written.
     pub async fn run(&mut self) -> Result<SearchResult, ExploreError> {
+        self.run_with_jobs(&[]).await
+    }
+
+    /// Like [`Self::run`], but the trials are divided between this search and one more for each of `other_jobs`, which run at the same
+    /// time. Their options differ in the names of the clusters, and in their parts.
+    ///
+    /// # Errors
+    /// As [`Self::run`].
+    pub async fn run_with_jobs(
+        &mut self,
+        other_jobs: &'a [SearchOptions<'a>],
+    ) -> Result<SearchResult, ExploreError> {
         self.record_subjects().await?;
 
+        let mut others = Vec::new();
+        for options in other_jobs {
+            others.push(Self {
+                started: self.started,
+                ..Self::new(options, self.folder.share()?)
+            });
+        }
+        let jobs = std::iter::once(&mut *self).chain(&mut others);
+        let results = join_all(jobs.map(|job| Box::pin(job.work()))).await;
+        results.into_iter().collect::<Result<(), _>>()?;
+
+        self.conclude()
+    }
+
+    /// Writes the page and the findings for all that is in the folder.
+    pub(crate) fn conclude(&mut self) -> Result<SearchResult, ExploreError> {
+        self.folder.refresh()?;
+        self.write_results()?;
+        Ok(self.progress().result())
+    }
+
+    async fn work(&mut self) -> Result<(), ExploreError> {
         let mut fruitless_batches = 0;
         while self.may_go_on() {
             // Confirming comes first, so that a search that runs out of time has its findings.
@@ -64,9 +111,7 @@ impl<'a> Search<'a> {
             }
             self.write_results()?;
         }
-
-        self.write_results()?;
-        Ok(self.progress().result())
+        Ok(())
     }
 
     /// Records good runs unless the folder has them, and returns their points.
@@ -124,49 +169,72 @@ impl<'a> Search<'a> {
         if self.folder.journal.baselines.contains_key(key) || self.is_stopped() {
             return Ok(());
         }
-        let (cluster_count, runs_per_cluster) = match subject.undo {
-            Some(_) => (1, GOOD_RUNS),
-            None => (GOOD_RUNS_WITHOUT_UNDO, 1),
+        let Some(good_runs) = self.make_good_runs(subject, key, runner).await? else {
+            return Ok(());
         };
-        self.show(&format!(
-            "recording {} good runs of {key}",
-            cluster_count * runs_per_cluster
-        ));
-
-        let recording = subject.recording_workflow(runs_per_cluster);
-        let mut good_runs = GoodRuns::default();
-        let mut run = String::new();
-        for _ in 0..cluster_count {
-            run = self.folder.next_run("good");
-            let began = Instant::now();
-            let log = self
-                .run_to_end(subject, &recording.workflow, &run, runner)
-                .await?;
-            if self.is_stopped() {
-                return Ok(());
-            }
-            for warning in &log.warnings {
-                self.show(&format!("warning: {warning}"));
-            }
-            if let Some(reason) = log.any_failure() {
-                return Err(ExploreError::FailsWithoutFault {
-                    task: subject.task_name.clone(),
-                    reason,
-                    report: self.folder.report_of(&run),
-                });
-            }
-            add_good_runs(&mut good_runs, &recording, &log, began.elapsed());
-        }
 
         let baseline = Box::new(Baseline::new(subject, &good_runs));
         if baseline.calls.is_empty() {
             return Err(ExploreError::NoPoints {
                 task: subject.task_name.clone(),
-                report: self.folder.report_of(&run),
+                report: self.folder.report_of(&good_runs.last_run),
             });
         }
         let subject = key.to_owned();
-        self.folder.append(Entry::Recorded { subject, baseline })
+        self.folder.append(&Entry::Recorded { subject, baseline })
+    }
+
+    /// `None` if the search is stopped. A cluster in which anything fails is replaced, because the machine may be the cause.
+    async fn make_good_runs(
+        &self,
+        subject: &Subject,
+        key: &str,
+        runner: &dyn CaseRunner,
+    ) -> Result<Option<GoodRuns>, ExploreError> {
+        let (cluster_count, runs_per_cluster) = match subject.undo {
+            Some(_) => (1, GOOD_RUNS),
+            None => (GOOD_RUNS_WITHOUT_UNDO, 1),
+        };
+        let run_count = cluster_count * runs_per_cluster;
+        self.show(&format!("recording {run_count} good runs of {key}"));
+
+        let recording = subject.recording_workflow(runs_per_cluster);
+        let mut good_runs = GoodRuns::default();
+        let mut good_cluster_count = 0;
+        while good_cluster_count < cluster_count {
+            let run = self.folder.next_run("good");
+            let began = Instant::now();
+            let log = self
+                .run_to_end(subject, &recording.workflow, &run, runner)
+                .await?;
+            if self.is_stopped() {
+                return Ok(None);
+            }
+            for warning in &log.warnings {
+                self.show(&format!("warning: {warning}"));
+            }
+
+            let Some(reason) = log.any_failure() else {
+                add_good_runs(&mut good_runs, &recording, &log, began.elapsed());
+                good_runs.last_run = run;
+                good_cluster_count += 1;
+                continue;
+            };
+            if good_runs.failed_runs.len() + 1 == RUNS_TO_CONFIRM {
+                let workflow = self.folder.path().join(&run).join(WORKFLOW_FILE);
+                return Err(ExploreError::FailsWithoutFault {
+                    task: subject.task_name.clone(),
+                    cluster_count: RUNS_TO_CONFIRM,
+                    reason,
+                    report: self.folder.report_of(&run),
+                    command: runner.command_for(&workflow),
+                });
+            }
+            self.show(&format!("it fails without any fault: {reason}"));
+            self.show("trying again on a new cluster");
+            good_runs.failed_runs.push(run);
+        }
+        Ok(Some(good_runs))
     }
 
     /// Writes the workflow into the folder of its run, and plans that file.
@@ -194,6 +262,7 @@ impl<'a> Search<'a> {
         runner
             .run(plan, &self.folder.path().join(run), &mut on_event)
             .await?;
+        self.folder.finish_run(run)?;
         Ok(log)
     }
 }
@@ -225,4 +294,7 @@ pub(super) fn add_good_runs(
         .extend(preparations.iter().filter_map(|task| task.facts.clone()));
     good_runs.tasks.extend(runs.into_iter().cloned());
     good_runs.initial_kubernetes.clone_from(&log.kubernetes);
+    if let Some(reason) = &log.api_calls_unwatched {
+        good_runs.api_calls_unwatched = Some(reason.clone());
+    }
 }

@@ -102,11 +102,6 @@ impl Subject {
             Step::Join(_) | Step::Reset(_) | Step::Upgrade(_) | Step::Certs(_)
         )
     }
-
-    /// The step that the documentation asks for before another attempt.
-    pub(super) fn repair_step(&self) -> Option<Value> {
-        matches!(self.step, Step::Join(_)).then(|| json!({"repair": {}}))
-    }
 }
 
 /// The position of the task among those that are not in a group.

@@ -41,6 +41,7 @@ impl Search<'_> {
             .run(plan, &artifacts, &mut |entry| follower.apply(entry))
             .await?;
         let judged_count = follower.finish()?;
+        self.folder.finish_run(&run)?;
 
         *fruitless_batches = if judged_count > 0 {
             0
@@ -109,8 +110,32 @@ impl BatchFollower<'_, '_> {
         if let Some(error) = self.error.take() {
             return Err(error);
         }
+        self.withdraw_unproven_passes()?;
         self.judge_next()?;
         Ok(self.judged_count)
+    }
+
+    /// Trials have passed while the run went on, but only its end shows whether the invariants had their evidence.
+    fn withdraw_unproven_passes(&mut self) -> Result<(), ExploreError> {
+        let Some(reason) = &self.log.unproven_invariant else {
+            return Ok(());
+        };
+
+        for trial in &self.batch.trials[..self.judged_count] {
+            let last_attempt = self.search.folder.journal.attempts_of(trial).pop().cloned();
+            if let Some(attempt) = last_attempt.filter(Attempt::has_passed) {
+                let result = TrialResult::Undecided {
+                    reason: reason.clone(),
+                };
+                self.search.folder.append(&Entry::Tried {
+                    trial: trial.clone(),
+                    attempt: Attempt { result, ..attempt },
+                })?;
+                self.search
+                    .show(&self.search.progress().describe_attempt(trial));
+            }
+        }
+        Ok(())
     }
 
     /// Records the result of the next trial, if it has one. Returns whether it has passed.
@@ -139,7 +164,7 @@ impl BatchFollower<'_, '_> {
                 .sum(),
         };
         self.judged_count += 1;
-        self.search.folder.append(Entry::Tried {
+        self.search.folder.append(&Entry::Tried {
             trial: trial.clone(),
             attempt,
         })?;

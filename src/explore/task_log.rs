@@ -143,6 +143,11 @@ impl TaskLog {
     }
 }
 
+fn is_unproven_invariant(judgement: &Judgement) -> bool {
+    matches!(judgement.name, CheckId::Invariant { .. })
+        && judgement.verdict == Verdict::Inconclusive
+}
+
 pub(super) fn describe_verdict(judgement: &Judgement) -> String {
     format!("{}: {}", judgement.name, judgement.actual)
 }
@@ -158,6 +163,10 @@ pub(super) struct RunLog<'a> {
     pub(super) kubernetes: String,
     /// Those of joinder, not of kubeadm.
     pub(super) warnings: Vec<String>,
+    /// Why kubeadm's calls to the API server were not recorded, if that is so.
+    pub(super) api_calls_unwatched: Option<String>,
+    /// An invariant that was inconclusive at the end of the run, as text.
+    pub(super) unproven_invariant: Option<String>,
 }
 
 impl<'a> RunLog<'a> {
@@ -173,6 +182,8 @@ impl<'a> RunLog<'a> {
             current: String::new(),
             kubernetes: String::new(),
             warnings: Vec::new(),
+            api_calls_unwatched: None,
+            unproven_invariant: None,
         }
     }
 
@@ -182,6 +193,10 @@ impl<'a> RunLog<'a> {
             Event::CaseStarted { kubernetes, .. } => self.kubernetes.clone_from(kubernetes),
             Event::Warning { text } if self.warnings.len() < MAX_WARNINGS => {
                 self.warnings.push(text.clone());
+            }
+            Event::ApiCallsUnwatched { reason } => self.api_calls_unwatched = Some(reason.clone()),
+            Event::Judged { judgement, .. } if is_unproven_invariant(judgement) => {
+                self.unproven_invariant = Some(describe_verdict(judgement));
             }
             Event::TaskStarted { index, name } if self.names.contains_key(index) => {
                 self.current.clone_from(name);

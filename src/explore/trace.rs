@@ -106,10 +106,11 @@ fn call_visits(all_calls: &[NodeCall], node: &str, names: &CallNames<'_>) -> Vec
     visits
 }
 
-/// Whether `call` repeats the call directly before it, after a pause.
+/// Whether `call` repeats the call directly before it: after a pause, or because that was not carried out.
 fn is_repetition(call: &KubeadmCall, previous: &KubeadmCall) -> bool {
     let is_same = call.method == previous.method && call.endpoint == previous.endpoint;
-    is_same && call.began.since(previous.ended) >= MIN_POLL_PAUSE
+    // A poll's pause is what is left of its interval, so a slow answer shortens it.
+    is_same && (call.began.since(previous.ended) >= MIN_POLL_PAUSE || !was_executed(previous))
 }
 
 /// As the proxies decide it.
@@ -142,4 +143,34 @@ fn phase_visits(log: &TaskLog) -> Vec<Visit> {
         }
     }
     visits
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn probe(began_ms: u64, ended_ms: u64, status: u32) -> KubeadmCall {
+        let at = |ms: u64| Stamp {
+            mono: ms * 1_000_000,
+            ..Stamp::now()
+        };
+        KubeadmCall {
+            method: "get /livez".to_owned(),
+            endpoint: "10.0.0.2:6443".to_owned(),
+            began: at(began_ms),
+            ended: at(ended_ms),
+            status_code: Some(status),
+            message: String::new(),
+            disturbance: None,
+        }
+    }
+
+    #[test]
+    fn a_poll_is_known_by_its_pause_or_by_the_failure_before_it() {
+        let next = probe(500, 510, 200);
+
+        assert!(is_repetition(&next, &probe(0, 10, 200)));
+        assert!(is_repetition(&next, &probe(0, 400, 500)));
+        assert!(!is_repetition(&next, &probe(0, 400, 200)));
+    }
 }

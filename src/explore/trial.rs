@@ -173,6 +173,10 @@ impl Trial {
             .collect()
     }
 
+    pub(super) fn needs_deep_search(&self) -> bool {
+        self.earlier_fault.is_some() || self.fault.kind.needs_deep_search()
+    }
+
     /// Whether a workflow can name its calls. `watch`, for example, cannot be disturbed.
     pub(super) fn can_be_written(&self) -> bool {
         let Point::Call(point) = &self.fault.point else {

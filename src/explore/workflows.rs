@@ -205,23 +205,7 @@ impl Subject {
         if trial.fault.kind == FaultKind::PowerOff {
             recovery.push(json!({"name": format!("{label}: the node starts"), "wait": {"time": RESTART_TIME}}));
         }
-        if let Some(repair) = self.repair_step() {
-            recovery.push(with_keys(
-                json!({"name": format!("{label}: repair"), "expect": {"state": any_state()}}),
-                repair,
-            ));
-        }
-        // Of several nodes, some may have joined and others failed. All of them start over.
-        if matches!(self.step, Step::Join(_))
-            && baseline.has_several_callers()
-            && let Some(undo) = self.undo.clone()
-        {
-            recovery.push(with_keys(
-                json!({"name": format!("{label}: reset all")}),
-                undo,
-            ));
-        }
-
+        recovery.extend(self.repair_tasks(label, baseline));
         let mut again = with_keys(
             self.attempt(&format!("{label}: again")),
             last_attempt.clone(),
@@ -238,6 +222,28 @@ impl Subject {
             .collect();
         tasks.extend(recovery);
         names
+    }
+
+    /// What the documentation asks for before another attempt. Only a join needs anything.
+    fn repair_tasks(&self, label: &str, baseline: &Baseline) -> Vec<Value> {
+        if !matches!(self.step, Step::Join(_)) {
+            return Vec::new();
+        }
+
+        // A learner that is kept would block the joins of other nodes.
+        let is_alone = !baseline.has_several_callers();
+        let mut tasks = vec![json!({
+            "name": format!("{label}: repair"),
+            "repair": {"keepUnusedLearner": is_alone},
+            "expect": {"state": any_state()},
+        })];
+
+        // Of several nodes, some may have joined and others failed. All of them start over.
+        if !is_alone && let Some(undo) = self.undo.clone() {
+            let name = format!("{label}: reset all");
+            tasks.push(with_keys(json!({"name": name}), undo));
+        }
+        tasks
     }
 
     /// The task under another name, with its calls recorded.

@@ -18,7 +18,7 @@ use super::{ArmError, CallDisturbance, CallSelector, Fault, FaultContext, Trigge
 use crate::agent::{CallAction, CallFault, CallStage};
 use crate::cluster::node::{Node, Role, path};
 use crate::cluster::{Cluster, member_list};
-use crate::event::{CheckId, Judgement, Server, Verdict};
+use crate::event::{CheckId, Event, Judgement, Server, Verdict};
 use crate::state::Bus;
 use crate::sys::wait::timeout;
 use crate::workflow::{DurationSpec, Selector};
@@ -244,6 +244,9 @@ impl ArmedFaults {
                 self.context.events.warn(format!(
                     "kubeadm's calls to the API server are not recorded: {error}"
                 ));
+                self.context.events.publish(Event::ApiCallsUnwatched {
+                    reason: error.to_string(),
+                });
             }
         }
         Ok(lifecycles)

@@ -6,3 +6,4 @@ pub(crate) mod statistics;
 mod workflow_name;
 
 pub use file::{LedgerEntry, merge_ledgers};
+pub(crate) use workflow_name::short_name;

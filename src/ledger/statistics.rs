@@ -90,6 +90,7 @@ impl Tally {
     fn summarize(&self) -> String {
         let mut parts = Vec::new();
         match self.conclusive() {
+            0 if self.inconclusive == 0 => parts.push("no round has come to its end".to_owned()),
             0 => parts.push("all rounds were inconclusive".to_owned()),
             conclusive => parts.push(format!("{} of {conclusive} rounds passed", self.passed)),
         }

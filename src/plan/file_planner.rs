@@ -1,7 +1,7 @@
 //! Makes one plan for each case of a file.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use super::Step;
 use super::case_planner::{CaseInputs, NoPlan, plan_case};
@@ -33,6 +33,8 @@ pub struct PlannedFile {
     pub vars: BTreeSet<String>,
     /// Were tasks left out because of errors, so that the others could not be checked against each other?
     pub(crate) has_unchecked_tasks: bool,
+    /// The file, and those that it imports.
+    pub(crate) source_files: Vec<PathBuf>,
     /// The axes of the matrix with all their values, regardless of `--case`.
     pub axes: BTreeMap<String, BTreeSet<String>>,
 }
@@ -63,11 +65,12 @@ pub(crate) fn plan_file(
     other_language: OtherLanguage,
 ) -> Result<PlannedFile, Problems> {
     let text = file::read_workflow(path)?;
-    plan_text(path, &text, options, Some(other_language)).map_err(|problems| match Format::of_text(
-        &text,
-    ) {
-        Some(format) => explain_config_file(path, format).into(),
-        None => problems,
+    plan_text(path, &text, options, Some(other_language)).map_err(|problems| {
+        // If the file is a configuration of kubeadm or kind, saying so helps more than its errors as a workflow.
+        match Format::of_text(&text) {
+            Some(format) => explain_config_file(path, format).into(),
+            None => problems,
+        }
     })
 }
 
@@ -115,7 +118,10 @@ pub(crate) fn plan_text(
     }
 
     if problems.is_empty() {
-        Ok(planned)
+        Ok(PlannedFile {
+            source_files: sources.paths(),
+            ..planned
+        })
     } else {
         Err(Problems::new(
             sources,
@@ -337,7 +343,8 @@ impl MatrixPlanner<'_> {
         plan_case(&root, inputs, case_problems)
     }
 
-    /// The version in `--config` replaces the workflow's, unless that was asked for by `--var` or is what the matrix varies.
+    /// Decides whether the version of Kubernetes comes from the workflow or from the file of `--config`. The file
+    /// takes precedence, unless the version is set by `--var` or is an axis of the matrix.
     fn version_source(&self, matrix_values: &[(String, String)]) -> VersionSource {
         const VAR: &str = "kubernetes";
 
@@ -349,7 +356,10 @@ impl MatrixPlanner<'_> {
         }
     }
 
-    /// Evaluates the templates. If they use the cluster's addresses, a first pass without them finds out what the cluster is.
+    /// Evaluates the workflow's templates with the `values` of one case, and returns the resulting tree.
+    ///
+    /// Templates that use the cluster's addresses need two passes: the first, without the addresses, yields the
+    /// `cluster` section from which they are planned.
     fn render_case(
         &self,
         values: &TemplateValues,
@@ -458,7 +468,7 @@ impl CaseSize {
     }
 }
 
-/// The tasks of a file or a group, with those in its groups.
+/// Counts the tasks of a file or a group, including the tasks inside its groups.
 fn count_tasks(parent: &YamlNode) -> usize {
     let Some(YamlValue::List(tasks)) = parent.get("tasks").map(|node| &node.value) else {
         return 0;
@@ -506,7 +516,8 @@ impl ProblemTally {
         }
     }
 
-    /// Each error once. If only some of the `case_count` cases have it, its message says how many, and names the first.
+    /// Returns each distinct error once. If only some of the `case_count` cases have an error, its message is
+    /// extended to say how many do, and to name the first of them.
     fn into_problems(self, case_count: usize) -> Vec<Problem> {
         let mut problems = Vec::new();
         for entry in self.entries {

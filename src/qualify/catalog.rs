@@ -5,11 +5,13 @@ use std::path::PathBuf;
 use semver::Version;
 
 use super::test_definition::Test;
+use super::timing::MAX_TIMED_ROUNDS;
 use crate::cluster::Topology;
 use crate::plan::{Plan, Step};
 use crate::runner::{LoadError, WorkflowFile, base_plan_options, load_workflows};
+use crate::split::Durations;
 
-/// The built-in workflows that run, the most valuable first.
+/// The built-in workflows that run, the most valuable first. The times of the first one are compared.
 const TESTS: [&str; 30] = [
     "join/parallel",
     "bugs/promote-answer-lost",
@@ -63,11 +65,14 @@ impl VersionPair<'_> {
 ///
 /// The upgrade test depends on the two `versions`: it is told to upgrade to the new one, or is left out if kubeadm
 /// cannot upgrade from the old one to it. Without `versions`, which is enough to print the list, it stays as it is.
-pub(crate) fn load_tests(versions: Option<VersionPair<'_>>) -> Result<Vec<Test>, LoadError> {
+pub(crate) fn load_tests(
+    versions: Option<VersionPair<'_>>,
+    durations: &Durations,
+) -> Result<Vec<Test>, LoadError> {
     let mut tests = Vec::new();
     for workflow in load_test_workflows()? {
         for plan in &workflow.contents.plans {
-            let mut test = test_from_plan(&workflow, plan);
+            let mut test = test_from_plan(&workflow, plan, durations);
             if test.is_upgrade
                 && let Some(versions) = versions
             {
@@ -92,7 +97,7 @@ fn set_upgrade_target(test: &mut Test, version: &Version) {
 
 /// Describes one case of a workflow file as a test for the comparison of two versions. A file has one case, and one
 /// plan for it, for each combination of the values in its matrix.
-fn test_from_plan(file: &WorkflowFile, plan: &Plan) -> Test {
+fn test_from_plan(file: &WorkflowFile, plan: &Plan, durations: &Durations) -> Test {
     let workflow = file.path.display().to_string();
     let matrix_values: Vec<String> = plan
         .matrix_values
@@ -108,6 +113,13 @@ fn test_from_plan(file: &WorkflowFile, plan: &Plan) -> Test {
 
     Test {
         is_upgrade: workflow == UPGRADE_TEST,
+        timed_rounds: if workflow == TESTS[0] {
+            MAX_TIMED_ROUNDS
+        } else {
+            0
+        },
+        round_time: durations.of(plan),
+        only_side: None,
         workflow,
         case: matrix_values.join(" "),
         summary: plan.summary.clone(),
@@ -157,7 +169,7 @@ mod tests {
         };
 
         let mut targets = Vec::new();
-        for test in load_tests(Some(versions)).expect("valid") {
+        for test in load_tests(Some(versions), &Durations::default()).expect("valid") {
             let arguments = test.arguments("v1.37.9", "first", Some("target"));
             let request = base_plan_options(&variables_in(&arguments));
             let files = load_workflows(&[test.workflow.into()], &request).expect("valid");

@@ -34,6 +34,10 @@ pub(crate) enum QualifyError {
     ReadLedger(io::Error),
     #[error("cannot write {}", path.display())]
     WriteFile { path: PathBuf, source: io::Error },
+    #[error("{0} tests gave no result on this machine")]
+    NoResults(usize),
+    #[error("cannot hand over a result")]
+    Deliver(#[source] io::Error),
     #[error("cannot find this program")]
     FindOwnProgram(#[source] io::Error),
 }

@@ -36,7 +36,7 @@ impl ComparisonFolder {
         &self.path
     }
 
-    pub(super) fn ledger_path(&self) -> PathBuf {
+    pub(crate) fn ledger_path(&self) -> PathBuf {
         self.path.join("rounds.jsonl")
     }
 
@@ -45,12 +45,12 @@ impl ComparisonFolder {
     }
 
     /// The artifacts folder and the log file for one execution (round) of a test with a node image. Their name consists of
-    /// the test, the version of Kubernetes, the build, and the round's number.
+    /// the test, the version of Kubernetes, the build, and the round's name.
     pub(super) fn round_paths(
         &self,
         test: &Test,
         image: &UsedImage,
-        round_number: usize,
+        round_name: &str,
     ) -> RoundPaths {
         // The two compared images may have the same version of Kubernetes. This tells them apart.
         let build = match &image.custom_id {
@@ -58,7 +58,7 @@ impl ComparisonFolder {
             None => format!("etcd{}", image.etcd),
         };
         let name = to_file_name(&format!(
-            "{} {} {build} {round_number}",
+            "{} {} {build} {round_name}",
             test.name(),
             image.kubernetes
         ));

@@ -3,15 +3,13 @@
 use super::candidate::Side;
 use super::comparison::Comparison;
 use super::results::CONFIRMATION_ROUNDS;
-use super::timing::MIN_TIMED_ROUNDS;
+use super::timing::{MAX_TIMED_ROUNDS, MIN_TIMED_ROUNDS};
 
-/// Maximum rounds of the first test with each version, to compare times.
-pub(super) const MAX_TIMED_ROUNDS: usize = 20;
 /// This many tests are compared completely before the others start, because the budget may not be enough for all.
 pub(super) const PRIORITY_TESTS: usize = 12;
 /// Rounds of a test with one version, unless there is a reason to repeat it.
 const MIN_ROUNDS: usize = 1;
-/// The first test is the one whose times are compared.
+/// The test whose times are compared comes first, if this part has it.
 const TIMED_TEST_INDEX: usize = 0;
 
 /// One execution of a test.
@@ -45,6 +43,19 @@ pub(crate) fn next_round(comparison: &Comparison, excluded: &[Round]) -> Option<
         .or_else(|| full_stage.next_round())
 }
 
+/// The next round, if it may start while the `running` ones do. The test whose times are compared has the machine to itself.
+pub(super) fn next_round_during(
+    comparison: &Comparison,
+    running: &[Round],
+    excluded: &[Round],
+) -> Option<Round> {
+    let round = next_round(comparison, &[running, excluded].concat())?;
+    let is_timed = |round: &Round| comparison.test(round.test_index).timed_rounds > 0;
+
+    let may_start = running.is_empty() || !(is_timed(&round) || running.iter().any(is_timed));
+    may_start.then_some(round)
+}
+
 /// A complete comparison of the first `test_count` tests.
 struct Stage<'a> {
     comparison: &'a Comparison,
@@ -68,6 +79,9 @@ impl Stage<'_> {
     fn next_to_find_problems(&self) -> Option<Round> {
         for test_index in 0..self.test_count {
             let test = self.comparison.test(test_index);
+            if !test.is_due_with(Side::New) {
+                continue;
+            }
             let new_results = self.comparison.results(test, Side::New);
             // A failure that is not a known bug may be chance, so it has to be confirmed.
             let required_rounds = if new_results.has_unknown_failure() {
@@ -85,7 +99,10 @@ impl Stage<'_> {
             }
 
             // The upgrade test uses both versions in each round, so it has no rounds of the old one alone.
-            let needs_comparison = new_results.has_failures() && !test.is_upgrade;
+            // If another part runs the old version, that gives one round, which is too few to confirm a failure.
+            let is_compared_here = test.is_due_with(Side::Old) || new_results.has_unknown_failure();
+            let needs_comparison =
+                new_results.has_failures() && !test.is_upgrade && is_compared_here;
             let with_old = Round {
                 test_index,
                 side: Side::Old,
@@ -106,7 +123,10 @@ impl Stage<'_> {
                 test_index,
                 side: Side::Old,
             };
-            if !test.is_upgrade && self.needs_another_round(round, MIN_ROUNDS) {
+            if !test.is_upgrade
+                && test.is_due_with(Side::Old)
+                && self.needs_another_round(round, MIN_ROUNDS)
+            {
                 return Some(round);
             }
         }
@@ -117,10 +137,7 @@ impl Stage<'_> {
     /// with fewer rounds is next, so that the two take turns. `None` once both have enough.
     fn next_to_compare_times(&self) -> Option<Round> {
         let timed_test = self.comparison.tests().get(TIMED_TEST_INDEX)?;
-        // An upgrade uses both versions, so its times belong to neither.
-        if timed_test.is_upgrade {
-            return None;
-        }
+        let required_rounds = self.timed_rounds.min(timed_test.timed_rounds);
 
         let one_round_per_version = Side::BOTH.map(|side| Round {
             test_index: TIMED_TEST_INDEX,
@@ -128,7 +145,7 @@ impl Stage<'_> {
         });
         one_round_per_version
             .into_iter()
-            .filter(|round| self.needs_another_round(*round, self.timed_rounds))
+            .filter(|round| self.needs_another_round(*round, required_rounds))
             .min_by_key(|round| self.comparison.round_count(timed_test, round.side))
     }
 

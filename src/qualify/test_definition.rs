@@ -1,5 +1,9 @@
 //! One test of a comparison.
 
+use std::time::Duration;
+
+use super::candidate::Side;
+
 /// A built-in workflow with one set of values from its matrix. It is run with both versions.
 #[derive(Clone, Debug)]
 pub(crate) struct Test {
@@ -17,6 +21,12 @@ pub(crate) struct Test {
     pub(super) has_upgrade_step: bool,
     /// If so, that variable has to be set too: an image alone would not change the version that the test upgrades to.
     pub(super) has_kubernetes_variable: bool,
+    /// Rounds with each version, to compare their times; 0 unless it is the test for that.
+    pub(super) timed_rounds: usize,
+    /// How long one round is expected to take.
+    pub(super) round_time: Duration,
+    /// Set if another part runs it with the other version.
+    pub(super) only_side: Option<Side>,
 }
 
 impl Test {
@@ -24,6 +34,21 @@ impl Test {
     pub(crate) fn name(&self) -> String {
         let name = format!("{} {}", self.workflow, self.case);
         name.trim_end().to_owned()
+    }
+
+    pub(super) fn is_due_with(&self, side: Side) -> bool {
+        self.only_side.is_none_or(|own_side| own_side == side)
+    }
+
+    /// Of all its rounds, unless a failure has to be confirmed.
+    pub(super) fn expected_time(&self) -> Duration {
+        let side_count = if self.is_upgrade || self.only_side.is_some() {
+            1
+        } else {
+            2
+        };
+        let rounds_per_side = u32::try_from(self.timed_rounds.max(1)).unwrap_or(u32::MAX);
+        self.round_time * side_count * rounds_per_side
     }
 
     /// The arguments for joinder that run this test with a `version` of Kubernetes. The cluster starts with the node

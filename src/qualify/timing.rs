@@ -7,6 +7,8 @@ use crate::ledger::statistics::quantile;
 
 /// With fewer rounds of a version, times are not compared.
 pub(super) const MIN_TIMED_ROUNDS: usize = 5;
+/// With each version, if there is time for them.
+pub(super) const MAX_TIMED_ROUNDS: usize = 20;
 
 pub(super) struct TimeComparison {
     pub(super) new: Quartiles,

@@ -18,10 +18,10 @@ pub(crate) struct Line {
     pub(crate) is_complete: bool,
 }
 
-/// Reads the next line; `None` at the end of the file. Of a line longer than [`MAX_LINE_BYTES`], only the start is
-/// kept, and the rest is skipped.
+/// Reads the next line, or returns `None` at the end of the file. If a line is longer than [`MAX_LINE_BYTES`], only
+/// its start is kept, and the rest is skipped.
 ///
-/// A line is incomplete if the file ends in the middle of it, as it does when its writer was killed.
+/// A line is incomplete if the file ends in the middle of it, which happens when its writer was killed.
 pub(crate) fn read_line(reader: &mut impl BufRead) -> io::Result<Option<Line>> {
     let mut bytes = Vec::new();
     let length = reader
@@ -54,15 +54,15 @@ pub(crate) fn describe_error(line: &[u8], error: &serde_json::Error) -> String {
         return explanation.to_owned();
     }
 
-    // serde has only seen this one line, so its position would mislead
+    // Remove the position from serde's message. serde has only seen this one line, so its line number would be wrong.
     let position = format!(" at line {} column {}", error.line(), error.column());
     let message = error.to_string();
     let cause = message.strip_suffix(&position).unwrap_or(&message);
     shorten_middle(&secret::mask(cause), MAX_CAUSE_CHARS)
 }
 
-/// Recognizes a line of a JSON-lines file that was turned into an array, pretty-printed, or given other line ends, and says how to undo
-/// that. `line` has no white space around it.
+/// Checks whether a line shows that its JSON-lines file was reformatted: turned into an array, pretty-printed, or
+/// given other line endings. If so, returns a message that says how to undo that. `line` must already be trimmed.
 fn explain_reformatting(line: &[u8]) -> Option<&'static str> {
     let begins_array = line == b"[" || line.starts_with(b"[{") || line.starts_with(b"[ ");
     if begins_array {

@@ -33,23 +33,50 @@ pub(crate) struct ArtifactsWriter {
     logs: TaskLogs,
     ledger: Option<LedgerWriter>,
     junit_changes: usize,
+    /// Whether the pages are left to the run that merges this one.
+    is_for_one_case: bool,
     first_error: Option<io::Error>,
 }
 
 impl ArtifactsWriter {
     /// Creates the folder if needed, and starts `events.jsonl` in it.
     pub(crate) fn create(dir: &Path) -> io::Result<Self> {
-        fs::create_dir_all(dir).map_err(|error| with_path(&error, dir))?;
-        let record = RecordWriter::create(dir).map_err(|error| with_path(&error, dir))?;
+        Self::with_record_in(dir, dir)
+    }
 
+    /// For a case that is merged into the run in `dir` later. Until then, it has its own `events.jsonl` in `record_dir`.
+    pub(crate) fn for_one_case(dir: &Path, record_dir: &Path) -> io::Result<Self> {
+        Ok(Self {
+            is_for_one_case: true,
+            ..Self::with_record_in(dir, record_dir)?
+        })
+    }
+
+    fn with_record_in(dir: &Path, record_dir: &Path) -> io::Result<Self> {
+        fs::create_dir_all(record_dir).map_err(|error| with_path(&error, record_dir))?;
+        let record =
+            RecordWriter::create(record_dir).map_err(|error| with_path(&error, record_dir))?;
         Ok(Self {
             dir: dir.to_owned(),
             record,
             logs: TaskLogs::new(dir),
             ledger: None,
             junit_changes: 0,
+            is_for_one_case: false,
             first_error: None,
         })
+    }
+
+    /// Creates the folder if needed, and writes nothing into it.
+    pub(crate) fn check_folder(dir: &Path) -> io::Result<()> {
+        fs::create_dir_all(dir).map_err(|error| with_path(&error, dir))
+    }
+
+    /// Fails as [`Self::open_ledger`] would.
+    pub(crate) fn check_ledger(path: &Path) -> io::Result<()> {
+        LedgerWriter::open(path)
+            .map(drop)
+            .map_err(|error| with_path(&error, path))
     }
 
     /// From now on, also appends each round to this ledger.
@@ -91,8 +118,10 @@ impl ArtifactsWriter {
     /// Writes the files about the whole run, and returns the folder. Fails with the first error
     /// that has occurred since the writer was created.
     pub(super) fn finish(&mut self, run: &RunState) -> Result<PathBuf, ArtifactsError> {
-        for file in render_run_files(run) {
-            self.write_file(file);
+        if !self.is_for_one_case {
+            for file in render_run_files(run) {
+                self.write_file(file);
+            }
         }
         let record_result = self.record.finish();
 
@@ -111,8 +140,10 @@ impl ArtifactsWriter {
             let result = ledger.append(run, case);
             self.remember_error(result);
         }
-        for file in render_case_files(run, case, entry.time) {
-            self.write_file(file);
+        if !self.is_for_one_case {
+            for file in render_case_files(run, case, entry.time) {
+                self.write_file(file);
+            }
         }
     }
 

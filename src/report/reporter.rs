@@ -12,6 +12,7 @@ use super::artifacts::{ArtifactsError, ArtifactsWriter};
 use super::ci::github;
 use super::terminal::live_frame::render_frame;
 use super::terminal::live_view::LiveView;
+use super::terminal::merged_output::{Activities, MergedOutput};
 use super::terminal::mode::{LogReader, OutputMode, View};
 use super::terminal::render_event::{render_event, render_notice};
 use super::terminal::slow_tasks::SlowTasks;
@@ -34,6 +35,7 @@ pub(crate) struct Reporter {
     output: Output,
     run: RunState,
     slow_tasks: SlowTasks,
+    merged: Option<MergedOutput>,
 }
 
 enum Output {
@@ -61,6 +63,7 @@ impl Reporter {
             output,
             run: RunState::default(),
             slow_tasks: SlowTasks::default(),
+            merged: None,
         }
     }
 
@@ -76,6 +79,15 @@ impl Reporter {
             output: Output::Lines(Box::new(io::sink())),
             run: RunState::default(),
             slow_tasks: SlowTasks::default(),
+            merged: None,
+        }
+    }
+
+    /// For a run whose cases arrive whole. The live view shows the `activities` of those that still run.
+    pub(crate) fn for_merged_cases(self, activities: Activities) -> Self {
+        Self {
+            merged: Some(MergedOutput::new(activities)),
+            ..self
         }
     }
 
@@ -105,18 +117,27 @@ impl Reporter {
         if let Some(artifacts) = &mut self.artifacts {
             artifacts.write_event(entry, &self.run);
         }
-        self.print(&render_event(entry, &self.run, self.mode));
+        let text = match &mut self.merged {
+            Some(merged) => merged.render_event(entry, &self.run, self.mode, Stamp::now()),
+            None => render_event(entry, &self.run, self.mode),
+        };
+        self.print(&text);
     }
 
     /// Updates what changes without an event: warns of tasks that have become slow, and redraws the
     /// live view with the current times.
     fn refresh(&mut self, now: Stamp) {
-        for notice in self.slow_tasks.take_new_notices(&self.run, now) {
-            self.print(&render_notice(&notice, now, &self.run, self.mode));
+        if self.merged.is_none() {
+            for notice in self.slow_tasks.take_new_notices(&self.run, now) {
+                self.print(&render_notice(&notice, now, &self.run, self.mode));
+            }
         }
 
         if let Output::Live(view) = &self.output {
-            let frame = render_frame(&self.run, now, view.size());
+            let frame = match &self.merged {
+                Some(merged) => merged.render_frame(&self.run, now, view.size()),
+                None => render_frame(&self.run, now, view.size()),
+            };
             view.draw(paint_lines(&frame, self.mode.use_colour));
         }
     }
@@ -184,17 +205,7 @@ mod tests {
     /// The files that a run leaves in its folder if it publishes these events and then ends or crashes.
     async fn files_after(entries: &[EventRecord]) -> BTreeMap<String, String> {
         let dir = tempfile::tempdir().expect("a folder");
-        let reporter = Reporter {
-            artifacts: Some(ArtifactsWriter::create(dir.path()).expect("made")),
-            mode: OutputMode {
-                view: View::Plain,
-                use_colour: false,
-                reader: LogReader::Person,
-            },
-            output: Output::Lines(Box::new(io::sink())),
-            run: RunState::default(),
-            slow_tasks: SlowTasks::default(),
-        };
+        let reporter = Reporter::quiet(ArtifactsWriter::create(dir.path()).expect("made"));
 
         let (sender, receiver) = mpsc::unbounded_channel();
         for entry in entries {

@@ -4,6 +4,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::sync::Mutex;
+
 use super::frontend::Frontend;
 use super::images::provide_images;
 use super::options::NodeOptions;
@@ -20,16 +22,65 @@ use crate::plan::Plan;
 use crate::state::Bus;
 use crate::step::CaseContext;
 use crate::sys::stop::Stop;
+use crate::sys::wait::timeout;
 
 /// Time limit for removing a cluster.
 pub(crate) const REMOVAL_TIMEOUT: Duration = Duration::from_mins(2);
 
+const NEIGHBOUR_COUNT_TIMEOUT: Duration = Duration::from_secs(2);
 const ELF_MAGIC: &[u8] = b"\x7fELF";
 
-/// A container engine that has answered.
+/// A container engine that has answered, and what the cases that use it at the same time have to share.
 pub(crate) struct ConnectedEngine {
     pub(crate) runtime: Arc<dyn ContainerEngine>,
     pub(crate) info: EngineInfo,
+    /// Held while a case gets its images, so that each is pulled or built once.
+    image_turn: Mutex<()>,
+    /// Each running case of this process holds a clone.
+    running_cases: Arc<()>,
+}
+
+impl ConnectedEngine {
+    pub(crate) fn new(runtime: Arc<dyn ContainerEngine>, info: EngineInfo) -> Self {
+        Self {
+            runtime,
+            info,
+            image_turn: Mutex::new(()),
+            running_cases: Arc::new(()),
+        }
+    }
+
+    /// Does the `work` of a case. Also returns how many other clusters there were at its start or its end, whichever is more.
+    pub(super) async fn count_neighbours_during<T>(
+        &self,
+        own_cluster: &str,
+        work: impl Future<Output = T>,
+    ) -> (T, usize) {
+        let _running = self.running_cases.clone();
+        let at_start = self.count_neighbours(own_cluster).await;
+        let result = work.await;
+        (
+            result,
+            at_start.max(self.count_neighbours(own_cluster).await),
+        )
+    }
+
+    async fn count_neighbours(&self, own_cluster: &str) -> usize {
+        // It only describes the circumstances of a result, so an engine that hangs must not delay that.
+        let listed = timeout(
+            NEIGHBOUR_COUNT_TIMEOUT,
+            cluster::list_clusters(self.runtime.as_ref()),
+        )
+        .await;
+        let clusters = listed.ok().and_then(Result::ok).unwrap_or_default();
+        let in_engine = clusters.iter().filter(|cluster| {
+            cluster.name != own_cluster && cluster.nodes.iter().any(|node| node.state == "running")
+        });
+
+        // The clusters of other jobs may be just between two rounds. This struct and the asking case hold a clone too.
+        let other_jobs = Arc::strong_count(&self.running_cases).saturating_sub(2);
+        in_engine.count().max(other_jobs)
+    }
 }
 
 /// Where a case writes its files; `None` for those that it does not write.
@@ -133,6 +184,7 @@ impl ContextBuilder<'_> {
             .await
             .map_err(SetupError::Preflight)?;
 
+        let _turn = self.engine.image_turn.lock().await;
         let show_progress = |text: &str| self.frontend.show_message(text);
         let provider = ImageProvider::new(runtime, self.stop, &show_progress)?;
         let mut images = provide_images(plan, self.nodes, &provider).await?;

@@ -1,6 +1,7 @@
 //! Runs workflows: loads them, schedules their cases, sets each case up, runs its tasks, and decides whether it has passed.
 //!
 //! `run.rs` runs all cases, `case.rs` one of them, and `task.rs` one task.
+//! `jobs.rs` runs several cases at once, `on_pods.rs` collects them from pods, and `merge.rs` combines their records.
 
 mod case;
 mod case_facts;
@@ -10,8 +11,11 @@ mod existing_cluster;
 mod frontend;
 mod images;
 mod invariant_monitor;
+mod jobs;
 mod kinder_case;
 mod load_workflows;
+mod merge;
+mod on_pods;
 mod options;
 mod recording;
 mod replay;
@@ -36,6 +40,7 @@ pub(crate) use decision::{Conclusion, InconclusivePolicy};
 pub(crate) use existing_cluster::{adopt_cluster, adopt_programs, read_topology};
 pub(crate) use frontend::{Frontend, PreflightError};
 pub(crate) use images::{describe_node_image, external_etcd_image, unpublished_needs};
+pub(crate) use jobs::ExtraJob;
 pub(crate) use load_workflows::{
     LoadError, WorkflowFile, base_plan_options, load_workflows, suggest_name,
 };
@@ -43,5 +48,5 @@ pub(crate) use options::{FolderLayout, NodeOptions, RoundOptions, RunOptions};
 pub(crate) use recording::{CaseStart, Recording};
 pub(crate) use run::{EndedRun, Run, RunError, RunSummary};
 pub(crate) use run_folder::{ARTIFACTS_ROOT, LATEST_LINK, RunFolder};
-pub(crate) use schedule::{ScheduledCase, SeededCase, TooManyRounds, schedule_rounds};
+pub(crate) use schedule::{ScheduledCase, SeededCase, TooManyRounds, renumber, schedule_rounds};
 pub(crate) use setup_error::SetupError;

@@ -35,6 +35,8 @@ pub(crate) struct RoundOptions {
     pub(crate) repeat: Option<NonZeroU32>,
     /// End the run after the first case that fails.
     pub(crate) until_fail: bool,
+    /// Whether this is one of several runs whose ledgers are merged.
+    pub(crate) is_part: bool,
     /// The ledger, if the user has named one.
     pub(crate) ledger: Option<PathBuf>,
 }

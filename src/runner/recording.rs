@@ -29,6 +29,16 @@ impl Recording {
         run_id: &str,
         engine: Option<&EngineInfo>,
     ) -> Self {
+        let engine = engine.map_or_else(|| "no engine used".to_owned(), EngineInfo::describe);
+        Self::start_with_engine_name(reporter, events, run_id, engine)
+    }
+
+    pub(super) fn start_with_engine_name(
+        reporter: Reporter,
+        events: &Bus,
+        run_id: &str,
+        engine: String,
+    ) -> Self {
         let mut reporter_task = JoinSet::new();
         reporter_task.spawn(reporter.listen(events.subscribe()));
 
@@ -36,7 +46,7 @@ impl Recording {
             format: event::EVENT_FORMAT,
             run_id: run_id.to_owned(),
             joinder_version: env!("CARGO_PKG_VERSION").into(),
-            engine: engine.map_or_else(|| "no engine used".to_owned(), EngineInfo::describe),
+            engine,
         });
         Self {
             events: events.clone(),
@@ -51,6 +61,11 @@ impl Recording {
             exit_code,
             duration,
         });
+        self.close().await
+    }
+
+    /// Like [`Self::finish`], but without a last event.
+    pub(super) async fn close(self) -> Option<ArtifactsError> {
         self.events.close();
 
         // The set has only one task, the reporter. It returns `None` if it writes no artifacts.

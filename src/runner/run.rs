@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::case::run_and_clean_up_after_abort;
 use super::case_setup::{CasePaths, ConnectedEngine, ContextBuilder, REMOVAL_TIMEOUT};
-use super::decision::{CaseResult, Conclusion};
+use super::decision::{CaseResult, Conclusion, InconclusivePolicy};
 use super::frontend::Frontend;
 use super::kinder_case::run_kinder_case;
 use super::options::{FolderLayout, RunOptions};
@@ -16,8 +16,10 @@ use super::schedule::ScheduledCase;
 use super::setup_error::SetupError;
 use crate::cluster::{self, ClusterImages};
 use crate::engine::label::Lifetime;
+use crate::event::Event;
 use crate::kinder;
 use crate::plan::{ArtifactsLocation, Language, PlanOptions};
+use crate::pods::PodsError;
 use crate::report::{ArtifactsWriter, Reporter};
 use crate::state::Bus;
 use crate::sys::clock::Stamp;
@@ -34,6 +36,8 @@ pub(crate) enum RunError {
     /// A workflow in kinder's language could not be planned again for its own folder.
     #[error("{0}")]
     Replan(Problems),
+    #[error(transparent)]
+    Pods(#[from] PodsError),
 }
 
 pub(crate) struct Run<'a> {
@@ -65,6 +69,24 @@ pub(crate) struct RunSummary {
     pub(crate) has_inconclusive_case: bool,
 }
 
+impl RunSummary {
+    pub(super) fn add(&mut self, result: &CaseResult, policy: InconclusivePolicy) {
+        self.conclusion = self.conclusion.max(result.conclusion(policy));
+        self.has_inconclusive_case |= result.inconclusive;
+    }
+
+    /// It is inconclusive. But `--inconclusive pass` is for cases that have run, and does not let it pass.
+    pub(super) fn add_missing_case(&mut self, policy: InconclusivePolicy) {
+        let conclusion = match policy {
+            InconclusivePolicy::CountAsFailed => Conclusion::Failed,
+            InconclusivePolicy::Report | InconclusivePolicy::CountAsPassed => {
+                Conclusion::Inconclusive
+            }
+        };
+        self.conclusion = self.conclusion.max(conclusion);
+    }
+}
+
 impl Run<'_> {
     /// Runs the scheduled cases, and writes their events into a new folder for the run. Before the
     /// first case, it removes the containers that crashed runs have left behind.
@@ -74,9 +96,7 @@ impl Run<'_> {
         &self,
         mut schedule: Vec<ScheduledCase>,
     ) -> Result<EndedRun, RunError> {
-        let folder = self.choose_folder(&schedule);
-        folder.create_root()?;
-        self.give_kinder_cases_their_folders(&mut schedule, &folder)?;
+        let folder = self.prepare_folder(&mut schedule)?;
 
         // If cases are repeated, the ledger file gets one line for each result.
         let ledger = folder.ledger_path(&self.options.rounds);
@@ -91,6 +111,16 @@ impl Run<'_> {
             ledger,
             recording,
         })
+    }
+
+    pub(super) fn prepare_folder(
+        &self,
+        schedule: &mut [ScheduledCase],
+    ) -> Result<RunFolder, RunError> {
+        let folder = self.choose_folder(schedule);
+        folder.create_root()?;
+        self.give_kinder_cases_their_folders(schedule, &folder)?;
+        Ok(folder)
     }
 
     /// Chooses the folder for the run's artifacts.
@@ -120,12 +150,8 @@ impl Run<'_> {
         schedule: &mut [ScheduledCase],
         folder: &RunFolder,
     ) -> Result<(), RunError> {
-        if schedule.len() == 1 {
-            return Ok(());
-        }
-
         for case in schedule {
-            if case.plan.language == Language::V2 {
+            if case.plan.language == Language::V2 || case.schedule_length == 1 {
                 continue;
             }
             let case_folder = folder.path().join(case.folder_name());
@@ -163,7 +189,7 @@ impl Run<'_> {
 
     /// Removes the containers and networks that crashed runs have left behind. Failures are only
     /// warnings.
-    async fn collect_garbage(&self) {
+    pub(super) async fn collect_garbage(&self) {
         let Some(engine) = self.engine else { return };
         let runtime = engine.runtime.as_ref();
         let report = match cluster::collect_garbage(runtime, REMOVAL_TIMEOUT, &self.stop.hard).await
@@ -197,24 +223,29 @@ impl Run<'_> {
         summary: &mut RunSummary,
     ) -> Result<(), SetupError> {
         for case in schedule {
-            let result = match self.engine {
-                Some(engine) if case.plan.language == Language::V2 => {
-                    self.run_joinder_workflow(case, folder, engine).await?
-                }
-                _ => self.run_kinder_workflow(case, folder).await,
-            };
-
-            let conclusion = result.conclusion(self.options.inconclusive);
-            summary.conclusion = summary.conclusion.max(conclusion);
-            summary.has_inconclusive_case |= result.inconclusive;
+            let result = self.run_one_case(case, folder).await?;
+            summary.add(&result, self.options.inconclusive);
 
             let stops_at_this_failure =
-                self.options.rounds.until_fail && conclusion == Conclusion::Failed;
+                self.options.rounds.until_fail && summary.conclusion == Conclusion::Failed;
             if stops_at_this_failure || self.stop.soft.is_cancelled() {
                 break;
             }
         }
         Ok(())
+    }
+
+    pub(super) async fn run_one_case(
+        &self,
+        case: &ScheduledCase,
+        folder: &RunFolder,
+    ) -> Result<CaseResult, SetupError> {
+        match self.engine {
+            Some(engine) if case.plan.language == Language::V2 => {
+                self.run_joinder_workflow(case, folder, engine).await
+            }
+            _ => Ok(self.run_kinder_workflow(case, folder).await),
+        }
     }
 
     /// Sets up and runs a case in joinder's own language (version 2), between the events of its
@@ -244,8 +275,17 @@ impl Run<'_> {
 
         let started = self.start_case(case, folder, &context.images);
         builder.warn_of_low_capacity(&context);
-        let result =
-            run_and_clean_up_after_abort(&case.plan, &mut context, self.stop, retain).await;
+        let work = Box::pin(run_and_clean_up_after_abort(
+            &case.plan,
+            &mut context,
+            self.stop,
+            retain,
+        ));
+        let (result, clusters) = engine
+            .count_neighbours_during(&case.plan.topology.name, work)
+            .await;
+
+        self.events.publish(Event::NeighboursCounted { clusters });
         self.finish_case(case, &result, started);
         Ok(result)
     }
@@ -268,6 +308,8 @@ impl Run<'_> {
         // `_artifacts/latest` moves only now, so that a run in which no case starts does not hide
         // the previous run.
         folder.update_latest_link();
+        // Tasks write into it. The writer of the logs creates it too, and reports an error, but may be behind the tasks.
+        let _ = std::fs::create_dir_all(folder.path().join(case.folder_name()));
 
         let start = CaseStart {
             case,

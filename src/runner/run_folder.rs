@@ -73,11 +73,11 @@ impl RunFolder {
 
     /// The path of the ledger, the file that gets one line for each round's result. `None` if the
     /// run has only one round, and the user has not asked for a ledger.
-    pub(super) fn ledger_path(&self, rounds: &RoundOptions) -> Option<PathBuf> {
+    pub(crate) fn ledger_path(&self, rounds: &RoundOptions) -> Option<PathBuf> {
         if rounds.ledger.is_some() {
             return rounds.ledger.clone();
         }
-        if rounds.repeat.is_none() && !rounds.until_fail {
+        if rounds.repeat.is_none() && !rounds.until_fail && !rounds.is_part {
             return None;
         }
 

@@ -34,6 +34,8 @@ impl SeededCase {
 pub(crate) struct ScheduledCase {
     /// The same for all rounds.
     pub(crate) plan: Arc<Plan>,
+    /// The place of its plan among those of one round, counted from 0.
+    pub(super) position: usize,
     /// Its place in the schedule, counted from 1.
     pub(crate) number: usize,
     pub(crate) schedule_length: usize,
@@ -50,6 +52,7 @@ impl ScheduledCase {
     pub(crate) fn single(plan: Plan, seed: u64) -> Self {
         Self {
             plan: Arc::new(plan),
+            position: 0,
             number: 1,
             schedule_length: 1,
             round: 1,
@@ -129,8 +132,9 @@ pub(crate) fn schedule_rounds(
 
     let mut schedule = Vec::with_capacity(schedule_length);
     for round in 1..=rounds {
-        for case in cases {
+        for (position, case) in cases.iter().enumerate() {
             schedule.push(ScheduledCase {
+                position,
                 plan: case.plan.clone(),
                 number: schedule.len() + 1,
                 schedule_length,
@@ -141,6 +145,15 @@ pub(crate) fn schedule_rounds(
         }
     }
     Ok(schedule)
+}
+
+/// Makes a part of a schedule a schedule of its own. Rounds and seeds stay.
+pub(crate) fn renumber(schedule: &mut [ScheduledCase]) {
+    let length = schedule.len();
+    for (index, case) in schedule.iter_mut().enumerate() {
+        case.number = index + 1;
+        case.schedule_length = length;
+    }
 }
 
 /// The number of rounds that the options ask for. Fails if that many rounds of `cases` cases exceed

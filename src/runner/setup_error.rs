@@ -9,10 +9,15 @@ use crate::event::UsedImage;
 use crate::image::ImageError;
 use crate::kubeadm::overrides::PatchError;
 use crate::plan::UnsupportedPlan;
+use crate::pods::PodsError;
 use crate::step::VersionGapError;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SetupError {
+    #[error("the artifacts are incomplete: {0}")]
+    Artifacts(std::io::Error),
+    #[error(transparent)]
+    Pods(PodsError),
     #[error(transparent)]
     Cluster(#[from] CreateError),
     #[error(transparent)]

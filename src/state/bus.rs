@@ -91,6 +91,25 @@ impl Bus {
         stream.publish(spans.into());
     }
 
+    /// Passes the events of a case that has run elsewhere on to the listeners, with their own times, and numbered from here on.
+    pub(crate) fn append_case(&self, events: Vec<EventRecord>) {
+        let mut stream = self.lock_stream();
+        let first_old_number = events.first().map_or(0, |first| first.seq);
+        let first_new_number = stream.seq + 1;
+        let renumber = |old: u64| (first_new_number + old).saturating_sub(first_old_number);
+
+        for mut entry in events {
+            entry.seq = renumber(entry.seq);
+            if let Event::Judged { judgement, .. } = &mut entry.event {
+                for number in &mut judgement.evidence {
+                    *number = renumber(*number);
+                }
+            }
+            stream.seq = entry.seq;
+            stream.send_to_listeners(entry);
+        }
+    }
+
     /// Ends the stream for all listeners.
     pub fn close(&self) {
         self.lock_stream().listeners.clear();

@@ -66,6 +66,8 @@ pub struct Case {
     pub invariants: Vec<ExplainedVerdict>,
     /// The kubeadm commands that have exited with an error, also as expected.
     pub(crate) kubeadm_failures: Vec<KubeadmFailure>,
+    /// How many other clusters have run next to its own; `None` if that is not known.
+    pub neighbours: Option<usize>,
     /// Resources that could not be removed.
     pub leftovers: Vec<String>,
     /// `None` until it has ended.
@@ -295,6 +297,7 @@ impl Case {
                 self.kubeadm_failures
                     .push(KubeadmFailure::new(entry.time, node, facts));
             }
+            Event::NeighboursCounted { clusters } => self.neighbours = Some(*clusters),
             Event::Cleaned { leftovers, .. } => self.leftovers.clone_from(leftovers),
             Event::OperationFinished {
                 operation,

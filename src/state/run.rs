@@ -43,6 +43,8 @@ pub struct RunState {
     /// The index among the finished cases of the one that the last event ended.
     just_ended_index: Option<usize>,
     pub finished: Option<RunEnd>,
+    /// Whether its cases have run apart, so that their times cannot be compared with the run's.
+    pub is_merged: bool,
     /// The time that displayed times are relative to: the start of the run or, with several cases, of the current case.
     pub time_origin: Option<Stamp>,
     /// The current cluster, or the last one.
@@ -84,9 +86,10 @@ impl RunState {
                     engine: engine.clone(),
                 });
             }
+            Event::MergingStarted => self.is_merged = true,
             Event::CaseStarted { case_count, .. } => {
                 // if the run has several cases, the displayed times start from zero in each
-                let new_time_origin = if *case_count > 1 {
+                let new_time_origin = if *case_count > 1 || self.is_merged {
                     entry.time
                 } else {
                     run_began

@@ -9,7 +9,7 @@ use nix::unistd::Pid;
 use sha2::{Digest, Sha256};
 use thiserror::Error;
 
-use super::proc;
+use super::{env, proc};
 
 /// Stands for a start time that could not be read.
 const UNKNOWN_START: u64 = 0;
@@ -161,6 +161,15 @@ impl FromStr for Owner {
     }
 }
 
+/// Returns the name of this machine for display: the variable `JOINDER_MACHINE`, or else the host name.
+pub(crate) fn machine_name() -> Option<String> {
+    if let Some(name) = env::var("JOINDER_MACHINE") {
+        return Some(name);
+    }
+    let host_name = fs::read_to_string("/proc/sys/kernel/hostname").ok()?;
+    Some(host_name.trim().to_owned())
+}
+
 /// Identifies this machine across restarts; `None` if it has no machine id.
 pub fn machine_fingerprint() -> Option<String> {
     let machine_id = fs::read_to_string("/etc/machine-id").ok()?;
@@ -208,8 +217,10 @@ fn pid_namespace() -> String {
         .collect()
 }
 
-/// Reads `/proc/PROCESS/stat`, where `process` is a PID or `self`. Returns `None` if it cannot be read, and also if other processes
-/// would see other values: if `/proc` belongs to another PID namespace, or start times are shifted.
+/// Reads `/proc/PROCESS/stat`, where `process` is a PID or `self`.
+///
+/// Returns `None` if the file cannot be read, or if its values cannot be compared with those that other processes see.
+/// That is the case if `/proc` belongs to another PID namespace, or if a time namespace shifts the start times.
 fn read_stat(process: &str) -> Option<String> {
     let pid_in_proc = fs::read_link("/proc/self").ok()?;
     let is_same_namespace = pid_in_proc.to_str() == Some(&std::process::id().to_string());

@@ -6,10 +6,16 @@ use std::io::{self, Read};
 /// Five bits for each character. Characters that look alike are not used.
 const WORD_ALPHABET: &[u8] = b"abcdefghijkmnpqrstuvwxyz23456789";
 const HEX_ALPHABET: &[u8] = b"0123456789abcdef";
+const RUN_ID_LENGTH: usize = 8;
 
 /// A random word of lower-case letters and digits.
 pub(crate) fn word(length: usize) -> io::Result<String> {
     random_text(length, WORD_ALPHABET)
+}
+
+/// The id of a run, which is a label of everything that it creates.
+pub(crate) fn run_id() -> io::Result<String> {
+    word(RUN_ID_LENGTH)
 }
 
 /// Random bytes in hexadecimal.

@@ -436,6 +436,22 @@ fn merged_ledgers_that_lack_tests_are_inconclusive() {
     }
 }
 
+/// Many rounds, because another thread creates the folder too, and may be early enough.
+#[test]
+fn the_folder_of_artifacts_exists_when_the_first_task_starts() {
+    let dir = tempfile::tempdir().expect("a folder");
+    let workflow =
+        r#"{version: 1, tasks: [{name: check, cmd: sh, args: [-c, 'test -d "$ARTIFACTS"']}]}"#;
+    std::fs::write(dir.path().join("w.yaml"), workflow).expect("written");
+
+    let output = command(&["run", "w.yaml", "--repeat", "50", "--artifacts", "out"])
+        .current_dir(dir.path())
+        .output()
+        .expect("joinder starts");
+
+    assert_exit_code(&output, 0);
+}
+
 /// The engine here accepts connections and never answers.
 #[test]
 fn a_signal_ends_the_wait_for_a_mute_engine() {

@@ -10,4 +10,5 @@ mod explain;
 mod files;
 mod input;
 mod output_safety;
+mod pods;
 mod support;

@@ -1,16 +1,18 @@
 //! A search over the fake engine, whose kubeadm can be given bugs that the search knows nothing of.
 
-use std::cell::{Cell, RefCell};
+use std::cell::Cell;
 use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use joinder::event::{CheckId, Event, EventRecord, Verdict};
 use joinder::explore::{
     CaseRunner, ExploreError, OnEvent, OtherVersion, Search, SearchFolder, SearchOptions,
     SearchResult, Subject,
 };
 use joinder::plan::Plan;
+use joinder::split::Part;
 use joinder::sys::stop::Stop;
 
 use crate::assertions::assert_contains;
@@ -33,8 +35,12 @@ struct FakeRunner {
     behavior: Option<Behavior>,
     /// The behavior only shows in fast clusters, as an effect of the short timeouts would.
     is_only_in_batches: bool,
+    /// The run with this number has another behavior, as on a busy machine.
+    odd_run: Option<(usize, Option<Behavior>)>,
     /// Requests the stop during the run with this number.
     stops_in_run: Option<usize>,
+    /// Changes the events of each run before the search gets them.
+    edit_events: Option<fn(&mut Event)>,
     stop: Stop,
     run_count: Cell<usize>,
 }
@@ -50,7 +56,11 @@ impl FakeRunner {
     fn rig_for(&self, plan: &Plan) -> Rig {
         let rig = Rig::new();
         rig.nodes.report_calls();
-        if let Some(behavior) = &self.behavior
+        let behavior = match &self.odd_run {
+            Some((number, behavior)) if *number == self.run_count.get() => behavior,
+            _ => &self.behavior,
+        };
+        if let Some(behavior) = behavior
             && (plan.cluster.fast || !self.is_only_in_batches)
         {
             rig.nodes.set_behavior(JOINING_NODE, behavior.clone());
@@ -70,7 +80,11 @@ impl CaseRunner for FakeRunner {
         let run = self.rig_for(&plan).run_with_stop(&plan, &self.stop).await;
         run.assert_nothing_left();
         for record in &run.records {
-            let _ = on_event(record);
+            let mut record = EventRecord::clone(record);
+            if let Some(edit) = self.edit_events {
+                edit(&mut record.event);
+            }
+            let _ = on_event(&record);
         }
         Ok(())
     }
@@ -86,24 +100,31 @@ async fn search(
     against: Option<&FakeRunner>,
 ) -> Result<SearchResult, ExploreError> {
     let subjects = [Subject::new(&plan(WORKFLOW), "join")?];
-    let output = RefCell::new(Vec::new());
     let options = SearchOptions {
-        subjects: &subjects,
-        is_deep: false,
-        is_own_build: false,
-        budget: Duration::from_hours(1000),
-        runner,
         other_version: against.map(|runner| OtherVersion {
             version: "v1.35.0".to_owned(),
             subjects: &subjects,
             runner,
         }),
-        stop: &runner.stop,
-        show: &|line| output.borrow_mut().push(line.to_owned()),
+        ..search_options(&subjects, runner)
     };
-    Search::new(&options, SearchFolder::open(folder, "a")?)
-        .run()
-        .await
+    let mut search = Search::new(&options, SearchFolder::open(folder, "a")?);
+    search.reopen_undecided_trials()?;
+    search.run().await
+}
+
+fn search_options<'a>(subjects: &'a [Subject], runner: &'a FakeRunner) -> SearchOptions<'a> {
+    SearchOptions {
+        subjects,
+        is_deep: false,
+        is_own_build: false,
+        budget: Duration::from_hours(1000),
+        runner,
+        other_version: None,
+        part: Part::WHOLE,
+        stop: &runner.stop,
+        show: &|_line| {},
+    }
 }
 
 async fn search_once(runner: &FakeRunner) -> SearchResult {
@@ -172,6 +193,18 @@ async fn a_call_that_is_not_repeated_becomes_a_small_workflow_that_fails_until_i
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_repair_hides_no_bug_that_shows_after_a_plain_reset() {
+    let result = search_once(&FakeRunner::with(Behavior::RefusesItsLearner)).await;
+
+    assert_eq!(result.new_findings, 1, "{}", result.summary);
+    assert_contains(
+        &result.summary,
+        "failure with remains: cp2: MemberAdd, killed",
+    );
+    assert_contains(&result.summary, "the peer URL is in use");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_success_without_the_work_is_a_finding() {
     let result = search_once(&FakeRunner::with(Behavior::PromotesOnce { exit_code: 0 })).await;
 
@@ -198,6 +231,39 @@ async fn what_only_fails_in_a_batch_is_no_finding() {
         "{}",
         result.summary
     );
+}
+
+/// After the good runs, a batch, the first run alone, and two runs that make its workflow smaller.
+const SECOND_CONFIRMATION: usize = 6;
+
+#[tokio::test(start_paused = true)]
+async fn one_run_that_goes_wrong_in_another_way_does_not_cost_the_finding() {
+    let other_failure = Behavior::PromotesOnce { exit_code: 0 };
+    let runner = FakeRunner {
+        odd_run: Some((SECOND_CONFIRMATION, Some(other_failure))),
+        ..FakeRunner::with(Behavior::PromotesOnce { exit_code: 1 })
+    };
+
+    let result = search_once(&runner).await;
+
+    assert_eq!((result.new_findings, result.open), (1, 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_trial_that_passes_once_is_undecided_until_the_next_call() {
+    let folder = tempfile::tempdir().unwrap();
+    let buggy = || FakeRunner::with(Behavior::PromotesOnce { exit_code: 1 });
+    let unsteady = FakeRunner {
+        odd_run: Some((SECOND_CONFIRMATION, None)),
+        ..buggy()
+    };
+
+    let first = search(folder.path(), &unsteady, None).await.unwrap();
+    let second = search(folder.path(), &buggy(), None).await.unwrap();
+
+    assert_eq!(first.open, 1, "{}", first.summary);
+    assert_contains(&first.summary, "repeats the undecided trials");
+    assert_eq!((second.new_findings, second.open), (1, 0));
 }
 
 #[tokio::test(start_paused = true)]
@@ -258,6 +324,24 @@ async fn a_task_that_fails_without_a_fault_is_not_explored() {
         "{error}"
     );
     assert_contains(&error.to_string(), "broken");
+    assert_contains(&error.to_string(), "003-good/workflow.yaml");
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_failure_without_a_fault_neither_ends_the_search_nor_is_forgotten() {
+    let runner = FakeRunner {
+        odd_run: Some((1, Some(Behavior::Fails("error: broken")))),
+        ..FakeRunner::default()
+    };
+
+    let result = search_once(&runner).await;
+
+    assert_eq!((result.new_findings, result.open), (0, 0));
+    assert!(result.passed > 0 && result.has_unexplained_failure);
+    assert_contains(
+        &result.summary,
+        "runs/001-good has failed without any fault",
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -276,4 +360,78 @@ async fn a_folder_belongs_to_one_search_and_one_process() {
         SearchFolder::open(folder.path(), "a"),
         Err(ExploreError::FolderInUse(_))
     ));
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_trial_passes_in_a_cluster_whose_invariants_lack_evidence() {
+    let runner = FakeRunner {
+        edit_events: Some(|event| {
+            if let Event::Judged { judgement, .. } = event
+                && matches!(judgement.name, CheckId::Invariant { .. })
+            {
+                judgement.verdict = Verdict::Inconclusive;
+            }
+        }),
+        ..FakeRunner::default()
+    };
+
+    let result = search_once(&runner).await;
+
+    assert_eq!(
+        (result.passed, result.new_findings),
+        (0, 0),
+        "{}",
+        result.summary
+    );
+    assert!(result.open >= 8, "{}", result.summary);
+    assert_eq!(
+        runner.run_count.get(),
+        3,
+        "the good runs, and the batch twice"
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_search_without_the_proxy_for_the_api_server_says_that_it_lacks_points() {
+    let runner = FakeRunner {
+        edit_events: Some(|event| {
+            if let Event::Cleaned { .. } = event {
+                *event = Event::ApiCallsUnwatched {
+                    reason: "no iptables".to_owned(),
+                };
+            }
+        }),
+        ..FakeRunner::default()
+    };
+
+    let result = search_once(&runner).await;
+
+    assert!(result.lacks_points);
+    assert_contains(
+        &result.summary,
+        "no call to the API server was tried: no iptables",
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn jobs_share_the_trials_and_find_what_one_finds() {
+    let alone = search_once(&FakeRunner::with(Behavior::PromotesOnce { exit_code: 1 })).await;
+    let folder = tempfile::tempdir().unwrap();
+    let subjects = [Subject::new(&plan(WORKFLOW), "join").unwrap()];
+    let runners = [(); 2].map(|()| FakeRunner::with(Behavior::PromotesOnce { exit_code: 1 }));
+    let options = [0, 1].map(|job| SearchOptions {
+        part: Part::WHOLE.subdivide(job, 2),
+        ..search_options(&subjects, &runners[job])
+    });
+
+    let mut search = Search::new(&options[0], SearchFolder::open(folder.path(), "a").unwrap());
+    let together = search.run_with_jobs(&options[1..]).await.unwrap();
+
+    assert_eq!(
+        (together.passed, together.open, together.new_findings),
+        (alone.passed, alone.open, alone.new_findings),
+        "{}",
+        together.summary
+    );
+    assert!(runners[1].run_count.get() > 0);
 }

@@ -295,6 +295,7 @@ fn a_kept_cluster_works_as_people_use_it_and_can_be_saved_and_forked() {
     assert_logs_are_exported(&cluster);
     assert_its_name_is_taken(&cluster);
     assert_agents_read_metrics_and_cgroups(&cluster);
+    assert_the_api_server_accepts_joinders_job(&cluster);
 
     // It is saved, deleted, and started again as a fork.
     let saved_dir = dir.path().join("saved").display().to_string();
@@ -407,6 +408,25 @@ fn assert_kubeadms_e2e_suite_passes(cluster: &KeptCluster, artifacts: &Path) {
         "{summary}"
     );
     assert!(rest.starts_with("0 Failed"), "{summary}");
+}
+
+/// No pod of it starts here; `scripts/verify-distributed` runs one.
+fn assert_the_api_server_accepts_joinders_job(cluster: &KeptCluster) {
+    let job = trimmed_stdout(&run(&[
+        "run",
+        "etcd/first",
+        "--repeat",
+        "4",
+        "--on",
+        "kubernetes",
+        "--parts",
+        "2",
+        "--dry-run",
+    ]));
+
+    let create = "kubectl create --dry-run=server --validate=strict --warnings-as-errors -f - -o 'jsonpath={.spec.completionMode} {.spec.completions}'";
+    let accepted = cluster.run_script(&format!("{create} <<'EOF'\n{job}\nEOF"));
+    assert_eq!(accepted.trim_end(), "Indexed 2");
 }
 
 fn assert_it_is_listed(cluster: &KeptCluster) {

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use crate::assertions::assert_contains;
-use crate::{assert_exit_code, combined_output, run, run_workflow, succeeds};
+use crate::{assert_exit_code, combined_output, leftovers, run, run_workflow, succeeds};
 
 /// The cluster that is kept.
 const NAME: &str = "real-etcd-kept";
@@ -106,4 +106,29 @@ tasks:
     let printed = combined_output(&run_workflow(&file, "real-etcd-back", dir.path(), &[]));
 
     assert_contains(&printed, "result       tasks 11 passed");
+}
+
+#[test]
+#[ignore = "needs an engine and joinder's images"]
+fn two_jobs_give_one_record_that_is_judged_the_same_again() {
+    let dir = tempfile::tempdir().expect("a folder");
+    let workflow = Path::new("tests/data/distributed/etcd.yaml");
+    let flags = [
+        "--case", "n=1", "--case", "n=7", "--repeat", "2", "--jobs", "2",
+    ];
+
+    let output = run_workflow(workflow, "real-jobs", dir.path(), &flags);
+
+    assert_exit_code(&output, 100);
+    assert_contains(&combined_output(&output), "2 failed, 2 passed");
+    let ledger = std::fs::read_to_string(dir.path().join("rounds.jsonl")).expect("kept");
+    assert_eq!(ledger.lines().count(), 4);
+    assert_contains(&ledger, r#""neighbours":1"#);
+    assert_eq!(
+        [leftovers("real-jobs"), leftovers("real-jobs-j2")].concat(),
+        [""; 0]
+    );
+
+    let report = succeeds(&["report", dir.path().to_str().expect("text")]);
+    assert!(!report.contains("warning"), "{report}");
 }

@@ -2,9 +2,9 @@
 
 use std::fmt::Write;
 
-use super::checks;
 use super::diagnosis::Check;
 use super::gather::facts_of_engine;
+use super::{checks, resource_checks};
 use crate::cli::EnvironmentError;
 use crate::cluster::Topology;
 use crate::engine::{ContainerEngine, EngineInfo};
@@ -36,6 +36,27 @@ pub(crate) async fn preflight(
 /// A warning if other programs use so many inotify instances that too few are left for the nodes.
 pub(crate) fn inotify_warning(engine: &EngineInfo, node_count: usize) -> Option<String> {
     checks::inotify_warning(&facts_of_engine(engine.clone(), node_count))
+}
+
+/// Estimates how many clusters this machine can run at the same time, assuming that each is as large as the largest
+/// one with Kubernetes in `clusters`. If all consist of etcd alone, one fits for each processor. The result is at
+/// least 1.
+pub(crate) fn count_fitting_clusters<'a>(
+    engine: &EngineInfo,
+    clusters: impl IntoIterator<Item = &'a Topology>,
+) -> usize {
+    let processors = std::thread::available_parallelism().map_or(1, usize::from);
+    let max_node_count = clusters
+        .into_iter()
+        .filter(|cluster| !cluster.is_etcd_only())
+        .map(|cluster| cluster.nodes.len())
+        .max();
+    let Some(node_count) = max_node_count else {
+        return processors;
+    };
+
+    let facts = facts_of_engine(engine.clone(), node_count);
+    resource_checks::count_fitting_clusters(&facts, processors)
 }
 
 fn describe_failures(failures: &[Check]) -> String {

@@ -8,6 +8,8 @@ use crate::image::lookup::local_images::NodeImageChoice;
 pub(super) const MIB: u64 = 1 << 20;
 pub(super) const GIB: u64 = 1 << 30;
 
+/// With this many processors for each cluster, the example workflows stay within their time limits.
+const PROCESSORS_PER_CLUSTER: usize = 2;
 /// Free memory fell by 2.5 GB while three control planes joined. The measurements for this and the values below are in
 /// docs/results/performance.md.
 const MEMORY_PER_NODE: u64 = 850 * MIB;
@@ -62,8 +64,8 @@ pub(super) fn check_disk(facts: &Facts) -> Diagnosis {
     check_amount(facts.free_disk, needed, format_bytes, fix)
 }
 
-/// The bytes of disk that this many nodes need. A node of kind's image needs much more than one of an image that joinder has built,
-/// because the images of its pods have to be unpacked. At worst that happens in each node.
+/// Returns how many bytes of disk `node_count` nodes need with the chosen image. kind's images need much more than
+/// those that joinder has built, because the images of the pods have to be unpacked, at worst once in each node.
 fn disk_needed_with(choice: &NodeImageChoice, node_count: u64) -> u64 {
     match choice {
         // Only kind's images are pulled.
@@ -81,11 +83,7 @@ fn disk_needed_with(choice: &NodeImageChoice, node_count: u64) -> u64 {
 
 /// Checks that enough inotify instances are left for the nodes. The suggested limit has plenty of room for more clusters.
 pub(super) fn check_inotify_instances(facts: &Facts) -> Diagnosis {
-    let per_node = match &facts.engine {
-        Some(engine) if engine.cgroup_version == "2" => INOTIFY_INSTANCES_PER_CGROUP_V2_NODE,
-        _ => INOTIFY_INSTANCES_PER_NODE,
-    };
-    let needed = INOTIFY_INSTANCES_WITHOUT_NODES + per_node * facts.nodes;
+    let needed = INOTIFY_INSTANCES_WITHOUT_NODES + inotify_instances_of_nodes(facts);
     let available = facts
         .inotify_limit
         .map(|limit| limit.saturating_sub(facts.inotify_in_use));
@@ -93,6 +91,35 @@ pub(super) fn check_inotify_instances(facts: &Facts) -> Diagnosis {
     let suggested_limit = (SUGGESTED_CLUSTER_COUNT * needed).max(MIN_SUGGESTED_INOTIFY_INSTANCES);
     let fix = sysctl_command("fs.inotify.max_user_instances", suggested_limit);
     check_amount(available, needed, format_count, &fix)
+}
+
+fn inotify_instances_of_nodes(facts: &Facts) -> u64 {
+    let per_node = match &facts.engine {
+        Some(engine) if engine.cgroup_version == "2" => INOTIFY_INSTANCES_PER_CGROUP_V2_NODE,
+        _ => INOTIFY_INSTANCES_PER_NODE,
+    };
+    per_node * facts.nodes
+}
+
+/// Returns how many clusters of `facts.nodes` nodes can run at the same time, which is at least 1. The scarcest of
+/// processors, memory and inotify instances decides. A resource that cannot be measured is ignored.
+pub(super) fn count_fitting_clusters(facts: &Facts, processors: usize) -> usize {
+    let free_instances = facts
+        .inotify_limit
+        .map(|limit| limit.saturating_sub(facts.inotify_in_use + INOTIFY_INSTANCES_WITHOUT_NODES));
+    let fitting_by_processors = processors / PROCESSORS_PER_CLUSTER;
+    let fitting_by_memory = facts
+        .available_memory
+        .and_then(|memory| memory.checked_div(MEMORY_PER_NODE * facts.nodes));
+    let fitting_by_inotify =
+        free_instances.and_then(|free| free.checked_div(inotify_instances_of_nodes(facts)));
+
+    [fitting_by_memory, fitting_by_inotify]
+        .into_iter()
+        .flatten()
+        .filter_map(|count| usize::try_from(count).ok())
+        .fold(fitting_by_processors, usize::min)
+        .max(1)
 }
 
 pub(super) fn check_inotify_watches(facts: &Facts) -> Diagnosis {
@@ -165,7 +192,31 @@ fn format_count(count: u64) -> String {
     }
 }
 
-/// Changes a setting of the kernel now and at each boot. `sysctl -w` prints a line in the file's format.
+/// Returns a shell command that changes a kernel setting now and at each boot. It relies on `sysctl -w` printing the
+/// setting in the format of sysctl's configuration files.
 fn sysctl_command(setting: &str, value: u64) -> String {
     format!("sudo sysctl -w {setting}={value} | sudo tee -a {SYSCTL_FILE}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_scarcest_resource_decides_how_many_clusters_fit() {
+        let fitting = |processors, memory_gib, inotify_limit| {
+            let facts = Facts {
+                nodes: 3,
+                available_memory: Some(memory_gib * GIB),
+                inotify_limit,
+                ..Facts::default()
+            };
+            count_fitting_clusters(&facts, processors)
+        };
+
+        assert_eq!(fitting(16, 64, Some(8192)), 8);
+        assert_eq!(fitting(16, 8, None), 3);
+        assert_eq!(fitting(16, 64, Some(200)), 2);
+        assert_eq!(fitting(1, 1, Some(0)), 1);
+    }
 }

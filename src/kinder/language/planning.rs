@@ -54,8 +54,8 @@ fn is_version_1(root: &YamlNode) -> bool {
         || matches!(&version.value, YamlValue::Scalar(scalar) if scalar.text == "1")
 }
 
-/// Makes the plan, the list of tasks to run, from the YAML tree of a workflow in kinder's language (version 1). The result has at
-/// most one plan, and the names of the file's variables. Errors in the file and in its imports are added to `problems`.
+/// Plans a workflow in kinder's language (version 1) from its YAML tree. The result has at most one plan, and the
+/// names of the file's variables. Errors in the file and in its imports are added to `problems`.
 fn load_version_1(
     path: &Path,
     root: YamlNode,
@@ -69,7 +69,8 @@ fn load_version_1(
 
     let plan = plan_decoded_file(path, file, options, sources, problems);
     let plans = match plan {
-        // `--case` selects among the variants of a workflow. kinder's files have no variants, so it selects nothing.
+        // `--case` selects among the cases of a workflow's matrix. kinder's files have no matrix, so nothing matches
+        // if that flag is given.
         Some(plan) if options.cases.is_empty() => vec![plan],
         _ => Vec::new(),
     };
@@ -129,7 +130,7 @@ fn plan_decoded_file(
         env,
         tasks,
         line_warnings: file.warnings,
-        ..empty_plan(path, options)?
+        ..empty_plan(path, options, problems)?
     };
     let timeout_warnings = plan.tasks.iter().filter_map(short_timeout_warning);
     plan.topology.warnings.extend(timeout_warnings);
@@ -157,11 +158,21 @@ fn expand_vars_and_env(
     )
 }
 
-/// The plan for the kinder workflow at `path`, still without its tasks. `None` if the name for the cluster in the `options` is
-/// invalid.
-fn empty_plan(path: &Path, options: &PlanOptions) -> Option<Plan> {
+/// Returns the plan for the kinder workflow at `path`, still without its tasks. If the cluster name in the `options`
+/// is invalid, this adds that to `problems` and returns `None`.
+fn empty_plan(path: &Path, options: &PlanOptions, problems: &mut Vec<Problem>) -> Option<Plan> {
     let cluster_name = options.cluster_name.as_deref();
-    let topology = Topology::from_spec(&ClusterSpec::default(), cluster_name).ok()?;
+    let topology = match Topology::from_spec(&ClusterSpec::default(), cluster_name) {
+        Ok(topology) => topology,
+        Err(errors) => {
+            problems.extend(
+                errors
+                    .iter()
+                    .map(|error| Problem::without_position(error.to_string())),
+            );
+            return None;
+        }
+    };
 
     Some(Plan {
         file: path.display().to_string(),
@@ -177,10 +188,10 @@ fn empty_plan(path: &Path, options: &PlanOptions) -> Option<Plan> {
     })
 }
 
-/// The folder for a run's artifacts. A fixed one wins; otherwise it is the one in the variable `ARTIFACTS`, if that is
-/// set, and else the fallback.
-fn artifacts_folder(requested: &ArtifactsLocation, values: &TemplateValues) -> PathBuf {
-    let fallback = match requested {
+/// Returns the folder for a run's artifacts. A fixed location is always used. A fallback location is only used if the
+/// variable `ARTIFACTS` does not name a folder.
+fn artifacts_folder(location: &ArtifactsLocation, values: &TemplateValues) -> PathBuf {
+    let fallback = match location {
         ArtifactsLocation::Fixed(dir) => return dir.clone(),
         ArtifactsLocation::Fallback(dir) => dir,
     };
@@ -191,7 +202,7 @@ fn artifacts_folder(requested: &ArtifactsLocation, values: &TemplateValues) -> P
     }
 }
 
-/// What the file adds to the environment that its tasks inherit.
+/// Returns the variables that tasks get in addition to the inherited environment: the file's `env`, and `ARTIFACTS`.
 fn task_environment(file: &KinderFile, values: &TemplateValues) -> Vec<(String, String)> {
     values
         .env
@@ -216,8 +227,8 @@ impl TaskPlanner<'_> {
             .collect()
     }
 
-    /// Turns one of kinder's tasks into a task that runs its command. One without a name is named after its `index`, as
-    /// in kinder.
+    /// Turns one of kinder's tasks into a task that runs its command. A task without a name is named after its
+    /// `index`, as in kinder.
     fn plan_task(&mut self, index: usize, task: KinderTask) -> Task {
         let command = self.plan_command(&task);
         let name = if task.name.text.is_empty() {
@@ -262,7 +273,8 @@ impl TaskPlanner<'_> {
         }
     }
 
-    /// `None` if any of the templates has an error. The later ones are still expanded, so that their errors are reported too.
+    /// Expands the Go templates in each of the texts. Returns `None` if any of them has an error. All texts are
+    /// expanded even then, so that every error is reported.
     fn expand_all(&mut self, templates: &[RawText]) -> Option<Vec<String>> {
         let results: Vec<Option<String>> = templates.iter().map(|text| self.expand(text)).collect();
         results.into_iter().collect()
@@ -300,8 +312,8 @@ fn short_timeout_warning(task: &Task) -> Option<String> {
     ))
 }
 
-/// If the `problem` is that a template uses an undefined variable, checks whether YAML 1.1 has changed the name of its definition in
-/// `vars`, and if so adds that as help. For example, the unquoted key `y` is a boolean, and defines a variable called `true`.
+/// Adds help to a problem about an undefined variable, if the variable is defined but YAML 1.1 has changed its name.
+/// For example, the unquoted key `y` is read as a boolean, and so defines a variable called `true`.
 fn explain_misread_var_name(problem: &mut Problem, vars: &BTreeMap<String, RawText>) {
     let Some(name) = &problem.missing_var else {
         return;

@@ -12,6 +12,7 @@ use crate::event::{CheckId, INVARIANTS_TASK, Judgement, Operation, UsedImage, Ve
 use crate::ledger::statistics::RoundOutcome;
 use crate::ledger::workflow_name::{path_name, short_name};
 use crate::state::{Case, RunState};
+use crate::sys::owner::machine_name;
 use crate::sys::secret::MASK;
 use crate::text::style::shorten_middle;
 
@@ -65,6 +66,11 @@ pub struct LedgerEntry {
     #[serde(rename = "load")]
     load_average: Option<f64>,
     processors: Option<usize>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    machine: Option<String>,
+    /// How many other clusters ran next to it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    neighbours: Option<usize>,
 }
 
 /// Why a round failed, or is inconclusive.
@@ -79,7 +85,7 @@ pub(crate) struct Reason {
 /// In milliseconds; `None` if there was no such operation.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct RoundTimes {
-    case: u64,
+    pub(crate) case: u64,
     create: Option<u64>,
     pub(crate) init: Option<u64>,
     pub(crate) joins: Option<u64>,
@@ -141,6 +147,8 @@ impl LedgerEntry {
             millis: RoundTimes::from_case(run, case),
             load_average: read_load_average(),
             processors: std::thread::available_parallelism().ok().map(usize::from),
+            machine: machine_name(),
+            neighbours: case.neighbours,
         })
     }
 

@@ -1,5 +1,6 @@
 //! Appends rounds to a ledger.
 
+use std::collections::HashSet;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read, Write};
 use std::os::unix::fs::FileExt;
@@ -16,6 +17,8 @@ const MAX_INSPECTED_BYTES: u64 = 1 << 20;
 /// A ledger that a run appends to.
 pub(crate) struct LedgerWriter {
     file: File,
+    /// The lines that [`Self::append_once`] leaves out.
+    known_lines: HashSet<String>,
 }
 
 impl LedgerWriter {
@@ -46,7 +49,28 @@ impl LedgerWriter {
                 "it exists, and is not a ledger; name a ledger or a new file",
             ));
         }
-        Ok(Self { file })
+        Ok(Self {
+            file,
+            known_lines: HashSet::new(),
+        })
+    }
+
+    /// For rounds of other machines, which may arrive twice.
+    pub(crate) fn open_for_merging(path: &Path) -> io::Result<Self> {
+        let mut ledger = Self::open(path)?;
+        let content = std::fs::read(path)?;
+        ledger.known_lines = String::from_utf8_lossy(&content)
+            .lines()
+            .map(str::to_owned)
+            .collect();
+        Ok(ledger)
+    }
+
+    pub(crate) fn append_once(&mut self, line: &str) -> io::Result<()> {
+        if self.known_lines.insert(line.to_owned()) {
+            self.append_line(line)?;
+        }
+        Ok(())
     }
 
     /// Appends a case that has ended, unless a signal stopped it.
@@ -54,12 +78,15 @@ impl LedgerWriter {
         let Some(round) = LedgerEntry::from_case(run, case) else {
             return Ok(());
         };
+        self.append_line(&serde_json::to_string(&round)?)
+    }
 
+    fn append_line(&mut self, line: &str) -> io::Result<()> {
         let mut bytes = Vec::new();
         if self.ends_with_incomplete_line()? {
             bytes.push(b'\n');
         }
-        serde_json::to_writer(&mut bytes, &round)?;
+        bytes.extend(line.as_bytes());
         bytes.push(b'\n');
 
         // one write, so that parallel runs do not mix their lines, and a killed run leaves a complete line or none

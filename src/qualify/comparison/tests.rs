@@ -4,7 +4,8 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::qualify::page::{Finding, Page};
-use crate::qualify::schedule::{MAX_TIMED_ROUNDS, PRIORITY_TESTS, Round, next_round};
+use crate::qualify::schedule::{PRIORITY_TESTS, Round, next_round, next_round_during};
+use crate::qualify::timing::MAX_TIMED_ROUNDS;
 
 const NEW: &str = "v1.37.3";
 const OLD: &str = "v1.36.3";
@@ -166,6 +167,13 @@ fn example_test(workflow: &str, summary: &str) -> Test {
         is_upgrade: workflow == UPGRADE,
         has_upgrade_step: workflow == UPGRADE,
         has_kubernetes_variable: workflow.starts_with("bugs/"),
+        timed_rounds: if workflow == JOIN {
+            MAX_TIMED_ROUNDS
+        } else {
+            0
+        },
+        round_time: std::time::Duration::ZERO,
+        only_side: None,
     }
 }
 
@@ -287,6 +295,49 @@ fn the_old_version_runs_the_rest_and_then_times_are_measured_in_turn() {
 
     rounds.extend([(JOIN, NEW, Passes), (JOIN, OLD, Passes)].repeat(MAX_TIMED_ROUNDS));
     assert_eq!(next_after(&rounds), None);
+}
+
+#[test]
+fn the_timed_test_runs_alone_and_others_run_together() {
+    let during = |rounds: &[RoundRow], running: Round| {
+        next_round_during(&compare_releases(&ledger(rounds)), &[running], &[])
+    };
+
+    assert_eq!(during(&[], round(0, Side::New)), None);
+    assert_eq!(during(&[], round(1, Side::New)), None);
+    assert_eq!(
+        during(&[(JOIN, NEW, Passes)], round(1, Side::New)),
+        Some(round(2, Side::New))
+    );
+}
+
+#[test]
+fn a_part_without_the_timed_test_repeats_nothing() {
+    let mut comparison =
+        compare_releases(&ledger(&[(BUG_ONE, NEW, Passes), (BUG_ONE, OLD, Passes)]));
+    comparison.tests = vec![example_test(BUG_ONE, "")];
+
+    assert_eq!(next_round(&comparison, &[]), None);
+}
+
+#[test]
+fn a_part_with_one_version_of_a_test_runs_the_other_only_to_confirm_a_failure() {
+    let next_of = |side, rounds: &[RoundRow]| {
+        let mut comparison = compare_releases(&ledger(rounds));
+        comparison.tests = vec![Test {
+            only_side: Some(side),
+            ..example_test(BUG_ONE, "")
+        }];
+        next_round(&comparison, &[]).map(|round| round.side)
+    };
+
+    assert_eq!(next_of(Side::Old, &[]), Some(Side::Old));
+    assert_eq!(next_of(Side::Old, &[(BUG_ONE, OLD, Fails)]), None);
+    assert_eq!(next_of(Side::New, &[(BUG_ONE, NEW, KnownBug)]), None);
+    assert_eq!(
+        next_of(Side::New, &[(BUG_ONE, NEW, Fails); 3]),
+        Some(Side::Old)
+    );
 }
 
 #[test]

@@ -22,10 +22,7 @@ pub(in crate::report) fn render_event(
     let mut text = String::new();
 
     if let Some(case) = run.just_ended() {
-        text += &ci_case_end(case, entry.time, mode.reader);
-        if is_one_of_several_cases(case) {
-            text += &render_line(&time_column, &case_end_line(case), mode);
-        }
+        text += &render_case_end(case, entry.time, run, mode);
     }
 
     if let Some(command) = ci_command(entry, run, mode.reader) {
@@ -40,6 +37,15 @@ pub(in crate::report) fn render_event(
         && let Some(task) = task_that_just_failed(entry, run)
     {
         text += &render_last_output(task, time_column.len(), mode);
+    }
+    text
+}
+
+/// The result of a case that is one of several or has run apart, after what a CI system needs at its end.
+pub(super) fn render_case_end(case: &Case, now: Stamp, run: &RunState, mode: OutputMode) -> String {
+    let mut text = ci_case_end(case, now, mode.reader);
+    if is_one_of_several_cases(case) || run.is_merged {
+        text += &render_line(&time_prefix(now, run), &case_end_line(case), mode);
     }
     text
 }
@@ -123,8 +129,11 @@ fn task_that_just_failed<'a>(entry: &EventRecord, run: &'a RunState) -> Option<&
     find_task(run.current_case.as_ref()?, index).filter(|task| task.step_error().is_some())
 }
 
+/// The time since the run began. Within a merged case, which may have another clock, it is the time since that began.
 fn time_prefix(now: Stamp, run: &RunState) -> String {
-    let elapsed = run.began.map(|start| now.since(start)).unwrap_or_default();
+    let merged_case = run.current_case.as_ref().filter(|_| run.is_merged);
+    let start = merged_case.map(|case| case.began).or(run.began);
+    let elapsed = start.map(|start| now.since(start)).unwrap_or_default();
     format!("{:7.1}s ", elapsed.as_secs_f64())
 }
 

@@ -45,17 +45,21 @@ impl Sources {
         }
     }
 
+    pub(crate) fn paths(&self) -> Vec<PathBuf> {
+        self.files.iter().map(|file| file.path.clone()).collect()
+    }
+
     pub(crate) fn text(&self, file: usize) -> &str {
         self.files.get(file).map_or("", |source| &source.text)
     }
 
-    /// As in `w.yaml:3`.
+    /// Formats a position as its file and line, such as `w.yaml:3`.
     pub(crate) fn format_line(&self, position: Position) -> String {
         let line = position.line_in(self.text(position.file));
         format!("{}:{line}", self.name(position.file))
     }
 
-    /// As in `w.yaml:3:9`.
+    /// Formats a position as its file, line and column, such as `w.yaml:3:9`.
     pub(super) fn format_line_and_column(&self, position: Position) -> String {
         let column = position.column_in(self.text(position.file));
         format!("{}:{column}", self.format_line(position))
@@ -69,7 +73,8 @@ impl Sources {
             .find_map(|(index, source)| syntax_advice::find_unicode_space(index, &source.text))
     }
 
-    /// Counts the values that are copied for a template, and checks the limit for all templates.
+    /// Adds `bytes` to the total size of the values that were copied for templates. Fails at `position` if the total
+    /// exceeds its limit.
     pub(crate) fn add_copied_values(
         &self,
         bytes: usize,
@@ -79,7 +84,7 @@ impl Sources {
         COPIED_VALUES_LIMIT.check(earlier_bytes + bytes, position)
     }
 
-    /// Counts the result of a template, and checks the limit for all of them.
+    /// Adds `bytes` to the total output of all templates. Fails at `position` if the total exceeds its limit.
     pub(crate) fn add_template_output(
         &self,
         bytes: usize,
@@ -177,7 +182,8 @@ impl Sources {
         result
     }
 
-    /// Parses the YAML inside the `text` at `position`, such as the data of a `ConfigMap`. All positions point into the outer file.
+    /// Parses YAML that is embedded in a file as the value `text` at `position`, such as the data of a `ConfigMap`. The
+    /// positions in the result, and in an error, refer to the outer file.
     pub(crate) fn parse_embedded(
         &mut self,
         text: &str,

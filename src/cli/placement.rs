@@ -1,0 +1,414 @@
+//! The flags that say where the work of `run`, `qualify` and `explore` is done: `--jobs`, `--part` and `--on`.
+
+use std::num::NonZeroUsize;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::{Context, bail};
+use clap::builder::NonEmptyStringValueParser;
+use clap::{Args, ValueEnum};
+
+use super::arg_parsers::parse_duration;
+use super::{Failure, UsageError, doctor};
+use crate::cluster::{DEFAULT_CLUSTER_NAME, Topology};
+use crate::engine::label::Labels;
+use crate::engine::{EngineInfo, Network};
+use crate::plan::{Plan, PlanOptions, Step};
+use crate::pods::{JobRequest, Outbox, PodTemplate, PodsError, RunIdentity};
+use crate::runner::{NodeOptions, WorkflowFile};
+use crate::split::{Durations, MAX_PARTS, Part};
+use crate::step::{Cmd, Location};
+use crate::workflow::DurationSpec;
+
+/// Each cluster needs one of the 256 subnets, some two.
+const MAX_JOBS: usize = 64;
+const DEFAULT_POD_TIMEOUT: Duration = Duration::from_mins(1);
+
+#[derive(Clone, Debug, Default, Args)]
+#[command(next_help_heading = "Many clusters at once")]
+pub(super) struct PlacementArgs {
+    /// Run N clusters at the same time on each machine; auto chooses by processors, memory and inotify instances [default: 1]
+    #[arg(long, short, value_name = "N|auto", value_parser = parse_jobs)]
+    pub(super) jobs: Option<JobCount>,
+    /// Do only this part of the work, as in 2/6; all parts take about equally long
+    #[arg(long, value_name = "PART/PARTS", conflicts_with = "on")]
+    pub(super) part: Option<Part>,
+    /// Balance the parts by the times in this ledger, which all parts must get [default: those that joinder has recorded]
+    #[arg(long, value_name = "FILE")]
+    pub(super) durations: Vec<PathBuf>,
+    /// Run as an Indexed Job in the current context and namespace of kubectl
+    #[arg(long, value_name = "PLACE", requires = "parts")]
+    pub(super) on: Option<Place>,
+    /// The number of pods
+    #[arg(long, value_name = "N", requires = "on", value_parser = parse_part_count)]
+    parts: Option<usize>,
+    /// joinder's container image, for the pods [default: that of this release, once one is published]
+    #[arg(long, value_name = "IMAGE", requires = "on", value_parser = NonEmptyStringValueParser::new())]
+    pod_image: Option<String>,
+    /// A pod, or a Job as --dry-run prints it, to use in place of joinder's own
+    #[arg(long, value_name = "FILE", requires = "on")]
+    pod_template: Option<PathBuf>,
+    /// Give up if no pod gets a machine for this long [default: 1m]
+    #[arg(long, value_name = "TIME", requires = "on", value_parser = parse_duration)]
+    pod_timeout: Option<DurationSpec>,
+    /// Also give the pods this file or folder, such as one that a script reads; can be repeated
+    #[arg(long, value_name = "PATH", requires = "on")]
+    send: Vec<PathBuf>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(super) enum Place {
+    /// The cluster of kubectl
+    Kubernetes,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum JobCount {
+    Auto,
+    Exactly(NonZeroUsize),
+}
+
+fn parse_jobs(text: &str) -> anyhow::Result<JobCount> {
+    match text.parse::<NonZeroUsize>() {
+        Ok(count) if count.get() <= MAX_JOBS => Ok(JobCount::Exactly(count)),
+        _ if text == "auto" => Ok(JobCount::Auto),
+        _ => bail!("write a number from 1 to {MAX_JOBS}, or auto"),
+    }
+}
+
+fn parse_part_count(text: &str) -> anyhow::Result<usize> {
+    match text.parse() {
+        Ok(count @ 1..=MAX_PARTS) => Ok(count),
+        _ => bail!("write a number from 1 to {MAX_PARTS}"),
+    }
+}
+
+/// The role of this process.
+pub(super) enum Placement {
+    /// It does the work, or one part of it.
+    Here(Option<Part>),
+    /// It lets the pods of a Job do the work.
+    OnPods,
+    /// It is one of those pods, and was started with the same command line.
+    InPod(Outbox),
+}
+
+impl Placement {
+    /// Returns the part of the work that this process runs, or `None` if it is responsible for all of it.
+    pub(super) fn part(&self) -> Option<Part> {
+        match self {
+            Self::Here(part) => *part,
+            Self::OnPods => None,
+            Self::InPod(outbox) => Some(outbox.assignment.part),
+        }
+    }
+
+    /// Returns the outbox through which this process delivers its results if it runs in a pod, and otherwise `None`.
+    pub(super) fn outbox(&self) -> Option<&Outbox> {
+        match self {
+            Self::InPod(outbox) => Some(outbox),
+            Self::Here(_) | Self::OnPods => None,
+        }
+    }
+
+    /// Returns the name for the clusters of one of the `--jobs`, whose index counts from 0. In a pod, the name also
+    /// has the number of the pod's part, because several pods may share a container engine.
+    ///
+    /// Returns `None` if the clusters can keep `base_name`, as those of the first job outside a pod do.
+    pub(super) fn cluster_name(&self, base_name: &str, job_index: usize) -> Option<String> {
+        let part_number = self.outbox().map(|outbox| outbox.assignment.part.number());
+        name_with_suffixes(base_name, part_number, job_index)
+    }
+
+    /// Changes `options` so that the clusters of one of the `--jobs` do not collide with those of the others. They
+    /// get their own name, derived from `base_name`, and their subnets avoid those of `earlier_plans`.
+    pub(super) fn adapt_to_job<'a>(
+        &self,
+        options: &mut PlanOptions,
+        base_name: Option<&str>,
+        job_index: usize,
+        earlier_plans: impl IntoIterator<Item = &'a Plan>,
+    ) {
+        let base_name = base_name.unwrap_or(DEFAULT_CLUSTER_NAME);
+        if let Some(name) = self.cluster_name(base_name, job_index) {
+            options.cluster_name = Some(name);
+        }
+
+        // The planner avoids the subnets of `options.networks`, so each earlier plan is added as if its network existed.
+        let planned_networks = earlier_plans.into_iter().filter_map(|plan| {
+            Some(Network {
+                name: plan.topology.name.clone(),
+                labels: Labels::new(),
+                subnet: Some(plan.topology.subnet?.ipv4_range().to_string()),
+            })
+        });
+        options.networks.extend(planned_networks);
+    }
+}
+
+/// Appends the numbers of a pod's part and of a job to a cluster's name, as in `joinder-p2-j3`. The first job gets no
+/// number. Returns `None` if there is nothing to append.
+fn name_with_suffixes(
+    base_name: &str,
+    part_number: Option<usize>,
+    job_index: usize,
+) -> Option<String> {
+    let part_suffix = part_number.map(|number| format!("-p{number}"));
+    let job_suffix = (job_index > 0).then(|| format!("-j{}", job_index + 1));
+    let suffix: String = part_suffix.into_iter().chain(job_suffix).collect();
+    (!suffix.is_empty()).then(|| format!("{base_name}{suffix}"))
+}
+
+impl PlacementArgs {
+    /// Checks that the flags fit together, and decides where this process does its work: here, by starting pods, or
+    /// as one of those pods.
+    pub(super) fn resolve(&self) -> Result<Placement, Failure> {
+        if !self.durations.is_empty() && self.part.is_none() && self.on.is_none() {
+            return Err(UsageError(
+                "--durations only has an effect with --part or --on".to_owned(),
+            )
+            .into());
+        }
+        if self.on.is_some() && self.jobs == Some(JobCount::Auto) {
+            return Err(UsageError("in a pod, --jobs auto would count the whole machine; write a number that fits the pod".to_owned()).into());
+        }
+
+        if self.on.is_none() {
+            return Ok(Placement::Here(self.part));
+        }
+
+        // A pod is started with the user's command line, including `--on`, but only a pod has an outbox.
+        match Outbox::of_this_process()? {
+            Some(outbox) => Ok(Placement::InPod(outbox)),
+            None => Ok(Placement::OnPods),
+        }
+    }
+
+    /// With `--jobs` or `--on`, input files are read once for each cluster. This fails if one of `files`, or a file
+    /// of `--durations`, can only be read once, such as standard input (`-`) or a pipe.
+    pub(super) fn check_files_can_be_read_again<'a>(
+        &'a self,
+        files: impl IntoIterator<Item = &'a PathBuf>,
+    ) -> Result<(), UsageError> {
+        let is_stream = |path: &&PathBuf| {
+            *path == Path::new("-") || (path.exists() && !path.is_file() && !path.is_dir())
+        };
+
+        let reads_files_repeatedly = self.asks_for_jobs() || self.on.is_some();
+        let first_stream = files.into_iter().chain(&self.durations).find(is_stream);
+        if reads_files_repeatedly && let Some(stream) = first_stream {
+            return Err(UsageError(format!(
+                "{} can be read only once, but --jobs and --on read it for each cluster; save it as a file",
+                stream.display()
+            )));
+        }
+        Ok(())
+    }
+
+    /// Returns the longest name that a cluster will get in any pod, which is that of the last job in the last part.
+    /// With it, names can be checked before a pod is started. Returns `None` if no cluster needs a suffix.
+    pub(super) fn longest_name_in_pods(&self, base: Option<&str>) -> Option<String> {
+        let last_job = match self.jobs {
+            Some(JobCount::Exactly(count)) => count.get() - 1,
+            Some(JobCount::Auto) | None => 0,
+        };
+        name_with_suffixes(base.unwrap_or(DEFAULT_CLUSTER_NAME), self.parts, last_job)
+    }
+
+    /// Fails if this command would write into a path of `--durations` or `--send`, which must be the same for all
+    /// parts. The command writes to the folder `artifacts` and to the file `ledger`.
+    pub(super) fn check_inputs_stay_unchanged(
+        &self,
+        artifacts: &Path,
+        ledger: Option<&Path>,
+    ) -> Result<(), UsageError> {
+        let resolve = |path: &Path| {
+            path.canonicalize()
+                .or_else(|_| std::path::absolute(path))
+                .unwrap_or_default()
+        };
+        let outputs: Vec<PathBuf> = std::iter::once(artifacts)
+            .chain(ledger)
+            .map(resolve)
+            .collect();
+        let contains_output = |input: &&PathBuf| {
+            outputs
+                .iter()
+                .any(|output| output.starts_with(resolve(input)))
+        };
+
+        if let Some(path) = self.durations.iter().find(contains_output) {
+            return Err(UsageError(format!(
+                "--durations {}: this command appends to that ledger, so its parts would be divided differently; name a copy",
+                path.display()
+            )));
+        }
+        if let Some(path) = self.send.iter().find(contains_output) {
+            return Err(UsageError(format!(
+                "--send {}: the artifacts of this command go into that folder; name the files that the pods need",
+                path.display()
+            )));
+        }
+        Ok(())
+    }
+
+    /// With `--on`, fails unless the node image is named by its digest. Results of earlier calls are matched by the
+    /// image's name, and this process cannot see which image a tag stands for in the pods.
+    pub(super) fn check_image_is_pinned(&self, image: Option<&str>) -> Result<(), UsageError> {
+        if self.on.is_some()
+            && let Some(name) = image
+            && !name.contains("@sha256:")
+        {
+            return Err(UsageError(format!(
+                "with --on, name the image by its digest, so that no other build is taken for it: {name}@sha256:…"
+            )));
+        }
+        Ok(())
+    }
+
+    pub(super) fn load_durations(&self) -> Result<Durations, Failure> {
+        Ok(Durations::load(&self.durations)?)
+    }
+
+    /// Whether more than one cluster may run at a time.
+    pub(super) fn asks_for_jobs(&self) -> bool {
+        self.jobs
+            .is_some_and(|jobs| jobs != JobCount::Exactly(NonZeroUsize::MIN))
+    }
+
+    /// Returns how many clusters run at the same time on this machine. With `--jobs auto`, that is estimated from the
+    /// machine's resources and the sizes of `clusters`.
+    pub(super) fn job_count<'a>(
+        &self,
+        engine: &EngineInfo,
+        clusters: impl IntoIterator<Item = &'a Topology>,
+    ) -> usize {
+        match self.jobs {
+            None => 1,
+            Some(JobCount::Exactly(count)) => count.get(),
+            Some(JobCount::Auto) => doctor::count_fitting_clusters(engine, clusters).min(MAX_JOBS),
+        }
+    }
+
+    /// Describes the Kubernetes Job whose pods run this process's command line. The pods get copies of the files
+    /// `inputs`, and of those of `--send` and `--durations`.
+    ///
+    /// `unit_count` is the number of pieces of work, such as cases. The Job gets no more pods than that.
+    pub(super) fn pods_request(
+        &self,
+        mut inputs: Vec<PathBuf>,
+        unit_count: usize,
+        identity: RunIdentity,
+    ) -> Result<JobRequest, Failure> {
+        if let Some(missing) = self
+            .send
+            .iter()
+            .find(|path| !path.is_file() && !path.is_dir())
+        {
+            return Err(UsageError(format!(
+                "--send {}: there is no such file or folder",
+                missing.display()
+            ))
+            .into());
+        }
+        inputs.extend(self.send.iter().chain(&self.durations).cloned());
+
+        Ok(JobRequest {
+            arguments: arguments_for_pods()?,
+            current_dir: std::env::current_dir().context("cannot find the current folder")?,
+            inputs,
+            part_count: self.parts.unwrap_or(1).min(unit_count.max(1)),
+            template: PodTemplate::load(self.pod_template.as_deref(), self.pod_image.as_deref())
+                .map_err(PodsError::from)?,
+            scheduling_limit: self
+                .pod_timeout
+                .map_or(DEFAULT_POD_TIMEOUT, |limit| limit.0),
+            identity,
+        })
+    }
+}
+
+/// Returns this process's command line without the program's name and without `--dry-run`. That flag is dropped because
+/// a Job's name depends on its arguments, and a dry run must print the name that the real Job will have.
+fn arguments_for_pods() -> Result<Vec<String>, UsageError> {
+    let mut arguments = Vec::new();
+    for word in std::env::args_os().skip(1) {
+        let argument = word.into_string().map_err(|word| {
+            UsageError(format!(
+                "{} is not UTF-8, so it cannot go to a pod",
+                word.display()
+            ))
+        })?;
+        if argument != "--dry-run" {
+            arguments.push(argument);
+        }
+    }
+    Ok(arguments)
+}
+
+/// Lists the local files that a pod needs to run these workflows: replaced programs, configuration files, the
+/// workflows with their imports, and the files that their tasks name.
+///
+/// Paths that do not exist are left out. They may name an example that is built into joinder, or a file that an
+/// earlier task creates.
+pub(super) fn files_needed_by(
+    workflows: &[WorkflowFile],
+    nodes: &NodeOptions,
+    options: &PlanOptions,
+) -> Result<Vec<PathBuf>, PodsError> {
+    let mut paths: Vec<PathBuf> = nodes
+        .replaced_programs()
+        .map(|(_, path)| path.to_owned())
+        .collect();
+    paths.extend(
+        options
+            .cluster
+            .config
+            .iter()
+            .map(|config| config.path.clone()),
+    );
+
+    for workflow in workflows {
+        paths.extend_from_slice(&workflow.contents.source_files);
+        for plan in &workflow.contents.plans {
+            paths.extend(plan.config.iter().map(|report| report.file.clone()));
+            for task in plan.all_tasks() {
+                if let Step::Cmd(cmd) = &task.step {
+                    paths.extend(files_named_by_command(cmd));
+                }
+                if let Step::Copy(copy) = &task.step
+                    && let Location::Local(source) = &copy.from
+                {
+                    check_pod_can_find(source, options)?;
+                    paths.push(source.clone());
+                }
+            }
+        }
+    }
+
+    paths.retain(|path| path.exists());
+    Ok(paths)
+}
+
+/// Returns those words of a `cmd` task, its program included, that are relative paths of existing files.
+fn files_named_by_command(cmd: &Cmd) -> Vec<PathBuf> {
+    let folder = cmd.dir.clone().unwrap_or_default();
+    std::iter::once(&cmd.program)
+        .chain(&cmd.args)
+        .map(|word| folder.join(word))
+        .filter(|path| path.is_relative() && path.is_file())
+        .collect()
+}
+
+/// Fails if `source`, which a task copies, is an existing absolute path that is written in the workflow. A pod keeps its
+/// copy of the file elsewhere, and only paths on the command line, such as values of `--var`, are changed to point there.
+fn check_pod_can_find(source: &Path, options: &PlanOptions) -> Result<(), PodsError> {
+    let is_from_command_line = options
+        .vars
+        .iter()
+        .any(|(_, value)| Path::new(value) == source);
+    if source.is_absolute() && source.exists() && !is_from_command_line {
+        return Err(PodsError::AbsolutePath(source.to_owned()));
+    }
+    Ok(())
+}

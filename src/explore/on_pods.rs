@@ -1,0 +1,40 @@
+//! `--on kubernetes`: a search whose trials run in the pods of a Job. Each pod records its own good runs.
+
+use std::io;
+use std::ops::ControlFlow;
+
+use super::journal::Entry;
+use super::search::Search;
+use crate::pods::{Delivery, Receiver};
+
+impl Receiver for Search<'_> {
+    /// A pod continues with the whole journal, as another call on this machine would.
+    fn earlier_results(&self) -> io::Result<Vec<String>> {
+        self.folder.result_lines()
+    }
+
+    fn receive(&mut self, delivery: &Delivery) -> io::Result<ControlFlow<()>> {
+        let new_entries = self
+            .folder
+            .import(&delivery.journal)
+            .map_err(io::Error::other)?;
+        for entry in &new_entries {
+            if let Entry::Tried { trial, .. } = entry {
+                Search::show(self, &self.progress().describe_attempt(trial));
+            }
+        }
+
+        if !new_entries.is_empty() {
+            self.write_results().map_err(io::Error::other)?;
+        }
+        Ok(ControlFlow::Continue(()))
+    }
+
+    fn show(&self, text: &str) {
+        Search::show(self, text);
+    }
+
+    fn warn(&self, text: &str) {
+        Search::show(self, &format!("warning: {text}"));
+    }
+}

@@ -1,0 +1,543 @@
+//! Follows a Job until all its parts have ended: keeps a session with each running pod, and stores what they report.
+//!
+//! Kubernetes decides where a part runs, and whether it gets another pod.
+
+use std::io;
+use std::ops::ControlFlow;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use tokio::io::BufReader;
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, MissedTickBehavior, interval};
+
+use super::delivery::Delivery;
+use super::error::PodsError;
+use super::exit_codes::{EXIT_FAILED, EXIT_TERMINATED, HOPELESS_EXIT_CODES, is_result};
+use super::inbox::Inbox;
+use super::kubectl::{Kubectl, error_message};
+use super::part_state::{Connection, PartState};
+use super::protocol::{Assignment, CommandEnd, RunIdentity, joinder_version};
+use super::session::{Report, Reports, Session};
+use super::stalled::{explain_pending_pods, find_refusal};
+use super::status::{Job, Pod};
+use super::template::CONTAINER;
+use crate::split::Part;
+use crate::sys::clock::human_duration;
+use crate::sys::stop::Stop;
+use crate::sys::wait::timeout;
+
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
+/// How long joinder keeps trying to reach an API server that does not answer, or a pod that runs but cannot be reached.
+const MAX_TIME_UNREACHABLE: Duration = Duration::from_mins(5);
+/// How long kubectl gets to pass on a session's last message, or to print its error.
+const MAX_EXIT_TIME: Duration = Duration::from_secs(5);
+/// The queue is limited because each report may hold an open file.
+const MAX_QUEUED_REPORTS: usize = 32;
+
+/// The command on the user's machine that consumes the results of the pods.
+pub(crate) trait Receiver {
+    /// Returns the results so far. They are sent to each new pod, so that it skips the work that is already done.
+    fn earlier_results(&self) -> io::Result<Vec<String>>;
+
+    /// Handles the result of one unit of work, after its files and rounds have been stored.
+    ///
+    /// This is called once for each unit in this process. Returning `Break` ends the Job early.
+    fn receive(&mut self, delivery: &Delivery) -> io::Result<ControlFlow<()>>;
+
+    fn show(&self, text: &str);
+
+    fn warn(&self, text: &str);
+
+    /// Shows what the part with this index is doing. The text is `None` once the part has finished.
+    fn show_activity(&self, _part: usize, _text: Option<&str>) {}
+}
+
+#[derive(Debug)]
+pub(crate) struct Collected {
+    /// Whether all parts have done their work. This is also true if the user or the receiver has ended the Job early.
+    pub(crate) is_complete: bool,
+    /// The last output of a part whose command has exited with the code for a failed test.
+    pub(crate) output_of_failure: Option<String>,
+}
+
+pub(super) struct WatchedJob {
+    pub(super) kubectl: Kubectl,
+    pub(super) name: String,
+    pub(super) uid: String,
+    pub(super) identity: RunIdentity,
+    pub(super) part_count: usize,
+    pub(super) arguments: Vec<String>,
+    pub(super) sent_paths: Vec<PathBuf>,
+    pub(super) current_dir: PathBuf,
+    /// The archive with the user's files.
+    pub(super) inputs: PathBuf,
+    pub(super) session_command: Vec<String>,
+    pub(super) scheduling_limit: Duration,
+}
+
+pub(super) struct Collector<'a> {
+    job: &'a WatchedJob,
+    inbox: &'a mut Inbox,
+    receiver: &'a mut dyn Receiver,
+    parts: Vec<PartState>,
+    sessions: JoinSet<()>,
+    /// Whether any session has worked.
+    has_connected: bool,
+    /// Whether the receiver needs no more results.
+    has_enough_results: bool,
+    /// Why the unfinished parts will never finish. Setting it ends the collection.
+    give_up_reason: Option<String>,
+    /// When the API server stopped answering, or `None` while it answers.
+    api_silent_since: Option<Instant>,
+    /// Since when no pod has run.
+    idle_since: Instant,
+}
+
+impl<'a> Collector<'a> {
+    pub(super) fn new(
+        job: &'a WatchedJob,
+        inbox: &'a mut Inbox,
+        receiver: &'a mut dyn Receiver,
+    ) -> Self {
+        Self {
+            job,
+            inbox,
+            receiver,
+            parts: (0..job.part_count).map(|_| PartState::default()).collect(),
+            sessions: JoinSet::new(),
+            has_connected: false,
+            has_enough_results: false,
+            give_up_reason: None,
+            api_silent_since: None,
+            idle_since: Instant::now(),
+        }
+    }
+
+    /// Collects the results of the Job's pods, and passes each of them to the receiver.
+    ///
+    /// Returns when all parts have finished, when the remaining ones can no longer finish, or when the user or the
+    /// receiver ends the Job early.
+    pub(super) async fn run(mut self, stop: &Stop) -> Result<Collected, PodsError> {
+        // The receiver also needs the results that an earlier joinder process has stored.
+        for delivery in self.inbox.deliveries.clone() {
+            self.pass_to_receiver(&delivery)?;
+        }
+
+        let (sender, mut reports) = mpsc::channel(MAX_QUEUED_REPORTS);
+        let mut poll_timer = interval(POLL_INTERVAL);
+        poll_timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
+
+        while self.give_up_reason.is_none() && self.has_active_parts() {
+            if self.has_enough_results || stop.soft.is_cancelled() {
+                return Ok(Collected {
+                    is_complete: true,
+                    output_of_failure: None,
+                });
+            }
+            tokio::select! {
+                () = stop.soft.cancelled() => {}
+                Some((part, report)) = reports.recv() => self.apply_report(part, report)?,
+                _ = poll_timer.tick() => {
+                    if let Some(result) = stop.soft.run_until_cancelled(self.poll(&sender)).await {
+                        result?;
+                        poll_timer.reset();
+                    }
+                }
+            }
+        }
+        self.finish()
+    }
+
+    /// Returns whether any part still has work to do, or a session with its pod that has not ended.
+    fn has_active_parts(&self) -> bool {
+        self.parts
+            .iter()
+            .any(|part| part.has_session() || !part.has_done_its_work())
+    }
+
+    /// Handles one report from the session with the pod of part `index`.
+    fn apply_report(&mut self, index: usize, report: Report) -> Result<(), PodsError> {
+        match report {
+            Report::Connected => {
+                self.has_connected = true;
+                self.parts[index].connection = Connection::Open;
+            }
+            Report::OtherVersion(in_pod) => {
+                let here = joinder_version();
+                return Err(PodsError::OtherVersion { in_pod, here });
+            }
+            Report::Activity(text) => self.receiver.show_activity(index, Some(&text)),
+            Report::Result(delivery, archive) => {
+                let is_new = self.inbox.store(&delivery, archive)?;
+                if is_new {
+                    self.pass_to_receiver(&delivery)?;
+                }
+            }
+            Report::Ended(end, confirm) => {
+                // All earlier results are stored now, so the session may let its pod exit.
+                // Sending only fails if the session has already ended.
+                let _ = confirm.send(());
+                self.apply_end(index, end)?;
+            }
+            Report::Closed(error) => self.apply_closed_session(index, error)?,
+        }
+        Ok(())
+    }
+
+    /// Passes a stored result to the receiver, and notes if the receiver needs no further ones.
+    fn pass_to_receiver(&mut self, delivery: &Delivery) -> Result<(), PodsError> {
+        let flow = self
+            .receiver
+            .receive(delivery)
+            .map_err(PodsError::UnusableResult)?;
+        self.has_enough_results |= flow.is_break();
+        Ok(())
+    }
+
+    /// Records how the command in a pod of part `index` has ended, and tells the user if it has left work undone.
+    ///
+    /// # Errors
+    /// If the exit code shows that the command line or a file is wrong, so that every other pod would fail too.
+    fn apply_end(&mut self, index: usize, end: CommandEnd) -> Result<(), PodsError> {
+        if HOPELESS_EXIT_CODES.contains(&end.exit_code) {
+            return Err(failed_in_pod(index, end));
+        }
+
+        let part_number = index + 1;
+        let is_first_report = self.parts[index].end.as_ref() != Some(&end);
+        if is_result(end.exit_code) {
+            self.receiver.show_activity(index, None);
+        } else if end.exit_code == EXIT_TERMINATED && is_first_report {
+            self.receiver.show(&format!(
+                "the pod of part {part_number} was stopped; its next one does what is left"
+            ));
+        } else if is_first_report {
+            let last_line = end.last_output.lines().last().unwrap_or_default();
+            self.receiver.warn(&format!(
+                "a pod of part {part_number} has ended with exit code {}: {last_line}",
+                end.exit_code
+            ));
+        }
+        self.parts[index].end = Some(end);
+        Ok(())
+    }
+
+    /// Updates the connection state of part `index` after its session has ended, with `error` if the session failed.
+    ///
+    /// Normally the next poll simply starts a new session if one is needed. But a pod that no session has reached for
+    /// [`MAX_TIME_UNREACHABLE`] is given up as lost.
+    ///
+    /// # Errors
+    /// If no session with any pod has ever worked, and the attempts have lasted longer than the scheduling limit.
+    fn apply_closed_session(
+        &mut self,
+        index: usize,
+        error: Option<String>,
+    ) -> Result<(), PodsError> {
+        // Free the tasks of the sessions that have ended.
+        while self.sessions.try_join_next().is_some() {}
+
+        let connection = &mut self.parts[index].connection;
+        let previous_state = std::mem::replace(connection, Connection::Closed);
+        // Only a session that has failed before its pod answered counts as a failed attempt.
+        let Connection::Opening(attempts) = previous_state else {
+            return Ok(());
+        };
+        let Some(error) = error else {
+            return Ok(());
+        };
+
+        if !self.has_connected && attempts.since.elapsed() > self.job.scheduling_limit {
+            return Err(PodsError::CannotStart {
+                problem: format!("the pods run, but `kubectl exec` does not reach them: {error}"),
+                hint: "joinder sends its files and fetches the results in this way",
+            });
+        }
+        // If the API server does not answer either, the pod is not to blame, so the attempt does not count.
+        if self.api_silent_since.is_some() {
+            return Ok(());
+        }
+
+        *connection = if attempts.since.elapsed() > MAX_TIME_UNREACHABLE {
+            self.receiver.warn(&format!(
+                "the pod {} of part {} cannot be reached: {error}",
+                attempts.pod,
+                index + 1
+            ));
+            Connection::Lost { pod: attempts.pod }
+        } else {
+            Connection::Failed(attempts)
+        };
+        Ok(())
+    }
+
+    /// Reads the status of the Job and its pods, and connects to each running pod that has no session.
+    ///
+    /// If no session exists after that, checks whether the Job can still make progress, and gives up if it cannot.
+    async fn poll(&mut self, reports: &Reports) -> Result<(), PodsError> {
+        let Some((job, pods)) = self.read_job_and_pods().await? else {
+            return Ok(());
+        };
+
+        for pod in &pods {
+            self.apply_pod_status(pod, reports)?;
+        }
+        if self.parts.iter().any(PartState::has_session) {
+            self.idle_since = Instant::now();
+            return Ok(());
+        }
+
+        self.give_up_reason = self.find_reason_to_give_up(job, &pods).await?;
+        Ok(())
+    }
+
+    /// Returns why the unfinished parts will never finish, or `None` if a pod may still start. `job` is the Job that
+    /// Kubernetes currently has under the name of the watched one.
+    ///
+    /// # Errors
+    /// If the pods cannot start, and no result has arrived at all.
+    async fn find_reason_to_give_up(
+        &self,
+        job: Option<Job>,
+        pods: &[Pod],
+    ) -> Result<Option<String>, PodsError> {
+        // A Job with another uid was created after the watched one had been deleted.
+        let own_job = job.filter(|job| job.metadata.uid == self.job.uid && !job.is_being_deleted());
+        let Some(own_job) = own_job else {
+            return Ok(Some("the Job was deleted".to_owned()));
+        };
+        if own_job.has_ended() {
+            return Ok(Some("Kubernetes gives it no more pods".to_owned()));
+        }
+
+        let Some(start_problem) = self.explain_stall(pods).await else {
+            return Ok(None);
+        };
+        if self.inbox.deliveries.is_empty() {
+            return Err(start_problem);
+        }
+        Ok(Some(start_problem.to_string()))
+    }
+
+    /// Returns the error that explains why none of the Job's pods runs, or `None` if one may still start.
+    async fn explain_stall(&self, pods: &[Pod]) -> Option<PodsError> {
+        if pods.is_empty()
+            && !self.has_connected
+            && let Some(refusal) = find_refusal(&self.job.kubectl, &self.job.uid).await
+        {
+            return Some(refusal);
+        }
+        explain_pending_pods(pods, self.idle_since.elapsed(), self.job.scheduling_limit)
+    }
+
+    /// Reads the Job and its pods from Kubernetes. The Job is `None` if it no longer exists.
+    ///
+    /// Returns `None` if the API server does not answer at the moment.
+    ///
+    /// # Errors
+    /// If the API server has not answered for [`MAX_TIME_UNREACHABLE`].
+    async fn read_job_and_pods(&mut self) -> Result<Option<(Option<Job>, Vec<Pod>)>, PodsError> {
+        let WatchedJob {
+            kubectl, name, uid, ..
+        } = self.job;
+        let selector = format!("--selector=batch.kubernetes.io/controller-uid={uid}");
+        // The Job is read first: if it has ended, the pods that are read afterwards are in their final state.
+        let read = async {
+            Ok::<_, PodsError>((
+                kubectl.get("job", name).await?,
+                kubectl.list("pods", &selector).await?,
+            ))
+        };
+
+        match read.await {
+            Ok(job_and_pods) => {
+                self.record_api_answer();
+                Ok(Some(job_and_pods))
+            }
+            Err(error) => {
+                self.record_api_failure(&error)?;
+                Ok(None)
+            }
+        }
+    }
+
+    /// Records that the API server has answered. If that ends an outage, tells the user, and restarts the time for which
+    /// the pods count as idle.
+    fn record_api_answer(&mut self) {
+        let was_silent = self.api_silent_since.take().is_some();
+        if was_silent {
+            self.receiver.show("Kubernetes answers again");
+            self.idle_since = Instant::now();
+        }
+    }
+
+    /// Records that a request to the API server has failed, and warns the user if this begins an outage.
+    ///
+    /// # Errors
+    /// If the outage has lasted longer than [`MAX_TIME_UNREACHABLE`].
+    fn record_api_failure(&mut self, error: &PodsError) -> Result<(), PodsError> {
+        let Some(silent_since) = self.api_silent_since else {
+            self.receiver.warn(&format!(
+                "{error}; trying again for {}",
+                human_duration(MAX_TIME_UNREACHABLE)
+            ));
+            self.api_silent_since = Some(Instant::now());
+            return Ok(());
+        };
+
+        if silent_since.elapsed() > MAX_TIME_UNREACHABLE {
+            return Err(PodsError::ConnectionLost {
+                job: self.job.name.clone(),
+                reason: error.to_string(),
+            });
+        }
+        Ok(())
+    }
+
+    /// Acts on the status of one pod: connects to it if it runs, shows why it waits if it is pending, and records its
+    /// exit if it has ended.
+    ///
+    /// Does nothing if the pod's part already has a session or has finished, or if the pod was given up as lost.
+    fn apply_pod_status(&mut self, pod: &Pod, reports: &Reports) -> Result<(), PodsError> {
+        let Some(index) = pod.part_index().filter(|index| *index < self.parts.len()) else {
+            return Ok(());
+        };
+        let part = &self.parts[index];
+        if part.has_session() || part.has_done_its_work() || part.has_lost(&pod.metadata.name) {
+            return Ok(());
+        }
+
+        if pod.runs_joinder() {
+            self.start_session(index, &pod.metadata.name, reports)?;
+        } else if pod.is_pending() {
+            let activity = pod.reason_unscheduled().unwrap_or("its pod is starting");
+            self.receiver.show_activity(index, Some(activity));
+        } else if let Some(end) = pod.joinder_end() {
+            // An earlier joinder process has let this pod exit, or it has ended before any session reached it.
+            let end = CommandEnd {
+                exit_code: u8::try_from(end.exit_code).unwrap_or(u8::MAX),
+                last_output: end.message.trim_end().to_owned(),
+            };
+            // A part can have several ended pods. Only one that has finished the work replaces an end that is known.
+            if part.end.is_none() || is_result(end.exit_code) {
+                self.apply_end(index, end)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Connects to the pod of part `index` with `kubectl exec`, and runs the session in a background task, which sends
+    /// what it receives to `reports`.
+    fn start_session(
+        &mut self,
+        index: usize,
+        pod: &str,
+        reports: &Reports,
+    ) -> Result<(), PodsError> {
+        let job = self.job;
+        let deliveries_of_part = self
+            .inbox
+            .deliveries
+            .iter()
+            .filter(|delivery| delivery.part == index);
+        let session = Session {
+            assignment: Assignment {
+                identity: job.identity.clone(),
+                part: Part {
+                    index,
+                    count: job.part_count,
+                },
+                arguments: job.arguments.clone(),
+                sent_paths: job.sent_paths.clone(),
+                current_dir: job.current_dir.clone(),
+                earlier_results: self
+                    .receiver
+                    .earlier_results()
+                    .map_err(PodsError::UnusableResult)?,
+            },
+            inputs: job.inputs.clone(),
+            stored_units: deliveries_of_part
+                .map(|delivery| delivery.unit.clone())
+                .collect(),
+            reports: reports.clone(),
+        };
+        let kubectl = job
+            .kubectl
+            .exec(pod, CONTAINER, &job.session_command)
+            .map_err(PodsError::NoKubectl)?;
+
+        self.sessions.spawn(run_session(session, kubectl));
+        self.parts[index].start_opening(pod);
+        Ok(())
+    }
+
+    /// Sums up how the parts have ended, and warns of each one that has not finished its work.
+    ///
+    /// # Errors
+    /// If the command of a part has ended with an error, and no result has arrived from any part.
+    fn finish(self) -> Result<Collected, PodsError> {
+        let reason = self.give_up_reason.unwrap_or_default();
+        let mut collected = Collected {
+            is_complete: true,
+            output_of_failure: None,
+        };
+
+        for (index, part) in self.parts.into_iter().enumerate() {
+            collected.is_complete &= part.has_done_its_work();
+
+            // A command that was terminated from outside counts as one that has not ended.
+            let Some(end) = part.end.filter(|end| end.exit_code != EXIT_TERMINATED) else {
+                self.receiver
+                    .warn(&format!("part {} has not finished: {reason}", index + 1));
+                continue;
+            };
+
+            if end.exit_code == EXIT_FAILED {
+                collected.output_of_failure = Some(end.last_output);
+            } else if !is_result(end.exit_code) {
+                let error = failed_in_pod(index, end);
+                // As in a local run, a command that fails before it has produced any result is an error.
+                if self.inbox.deliveries.is_empty() {
+                    return Err(error);
+                }
+                self.receiver.warn(&error.to_string());
+            }
+        }
+        Ok(collected)
+    }
+}
+
+fn failed_in_pod(index: usize, end: CommandEnd) -> PodsError {
+    PodsError::FailedInPod {
+        part: index + 1,
+        exit_code: end.exit_code,
+        output: end.last_output,
+    }
+}
+
+/// Runs a session over the streams of `kubectl exec`, and then tells the collector that the session has ended.
+///
+/// If the session has failed, the report has kubectl's error message, or the session's own if kubectl printed nothing.
+async fn run_session(session: Session, mut kubectl: tokio::process::Child) {
+    let result = match (kubectl.stdout.take(), kubectl.stdin.take()) {
+        (Some(from_pod), Some(to_pod)) => session.run(BufReader::new(from_pod), to_pod).await,
+        _ => Err(io::Error::other("kubectl has no pipes")),
+    };
+
+    let kubectl_message = match timeout(MAX_EXIT_TIME, kubectl.wait_with_output()).await {
+        Ok(Ok(output)) => error_message(&output.stderr),
+        _ => String::new(),
+    };
+    let error = result.err().map(|session_error| {
+        if kubectl_message.is_empty() {
+            session_error.to_string()
+        } else {
+            kubectl_message
+        }
+    });
+
+    // This only fails if the collector has already ended, and then nobody needs the report.
+    let _ = session.report(Report::Closed(error)).await;
+}

@@ -1,0 +1,245 @@
+//! The life of a Job: create it or attach to it, collect its results, delete it.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use sha2::{Digest, Sha256};
+
+use super::collector::{Collected, Collector, Receiver, WatchedJob};
+use super::error::PodsError;
+use super::inbox::Inbox;
+use super::inputs::Inputs;
+use super::kubectl::Kubectl;
+use super::manifest::{INPUTS_ANNOTATION, JobManifest, RUN_ANNOTATION, SEED_ANNOTATION};
+use super::protocol::RunIdentity;
+use super::status::Job;
+use super::template::PodTemplate;
+use crate::sys::owner::machine_name;
+use crate::sys::stop::Stop;
+
+/// A command that is to run in parts.
+pub(crate) struct JobRequest {
+    /// The user's command line, without the program.
+    pub(crate) arguments: Vec<String>,
+    pub(crate) current_dir: PathBuf,
+    /// The files and folders that it needs.
+    pub(crate) inputs: Vec<PathBuf>,
+    pub(crate) part_count: usize,
+    pub(crate) template: PodTemplate,
+    /// How long all pods may wait for a machine.
+    pub(crate) scheduling_limit: Duration,
+    /// The run id and seed for a new Job. If the Job already exists, its own identity is used instead.
+    pub(crate) identity: RunIdentity,
+}
+
+impl JobRequest {
+    /// Builds the manifest of the Job without creating it, for `--dry-run`.
+    pub(crate) fn to_manifest(&self) -> Result<Value, PodsError> {
+        let inputs = self.pack_inputs()?;
+        let inputs_digest = self.inputs_digest(&inputs);
+        Ok(self.manifest(&inputs_digest))
+    }
+
+    /// Derives the Job's name from the command line, the current folder and the machine. Repeating a command therefore
+    /// finds the Job that it has created before.
+    fn job_name(&self) -> String {
+        let invocation = json!([self.arguments, self.current_dir, machine_name()]);
+        format!("joinder-{}", short_hash(&invocation, 10))
+    }
+
+    fn pack_inputs(&self) -> Result<Inputs, PodsError> {
+        Inputs::pack(&self.inputs, &self.current_dir)
+    }
+
+    /// Hashes the user's files together with the pod template, to detect whether an existing Job was made from others.
+    fn inputs_digest(&self, inputs: &Inputs) -> String {
+        short_hash(&json!([inputs.digest, self.template.as_json()]), 16)
+    }
+
+    fn manifest(&self, inputs_digest: &str) -> Value {
+        let manifest = JobManifest {
+            name: &self.job_name(),
+            part_count: self.part_count,
+            template: &self.template,
+            identity: &self.identity,
+            inputs_digest,
+        };
+        manifest.to_json()
+    }
+}
+
+/// Returns the first `digit_count` hexadecimal digits of the SHA-256 hash of this JSON value.
+fn short_hash(value: &Value, digit_count: usize) -> String {
+    let mut hash = format!("{:x}", Sha256::digest(value.to_string()));
+    hash.truncate(digit_count);
+    hash
+}
+
+/// A Job that exists in Kubernetes.
+pub(crate) struct PodJob {
+    watched: WatchedJob,
+    is_new: bool,
+    /// Keeps the temporary archive of the user's files, which is removed when this is dropped.
+    _inputs: Inputs,
+}
+
+impl PodJob {
+    /// Creates the Kubernetes Job for a command, or attaches to the Job that an earlier call of the same command has left.
+    ///
+    /// # Errors
+    /// If Kubernetes cannot be used, or the existing Job was made from other files or another pod template.
+    pub(crate) async fn start(request: JobRequest) -> Result<Self, PodsError> {
+        let inputs = request.pack_inputs()?;
+        let inputs_digest = request.inputs_digest(&inputs);
+        let kubectl = Kubectl::for_current_context().await?;
+        kubectl.check_rights().await?;
+
+        let name = request.job_name();
+        let mut existing: Option<Job> = kubectl.get("job", &name).await?;
+        if existing.as_ref().is_some_and(Job::is_being_deleted) {
+            // Deleting it again waits until it is gone, so that a new Job can have its name.
+            kubectl.delete_job(&name).await?;
+            existing = None;
+        }
+        let is_new = existing.is_none();
+        let job = match existing {
+            Some(job) => job,
+            None => kubectl.create(&request.manifest(&inputs_digest)).await?,
+        };
+
+        let identity = read_identity(&job, &inputs_digest)
+            .ok_or_else(|| PodsError::OtherInputs(name.clone()))?;
+        let watched = WatchedJob {
+            kubectl,
+            name,
+            uid: job.metadata.uid,
+            identity,
+            part_count: request.part_count,
+            arguments: request.arguments,
+            sent_paths: request.inputs,
+            current_dir: request.current_dir,
+            inputs: inputs.archive.path().to_owned(),
+            session_command: request.template.session_command(),
+            scheduling_limit: request.scheduling_limit,
+        };
+        Ok(Self {
+            watched,
+            is_new,
+            _inputs: inputs,
+        })
+    }
+
+    pub(crate) fn identity(&self) -> &RunIdentity {
+        &self.watched.identity
+    }
+
+    /// Passes each result to `receiver`, including those that an earlier process has stored, and then deletes the Job.
+    ///
+    /// The Job is left running if Kubernetes cannot be reached or the results cannot be stored, so that the user can
+    /// attach to it again by repeating the command.
+    pub(crate) async fn collect(
+        &self,
+        mut inbox: Inbox,
+        receiver: &mut dyn Receiver,
+        stop: &Stop,
+    ) -> Result<Collected, PodsError> {
+        let WatchedJob {
+            name, part_count, ..
+        } = &self.watched;
+        let start_message = if self.is_new {
+            format!("created the Job {name}; parts: {part_count}")
+        } else {
+            format!(
+                "attached to the Job {name}; {} results are already here",
+                inbox.deliveries.len()
+            )
+        };
+        receiver.show(&start_message);
+
+        let result = Collector::new(&self.watched, &mut inbox, receiver)
+            .run(stop)
+            .await;
+        match &result {
+            // This error's own message already tells the user that the Job goes on.
+            Err(PodsError::ConnectionLost { .. }) => return result,
+            Err(PodsError::File { .. }) => {
+                receiver.warn(&format!("the Job goes on, and the same command attaches to it again; to end it: kubectl delete job {name}"));
+                return result;
+            }
+            _ => {}
+        }
+
+        let is_deleted = self.delete(receiver, stop).await;
+        if is_deleted {
+            receiver.show(&format!("deleted the Job {name}"));
+            inbox.discard_progress();
+        }
+        result
+    }
+
+    /// Deletes the Job if this process has created it. A command calls this if it fails right after [`Self::start`].
+    pub(crate) async fn abandon(&self) {
+        if self.is_new {
+            // An error is ignored, because the caller reports the earlier error that made it give up.
+            let _ = self.watched.kubectl.delete_job(&self.watched.name).await;
+        }
+    }
+
+    /// Deletes the Job, and returns whether it is gone. If the deletion fails, or a second Ctrl-C interrupts it, a
+    /// warning tells the user how to delete the Job by hand.
+    async fn delete(&self, receiver: &dyn Receiver, stop: &Stop) -> bool {
+        let name = &self.watched.name;
+        let reason = tokio::select! {
+            result = self.watched.kubectl.delete_job(name) => match result {
+                Ok(()) => return true,
+                Err(error) => error.to_string(),
+            },
+            () = stop.hard.cancelled() => "stopped".to_owned(),
+        };
+        receiver.warn(&format!(
+            "the Job may still exist ({reason}); to remove it: kubectl delete job {name}"
+        ));
+        false
+    }
+}
+
+/// Starts a Job or attaches to it, collects its results into `folder`, and deletes it. The rounds that the pods have
+/// run are appended to the ledger `rounds.jsonl` in that folder.
+pub(crate) async fn collect_into_folder(
+    request: JobRequest,
+    folder: &Path,
+    receiver: &mut dyn Receiver,
+    stop: &Stop,
+) -> Result<Collected, PodsError> {
+    let job = PodJob::start(request).await?;
+    let ledger = folder.join("rounds.jsonl");
+    match Inbox::open(folder, &job.identity().run_id, Some(&ledger)) {
+        Ok(inbox) => job.collect(inbox, receiver, stop).await,
+        Err(error) => {
+            job.abandon().await;
+            Err(error)
+        }
+    }
+}
+
+/// Reads the run id and the seed from a Job's annotations.
+///
+/// Returns `None` if the Job was made from other inputs than those with `inputs_digest`, or not by joinder.
+fn read_identity(job: &Job, inputs_digest: &str) -> Option<RunIdentity> {
+    let annotations = &job.metadata.annotations;
+    if annotations.get(INPUTS_ANNOTATION)? != inputs_digest {
+        return None;
+    }
+
+    // The run id becomes part of file names, so it may only have letters and digits.
+    let run_id = annotations.get(RUN_ANNOTATION)?;
+    if !run_id.chars().all(|c| c.is_ascii_alphanumeric()) {
+        return None;
+    }
+
+    Some(RunIdentity {
+        run_id: run_id.clone(),
+        seed: annotations.get(SEED_ANNOTATION)?.parse().ok()?,
+    })
+}

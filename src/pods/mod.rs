@@ -1,0 +1,43 @@
+//! Runs a command in parts, as the pods of an Indexed Job, and brings the results back. Start at `job.rs`.
+//!
+//! Each pod runs the user's command for one part. Its files go in, and its results come out, through `kubectl exec`:
+//!
+//! ```text
+//!        user's machine                                pod
+//! command ◀── inbox ◀── session ◀══ kubectl ══▶ serve ◀── outbox ◀── command
+//!                                                  └── assignment ──▶ supervisor, which starts the command
+//! ```
+//!
+//! A pod keeps its results until they are stored on the user's machine, so nothing is lost while joinder is not running there.
+
+mod collector;
+mod delivery;
+mod error;
+mod exit_codes;
+mod inbox;
+mod inputs;
+mod job;
+mod kubectl;
+mod manifest;
+mod outbox;
+mod part_state;
+mod pod_folder;
+mod protocol;
+mod serve;
+mod session;
+mod stalled;
+mod status;
+mod supervisor;
+mod template;
+
+pub(crate) use collector::Receiver;
+pub(crate) use delivery::Delivery;
+pub(crate) use error::PodsError;
+pub(crate) use inbox::{IN_PROGRESS_FOLDER, Inbox};
+pub(crate) use job::{JobRequest, PodJob, collect_into_folder};
+pub(crate) use outbox::Outbox;
+pub(crate) use pod_folder::with_local_paths;
+pub(crate) use protocol::RunIdentity;
+pub(crate) use serve::serve;
+pub(crate) use supervisor::supervise;
+pub(crate) use template::PodTemplate;

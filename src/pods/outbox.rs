@@ -1,0 +1,142 @@
+//! How a command that runs in a pod learns its part, and hands over its results.
+
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, Seek, SeekFrom};
+use std::path::{Path, PathBuf};
+use std::sync::Mutex;
+
+use flate2::Compression;
+use flate2::write::GzEncoder;
+
+use super::delivery::Delivery;
+use super::pod_folder::{FOLDER_VARIABLE, PodFolder, read_json, write_json};
+use super::protocol::Assignment;
+use crate::sys::{env, lock};
+
+#[derive(Debug)]
+pub(crate) struct Outbox {
+    folder: PodFolder,
+    pub(crate) assignment: Assignment,
+    progress: Mutex<SendProgress>,
+}
+
+#[derive(Debug, Default)]
+struct SendProgress {
+    delivery_count: usize,
+    ledger_bytes: u64,
+}
+
+impl Outbox {
+    /// Opens the outbox through which this process hands over its results, if it runs as the command of a pod.
+    ///
+    /// Returns `None` in any other process. The pod's supervisor sets the variable that tells the two cases apart.
+    pub(crate) fn of_this_process() -> io::Result<Option<Self>> {
+        match env::var(FOLDER_VARIABLE) {
+            Some(folder) => Self::open(PodFolder(folder.into())),
+            None => Ok(None),
+        }
+    }
+
+    /// Opens the outbox in a pod's folder. Returns `None` if the pod has not received its assignment yet.
+    pub(super) fn open(folder: PodFolder) -> io::Result<Option<Self>> {
+        let Some(assignment) = read_json(&folder.assignment())? else {
+            return Ok(None);
+        };
+        Ok(Some(Self {
+            folder,
+            assignment,
+            progress: Mutex::default(),
+        }))
+    }
+
+    /// Returns the folder to which a command in a pod must write its artifacts, whatever its `--artifacts` says.
+    pub(crate) fn artifacts(&self) -> PathBuf {
+        self.folder.artifacts()
+    }
+
+    /// Returns the ledger in which a command in a pod must record its rounds. Each delivery includes its new lines.
+    pub(crate) fn ledger(&self) -> PathBuf {
+        self.artifacts().join("rounds.jsonl")
+    }
+
+    /// Fills the pod's ledger with the results that the user's machine already has, so that a command that resumes from
+    /// its ledger skips that work. These lines count as sent, so they are not delivered again.
+    pub(crate) fn continue_ledger(&self) -> io::Result<()> {
+        if self.assignment.earlier_results.is_empty() {
+            return Ok(());
+        }
+
+        let text = self.assignment.earlier_results.join("\n") + "\n";
+        std::fs::create_dir_all(self.artifacts())?;
+        std::fs::write(self.ledger(), &text)?;
+        lock(&self.progress).ledger_bytes = text.len() as u64;
+        Ok(())
+    }
+
+    /// Writes the result of a finished unit of work to the pod's folder, from where it is sent to the user's machine.
+    ///
+    /// The result consists of the rounds that were added to the ledger since the last call, the lines of `journal`, and
+    /// `artifacts`, which are files and folders below [`Self::artifacts`].
+    pub(crate) fn send(
+        &self,
+        unit: &str,
+        journal: Vec<String>,
+        artifacts: &[PathBuf],
+    ) -> io::Result<()> {
+        let mut progress = lock(&self.progress);
+        let delivery = Delivery {
+            unit: unit.to_owned(),
+            part: self.assignment.part.index,
+            rounds: self.take_new_rounds(&mut progress)?,
+            journal,
+        };
+
+        // The archive is written first, because a session reads it as soon as the delivery's file appears.
+        self.pack(artifacts, &self.folder.archive(progress.delivery_count))?;
+        write_json(&self.folder.delivery(progress.delivery_count), &delivery)?;
+        progress.delivery_count += 1;
+        Ok(())
+    }
+
+    /// Returns the complete lines that were added to the ledger since the last delivery, and marks them as sent.
+    fn take_new_rounds(&self, progress: &mut SendProgress) -> io::Result<Vec<String>> {
+        if !self.ledger().exists() {
+            return Ok(Vec::new());
+        }
+        let mut ledger = BufReader::new(File::open(self.ledger())?);
+        ledger.seek(SeekFrom::Start(progress.ledger_bytes))?;
+
+        // The pod has the user's files below this folder. Removing it from a path gives the path on the user's machine.
+        let inputs_prefix = self.folder.inputs().display().to_string();
+        let mut rounds = Vec::new();
+        let mut line = String::new();
+        while ledger.read_line(&mut line)? > 0 && line.ends_with('\n') {
+            progress.ledger_bytes += line.len() as u64;
+            rounds.push(line.trim_end().replace(&inputs_prefix, ""));
+            line.clear();
+        }
+        Ok(rounds)
+    }
+
+    /// Packs these files and folders into the new file `archive`, named by their paths below the artifacts folder. Paths
+    /// that do not exist are skipped.
+    fn pack(&self, paths: &[PathBuf], archive: &Path) -> io::Result<()> {
+        let mut builder =
+            tar::Builder::new(GzEncoder::new(File::create(archive)?, Compression::fast()));
+        builder.follow_symlinks(false);
+        // The inbox only unpacks regular entries, so a file with holes must not become a sparse entry.
+        builder.sparse(false);
+
+        for path in paths {
+            let name = path
+                .strip_prefix(self.artifacts())
+                .map_err(io::Error::other)?;
+            if path.is_dir() {
+                builder.append_dir_all(name, path)?;
+            } else if path.is_file() {
+                builder.append_path_with_name(path, name)?;
+            }
+        }
+        builder.into_inner()?.finish().map(drop)
+    }
+}

@@ -1,0 +1,64 @@
+//! What the collector knows of one part of a Job.
+
+use tokio::time::Instant;
+
+use super::exit_codes::is_result;
+use super::protocol::CommandEnd;
+
+#[derive(Default)]
+pub(super) struct PartState {
+    pub(super) connection: Connection,
+    /// How the command of its last pod has ended.
+    pub(super) end: Option<CommandEnd>,
+}
+
+#[derive(Default)]
+pub(super) enum Connection {
+    #[default]
+    Closed,
+    /// A session has started, and the pod has not answered yet.
+    Opening(Attempts),
+    Open,
+    /// The last session has not reached the pod. The next poll tries again.
+    Failed(Attempts),
+    /// This pod counts as dead, whatever Kubernetes says. Another pod may still replace it.
+    Lost {
+        pod: String,
+    },
+}
+
+/// Sessions in a row that have not reached their pod.
+pub(super) struct Attempts {
+    pub(super) pod: String,
+    pub(super) since: Instant,
+}
+
+impl PartState {
+    pub(super) fn has_done_its_work(&self) -> bool {
+        self.end
+            .as_ref()
+            .is_some_and(|end| is_result(end.exit_code))
+    }
+
+    pub(super) fn has_session(&self) -> bool {
+        matches!(self.connection, Connection::Opening(_) | Connection::Open)
+    }
+
+    /// Returns whether this pod was given up because it could not be reached.
+    pub(super) fn has_lost(&self, pod: &str) -> bool {
+        matches!(&self.connection, Connection::Lost { pod: lost } if lost == pod)
+    }
+
+    /// Records that a session with `pod` is being opened. If the previous attempt to reach the same pod has failed, the
+    /// time of the first attempt is kept, to measure how long the pod has been unreachable.
+    pub(super) fn start_opening(&mut self, pod: &str) {
+        let attempts = match std::mem::take(&mut self.connection) {
+            Connection::Failed(attempts) if attempts.pod == pod => attempts,
+            _ => Attempts {
+                pod: pod.to_owned(),
+                since: Instant::now(),
+            },
+        };
+        self.connection = Connection::Opening(attempts);
+    }
+}

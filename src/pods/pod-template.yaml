@@ -1,0 +1,38 @@
+# The pod of one part. To change it, copy this file and name the copy with --pod-template.
+spec:
+  automountServiceAccountToken: false
+  # time to remove a cluster
+  terminationGracePeriodSeconds: 120
+  containers:
+  - name: joinder
+    command: [joinder]
+    env:
+    - {name: DOCKER_HOST, value: "unix:///engine/docker.sock"}
+    resources:
+      requests: {cpu: 100m, memory: 256Mi}
+    volumeMounts:
+    - {name: engine-socket, mountPath: /engine}
+  initContainers:
+  # A sidecar: it is ready before joinder starts, and ends after it. The nodes run in here.
+  - name: engine
+    image: docker:28-dind
+    args: [dockerd, "--host=unix:///engine/docker.sock"]
+    restartPolicy: Always
+    securityContext: {privileged: true}
+    startupProbe:
+      exec:
+        command: [docker, "--host=unix:///engine/docker.sock", info]
+      periodSeconds: 2
+      timeoutSeconds: 10
+      failureThreshold: 30
+    # as the jobs of kubeadm in Prow
+    resources:
+      requests: {cpu: "2", memory: 9000Mi}
+    volumeMounts:
+    - {name: engine-socket, mountPath: /engine}
+    - {name: engine-data, mountPath: /var/lib/docker}
+    - {name: modules, mountPath: /lib/modules, readOnly: true}
+  volumes:
+  - {name: engine-socket, emptyDir: {}}
+  - {name: engine-data, emptyDir: {}}
+  - {name: modules, hostPath: {path: /lib/modules}}

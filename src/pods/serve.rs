@@ -1,0 +1,101 @@
+//! A pod's side of a session. `kubectl exec` starts it, as often as the user's joinder connects.
+
+use std::io;
+use std::path::Path;
+use std::time::Duration;
+
+use flate2::read::GzDecoder;
+use tokio::fs::File;
+use tokio::io::{AsyncBufRead, AsyncWrite};
+use tokio::time::{Instant, sleep};
+
+use super::delivery::Delivery;
+use super::pod_folder::{PodFolder, read_json, write_json};
+use super::protocol::{
+    CommandEnd, FromPod, HEARTBEAT_INTERVAL, ToPod, joinder_version, receive, receive_archive,
+    send, send_archive, unexpected_message,
+};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// Runs the pod's side of a session: greets the joinder on the user's machine, and answers its requests.
+///
+/// Returns when that joinder has stored all results and releases the pod. Fails if the connection ends before that.
+pub(crate) async fn serve(
+    folder: &Path,
+    mut input: impl AsyncBufRead + Unpin,
+    mut output: impl AsyncWrite + Unpin,
+) -> io::Result<()> {
+    let folder = PodFolder(folder.to_owned());
+    let _session = folder.mark_session()?;
+    let hello = FromPod::Hello {
+        version: joinder_version(),
+        has_assignment: folder.assignment().exists(),
+    };
+    send(&mut output, &hello).await?;
+
+    loop {
+        match receive(&mut input).await? {
+            ToPod::Assign {
+                assignment,
+                archive_size,
+            } => {
+                let is_already_assigned = folder.assignment().exists();
+                if is_already_assigned {
+                    return Err(unexpected_message());
+                }
+
+                let archive = receive_archive(&mut input, archive_size).await?;
+                std::fs::create_dir_all(folder.inputs())?;
+                tar::Archive::new(GzDecoder::new(archive)).unpack(folder.inputs())?;
+                // The assignment is written last, because the supervisor starts the command as soon as it appears.
+                write_json(&folder.assignment(), &assignment)?;
+            }
+            ToPod::Follow { stored_units } => {
+                stream_results(&folder, &stored_units, &mut output).await?;
+            }
+            ToPod::Release => return write_json(&folder.release(), &true),
+        }
+    }
+}
+
+/// Sends each result of the pod's command as it appears in the folder, and finally how the command has ended.
+///
+/// The results of `stored_units` are skipped, because the user's machine already has them. While the command runs, its
+/// last line of output is sent regularly as a heartbeat.
+async fn stream_results(
+    folder: &PodFolder,
+    stored_units: &[String],
+    output: &mut (impl AsyncWrite + Unpin),
+) -> io::Result<()> {
+    let mut next_number = 0;
+    let mut next_heartbeat = Instant::now();
+    loop {
+        // The end is read before the results. Otherwise a result that appears just before the end could be missed.
+        let end: Option<CommandEnd> = read_json(&folder.command_end())?;
+
+        while let Some(delivery) = read_json::<Delivery>(&folder.delivery(next_number))? {
+            if !stored_units.contains(&delivery.unit) {
+                let archive = File::open(folder.archive(next_number)).await?;
+                let archive_size = archive.metadata().await?.len();
+                let message = FromPod::Result {
+                    delivery,
+                    archive_size,
+                };
+                send(output, &message).await?;
+                send_archive(output, archive).await?;
+            }
+            next_number += 1;
+        }
+        if let Some(end) = end {
+            return send(output, &FromPod::Ended { end }).await;
+        }
+
+        if Instant::now() >= next_heartbeat {
+            let text = read_json(&folder.activity())?.unwrap_or_default();
+            send(output, &FromPod::Activity { text }).await?;
+            next_heartbeat = Instant::now() + HEARTBEAT_INTERVAL;
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}

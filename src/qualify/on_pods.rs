@@ -1,0 +1,56 @@
+//! `--on kubernetes`: a comparison whose rounds come from the pods of a Job.
+
+use std::io;
+use std::ops::ControlFlow;
+
+use super::comparison::Comparison;
+use super::folder::ComparisonFolder;
+use crate::ledger::LedgerEntry;
+use crate::pods::{Delivery, Receiver};
+
+/// Keeps the page current. The rounds are in the folder's ledger when they get here.
+pub(crate) struct RoundReceiver<'a> {
+    pub(crate) comparison: &'a mut Comparison,
+    pub(crate) folder: &'a ComparisonFolder,
+    pub(crate) show_message: &'a dyn Fn(&str),
+}
+
+impl Receiver for RoundReceiver<'_> {
+    /// A pod continues with the whole ledger, as another call on this machine would.
+    fn earlier_results(&self) -> io::Result<Vec<String>> {
+        let text = std::fs::read(self.folder.ledger_path())?;
+        Ok(String::from_utf8_lossy(&text)
+            .lines()
+            .map(str::to_owned)
+            .collect())
+    }
+
+    fn receive(&mut self, delivery: &Delivery) -> io::Result<ControlFlow<()>> {
+        for line in &delivery.rounds {
+            let round: LedgerEntry = serde_json::from_str(line)?;
+            let test = format!("{} {}", round.workflow, round.case);
+            self.show(&format!(
+                "part {}  {}  {}",
+                delivery.part + 1,
+                round.kubernetes,
+                test.trim_end()
+            ));
+        }
+
+        self.folder
+            .read_rounds(self.comparison)
+            .map_err(io::Error::other)?;
+        self.folder
+            .write_page(self.comparison)
+            .map_err(io::Error::other)?;
+        Ok(ControlFlow::Continue(()))
+    }
+
+    fn show(&self, text: &str) {
+        (self.show_message)(text);
+    }
+
+    fn warn(&self, text: &str) {
+        self.show(&format!("warning: {text}"));
+    }
+}

@@ -1,0 +1,129 @@
+//! Which tests a part of a comparison runs.
+
+use std::time::Duration;
+
+use super::candidate::Side;
+use super::test_definition::Test;
+use super::timing::MIN_TIMED_ROUNDS;
+use crate::split::Part;
+
+/// A test with the versions that one machine runs it with.
+struct Unit {
+    test_index: usize,
+    /// `None` for both.
+    only_side: Option<Side>,
+    duration: Duration,
+}
+
+/// For a comparison that shares its machine or is a part: more rounds for the times would keep everything else waiting.
+pub(crate) fn limit_timed_rounds(tests: &mut [Test]) {
+    for test in tests {
+        test.timed_rounds = test.timed_rounds.min(MIN_TIMED_ROUNDS);
+    }
+}
+
+/// The tests of one part, in their order. All parts take about equally long if no test has to be confirmed.
+pub(crate) fn select_part(tests: &[Test], part: Part) -> Vec<Test> {
+    let mut selected: Vec<(usize, Test)> = Vec::new();
+    for unit in part.select(list_units(tests, part.count), |unit| unit.duration) {
+        match selected.last_mut() {
+            Some((index, test)) if *index == unit.test_index => test.only_side = None,
+            _ => {
+                let test = tests[unit.test_index].clone();
+                selected.push((
+                    unit.test_index,
+                    Test {
+                        only_side: unit.only_side,
+                        ..test
+                    },
+                ));
+            }
+        }
+    }
+    selected.into_iter().map(|(_, test)| test).collect()
+}
+
+/// How long these tests take on one machine, if none has to be confirmed.
+pub(crate) fn expected_time(tests: &[Test]) -> Duration {
+    tests.iter().map(Test::expected_time).sum()
+}
+
+/// A test is only split by version if it would make its part longer than the others. The timed one never is.
+fn list_units(tests: &[Test], part_count: usize) -> Vec<Unit> {
+    let average_part = expected_time(tests) / u32::try_from(part_count).unwrap_or(u32::MAX);
+
+    let mut units = Vec::new();
+    for (test_index, test) in tests.iter().enumerate() {
+        let can_be_split = !test.is_upgrade && test.timed_rounds == 0;
+        if can_be_split && test.expected_time() > average_part {
+            units.extend(Side::BOTH.map(|side| Unit {
+                test_index,
+                only_side: Some(side),
+                duration: test.round_time,
+            }));
+        } else {
+            units.push(Unit {
+                test_index,
+                only_side: None,
+                duration: test.expected_time(),
+            });
+        }
+    }
+    units
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::qualify::catalog::load_tests;
+    use crate::split::Durations;
+
+    fn parts(count: usize) -> Vec<Vec<Test>> {
+        let mut tests = load_tests(None, &Durations::load(&[]).unwrap()).unwrap();
+        limit_timed_rounds(&mut tests);
+        (0..count)
+            .map(|index| select_part(&tests, Part { index, count }))
+            .collect()
+    }
+
+    #[test]
+    fn each_test_runs_with_each_version_in_exactly_one_part_and_the_timed_one_in_the_same() {
+        let all_tests = parts(1).remove(0);
+        for count in [2, 5, 20, 50, 200] {
+            let in_parts = parts(count).concat();
+
+            for test in &all_tests {
+                let copies: Vec<&Test> = in_parts
+                    .iter()
+                    .filter(|other| other.name() == test.name())
+                    .collect();
+                for side in Side::BOTH {
+                    assert_eq!(
+                        copies.iter().filter(|copy| copy.is_due_with(side)).count(),
+                        1,
+                        "{}",
+                        test.name()
+                    );
+                }
+                assert!(test.timed_rounds == 0 || copies.len() == 1);
+            }
+        }
+    }
+
+    #[test]
+    fn the_guide_has_the_times_that_the_recorded_durations_give() {
+        let guide = include_str!("../../docs/guides/many-clusters.md");
+
+        let minutes = [1, 5, 20, 50].map(|count| {
+            let longest = parts(count)
+                .iter()
+                .map(|tests| expected_time(tests))
+                .max()
+                .unwrap();
+            format!("{} min", longest.as_secs().div_ceil(60))
+        });
+
+        let row = format!("| {} |", minutes.join(" | "));
+        assert!(guide.contains(&row), "{row}");
+    }
+}

@@ -1,0 +1,122 @@
+//! The output of a run whose cases run at the same time, and arrive whole when they have ended.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+
+use super::live_view::TerminalSize;
+use super::mode::{LogReader, OutputMode, View};
+use super::render_event::{render_case_end, render_event};
+use crate::event::{Event, EventRecord};
+use crate::report::case_queries::describe_case_counts;
+use crate::state::{CaseStatus, RunState};
+use crate::sys::clock::{Stamp, human_duration};
+use crate::sys::lock;
+use crate::text::style::{StyledLine, one_line, truncate_to_width};
+
+/// What each job or part is doing, for the live view. Clones share it.
+#[derive(Clone, Debug)]
+pub(crate) struct Activities {
+    case_count: usize,
+    by_worker: Arc<Mutex<BTreeMap<usize, String>>>,
+}
+
+impl Activities {
+    pub(crate) fn new(case_count: usize) -> Self {
+        Self {
+            case_count,
+            by_worker: Arc::default(),
+        }
+    }
+
+    /// `None` removes the worker's line.
+    pub(crate) fn set(&self, worker: usize, text: Option<String>) {
+        let mut by_worker = lock(&self.by_worker);
+        match text {
+            Some(text) => by_worker.insert(worker, text),
+            None => by_worker.remove(&worker),
+        };
+    }
+}
+
+/// Shows one line for a case that has passed, and all lines of any other.
+pub(in crate::report) struct MergedOutput {
+    activities: Activities,
+    lines_of_case: String,
+    warnings_of_case: String,
+}
+
+impl MergedOutput {
+    pub(in crate::report) fn new(activities: Activities) -> Self {
+        Self {
+            activities,
+            lines_of_case: String::new(),
+            warnings_of_case: String::new(),
+        }
+    }
+
+    /// The text to print now for an event, which must already be applied to `run`.
+    pub(in crate::report) fn render_event(
+        &mut self,
+        entry: &EventRecord,
+        run: &RunState,
+        mode: OutputMode,
+        now: Stamp,
+    ) -> String {
+        if let Some(case) = run.just_ended() {
+            let all_lines = std::mem::take(&mut self.lines_of_case);
+            let warnings = std::mem::take(&mut self.warnings_of_case);
+            // A CI system folds the lines of a case.
+            let shows_all = case.status() != CaseStatus::Passed
+                || mode.view == View::Verbose
+                || mode.reader != LogReader::Person;
+
+            let shown = if shows_all { all_lines } else { warnings };
+            return shown + &render_case_end(case, now, run, mode);
+        }
+
+        let text = render_event(entry, run, mode);
+        if run.current_case.is_none() {
+            return text;
+        }
+        if matches!(entry.event, Event::Warning { .. }) {
+            self.warnings_of_case += &text;
+        }
+        self.lines_of_case += &text;
+        String::new()
+    }
+
+    /// The lines of the live view: one for each job or part that is at work, and the totals.
+    pub(in crate::report) fn render_frame(
+        &self,
+        run: &RunState,
+        now: Stamp,
+        size: TerminalSize,
+    ) -> Vec<StyledLine> {
+        let by_worker = lock(&self.activities.by_worker);
+        // The view uses half of the terminal, so that earlier output stays visible.
+        let shown = by_worker.values().take(size.rows / 2);
+        let mut lines: Vec<StyledLine> = shown
+            .map(|text| StyledLine::plain(format!("▶ {text}")))
+            .collect();
+        if by_worker.len() > lines.len() {
+            lines.push(StyledLine::faint(format!(
+                "  … and {} more",
+                by_worker.len() - lines.len()
+            )));
+        }
+
+        let elapsed = run.began.map(|start| now.since(start)).unwrap_or_default();
+        lines.push(StyledLine::faint(format!(
+            "{} of {} cases: {} · {} in all",
+            run.finished_cases.len(),
+            self.activities.case_count,
+            describe_case_counts(run),
+            human_duration(elapsed)
+        )));
+
+        for line in &mut lines {
+            line.text = truncate_to_width(&one_line(&line.text), size.usable_columns());
+        }
+        lines
+    }
+}

@@ -1,0 +1,137 @@
+//! `--on kubernetes`: a run whose cases come from the pods of a Job.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::ops::ControlFlow;
+
+use super::decision::Conclusion;
+use super::options::RunOptions;
+use super::run::{EndedRun, Run, RunError, RunSummary};
+use super::run_folder::RunFolder;
+use super::schedule::ScheduledCase;
+use super::setup_error::SetupError;
+use crate::pods::{Delivery, Inbox, PodJob, Receiver};
+use crate::report::{Activities, ArtifactsWriter};
+
+impl RunOptions {
+    /// Fails if the folder or the ledger cannot be written, which should be known before there is a Job.
+    pub(crate) fn check_outputs(&self, run_id: &str) -> Result<(), RunError> {
+        let folder = RunFolder::choose(self.artifacts.as_deref(), run_id);
+        folder.create_root()?;
+        if let Some(named_folder) = &self.artifacts {
+            ArtifactsWriter::check_folder(named_folder)?;
+        }
+        if let Some(ledger) = folder.ledger_path(&self.rounds) {
+            ArtifactsWriter::check_ledger(&ledger)?;
+        }
+        Ok(())
+    }
+}
+
+impl Run<'_> {
+    /// Like [`Self::execute`], but the cases run in the pods of `job`. A case that no pod reports makes the run inconclusive.
+    pub(crate) async fn collect_from_pods(
+        &self,
+        schedule: &[ScheduledCase],
+        job: &PodJob,
+    ) -> Result<EndedRun, RunError> {
+        let folder = RunFolder::choose(self.options.artifacts.as_deref(), self.id);
+        folder.create_root()?;
+        let ledger = folder.ledger_path(&self.options.rounds);
+        let inbox = Inbox::open(folder.path(), self.id, ledger.as_deref())?;
+
+        let activities = Activities::new(schedule.len());
+        let recording = self.start_merged_recording(&folder, &activities)?;
+        let mut merger = CaseMerger {
+            run: self,
+            schedule,
+            folder: &folder,
+            activities,
+            merged_numbers: BTreeSet::new(),
+            summary: RunSummary::default(),
+        };
+
+        let setup_error = job.collect(inbox, &mut merger, self.stop).await.err();
+        if setup_error.is_none() {
+            merger.account_for_missing_cases();
+        }
+        Ok(EndedRun {
+            summary: merger.summary,
+            setup_error: setup_error.map(SetupError::Pods),
+            ledger,
+            recording,
+        })
+    }
+}
+
+/// The unit of a delivery is the number of a case in the schedule.
+struct CaseMerger<'a> {
+    run: &'a Run<'a>,
+    schedule: &'a [ScheduledCase],
+    folder: &'a RunFolder,
+    activities: Activities,
+    merged_numbers: BTreeSet<usize>,
+    summary: RunSummary,
+}
+
+impl CaseMerger<'_> {
+    fn has_enough(&self) -> bool {
+        self.run.options.rounds.until_fail && self.summary.conclusion == Conclusion::Failed
+    }
+
+    fn account_for_missing_cases(&mut self) {
+        let missing = self.schedule.len() - self.merged_numbers.len();
+        if missing > 0 && !self.has_enough() && !self.run.stop.soft.is_cancelled() {
+            self.warn(&format!(
+                "{missing} of {} cases have no result",
+                self.schedule.len()
+            ));
+            self.summary.add_missing_case(self.run.options.inconclusive);
+        }
+    }
+}
+
+impl Receiver for CaseMerger<'_> {
+    fn earlier_results(&self) -> io::Result<Vec<String>> {
+        Ok(self
+            .merged_numbers
+            .iter()
+            .map(ToString::to_string)
+            .collect())
+    }
+
+    fn receive(&mut self, delivery: &Delivery) -> io::Result<ControlFlow<()>> {
+        let index = delivery
+            .unit
+            .parse::<usize>()
+            .ok()
+            .and_then(|number| number.checked_sub(1));
+        let case = index.and_then(|index| self.schedule.get(index));
+        let case = case.ok_or_else(|| {
+            io::Error::other("a pod has reported a case that this run does not have")
+        })?;
+
+        self.run.merge_case(case, self.folder, &mut self.summary)?;
+        self.merged_numbers.insert(case.number);
+        Ok(if self.has_enough() {
+            ControlFlow::Break(())
+        } else {
+            ControlFlow::Continue(())
+        })
+    }
+
+    fn show(&self, text: &str) {
+        self.run.events.note(text);
+    }
+
+    fn warn(&self, text: &str) {
+        self.run.events.warn(text);
+    }
+
+    fn show_activity(&self, part: usize, text: Option<&str>) {
+        self.activities.set(
+            part,
+            text.map(|text| format!("part {}: {}", part + 1, text.trim())),
+        );
+    }
+}

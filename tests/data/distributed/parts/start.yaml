@@ -1,0 +1,3 @@
+version: 2
+tasks:
+- {name: init, init: {}}
