@@ -17,7 +17,8 @@ use crate::sys::lock;
 /// The kubeconfig of a control plane's administrator.
 pub(super) const ADMIN_CONF: &str = "/etc/kubernetes/admin.conf";
 
-/// A client that is known to the API server can resume its TLS session, which spares both sides most of the work.
+/// The last access that was read from [`ADMIN_CONF`]. Reusing its TLS settings lets a client resume its session, which
+/// spares both sides most of a handshake.
 static ADMIN_CACHE: Mutex<Option<CachedAccess>> = Mutex::new(None);
 
 struct CachedAccess {

@@ -83,8 +83,8 @@ impl CgroupFs {
         })
     }
 
-    /// The resources that a component, such as etcd or the kubelet, has used. They are read from its cgroup. Values that are 0
-    /// there are not counted by the cgroup, and are taken from `/proc/PID` instead.
+    /// Returns the resources that a component, such as etcd or the kubelet, has used. They are read from its cgroup. A
+    /// value of 0 means that the cgroup does not count that resource, so it is taken from `/proc/PID` instead.
     pub(super) fn component_usage(&self, proc: &ProcFs, component: &Component) -> ResourceUsage {
         let cgroups = proc.cgroups(component.pid);
         let mut usage = self.dedicated_cgroup_usage(&cgroups).unwrap_or_default();
@@ -108,8 +108,8 @@ impl CgroupFs {
         usage
     }
 
-    /// Reads the usage of the cgroup that systemd has created for one process. `cgroups` are the lines of its `/proc/PID/cgroup`.
-    /// `None` if it has no cgroup of its own, or that cannot be read.
+    /// Reads the usage of the cgroup that systemd has created for one process. `cgroups` are the lines of the process's
+    /// `/proc/PID/cgroup`. Returns `None` if the process has no cgroup of its own, or if the usage cannot be read.
     fn dedicated_cgroup_usage(&self, cgroups: &[ProcessCGroup]) -> Option<ResourceUsage> {
         let path = dedicated_cgroup_path(cgroups)?;
         let usage = if self.is_v2() {
@@ -120,8 +120,11 @@ impl CgroupFs {
         usage.ok()
     }
 
-    /// The folder of the cgroup `path` in the tree of one controller of cgroup v1. `None` unless the process with these `cgroups`
-    /// is in that folder: a controller may put it into another cgroup, which also counts other processes.
+    /// Returns the folder of the cgroup `path` in the tree of one controller of cgroup v1. `cgroups` are the cgroups of
+    /// the process that is measured.
+    ///
+    /// Returns `None` if the controller has put the process into a different cgroup, because that one also counts other
+    /// processes.
     fn v1_controller_dir(
         &self,
         controller: &str,
@@ -144,7 +147,8 @@ impl CgroupFs {
     }
 }
 
-/// The path of the cgroup into which systemd has put a process with these `cgroups`. `None` if there is only the root.
+/// Returns the path of the cgroup into which systemd has put a process, given all `cgroups` of that process. Returns
+/// `None` if the process is in the root cgroup.
 fn dedicated_cgroup_path(cgroups: &[ProcessCGroup]) -> Option<&str> {
     match cgroups.iter().find(|cgroup| is_managed_by_systemd(cgroup)) {
         Some(cgroup) if !is_root(cgroup) => Some(&cgroup.pathname),
@@ -216,7 +220,8 @@ fn read_v1_usage(dir_of: impl Fn(&str) -> Option<PathBuf>) -> Result<ResourceUsa
     Ok(usage)
 }
 
-/// The text of the first of two files with disk statistics that has counted anything; `None` if neither has.
+/// Reads the disk statistics of a cgroup v1. They can be in either of two files, so this returns the text of the first
+/// one that has counted anything, or `None` if neither has.
 fn read_v1_io_stat(dir: &Path) -> Option<String> {
     [
         "blkio.throttle.io_service_bytes_recursive",
@@ -227,7 +232,8 @@ fn read_v1_io_stat(dir: &Path) -> Option<String> {
     .find(|text| text.trim() != "Total 0")
 }
 
-/// The working set as the kubelet defines it: the memory without inactive file pages. It is 0 if those are unknown.
+/// Computes the working set as the kubelet defines it: the memory minus the inactive file pages. Returns 0 if the size
+/// of those pages is unknown.
 fn working_set(memory: u64, inactive_files: Option<u64>) -> u64 {
     match inactive_files {
         Some(inactive) => memory.saturating_sub(inactive),
@@ -249,7 +255,7 @@ fn read_number(path: &Path) -> Result<u64, CgroupError> {
         })
 }
 
-/// The number after a name at the beginning of a line.
+/// Finds the line `NAME NUMBER` with this name in a cgroup's statistics, and returns the number.
 fn find_field(text: &str, name: &str) -> Option<u64> {
     text.lines().find_map(|line| {
         let value = line.strip_prefix(name)?.strip_prefix(' ')?;

@@ -63,10 +63,10 @@ async fn call_version(socket: &str) -> Result<(), VersionCallError> {
     // `connection` must be polled to transfer the bytes. If it ends first, no answer can come.
     let GrpcStatus { code, message } = tokio::select! {
         status = send_empty_message(sender, request) => status?,
-        ended = connection => return Err(match ended {
-            Ok(()) => VersionCallError::ConnectionClosed,
-            Err(error) => VersionCallError::ConnectionFailed(error),
-        }),
+        ended = connection => {
+            ended.map_err(VersionCallError::ConnectionFailed)?;
+            return Err(VersionCallError::ConnectionClosed);
+        }
     };
 
     match code {

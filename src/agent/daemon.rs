@@ -67,7 +67,8 @@ pub(super) async fn start(
     Ok(())
 }
 
-/// One attempt of the wait for a new process to lose its `inherited_name`. A process that has exited needs no more waiting.
+/// Checks whether a new process has replaced the name that it inherited from its parent with its own. A process that
+/// has already exited also counts as done.
 fn check_renamed(pid: Option<u32>, inherited_name: Option<&str>) -> Attempt<()> {
     let current_name = pid.and_then(|pid| read_name(&pid.to_string()));
     if current_name.is_some() && current_name.as_deref() == inherited_name {
@@ -84,12 +85,13 @@ fn open_log(path: &Path) -> io::Result<File> {
     OpenOptions::new().create(true).append(true).open(path)
 }
 
-/// The name that the kernel has for a process, given by its folder in `/proc`; `None` if it does not exist.
+/// Reads the name that the kernel has for a process. `process` is its folder in `/proc`, such as a PID. Returns `None`
+/// if the process does not exist.
 fn read_name(process: &str) -> Option<String> {
     fs::read_to_string(format!("/proc/{process}/comm")).ok()
 }
 
-/// The oldest running process of a name.
+/// Finds the oldest running process with this program name.
 pub(super) fn find(program: &str) -> Result<Component, DaemonError> {
     let oldest = ProcFs::of_node().find_oldest(&[program]).pop();
     oldest.ok_or_else(|| DaemonError::NotRunning {
@@ -97,7 +99,7 @@ pub(super) fn find(program: &str) -> Result<Component, DaemonError> {
     })
 }
 
-/// Sends a signal to the oldest process of a name, and waits until it has exited.
+/// Sends a signal to the oldest process with this program name, and waits until it has exited.
 pub(super) async fn end(
     program: &str,
     signal: Signal,

@@ -81,8 +81,8 @@ impl CallHandler {
         }
     }
 
-    /// Executes a call, which joinder on the host has sent to this agent in a node, and returns the call's last reply. That is
-    /// its result, or [`CallResult::Done`] if it has no result. Earlier replies, such as samples, go through `self.responder`.
+    /// Executes a call that the host has sent to this agent, and returns the call's last reply: its result, or
+    /// [`CallResult::Done`] if it has no result. Earlier replies, such as samples, are sent through `self.responder`.
     async fn execute(&self, call: Call) -> Result<CallResult, CallError> {
         let responder = &self.responder;
         match call {

@@ -66,7 +66,8 @@ impl EtcdLog {
         newer_file.read_entries().unwrap_or_default()
     }
 
-    /// The newest log of etcd's pod, unless that is the file that is followed already.
+    /// Returns the path of the newest log of etcd's pod. Returns `None` if there is no log, or if it is already being
+    /// followed.
     fn find_newer_file(&self) -> Option<PathBuf> {
         let newest = find_newest_log(self.pod_logs_dir.as_deref()?)?;
         let is_followed = self.file.as_ref().is_some_and(|file| file.path == newest);
@@ -109,6 +110,7 @@ impl FollowedFile {
         Some(entries)
     }
 
+    /// Reads up to [`MAX_READ_BYTES`] from the file, starting at the current offset.
     fn read_chunk(&self) -> io::Result<Vec<u8>> {
         let mut file = File::open(&self.path)?;
         file.seek(SeekFrom::Start(self.offset))?;
@@ -119,8 +121,8 @@ impl FollowedFile {
     }
 }
 
-/// Finds the log of etcd's current container, `kube-system_etcd-NODE_UID/etcd/RESTARTS.log`: in the most recently changed pod
-/// folder, the one with the most restarts.
+/// Finds the log of etcd's current container. Logs are named `kube-system_etcd-NODE_UID/etcd/RESTARTS.log`, so this
+/// picks the most recently changed folder, and in it the log with the highest restart count.
 fn find_newest_log(pod_logs_dir: &Path) -> Option<PathBuf> {
     let etcd_pods = list_dir(pod_logs_dir)
         .into_iter()
@@ -131,6 +133,7 @@ fn find_newest_log(pod_logs_dir: &Path) -> Option<PathBuf> {
         .max_by_key(|log| (folder_modified(log), restart_count(log)))
 }
 
+/// Parses the restart count in the name of a container's log, such as `2.log`. Returns `None` for other files.
 fn restart_count(log: &Path) -> Option<u32> {
     file_name(log).strip_suffix(".log")?.parse().ok()
 }
@@ -139,7 +142,7 @@ fn folder_modified(log: &Path) -> Option<SystemTime> {
     fs::metadata(log.parent()?).ok()?.modified().ok()
 }
 
-/// Empty if the folder cannot be read.
+/// Returns the paths of a folder's entries. The list is empty if the folder cannot be read.
 pub(super) fn list_dir(dir: &Path) -> Vec<PathBuf> {
     let Ok(entries) = fs::read_dir(dir) else {
         return Vec::new();
@@ -154,8 +157,8 @@ pub(super) fn file_name(path: &Path) -> String {
         .into_owned()
 }
 
-/// Turns a line of etcd's log into an event. `None` if the line has no valid time, or its message is not among those that joinder
-/// reports, the [`LOG_PATTERNS`].
+/// Turns a line of etcd's log into an event. Returns `None` if the line has no valid time, or if its message is not one
+/// of the [`LOG_PATTERNS`] that joinder reports.
 pub(super) fn parse_line(line: &str) -> Option<LogEntry> {
     let fields = parse_if_relevant(line)?;
     let pattern = LOG_PATTERNS
@@ -174,8 +177,10 @@ pub(super) fn parse_line(line: &str) -> Option<LogEntry> {
     })
 }
 
-/// Parses the JSON object in a line of etcd's log, which may follow containerd's prefix `TIME stderr F `. `None` if there is no valid
-/// object. Also `None` if it contains no text of the [`LOG_PATTERNS`]: that search is cheaper than parsing, and rules out most lines.
+/// Parses the JSON object in a line of etcd's log. The object may follow containerd's prefix `TIME stderr F `.
+///
+/// Returns `None` if there is no valid object, or if the line contains no text of the [`LOG_PATTERNS`]. Searching for
+/// those texts first is cheaper than parsing, and rules out most lines.
 fn parse_if_relevant(line: &str) -> Option<Value> {
     let json_start = line.find('{')?;
     let json = line[json_start..].trim_end();

@@ -25,11 +25,11 @@ impl ManifestWatcher {
         }
     }
 
-    /// Reads etcd's manifest. If its `--initial-cluster` or `--name` has changed since the last call, returns the notice that
-    /// tells the host the new values.
+    /// Reads etcd's manifest. If its `--initial-cluster` or `--name` has changed since the last call, returns the
+    /// notice that tells the host the new values.
     ///
-    /// `None` if they are unchanged, or if the manifest is missing or incomplete. The latter is remembered, so a manifest
-    /// that is deleted and written again counts as changed.
+    /// Returns `None` if they are unchanged, or if the manifest is missing or incomplete. A manifest that is deleted
+    /// and later written again counts as changed, even if its values are the same.
     pub(super) fn detect_change(&mut self) -> Option<Notice> {
         let manifest = std::fs::read_to_string(&self.path).ok();
         let current = manifest.as_deref().and_then(parse_initial_cluster);
@@ -42,7 +42,7 @@ impl ManifestWatcher {
     }
 }
 
-/// The member's name and the members that it starts with; `None` if the manifest is incomplete.
+/// Extracts the flags `--initial-cluster` and `--name` from etcd's manifest. Returns `None` if either is missing.
 fn parse_initial_cluster(manifest: &str) -> Option<Notice> {
     let members = find_flag(manifest, "initial-cluster")?;
     let name = find_flag(manifest, "name")?;

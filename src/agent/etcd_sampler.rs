@@ -66,7 +66,7 @@ pub(super) async fn sample_etcd(
     }
 }
 
-/// Whether there is a learner, or a member that has not started.
+/// Returns whether the sample shows a join in progress: there is a learner, or a member that has not started.
 fn is_member_joining(sample: &EtcdSample) -> bool {
     let is_learner = sample
         .status
@@ -76,11 +76,15 @@ fn is_member_joining(sample: &EtcdSample) -> bool {
     is_learner || members.any(|member| member.is_learner || !member.has_started())
 }
 
-/// The host tells a busy machine by this number, so a long interval must not make it smaller.
+/// Returns how many samples were missed while one sample took the time `elapsed`.
+///
+/// The host recognises a busy machine by this number. So the interval is capped at [`SLOW_SAMPLE`], because a longer
+/// one would hide slow samples.
 fn count_missed_samples(elapsed: Duration, interval: Duration) -> u32 {
     count_full_intervals(elapsed, interval.min(extend_by_patience(SLOW_SAMPLE)))
 }
 
+/// Returns how many whole intervals fit into `elapsed`.
 fn count_full_intervals(elapsed: Duration, interval: Duration) -> u32 {
     let count = elapsed.as_nanos() / interval.as_nanos().max(1);
     u32::try_from(count).unwrap_or(u32::MAX)
@@ -107,14 +111,13 @@ impl Sampler {
         };
 
         let (status, members) = tokio::join!(client.status(), client.members());
-        let error = match (&status, &members) {
-            (Err(status_error), _) => Some(status_error.to_string()),
-            // It is normal that a learner refuses to return its member list.
-            (_, Err(list_error)) if !is_refusal_of_learner(list_error) => {
-                Some(list_error.to_string())
-            }
-            _ => None,
-        };
+        let status_error = status.as_ref().err();
+        // It is normal that a learner refuses to return its member list.
+        let list_error = members
+            .as_ref()
+            .err()
+            .filter(|error| !is_refusal_of_learner(error));
+        let error = status_error.or(list_error).map(ToString::to_string);
         if error.is_none() {
             // The connection works, so it is kept for the next sample.
             self.client = Some(client);
@@ -219,11 +222,11 @@ struct Report {
 }
 
 impl ChangeReporter {
-    /// Sends a sample to the host if it differs from the last one that was sent, or if that is long ago. Otherwise it is only
-    /// counted.
+    /// Sends a sample to the host if it differs from the last one that was sent, or if a heartbeat is due. Otherwise
+    /// the sample is only counted.
     ///
-    /// A sample that is sent says how many were taken and missed since the last one. `missed_samples` is the number that
-    /// could not be taken because this one took so long.
+    /// Each sample that is sent says how many were taken and missed since the previous report. `missed_samples` is the
+    /// number of samples that could not be taken because this one took so long.
     fn report_if_due(
         &mut self,
         mut sample: EtcdSample,
@@ -248,7 +251,8 @@ impl ChangeReporter {
         }
     }
 
-    /// Whether this is the first sample, differs from the last reported one, or [`HEARTBEAT_INTERVAL`] has passed since that.
+    /// Returns whether a sample must be reported: it is the first one, it differs from the last reported one, or the
+    /// last report is at least [`HEARTBEAT_INTERVAL`] old.
     fn is_report_due(&self, sample: &EtcdSample) -> bool {
         self.last_report.as_ref().is_none_or(|last| {
             sample.differs_from(&last.sample) || last.time.elapsed() >= HEARTBEAT_INTERVAL

@@ -50,6 +50,7 @@ impl AgentError {
     }
 }
 
+/// Formats `detail` as the suffix of a message, `: DETAIL`. Returns an empty string if there is no detail.
 fn after_colon(detail: &str) -> String {
     if detail.is_empty() {
         String::new()

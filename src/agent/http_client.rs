@@ -27,7 +27,7 @@ use crate::sys::wait::{extend_by_patience, timeout};
 
 /// A starting API server may accept a connection and never answer; the next request will find it ready.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
-/// kubeadm puts it into the certificate of each API server, whichever addresses the configuration names.
+/// kubeadm puts this name into the certificate of each API server, whichever addresses the configuration names.
 const NAME_OF_EVERY_API_SERVER: &str = "kubernetes";
 const HTTPS_PORT: u16 = 443;
 
@@ -94,6 +94,7 @@ struct TlsTarget {
 }
 
 impl ApiServer {
+    /// Returns the address of this API server, and the name for which its certificate must be valid.
     fn target(self, access: &ApiAccess) -> TlsTarget {
         match self {
             Self::OnThisNode => TlsTarget {
@@ -154,6 +155,8 @@ impl ApiClient {
     }
 }
 
+/// Opens a TLS connection to `target`. If its host is a name, the name is resolved, and its addresses are tried in
+/// turn.
 async fn connect_tls(
     tls: Arc<ClientConfig>,
     target: &TlsTarget,
@@ -174,7 +177,8 @@ async fn connect_tls(
     TlsConnector::from(tls).connect(name, stream).await
 }
 
-/// The host is returned without the brackets of an IPv6 address.
+/// Splits `HOST:PORT` into its two parts. The port defaults to 443, and an IPv6 address is returned without its
+/// brackets.
 fn split_host_and_port(address: &str) -> (&str, u16) {
     let with_port = address
         .rsplit_once(':')

@@ -114,8 +114,8 @@ impl Pool {
         order
     }
 
-    /// Records one round of health checks, each a backend and whether it was ready: counts the failures in a row of each. Backends
-    /// that were not checked are forgotten.
+    /// Records one round of health checks, by updating each backend's count of consecutive failures. Each of the
+    /// `checks` is a backend and whether it was ready. Backends that were not checked are forgotten.
     fn record_checks(&self, checks: &[(SocketAddr, bool)]) {
         let mut state = lock(&self.state);
         let mut failures = BTreeMap::new();
@@ -131,6 +131,7 @@ impl Pool {
     }
 }
 
+/// Parses the addresses in the text of [`BACKENDS_FILE`], whose lines are `ADDRESS:PORT NODE`. Other lines are skipped.
 fn parse_backends(text: &str) -> Vec<SocketAddr> {
     text.lines()
         .filter_map(|line| line.split(' ').next()?.parse().ok())

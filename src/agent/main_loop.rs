@@ -104,8 +104,8 @@ impl Server {
         }
     }
 
-    /// Starts or cancels a call, as the request in this line asks. A line that is no request gets an error that quotes it, from
-    /// which the host can tell the call.
+    /// Starts or cancels a call, as the request in this line asks. If the line is not a valid request, the reply is an
+    /// error that quotes the line, so that the host can find the call's id in it.
     fn handle_line(&mut self, line: &[u8]) {
         match serde_json::from_slice::<Request>(line) {
             Ok(request) => match request.call {

@@ -25,7 +25,8 @@ pub(crate) struct NodeLayout {
 }
 
 impl NodeLayout {
-    /// For the agent. The host has `Node::layout`.
+    /// Reads the manifests of the node on which this process runs. Code that runs on the host uses `Node::layout`
+    /// instead.
     pub(super) fn of_this_node() -> Self {
         Self {
             api_server_manifest: read_manifest(API_SERVER_MANIFEST_NAME),
@@ -33,7 +34,10 @@ impl NodeLayout {
         }
     }
 
-    /// kubeadm's `certificatesDir`. Either manifest tells it, because a restore takes them away at different times.
+    /// Returns the folder with the node's certificates, which kubeadm calls `certificatesDir`.
+    ///
+    /// It is derived from the path of a key in either manifest. Both are tried, because a restore removes the two
+    /// manifests at different times.
     pub(crate) fn pki_dir(&self) -> &str {
         let of_etcd = find_flag(&self.etcd_manifest, "peer-key-file")
             .and_then(|key| key.strip_suffix("/etcd/peer.key"));
@@ -42,7 +46,8 @@ impl NodeLayout {
         of_etcd.or(of_api_server).unwrap_or(DEFAULT_PKI_DIR)
     }
 
-    /// Where the file is that has `default_path` in kubeadm's default configuration.
+    /// Translates a path in kubeadm's default configuration into the actual path on this node. Only paths in the
+    /// certificate folder can differ.
     pub(crate) fn locate(&self, default_path: &str) -> String {
         match default_path.strip_prefix(DEFAULT_PKI_DIR) {
             Some(rest) => format!("{}{rest}", self.pki_dir()),
@@ -58,13 +63,13 @@ impl NodeLayout {
         find_flag(&self.etcd_manifest, "name")
     }
 
-    /// The URL at which other members reach this node's member; `None` without a manifest.
+    /// Returns the URL at which other members reach this node's member, or `None` if etcd has no manifest.
     pub(crate) fn etcd_peer_url(&self) -> Option<&str> {
         let urls = find_flag(&self.etcd_manifest, "initial-advertise-peer-urls")?;
         urls.split(',').next()
     }
 
-    /// The address that the API server and etcd advertise; `None` without a manifest.
+    /// Returns the address that the API server and etcd advertise, or `None` if the API server has no manifest.
     pub(super) fn advertised_address(&self) -> Option<IpAddr> {
         find_flag(&self.api_server_manifest, "advertise-address")?
             .parse()
@@ -77,34 +82,42 @@ impl NodeLayout {
             .unwrap_or(DEFAULT_API_PORT)
     }
 
-    /// Where a client on this node reaches its API server.
+    /// Returns the address at which a client on this node reaches the node's API server.
     pub(super) fn api_server_address(&self) -> SocketAddr {
-        let bound = find_flag(&self.api_server_manifest, "bind-address");
-        let address = bound
+        let bind_address = find_flag(&self.api_server_manifest, "bind-address");
+        let address = bind_address
             .and_then(|address| self.as_local_address(address.parse().ok()?))
             .unwrap_or(LOCALHOST);
         SocketAddr::new(address, self.api_port())
     }
 
-    /// Where a client on this node reaches its etcd member; `None` without a manifest.
+    /// Returns the address at which a client on this node reaches the node's etcd member, or `None` if etcd has no
+    /// manifest.
     pub(crate) fn local_etcd_address(&self) -> Option<SocketAddr> {
         self.find_etcd_listener("listen-client-urls", "https://")
     }
 
-    /// Where etcd serves its metrics, also while it serves no clients.
+    /// Returns the address at which etcd serves its metrics. It answers there even while it serves no clients.
     pub(super) fn etcd_metrics_address(&self) -> SocketAddr {
         self.find_etcd_listener("listen-metrics-urls", "http://")
             .unwrap_or(SocketAddr::new(LOCALHOST, DEFAULT_METRICS_PORT))
     }
 
-    /// Of the URLs in one of etcd's flags, one with this scheme that leads to this node. Loopback is preferred, because no fault
-    /// disturbs it.
+    /// Returns an address at which this node can reach its etcd, chosen from the URLs in etcd's `flag` that have this
+    /// `scheme`. A loopback address is preferred, because no fault disturbs it.
     fn find_etcd_listener(&self, flag: &str, scheme: &str) -> Option<SocketAddr> {
         let urls = find_flag(&self.etcd_manifest, flag)?.split(',');
-        urls.filter_map(|url| self.parse_local_listener(url.strip_prefix(scheme)?))
-            .min_by_key(|listener| !listener.ip().is_loopback())
+        let listeners: Vec<SocketAddr> = urls
+            .filter_map(|url| self.parse_local_listener(url.strip_prefix(scheme)?))
+            .collect();
+        let loopback = listeners
+            .iter()
+            .find(|listener| listener.ip().is_loopback());
+        loopback.or(listeners.first()).copied()
     }
 
+    /// Converts the `HOST:PORT` on which a server listens into the address at which this node reaches that server.
+    /// Returns `None` if the text is invalid, or if the host is another node.
     fn parse_local_listener(&self, host_and_port: &str) -> Option<SocketAddr> {
         let (host, port) = host_and_port.trim_end_matches('/').rsplit_once(':')?;
         let address = match host {
@@ -114,8 +127,10 @@ impl NodeLayout {
         Some(SocketAddr::new(address, port.parse().ok()?))
     }
 
-    /// The address at which this node reaches a server that is told to listen on `address`. `None` for the address of another node,
-    /// which a setting for the whole cluster may name: asking there would describe the wrong server.
+    /// Returns the address at which this node reaches a server that is told to listen on `address`.
+    ///
+    /// Returns `None` if `address` belongs to another node, which can happen with a setting for the whole cluster. A
+    /// request to that address would be answered by the wrong server.
     fn as_local_address(&self, address: IpAddr) -> Option<IpAddr> {
         if address.is_unspecified() {
             return Some(LOCALHOST);
@@ -126,12 +141,15 @@ impl NodeLayout {
     }
 }
 
+/// Reads the static pod manifest with this file name. Returns an empty string if it cannot be read.
 fn read_manifest(name: &str) -> String {
     fs::read_to_string(format!("{MANIFESTS_DIR}/{name}")).unwrap_or_default()
 }
 
-/// The value of a flag in a manifest; of a repeated flag, the last one. A last line without a newline is ignored, because kubeadm may
-/// still be writing it.
+/// Returns the value of the flag `--name=value` in a static pod manifest. If the flag is repeated, the last value
+/// counts.
+///
+/// A last line without a newline is ignored, because kubeadm may still be writing it.
 pub(super) fn find_flag<'a>(manifest: &'a str, name: &str) -> Option<&'a str> {
     let complete_lines = manifest
         .split_inclusive('\n')

@@ -59,6 +59,7 @@ impl CertificateWatcher {
 /// `default_name` is the name of the Node object if the certificate does not tell it.
 pub(super) async fn follow_registration(default_name: &str, responder: &Responder) {
     let mut certificate = CertificateWatcher::default();
+    // This is `Some` from a new certificate until the Node is Ready.
     let mut registration = None;
 
     loop {
@@ -71,7 +72,9 @@ pub(super) async fn follow_registration(default_name: &str, responder: &Responde
             && let Some(progress) = &mut registration
         {
             progress.report_news(default_name, responder).await;
-            registration.take_if(|progress| progress.is_ready);
+            if progress.is_ready {
+                registration = None;
+            }
         }
 
         let interval = match registration {
@@ -91,7 +94,8 @@ struct Registration {
 }
 
 impl Registration {
-    /// Asks the API server for this node's objects, and reports what is new.
+    /// Asks the API server for this node's Node and `CSINode` objects, and reports to the host each step of the
+    /// registration that has not been reported yet.
     async fn report_news(&mut self, default_name: &str, responder: &Responder) {
         let Some(node) = fetch_own_object(NODES_PATH, default_name).await else {
             return;
@@ -104,7 +108,7 @@ impl Registration {
 
         self.is_ready = is_node_ready(&node);
         if !self.has_csi_node {
-            // A Node is only Ready with its CSINode.
+            // A Node only becomes Ready once its CSINode exists, so a Ready Node needs no further request.
             self.has_csi_node = self.is_ready || has_own_csi_node(default_name).await;
             if self.has_csi_node {
                 responder.send_notice(now, Notice::CsiNodeCreated);
@@ -117,8 +121,8 @@ impl Registration {
     }
 }
 
-/// When the link to the kubelet's client certificate was written, which is replaced with each certificate. `None` before the first
-/// one.
+/// Returns when the link to the kubelet's client certificate was written. The kubelet replaces that link with each new
+/// certificate. Returns `None` if there is no certificate yet.
 fn certificate_link_modified() -> Option<SystemTime> {
     let link = fs::symlink_metadata(KUBELET_CERTIFICATE).ok()?;
     link.modified().ok()
@@ -145,7 +149,8 @@ async fn fetch_own_object(collection_path: &str, default_name: &str) -> Option<V
     }
 }
 
-/// The client whose kubeconfig this node has. Only a control plane has the administrator's; a worker uses the kubelet's.
+/// Returns an API client with a kubeconfig that exists on this node. Only a control plane has the administrator's
+/// kubeconfig, so a worker uses the kubelet's.
 fn api_client() -> ApiClient {
     let has_admin_kubeconfig = Path::new(ApiClient::LOCAL_ADMIN.kubeconfig).exists();
     if !has_admin_kubeconfig && Path::new(WORKER_CLIENT.kubeconfig).exists() {

@@ -17,7 +17,7 @@ use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
 
 use super::protocol::{CallResult, Responder};
-use super::proxy::path_to_kubeadm_cgroup;
+use super::proxy::path_with_kubeadm_wrapper;
 use crate::sys;
 use crate::sys::clock::Stamp;
 use crate::sys::process::{LineSplitter, Pipe};
@@ -45,6 +45,7 @@ pub(super) struct GroupCommand<'a> {
 }
 
 impl<'a> GroupCommand<'a> {
+    /// Prepares the command `argv`, with `env` in addition to the agent's environment. Fails if `argv` is empty.
     pub(super) fn new(
         argv: &'a [String],
         env: &BTreeMap<String, String>,
@@ -58,8 +59,10 @@ impl<'a> GroupCommand<'a> {
             .process_group(0)
             .stdin(Stdio::null());
 
+        // While the proxy for the API servers runs, kubeadm must start through a wrapper, so that its connections can be told
+        // from those of other processes.
         let usual_path = env.get("PATH").cloned().or_else(|| sys::env::var("PATH"));
-        if let Some(path) = usual_path.as_deref().and_then(path_to_kubeadm_cgroup) {
+        if let Some(path) = usual_path.as_deref().and_then(path_with_kubeadm_wrapper) {
             command.env("PATH", path);
         }
         Ok(Self { program, command })

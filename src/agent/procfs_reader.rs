@@ -73,25 +73,24 @@ impl ProcFs {
                 continue;
             };
 
-            if let Some(oldest_so_far) =
-                oldest.iter_mut().find(|found| found.name == component.name)
-            {
-                if component.start_ticks < oldest_so_far.start_ticks {
-                    *oldest_so_far = component;
-                }
-            } else {
-                oldest.push(component);
+            let with_same_name = oldest.iter_mut().find(|other| other.name == component.name);
+            match with_same_name {
+                None => oldest.push(component),
+                Some(other) if component.start_ticks < other.start_ticks => *other = component,
+                Some(_) => {}
             }
         }
         oldest
     }
 
+    /// Returns whether the component's process is still running. The start time is compared too, because a later
+    /// process may have the same PID.
     pub(super) fn is_running(&self, component: &Component) -> bool {
         self.running_stat(component.pid)
             .is_some_and(|stat| stat.starttime == component.start_ticks)
     }
 
-    /// The cgroups of a process, one for each hierarchy; none if they cannot be read.
+    /// Returns the cgroups of a process, one for each hierarchy. The list is empty if they cannot be read.
     pub(super) fn cgroups(&self, pid: u32) -> Vec<ProcessCGroup> {
         match ProcessCGroups::from_file(self.process_file(pid, "cgroup")) {
             Ok(ProcessCGroups(cgroups)) => cgroups,
@@ -158,7 +157,8 @@ impl ProcFs {
         })
     }
 
-    /// `None` if the process has exited, also if it is a zombie.
+    /// Reads `/proc/PID/stat` of a running process. Returns `None` if the process has exited, even if it is still a
+    /// zombie.
     fn running_stat(&self, pid: u32) -> Option<Stat> {
         proc::parse_running_stat(&self.read_process_file(pid, "stat")?)
     }

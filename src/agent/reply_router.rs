@@ -45,8 +45,9 @@ impl ReplyRouter {
         lock(&self.0).callers.remove(&id).is_some()
     }
 
-    /// Ends all open calls, because the connection has ended. Only the first `reason` is kept. If the agent had written a line that
-    /// belongs to no call, the error about that line is added to it.
+    /// Ends all open calls, because the connection has ended for this `reason`. If the agent has written an unreadable
+    /// line that belongs to no call, that error is appended to the reason. If this is called again, the first reason is
+    /// kept.
     pub(super) fn close(&self, reason: &str) {
         let reason = reason.trim();
         let mut routes = lock(&self.0);

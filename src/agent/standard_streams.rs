@@ -10,6 +10,7 @@ use tokio::io::{Stdin, Stdout};
 use tokio::net::unix::pipe::{Receiver, Sender};
 use tokio_util::either::Either;
 
+/// Returns the agent's standard input. If it is a pipe, it is polled directly, which is cheaper than tokio's `Stdin`.
 pub(super) fn input() -> Either<Receiver, Stdin> {
     let descriptor = io::stdin().as_fd().try_clone_to_owned();
     match descriptor.and_then(Receiver::from_owned_fd) {
@@ -18,6 +19,7 @@ pub(super) fn input() -> Either<Receiver, Stdin> {
     }
 }
 
+/// Returns the agent's standard output. If it is a pipe, it is polled directly, which is cheaper than tokio's `Stdout`.
 pub(super) fn output() -> Either<Sender, Stdout> {
     let descriptor = io::stdout().as_fd().try_clone_to_owned();
     match descriptor.and_then(Sender::from_owned_fd) {

@@ -53,41 +53,55 @@ impl Election {
         self.holder == Some(self.own_number)
     }
 
+    /// Handles a broadcast in which the node with the number `sender` announces that it holds the virtual address.
+    /// Returns what this node has to do about it, if anything.
     fn on_announcement(&mut self, sender: u8, now: Instant) -> Option<Action> {
-        let was_holder = self.is_holder();
         // A node also receives its own broadcasts.
-        if sender == self.own_number || (was_holder && sender > self.own_number) {
+        if sender == self.own_number {
+            return None;
+        }
+        // If two nodes hold the address, the one with the lower number keeps it.
+        let was_holder = self.is_holder();
+        if was_holder && self.own_number < sender {
             return None;
         }
 
         self.last_announcement = now;
         let previous_holder = self.holder.replace(sender);
+        let has_holder_changed = previous_holder != Some(sender);
         if was_holder {
             Some(Action::Release)
+        } else if has_holder_changed {
+            Some(Action::ForgetNeighbour)
         } else {
-            (previous_holder != Some(sender)).then_some(Action::ForgetNeighbour)
+            None
         }
     }
 
+    /// Decides what this node has to do at a regular tick. `is_ready` says whether its API server is ready.
+    ///
+    /// The holder of the virtual address announces itself while it is ready, and releases the address otherwise. Any
+    /// other node takes the address if it is ready and the announcements have stopped.
     fn on_tick(&mut self, is_ready: bool, now: Instant) -> Option<Action> {
-        let is_holder_gone = now - self.last_announcement > TAKEOVER_DELAY;
-        match (self.is_holder(), is_ready) {
-            (true, true) => Some(Action::Announce),
-            (true, false) => {
-                self.holder = None;
-                self.last_announcement = now;
-                Some(Action::Release)
+        if self.is_holder() {
+            if is_ready {
+                return Some(Action::Announce);
             }
-            (false, true) if is_holder_gone => {
-                self.holder = Some(self.own_number);
-                Some(Action::Take)
-            }
-            (false, _) => None,
+            self.holder = None;
+            self.last_announcement = now;
+            return Some(Action::Release);
         }
+
+        let is_holder_gone = now - self.last_announcement > TAKEOVER_DELAY;
+        if is_ready && is_holder_gone {
+            self.holder = Some(self.own_number);
+            return Some(Action::Take);
+        }
+        None
     }
 }
 
-/// Takes part in the election until the process is ended.
+/// Takes part in electing the node that holds the cluster's virtual address, until the process is ended.
 ///
 /// # Errors
 /// If it cannot use the network. systemd then starts it again.
@@ -104,7 +118,8 @@ pub(crate) async fn run_virtual_address(virtual_address: VirtualAddress) -> io::
     }
 }
 
-/// Keeps `is_ready` up to date, forever. On a worker it stays false.
+/// Polls this node's API server forever, and keeps `is_ready` up to date. A worker has no API server, so there it stays
+/// false.
 async fn follow_api_server(is_ready: &Cell<bool>) {
     let mut failures_in_a_row: u32 = 0;
     loop {
@@ -123,10 +138,13 @@ async fn follow_api_server(is_ready: &Cell<bool>) {
 }
 
 impl VirtualAddress {
+    /// Returns this node's number in the election, which is the last byte of its address.
     fn own_number(self) -> u8 {
         self.node_address.octets()[3]
     }
 
+    /// Reacts to the announcements of other nodes and to a regular tick, and takes, announces or releases the virtual
+    /// address as the election demands. Only returns after an error.
     async fn run_election(self, socket: &UdpSocket, is_ready: &Cell<bool>) -> io::Result<()> {
         let mut election = Election {
             own_number: self.own_number(),
@@ -136,10 +154,11 @@ impl VirtualAddress {
         let mut ticks = interval(ANNOUNCEMENT_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
 
+        // An announcement is a single byte: the number of its sender.
         let mut sender = [0];
         loop {
             let action = tokio::select! {
-                // After a pause of this process, waiting announcements show that the holder is not gone.
+                // Announcements are handled first. If this process was paused, the queued ones show that the holder is alive.
                 biased;
                 received = socket.recv(&mut sender) => {
                     received?;
@@ -153,6 +172,8 @@ impl VirtualAddress {
         }
     }
 
+    /// Carries out a decision of the election, by changing the node's network interface or by sending a broadcast on
+    /// `socket`.
     async fn perform(self, action: Action, socket: &UdpSocket) -> io::Result<()> {
         let address = self.address.to_string();
         let host_route = IpNet::from(self.address).to_string();
@@ -168,7 +189,7 @@ impl VirtualAddress {
             Action::Announce => {
                 let [a, b, c, _] = self.node_address.octets();
                 let broadcast = (Ipv4Addr::new(a, b, c, u8::MAX), ANNOUNCEMENT_PORT);
-                // A fault may drop the packet; the others then see what they would see of a real one.
+                // An error is ignored, because a network fault may drop the packet on purpose.
                 let _ = socket.send_to(&[self.own_number()], broadcast).await;
                 Ok(())
             }

@@ -25,7 +25,8 @@ pub struct EtcdAccess {
 }
 
 impl EtcdAccess {
-    /// The same access on a node whose configuration may have moved the certificates or the listeners.
+    /// Returns a copy whose address and certificate paths are adjusted to a node's `layout`, since kubeadm's
+    /// configuration may have moved them from their defaults.
     pub(crate) fn with_layout(&self, layout: &NodeLayout) -> Self {
         let listener = layout.local_etcd_address();
         Self {
@@ -36,7 +37,8 @@ impl EtcdAccess {
         }
     }
 
-    /// Follows the manifests as they are now: a call may have begun before kubeadm wrote them.
+    /// Returns a copy that is adjusted to the layout of the node on which this process runs. The manifests are read
+    /// each time, because a call may have begun before kubeadm wrote them.
     pub(in crate::agent) fn on_this_node(&self) -> Self {
         self.with_layout(&NodeLayout::of_this_node())
     }
@@ -62,8 +64,8 @@ pub(in crate::agent) struct Credentials {
 }
 
 impl Credentials {
-    /// Reads the credentials of an etcd client from the files that `access` names. If it names no client certificate, its `key` is
-    /// the CA's, and a new client certificate is signed with that.
+    /// Reads the credentials of an etcd client from the files that `access` names. If `access` names no client
+    /// certificate, then `access.key` is the CA's key, and is used to sign a new client certificate.
     pub(in crate::agent) fn load(access: &EtcdAccess) -> Result<Self, CredentialsError> {
         let ca = read_file(&access.ca)?;
         let key = read_file(&access.key)?;

@@ -56,7 +56,7 @@ impl EtcdClient {
                 keys.push(String::from_utf8_lossy(entry.key()).into_owned());
             }
 
-            // The first page tells the number of the newest revision.
+            // The first page is read at the newest revision, and its header says which one that is. Later pages use the same.
             if revision == NEWEST_REVISION
                 && let Some(header) = page.header()
             {
@@ -110,7 +110,8 @@ impl EtcdClient {
     }
 }
 
-/// The first key after all keys with this prefix. It assumes that the last byte is below 0xff, which holds for joinder's prefixes.
+/// Returns the first key that sorts after all keys with this prefix. The last byte of the prefix must be below 0xff,
+/// which is true of joinder's prefixes.
 fn range_end(prefix: &str) -> Vec<u8> {
     let mut end = prefix.as_bytes().to_vec();
     if let Some(last) = end.last_mut() {

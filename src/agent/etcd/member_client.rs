@@ -79,8 +79,8 @@ impl EtcdClient {
         })
     }
 
-    /// Asks the member for the hash of all its keys up to `revision`, or to the newest revision (etcd's `HashKV`). The member first
-    /// applies everything that was written before this call.
+    /// Asks the member for the hash of all its keys (etcd's `HashKV`), up to `revision` or else up to the newest
+    /// revision. The member first applies everything that was written before this call.
     ///
     /// # Errors
     /// [`CallFailure::Refused`] from a learner, and for a revision that has been compacted.
@@ -118,7 +118,8 @@ impl EtcdClient {
         Ok(response.header().map_or(0, ResponseHeader::revision))
     }
 
-    /// A handle of the shared connection, for one call.
+    /// Returns a handle to the shared gRPC connection. Each call needs its own, because the client's methods take `&mut
+    /// self`.
     pub(super) fn grpc(&self) -> etcd_client::Client {
         self.grpc.clone()
     }

@@ -24,7 +24,8 @@ impl EtcdClient {
         Ok(sorted_members(list.members()))
     }
 
-    /// The member list, including all changes that were made before this call. Without quorum, no answer comes.
+    /// Returns the member list, including all changes that were made before this call. If etcd has no quorum, the call
+    /// gets no answer.
     pub(in crate::agent) async fn linearizable_members(&self) -> Result<Vec<Member>, EtcdError> {
         self.catch_up().await?;
         self.members().await

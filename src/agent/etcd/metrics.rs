@@ -45,7 +45,7 @@ pub(in crate::agent) fn parse_metrics(text: &str) -> EtcdMetrics {
         }
     }
 
-    // This flag tells a missing metric from one which says that no peer is connected.
+    // `active_peers` is empty both if the metric is missing and if no peer is connected. This flag distinguishes the two.
     metrics.lacks_active_peers = connections_by_peer.is_empty();
     connections_by_peer.retain(|_, connections| *connections > 0.0);
     metrics.active_peers = connections_by_peer.into_keys().collect();
@@ -81,8 +81,8 @@ impl<'a> MetricLine<'a> {
         self.name.strip_prefix(base_name) == Some(suffix)
     }
 
-    /// Reads this line as a bucket of a histogram, whose upper bound is in the label `le`. `None` if that is no plausible number of
-    /// seconds, which includes `+Inf`.
+    /// Interprets this line as a bucket of a histogram, whose upper bound is in the label `le`. Returns `None` if the
+    /// bound is not a plausible number of seconds, as in the bucket `+Inf`.
     fn to_bucket(&self) -> Option<Bucket> {
         let upper_bound: f64 = self.parse_label("le")?;
         if !(0.0..=MAX_BUCKET_SECONDS).contains(&upper_bound) {
@@ -94,7 +94,8 @@ impl<'a> MetricLine<'a> {
         })
     }
 
-    /// The value of the label `name="value"`; `None` if it is missing or no valid `T`.
+    /// Parses the value of the label `name="value"`. Returns `None` if the label is missing or its value is not a valid
+    /// `T`.
     fn parse_label<T: std::str::FromStr>(&self, name: &str) -> Option<T> {
         let value = self.labels.split(',').find_map(|label| {
             let quoted = label.strip_prefix(name)?.strip_prefix('=')?;

@@ -73,8 +73,8 @@ fn annotation<'a>(pod: &'a Value, key: &str) -> Option<&'a str> {
     pod["metadata"]["annotations"][key].as_str()
 }
 
-/// The address that the API server with this manifest puts into the endpoints of the Service `kubernetes`; `None` if its flags do
-/// not name one.
+/// Returns the address and port that an API server publishes as its endpoint of the Service `kubernetes`. They are read
+/// from the flags in its manifest `pod`. Returns `None` if a flag is missing or invalid.
 fn service_endpoint(pod: &Value) -> Option<SocketAddr> {
     let command = pod["spec"]["containers"][0]["command"].as_array()?;
     let address = last_flag_value(command, "--advertise-address=")?;
@@ -141,8 +141,8 @@ fn read_shared_keys() -> Result<BTreeMap<String, BTreeSet<String>>, InspectError
     Ok(keys_by_path)
 }
 
-/// The TLS settings with which this node calls a service: those of `admin.conf` for an API server, and the client certificate in
-/// `etcd` for etcd.
+/// Returns the TLS settings with which this node calls a service. For an API server they come from `admin.conf`, and
+/// for etcd from the files that the parameter `etcd` names.
 fn client_config(service: Service, etcd: &EtcdAccess) -> Result<Arc<ClientConfig>, InspectError> {
     match service {
         Service::ApiServer => {

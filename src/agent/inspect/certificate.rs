@@ -20,8 +20,8 @@ use crate::event::inspection::Certificate;
 /// Hexadecimal digits of a fingerprint: enough to tell the keys of a cluster apart.
 const FINGERPRINT_DIGITS: usize = 16;
 
-/// Describes each certificate in a PEM file; a file without any is an error. `written` is when the file was written, from which
-/// their lifetimes are counted.
+/// Describes each certificate in a PEM file. A file without certificates is an error. Their lifetimes are counted from
+/// `written`, the time at which the file was written.
 pub(super) fn parse_certificates(
     pem: &[u8],
     written: Timestamp,
@@ -40,9 +40,10 @@ pub(super) fn parse_certificates(
     Ok(certificates)
 }
 
-/// The fingerprint of the public key that belongs to a private key in PEM. `None` if the key's algorithm is not supported; an error
-/// if it is no private key at all.
+/// Returns the fingerprint of the public key that belongs to a private key in PEM. Returns `None` if the key's
+/// algorithm is not supported, and an error if `pem` is not a private key at all.
 pub(super) fn fingerprint_private_key(pem: &[u8]) -> Result<Option<String>, InspectError> {
+    // This only checks the format, to tell an invalid file from an unsupported algorithm.
     PrivateKeyDer::from_pem_slice(pem).map_err(InspectError::invalid_pem)?;
 
     let key_pair = pki::parse_key(pem).ok();
@@ -126,7 +127,8 @@ fn add_usage_if(is_allowed: bool, usage: &str, certificate: &mut Certificate) {
     }
 }
 
-/// A DNS name or an IP address; `None` for other kinds of names.
+/// Formats a certificate's alternative name if it is a DNS name or an IP address. Returns `None` for other kinds of
+/// names.
 fn describe_name(name: &GeneralName<'_>) -> Option<String> {
     match name {
         GeneralName::DNSName(name) => Some(name.to_lowercase()),

@@ -18,12 +18,13 @@ use crate::sys::wait::timeout;
 
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Of the different lines in a log, so many of the last ones are kept.
+/// How many distinct lines are kept from the end of a log.
 const MAX_LINES: usize = 120;
 const MAX_LINE_BYTES: usize = 1_000;
 
-/// Of the lines that only inform, these say that a component has got over its earlier errors, or why it has ended.
-const TELLING_INFORMATION: [&str; 7] = [
+/// The messages of the level "info" that are kept. They show that a component has recovered from its earlier errors, or
+/// why it has ended.
+const IMPORTANT_INFO_MESSAGES: [&str; 7] = [
     "Started kubelet",
     "Serving securely",
     "published local member",
@@ -33,6 +34,7 @@ const TELLING_INFORMATION: [&str; 7] = [
     "received signal",
 ];
 
+/// Collects the state of the kubelet, etcd and the API server, and what each has logged since the given time.
 pub(super) async fn inspect_components(since: Timestamp) -> BTreeMap<Program, ComponentFacts> {
     let (kubelet, etcd, api_server) = tokio::join!(
         inspect_kubelet(since),
@@ -47,9 +49,10 @@ pub(super) async fn inspect_components(since: Timestamp) -> BTreeMap<Program, Co
     ])
 }
 
+/// Collects the kubelet's state, and what it has written to the systemd journal since the given time.
 async fn inspect_kubelet(since: Timestamp) -> ComponentFacts {
     let since_flag = format!("--since=@{}", since.as_second());
-    let journal = run(&[
+    let journal = run_for_output(&[
         "journalctl",
         "--unit=kubelet",
         "--output=cat",
@@ -60,16 +63,18 @@ async fn inspect_kubelet(since: Timestamp) -> ComponentFacts {
 
     ComponentFacts {
         state: kubelet_state().await,
-        log: journal.map(|text| fold(text.lines())),
+        log: journal.map(|text| fold_lines(text.lines())),
     }
 }
 
+/// Returns whether the kubelet is running, is suspended, has not been started or has exited. If it has no process,
+/// systemd is asked which of the last two is the case.
 async fn kubelet_state() -> Collected<ProcessState> {
     if let Some(state) = find_process_state("kubelet") {
         return Ok(state);
     }
 
-    let unit = run(&[
+    let unit = run_for_output(&[
         "systemctl",
         "show",
         "kubelet",
@@ -86,33 +91,38 @@ async fn kubelet_state() -> Collected<ProcessState> {
     parse_exit_code(code.unwrap_or_default())
 }
 
+/// Collects the state of a static pod's container, and what the pod has logged since the given time.
 async fn inspect_static_pod(program: Program, since: Timestamp) -> ComponentFacts {
     let lines = read_pod_logs(program, since).map_err(NotCollected::from_error);
 
     ComponentFacts {
         state: container_state(program).await,
-        log: lines.map(|lines| fold(lines.iter().map(String::as_str))),
+        log: lines.map(|lines| fold_lines(lines.iter().map(String::as_str))),
     }
 }
 
+/// Returns whether the program of a static pod is running, is suspended, has not been started or has exited. If it has
+/// no process, `crictl` is asked about its latest container.
 async fn container_state(program: Program) -> Collected<ProcessState> {
     if let Some(state) = find_process_state(program.as_str()) {
         return Ok(state);
     }
 
     let name_flag = format!("--name=^{}$", program.as_str());
-    let id = run(&["crictl", "ps", "--all", "--latest", "--quiet", &name_flag]).await?;
-    if id.trim().is_empty() {
+    let ps_output =
+        run_for_output(&["crictl", "ps", "--all", "--latest", "--quiet", &name_flag]).await?;
+    let container_id = ps_output.trim();
+    if container_id.is_empty() {
         return Ok(ProcessState::NotStarted);
     }
 
     let template_flag = "--template={{.status.state}} {{.status.exitCode}}";
-    let status = run(&[
+    let status = run_for_output(&[
         "crictl",
         "inspect",
         "--output=go-template",
         template_flag,
-        id.trim(),
+        container_id,
     ])
     .await?;
 
@@ -128,34 +138,37 @@ fn parse_exit_code(text: &str) -> Collected<ProcessState> {
         .map_err(NotCollected::from_error)
 }
 
-/// `None` if no process has this name.
+/// Returns whether the process with this name is running or suspended. Returns `None` if there is no such process.
 pub(super) fn find_process_state(name: &str) -> Option<ProcessState> {
+    const ZOMBIE: char = 'Z';
+    const STOPPED_BY_SIGNAL: char = 'T';
+
     let processes = procfs::process::all_processes().ok()?.flatten();
     let stat = processes
         .filter_map(|process| process.stat().ok())
-        .find(|stat| stat.comm == name && stat.state != 'Z')?;
+        .find(|stat| stat.comm == name && stat.state != ZOMBIE)?;
 
     Some(match stat.state {
-        'T' => ProcessState::Suspended,
+        STOPPED_BY_SIGNAL => ProcessState::Suspended,
         _ => ProcessState::Running,
     })
 }
 
-/// What all containers of a static pod have logged since a time, in order. The kubelet keeps the logs of the last two.
+/// Reads the lines that the containers of a static pod have logged since the given time, sorted by time. The kubelet
+/// keeps only the logs of the last two containers.
 fn read_pod_logs(program: Program, since: Timestamp) -> io::Result<Vec<String>> {
     let pod_prefix = format!("kube-system_{}-", program.as_str());
     let mut pods = list_dir(Path::new(POD_LOGS_DIR));
     pods.retain(|pod| file_name(pod).starts_with(&pod_prefix));
 
-    let mut lines = Vec::new();
-    for path in pods
+    let log_files = pods
         .iter()
-        .flat_map(|pod| list_dir(&pod.join(program.as_str())))
-    {
-        for line in BufReader::new(fs::File::open(path)?)
-            .lines()
-            .map_while(Result::ok)
-        {
+        .flat_map(|pod| list_dir(&pod.join(program.as_str())));
+
+    let mut lines = Vec::new();
+    for path in log_files {
+        let reader = BufReader::new(fs::File::open(path)?);
+        for line in reader.lines().map_while(Result::ok) {
             if let Some((time, text)) = split_container_line(&line)
                 && time >= since
             {
@@ -168,15 +181,16 @@ fn read_pod_logs(program: Program, since: Timestamp) -> io::Result<Vec<String>> 
     Ok(lines.into_iter().map(|(_, text)| text).collect())
 }
 
-/// containerd writes `TIME stderr F TEXT`.
+/// Splits a line of a container's log into its time and its text. containerd writes each line as `TIME stderr F TEXT`.
 fn split_container_line(line: &str) -> Option<(Timestamp, &str)> {
-    let mut fields = line.splitn(4, ' ');
-    let time = fields.next()?.parse().ok()?;
-
-    Some((time, fields.nth(2)?))
+    let (time, rest) = line.split_once(' ')?;
+    let (_stream, rest) = rest.split_once(' ')?;
+    let (_tag, text) = rest.split_once(' ')?;
+    Some((time.parse().ok()?, text))
 }
 
-fn fold<'a>(lines: impl Iterator<Item = &'a str>) -> Vec<FoldedLine> {
+/// Condenses a log: drops unimportant lines, shortens long ones, merges repetitions, and keeps the last [`MAX_LINES`].
+fn fold_lines<'a>(lines: impl Iterator<Item = &'a str>) -> Vec<FoldedLine> {
     let mut log = FoldedLog::default();
 
     for line in lines.filter(|line| is_worth_keeping(line)) {
@@ -186,7 +200,8 @@ fn fold<'a>(lines: impl Iterator<Item = &'a str>) -> Vec<FoldedLine> {
     log.lines().cloned().collect()
 }
 
-/// Cuts a long line after a word, because half a secret would not be masked.
+/// Shortens a line to at most [`MAX_LINE_BYTES`]. The cut is made between words, because a secret that is cut in half
+/// would no longer be recognised and masked.
 fn shorten(line: &str) -> &str {
     if line.len() <= MAX_LINE_BYTES {
         return line;
@@ -196,24 +211,26 @@ fn shorten(line: &str) -> &str {
     start.rsplit_once([' ', ',']).map_or("", |(words, _)| words)
 }
 
-/// Leaves out stack traces, the help that follows a wrong flag, and most of what only informs.
+/// Returns whether a log line may help to explain a failure. Indented lines (stack traces and help texts) do not, and
+/// neither do lines of the level "info", except for the [`IMPORTANT_INFO_MESSAGES`].
 fn is_worth_keeping(line: &str) -> bool {
-    let is_indented = line.is_empty() || line.starts_with([' ', '\t']);
-    let only_informs = line.starts_with("{\"level\":\"info\"")
-        || line
-            .strip_prefix('I')
-            .is_some_and(|date| date.starts_with(['0', '1']));
-
-    if only_informs {
-        TELLING_INFORMATION.iter().any(|text| line.contains(text))
-    } else {
-        !is_indented
+    let is_etcd_info = line.starts_with("{\"level\":\"info\"");
+    // Kubernetes' components begin a line with its level and the date, as in `I0131` or `I1231`.
+    let is_kubernetes_info = line.starts_with("I0") || line.starts_with("I1");
+    if is_etcd_info || is_kubernetes_info {
+        return IMPORTANT_INFO_MESSAGES
+            .iter()
+            .any(|text| line.contains(text));
     }
+
+    let is_indented = line.starts_with([' ', '\t']);
+    !line.is_empty() && !is_indented
 }
 
-/// The standard output of a command that succeeds.
-async fn run(argv: &[&str]) -> Collected<String> {
-    let mut command = Command::new(argv[0]);
+/// Runs a command and returns its standard output. Fails if the command fails or takes longer than [`COMMAND_TIMEOUT`].
+async fn run_for_output(argv: &[&str]) -> Collected<String> {
+    let program = argv[0];
+    let mut command = Command::new(program);
     command
         .args(&argv[1..])
         .stdin(Stdio::null())
@@ -221,12 +238,12 @@ async fn run(argv: &[&str]) -> Collected<String> {
 
     let output = timeout(COMMAND_TIMEOUT, command.output())
         .await
-        .map_err(|_| NotCollected(format!("{} did not end in time", argv[0])))?
-        .map_err(|error| NotCollected(format!("{}: {error}", argv[0])))?;
+        .map_err(|_| NotCollected(format!("{program} did not end in time")))?
+        .map_err(|error| NotCollected(format!("{program}: {error}")))?;
 
     if !output.status.success() {
         let errors = String::from_utf8_lossy(&output.stderr);
-        return Err(NotCollected(format!("{}: {}", argv[0], errors.trim())));
+        return Err(NotCollected(format!("{program}: {}", errors.trim())));
     }
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
@@ -245,7 +262,7 @@ mod tests {
             "I1227 10:00:02.1 server.go:9] \"Started kubelet\"",
         ];
 
-        let kept: Vec<String> = fold(log.into_iter())
+        let kept: Vec<String> = fold_lines(log.into_iter())
             .iter()
             .map(ToString::to_string)
             .collect();

@@ -148,8 +148,8 @@ async fn read_advertised_urls(
     Ok(collect_urls(member_urls, files))
 }
 
-/// Repeats an attempt that needs the node's etcd member until it succeeds or `retry_for` is over. With an external etcd, the result
-/// says so, and nothing is attempted.
+/// Repeats an attempt that needs the node's etcd member, until it succeeds or `options.retry_for` has passed. If etcd
+/// is external, nothing is attempted, and the error says why.
 async fn retry_with_etcd<'a, T, F>(
     options: &'a InspectOptions,
     attempt: impl Fn(&'a EtcdAccess) -> F,

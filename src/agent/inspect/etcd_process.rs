@@ -72,8 +72,8 @@ impl EtcdProcess {
         try_join_all(probes).await
     }
 
-    /// The addresses of the TCP sockets on which this process listens. The kernel's table has those of all processes, so they are
-    /// selected by inode.
+    /// Returns the addresses of the TCP sockets on which this process listens. The kernel's table lists the sockets of
+    /// all processes, so this process's sockets are selected by their inodes.
     fn listening_addresses(&self) -> Result<BTreeSet<SocketAddr>, InspectError> {
         let inodes = self.socket_inodes()?;
         let mut sockets = self.process.tcp()?;
@@ -119,7 +119,8 @@ fn locate_file(
     container_mounts: &[MountInfo],
     node_mounts: &[MountInfo],
 ) -> Option<StoredFile> {
-    // The mount with the longest matching path holds the file. Of equal ones, `max_by_key` takes the last, which hides the others.
+    // The mount with the longest matching path holds the file. If several have the same path, the last one hides the
+    // others, and `max_by_key` returns the last.
     let mount = container_mounts
         .iter()
         .filter(|mount| path.starts_with(&mount.mount_point))
@@ -160,7 +161,8 @@ fn find_on_node(path: &Path, volume: &MountInfo, node_mounts: &[MountInfo]) -> O
     )
 }
 
-/// `None` if the path does not start with `old_prefix`.
+/// Replaces `old_prefix` at the start of a path with `new_prefix`. Returns `None` if the path does not start with
+/// `old_prefix`.
 fn replace_prefix(path: &Path, old_prefix: &Path, new_prefix: &Path) -> Option<PathBuf> {
     let rest = path.strip_prefix(old_prefix).ok()?;
     Some(new_prefix.join(rest))

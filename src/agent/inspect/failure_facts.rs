@@ -24,7 +24,10 @@ use crate::sys::wait::timeout;
 /// Long enough for a second SYN, which Linux sends after 1 s.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(1_500);
 
-/// Never fails: a broken node is what it is for. What cannot be read is missing in the result.
+/// Collects the facts on this node that can explain why a kubeadm command has failed. This includes whether the node
+/// can connect to each of the `targets`.
+///
+/// This function never fails, because it is meant for broken nodes. Whatever cannot be read is missing from the result.
 pub(in crate::agent) async fn collect_node_facts(
     kubeadm_start: Timestamp,
     targets: &[ConnectionTarget],
@@ -36,11 +39,14 @@ pub(in crate::agent) async fn collect_node_facts(
     let (connections, components, (members, etcd_status)) = tokio::join!(
         join_all(targets.iter().map(try_connection)),
         inspect_components(kubeadm_start),
-        ask_member(etcd),
+        read_members_and_status(etcd),
     );
 
     let mut older_files = older_kubeadm_files(&files);
-    older_files.extend(older_entries(layout.etcd_data_dir(), kubeadm_start));
+    older_files.extend(list_entries_older_than(
+        layout.etcd_data_dir(),
+        kubeadm_start,
+    ));
 
     NodeFacts {
         clock: Timestamp::now(),
@@ -63,6 +69,7 @@ async fn try_connection(target: &ConnectionTarget) -> Connection {
     }
 }
 
+/// Tries to open a TCP connection to `host`, which is a name or an address, and returns how the attempt has ended.
 async fn connect(host: &str, port: u16) -> ConnectionResult {
     let Some(address) = find_address(host).await else {
         return ConnectionResult::UnknownName;
@@ -78,6 +85,7 @@ async fn connect(host: &str, port: u16) -> ConnectionResult {
     }
 }
 
+/// Parses `host` as an IP address, or else resolves it as a name. Returns `None` if it cannot be resolved in time.
 async fn find_address(host: &str) -> Option<IpAddr> {
     if let Ok(address) = host.parse() {
         return Some(address);
@@ -87,8 +95,11 @@ async fn find_address(host: &str) -> Option<IpAddr> {
     addresses.first().copied()
 }
 
-/// The list is the member's own, which it also has without a quorum.
-async fn ask_member(etcd: &EtcdAccess) -> (Collected<Vec<Member>>, Collected<MemberStatus>) {
+/// Asks the node's etcd member for its member list and its status. The member answers from its local copy of the list,
+/// so this also works without a quorum.
+async fn read_members_and_status(
+    etcd: &EtcdAccess,
+) -> (Collected<Vec<Member>>, Collected<MemberStatus>) {
     let client = match create_client(etcd, READ_TIMEOUT).await {
         Ok(client) => client,
         Err(error) => {
@@ -104,6 +115,7 @@ async fn ask_member(etcd: &EtcdAccess) -> (Collected<Vec<Member>>, Collected<Mem
     )
 }
 
+/// Returns the IPv4 and IPv6 addresses of all network interfaces of this node.
 fn interface_addresses() -> Vec<IpAddr> {
     let interfaces = nix::ifaddrs::getifaddrs().into_iter().flatten();
     let mut addresses = Vec::new();
@@ -116,6 +128,7 @@ fn interface_addresses() -> Vec<IpAddr> {
     addresses
 }
 
+/// Returns the paths of the files that existed before kubeadm was started. Folders are left out.
 fn older_kubeadm_files(files: &BTreeMap<String, InspectedFile>) -> Vec<String> {
     files
         .iter()
@@ -124,8 +137,9 @@ fn older_kubeadm_files(files: &BTreeMap<String, InspectedFile>) -> Vec<String> {
         .collect()
 }
 
-/// The paths of a folder's entries that existed before `time`.
-fn older_entries(folder: &str, time: Timestamp) -> Vec<String> {
+/// Returns the paths of the entries in `folder` that were written before `time`. The list is empty if the folder cannot
+/// be read.
+fn list_entries_older_than(folder: &str, time: Timestamp) -> Vec<String> {
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
 
     entries
@@ -138,12 +152,13 @@ fn older_entries(folder: &str, time: Timestamp) -> Vec<String> {
         .collect()
 }
 
-/// A file system that does not know when a folder was created gives the start of the epoch.
+/// Returns whether `written` is known to be before `time`. The Unix epoch stands for an unknown time, since some file
+/// systems do not record when a folder was created.
 fn is_older(written: Timestamp, time: Timestamp) -> bool {
     written != Timestamp::UNIX_EPOCH && written < time
 }
 
-/// The first certificate of each file that has any.
+/// Returns the first certificate in each certificate file, by the file's path.
 fn first_certificates(files: BTreeMap<String, InspectedFile>) -> BTreeMap<String, Certificate> {
     let mut certificates = BTreeMap::new();
 

@@ -49,7 +49,7 @@ impl InspectError {
         Self::Missing(description.into())
     }
 
-    /// For `map_err` after reading this file.
+    /// Returns a function for `map_err` that turns an I/O error into the error that `path` cannot be read.
     pub(super) fn reading(path: impl Into<PathBuf>) -> impl FnOnce(io::Error) -> Self {
         move |source| Self::Read {
             path: path.into(),

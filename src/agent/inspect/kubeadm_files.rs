@@ -95,7 +95,9 @@ pub(super) fn read_entry(
     }))
 }
 
-/// The default paths of the entries of a folder; none if it does not exist.
+/// Lists the entries of the folder that is at `default_path` in kubeadm's default configuration. The returned paths
+/// also begin with `default_path`, even if the node's `layout` has moved the folder. The list is empty if the folder
+/// does not exist.
 fn list_folder(default_path: &str, layout: &NodeLayout) -> Result<Vec<String>, InspectError> {
     let folder = layout.locate(default_path);
     let entries = match fs::read_dir(&folder) {
@@ -107,7 +109,8 @@ fn list_folder(default_path: &str, layout: &NodeLayout) -> Result<Vec<String>, I
         .collect()
 }
 
-/// When a file was last changed, or a folder created. The start of the epoch if the file system does not say.
+/// Returns when a file was last changed, or when a folder was created. Returns the Unix epoch if the file system does
+/// not record that time.
 pub(super) fn written_at(metadata: &Metadata) -> Timestamp {
     let time = if metadata.is_dir() {
         metadata.created()

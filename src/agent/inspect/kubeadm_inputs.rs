@@ -118,7 +118,8 @@ fn find_document(documents: &[Value], kind: &str) -> Option<Value> {
         .cloned()
 }
 
-/// Reads the patches in one file of kubeadm's patch folder, one for each YAML document. Returns none for a file that kubeadm skips.
+/// Reads the patches in one file of kubeadm's patch folder, one for each YAML document. The list is empty if kubeadm
+/// would skip the file.
 fn read_patches(path: &Path) -> Result<Vec<Patch>, InspectError> {
     let file_name = path.file_name().unwrap_or_default().to_string_lossy();
     let Some(kind) = patch_kind(&file_name) else {

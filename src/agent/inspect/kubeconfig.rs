@@ -19,8 +19,8 @@ const USUAL_SETTINGS: [&str; 4] = [
     "client-key",
 ];
 
-/// Describes the cluster and the user of a kubeconfig's current context, without any secret. `written` is when the file was
-/// written, from which the lifetimes of certificates are counted.
+/// Describes the cluster and the user of a kubeconfig's current context, without any secret. The lifetimes of
+/// certificates are counted from `written`, the time at which the file was written.
 pub(super) fn parse(text: &str, written: Timestamp) -> Result<Kubeconfig, InspectError> {
     let file: Value = serde_saphyr::from_str(text)?;
     let context = find_entry(&file, "context", &file["current-context"])?;
@@ -53,8 +53,8 @@ fn find_entry<'a>(file: &'a Value, kind: &str, name: &Value) -> Result<&'a Value
     }
 }
 
-/// Reads the certificates of a kubeconfig's cluster or user `entry`: inline from `SETTING-data`, or else from the file that
-/// `SETTING` names. Returns none if it has neither.
+/// Reads the certificates of a kubeconfig's cluster or user `entry`: inline from `SETTING-data`, or else from the file
+/// that `SETTING` names. The list is empty if the entry has neither key.
 fn read_certificates(
     entry: &Value,
     setting: &str,

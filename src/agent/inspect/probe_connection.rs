@@ -26,7 +26,8 @@ pub(super) async fn connect_directly(
         SocketAddr::V6(_) => TcpSocket::new_v6()?,
     };
 
-    // The rule that redirects to the proxy skips sockets with this mark. Without the right to set marks, there is no such rule.
+    // The rule that redirects to the proxy skips sockets with this mark. A missing permission is no error, because a process
+    // that may not set marks cannot have installed that rule either.
     if let Err(error) = SockRef::from(&socket).set_mark(BYPASS_MARK)
         && error.kind() != io::ErrorKind::PermissionDenied
     {

@@ -76,6 +76,7 @@ struct StoredNumber {
 }
 
 impl StoredNumber {
+    /// Extracts the number and the revision from the JSON of a `ConfigMap`. Either may be missing.
     fn parse(body: &str) -> Self {
         let object: Value = serde_json::from_str(body).unwrap_or_default();
         Self {
@@ -90,7 +91,7 @@ fn parse_quoted_number(value: &Value) -> Option<u64> {
     value.as_str()?.parse().ok()
 }
 
-/// The status, and the API server's message if there is one.
+/// Formats an error response as its HTTP status, followed by the API server's message if there is one.
 fn describe_error(status: u16, body: &str) -> String {
     let object: Value = serde_json::from_str(body).unwrap_or_default();
     let message = object["message"].as_str().unwrap_or_default();

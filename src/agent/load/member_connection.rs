@@ -102,7 +102,8 @@ impl MemberConnection {
         }
     }
 
-    /// A client that does not add the prefix.
+    /// Returns the underlying etcd client, and connects first if necessary. Unlike `put` and `get`, it does not add the
+    /// prefix to keys.
     pub(super) async fn client(&self) -> Result<EtcdClient, MemberError> {
         Ok(self.connect().await?.client)
     }

@@ -45,7 +45,7 @@ pub(in crate::agent) fn parse_key(pem: &[u8]) -> Result<KeyPair, KeyError> {
             KeyPair::try_from(&to_pkcs8(RSA_ALGORITHM, key.secret_pkcs1_der()))
         }
         PrivateKeyDer::Sec1(key) => {
-            // The curve is not read from the key, so both are tried that kubeadm uses.
+            // The curve is not read from the key. Instead, both curves that kubeadm uses are tried.
             let der = key.secret_sec1_der();
             KeyPair::try_from(&to_pkcs8(P256_ALGORITHM, der))
                 .or_else(|_| KeyPair::try_from(&to_pkcs8(P384_ALGORITHM, der)))

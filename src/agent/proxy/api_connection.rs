@@ -7,7 +7,7 @@ use std::io::{self, Cursor};
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use rustls::pki_types::{CertificateDer, ServerName};
+use rustls::pki_types::ServerName;
 use rustls::server::Acceptor;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio_rustls::{TlsAcceptor, TlsConnector, client, server};
@@ -28,6 +28,8 @@ pub(super) struct ClientHello {
 }
 
 impl ClientHello {
+    /// Reads from kubeadm's connection until the first message of its TLS handshake is complete. The bytes are kept, so
+    /// that [`Self::put_back`] can replay them.
     pub(super) async fn read(kubeadm: &mut (impl AsyncRead + Unpin)) -> io::Result<Self> {
         let mut acceptor = Acceptor::default();
         let mut bytes = Vec::new();
@@ -59,7 +61,8 @@ impl ClientHello {
         }
     }
 
-    /// The name that kubeadm expects in the certificate of the server at `address`.
+    /// Returns the name that kubeadm expects in the server's certificate: the server name that it has sent, or else the
+    /// IP address that it has connected to.
     pub(super) fn expected_name(&self, address: SocketAddr) -> ServerName<'static> {
         let name = self.server_name.clone().map(ServerName::try_from);
         match name {
@@ -68,7 +71,8 @@ impl ClientHello {
         }
     }
 
-    /// Returns kubeadm's connection as it was before this message was read from it.
+    /// Wraps kubeadm's connection so that reading from it yields this message again, followed by the rest of the
+    /// stream.
     pub(super) fn put_back<K>(self, kubeadm: K) -> impl AsyncRead + AsyncWrite + Unpin + Send
     where
         K: AsyncRead + AsyncWrite + Send,
@@ -78,13 +82,16 @@ impl ClientHello {
     }
 }
 
-/// Tells kubeadm that the API server cannot be reached. Its client gives up on an alert at once, as on a refused connection, whereas
-/// it would repeat a request after a connection that is only closed.
+/// Tells kubeadm that the API server cannot be reached, by sending a fatal TLS alert.
+///
+/// kubeadm's client gives up at once after an alert, as it does after a refused connection. If the connection were only
+/// closed, it would repeat the request.
 pub(super) async fn fail_handshake(kubeadm: &mut (impl AsyncWrite + Unpin)) {
     let _ = kubeadm.write_all(&FATAL_ALERT).await;
 }
 
-/// Makes the handshake with kubeadm, and then the one with the API server under kubeadm's identity.
+/// Makes the proxy's two TLS handshakes: first with kubeadm, in the place of the API server `name`, and then with the
+/// API server, as the user that kubeadm has presented. Returns the encrypted streams to kubeadm and to the API server.
 pub(super) async fn make_handshakes<K, S>(
     tls: &ApiTls,
     name: ServerName<'static>,
@@ -101,10 +108,8 @@ where
         .map_err(ConnectionError::KubeadmHandshake)?;
 
     let (_, session) = kubeadm_tls.get_ref();
-    let certificate = session
-        .peer_certificates()
-        .and_then(<[CertificateDer<'_>]>::first);
-    let api_server_tls = TlsConnector::from(Arc::new(tls.as_kubeadm(certificate)?))
+    let kubeadm_certificate = session.peer_certificates().unwrap_or_default().first();
+    let api_server_tls = TlsConnector::from(Arc::new(tls.as_kubeadm(kubeadm_certificate)?))
         .connect(name, api_server)
         .await
         .map_err(ConnectionError::ServerHandshake)?;

@@ -13,11 +13,14 @@ const PROTOBUF_PATH_TO_NAME: [u64; 3] = [2, 1, 1];
 /// The wire type of strings and nested messages.
 const LENGTH_DELIMITED: u64 = 2;
 
-/// `body` is only needed for `create`, whose URL has no name.
+/// Describes an HTTP request to the API server as RBAC does: by its verb, its resource and the name of its object.
+///
+/// `body` is only needed for `create`, whose URL does not contain the name.
 pub(super) fn name_request(method: &Method, uri: &Uri, body: &[u8]) -> ApiRequest {
     let path = percent_decode(uri.path());
     let segments: Vec<&str> = path.split('/').filter(|part| !part.is_empty()).collect();
-    let Some((resource, rest)) = resource_segments(&segments).split_first() else {
+    let Some((resource, name_segments)) = resource_segments(&segments).split_first() else {
+        // A path such as `/healthz` is not a resource, and is described by its HTTP method and the path itself.
         return ApiRequest {
             verb: method.as_str().to_lowercase(),
             resource: path.clone(),
@@ -25,7 +28,7 @@ pub(super) fn name_request(method: &Method, uri: &Uri, body: &[u8]) -> ApiReques
         };
     };
 
-    let is_collection = rest.is_empty();
+    let is_collection = name_segments.is_empty();
     let verb = match *method {
         Method::GET if is_watch(uri) => "watch",
         Method::GET if is_collection => "list",
@@ -39,7 +42,7 @@ pub(super) fn name_request(method: &Method, uri: &Uri, body: &[u8]) -> ApiReques
     let name = if is_collection {
         find_object_name(body)
     } else {
-        Some(rest.join("/"))
+        Some(name_segments.join("/"))
     };
 
     ApiRequest {
@@ -49,14 +52,18 @@ pub(super) fn name_request(method: &Method, uri: &Uri, body: &[u8]) -> ApiReques
     }
 }
 
-/// What follows group, version and namespace in a path. Empty if the path leads to no resource.
+/// Strips the API group, the version and the namespace from the segments of a URL path. For example,
+/// `/api/v1/namespaces/kube-system/pods/etcd` gives `pods/etcd`. The result is empty if the path does not lead to a
+/// resource.
 fn resource_segments<'a>(path: &'a [&'a str]) -> &'a [&'a str] {
-    let (["api", _, versioned @ ..] | ["apis", _, _, versioned @ ..]) = path else {
+    // The path begins with `/api/VERSION` or with `/apis/GROUP/VERSION`.
+    let (["api", _, after_version @ ..] | ["apis", _, _, after_version @ ..]) = path else {
         return &[];
     };
-    match versioned {
-        ["namespaces", _, namespaced @ ..] if !namespaced.is_empty() => namespaced,
-        _ => versioned,
+    match after_version {
+        // If nothing follows the namespace, the namespace itself is the object.
+        ["namespaces", _namespace, rest @ ..] if !rest.is_empty() => rest,
+        _ => after_version,
     }
 }
 
@@ -65,13 +72,16 @@ fn is_watch(uri: &Uri) -> bool {
     parameters.any(|parameter| matches!(parameter, "watch=true" | "watch=1"))
 }
 
-/// `metadata.name` of an object in protobuf or JSON. Returns `None` if the API server is to generate the name.
+/// Returns the `metadata.name` of the Kubernetes object in a request body, which is protobuf or JSON. Returns `None` if
+/// the body cannot be parsed, or if it leaves it to the API server to generate a name.
 fn find_object_name(body: &[u8]) -> Option<String> {
     let name = if let Some(envelope) = body.strip_prefix(PROTOBUF_MAGIC) {
-        let bytes = PROTOBUF_PATH_TO_NAME
-            .into_iter()
-            .try_fold(envelope, find_protobuf_field)?;
-        String::from_utf8_lossy(bytes).into_owned()
+        // Descend through the nested messages, down to the name.
+        let mut field = envelope;
+        for field_number in PROTOBUF_PATH_TO_NAME {
+            field = find_protobuf_field(field, field_number)?;
+        }
+        String::from_utf8_lossy(field).into_owned()
     } else {
         let object: Value = serde_json::from_slice(body).ok()?;
         object["metadata"]["name"].as_str()?.to_owned()
@@ -79,29 +89,39 @@ fn find_object_name(body: &[u8]) -> Option<String> {
     (!name.is_empty()).then_some(name)
 }
 
-/// The content of a field. Only strings and messages come before the fields that are needed here.
+/// Returns the content of the field with this `number` in a protobuf message.
+///
+/// Only strings and nested messages are understood, and a field of any other type ends the search with `None`. That is
+/// enough here, because no other type comes before the fields that lead to an object's name.
 fn find_protobuf_field(mut message: &[u8], number: u64) -> Option<&[u8]> {
     loop {
         let tag = take_varint(&mut message)?;
-        if tag & 0b111 != LENGTH_DELIMITED {
+        let wire_type = tag & 0b111;
+        let field_number = tag >> 3;
+        if wire_type != LENGTH_DELIMITED {
             return None;
         }
 
         let length = usize::try_from(take_varint(&mut message)?).ok()?;
         let content = message.split_off(..length)?;
-        if tag >> 3 == number {
+        if field_number == number {
             return Some(content);
         }
     }
 }
 
-/// Each byte has seven bits of the number, the lowest first, and its highest bit says that another byte follows.
+/// Removes a protobuf varint from the front of `bytes`, and returns its value. Returns `None` if it is incomplete or
+/// too long.
+///
+/// Each byte holds seven bits of the number, the lowest first. The highest bit of a byte is set if another byte
+/// follows.
 fn take_varint(bytes: &mut &[u8]) -> Option<u64> {
     let mut number = 0;
     for shift in (0..u64::BITS).step_by(7) {
         let byte = *bytes.split_off_first()?;
         number |= u64::from(byte & 0x7f) << shift;
-        if byte < 0x80 {
+        let is_last_byte = byte < 0x80;
+        if is_last_byte {
             return Some(number);
         }
     }

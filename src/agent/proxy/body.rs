@@ -28,15 +28,16 @@ impl RequestBody {
         }
     }
 
+    /// Sends the body to the server over `destination`, and ends that stream.
     pub(super) async fn send(self, mut destination: SendStream<Bytes>) {
         match self {
             Self::Stream(source) => copy_body_or_reset(source, destination).await,
-            // An error also ends the response, and is reported there.
+            // An error can be ignored here, because it also ends the response, and is reported with that.
             Self::Complete(bytes) => drop(send_last_chunk(bytes, &mut destination).await),
         }
     }
 
-    /// Waits until kubeadm has sent all of it.
+    /// Waits until kubeadm has sent the whole body, and throws it away.
     pub(super) async fn discard(self) {
         if let Self::Stream(stream) = self {
             let _ = read_body(stream).await;

@@ -31,13 +31,16 @@ pub struct CallFault {
 }
 
 impl CallFault {
+    /// Returns whether a call to `endpoint` is of the kind that this fault is for. A fault that lists no endpoints
+    /// applies to all.
     fn matches(&self, call: &CallName, endpoint: &str) -> bool {
         let matches_endpoint =
             self.endpoints.is_empty() || self.endpoints.iter().any(|listed| listed == endpoint);
         self.method.selects(call) && matches_endpoint
     }
 
-    /// Whether this fault changes the matching call with this number, counted from 1: it changes `times` calls, from the `nth` on.
+    /// Returns whether this fault changes the matching call with this `number`, counted from 1. It changes `self.times`
+    /// calls in a row, starting with call number `self.nth`.
     fn changes_call_number(&self, number: u32) -> bool {
         number >= self.nth && number - self.nth < self.times
     }
@@ -111,6 +114,7 @@ impl ActiveFault {
         &self.fault
     }
 
+    /// Returns whether this fault has not begun to count calls yet, and will begin once the server has executed `call`.
     fn waits_for(&self, call: &CallName) -> bool {
         let since = self.fault.since.as_ref();
         !self.has_begun_counting && since.is_some_and(|since| since.selects(call))
@@ -161,6 +165,7 @@ impl FaultRules {
         self.remove_matching(|fault| fault.method.server() == server);
     }
 
+    /// Ends the faults for which `matches` is true, releases the calls that they hold, and returns those faults.
     fn remove_matching(&self, matches: impl Fn(&CallFault) -> bool) -> Vec<CallFault> {
         let mut removed = Vec::new();
         for active in lock(&self.0).extract_if(.., |active| matches(&active.fault)) {
@@ -170,14 +175,18 @@ impl FaultRules {
         removed
     }
 
-    /// Whether a fault begins to count when this call has been executed. That must be noted before kubeadm gets the answer.
-    pub(super) fn is_awaited_by_since(&self, call: &CallName) -> bool {
+    /// Returns whether some fault begins to count calls once the server has executed `call`. If so,
+    /// [`Self::note_executed`] must be called before kubeadm gets the answer.
+    pub(super) fn would_start_counting(&self, call: &CallName) -> bool {
         lock(&self.0).iter().any(|active| active.waits_for(call))
     }
 
+    /// Records that the server has executed `call`. The faults that were waiting for such a call begin to count.
     pub(super) fn note_executed(&self, call: &CallName) {
         for active in lock(&self.0).iter_mut() {
-            active.has_begun_counting |= active.waits_for(call);
+            if active.waits_for(call) {
+                active.has_begun_counting = true;
+            }
         }
     }
 

@@ -61,7 +61,8 @@ impl Outcome {
         }
     }
 
-    /// The outcome as far as the headers of a response tell it. etcd's trailers come later.
+    /// Returns the outcome that the headers of a response show. For etcd this is provisional, because its status
+    /// usually comes later, in the trailers.
     fn from_head(server: Server, head: &response::Parts) -> Self {
         match server {
             Server::Etcd => Self::from_grpc(&head.headers),
@@ -79,6 +80,8 @@ impl Outcome {
         }
     }
 
+    /// Returns the outcome of a call that the API server has answered with `status`. The call counts as executed unless
+    /// another attempt might get a different answer, as after a server error or "too many requests".
     fn from_http(status: StatusCode) -> Self {
         Self {
             code: Some(status.as_u16().into()),
@@ -88,6 +91,7 @@ impl Outcome {
         }
     }
 
+    /// Replaces this outcome with the gRPC status in the response's trailers, if the response has trailers.
     fn with_trailers(self, trailers: Option<&HeaderMap>) -> Self {
         trailers.map_or(self, Self::from_grpc)
     }
@@ -152,8 +156,8 @@ async fn start_request(
     Ok((pending_response, send_request_body))
 }
 
-/// Forwards the server's response to kubeadm as it arrives, and returns its status. That is in the trailers, or in the headers of a
-/// response without a body.
+/// Forwards the server's response to kubeadm as it arrives, and returns how the call has ended. The status is taken
+/// from the trailers, or from the headers if the response has no trailers.
 async fn stream_response(
     server: Server,
     response: Response<RecvStream>,

@@ -12,7 +12,7 @@ impl GrpcStatus {
     pub(in crate::agent) const OK: u32 = 0;
     pub(super) const UNAVAILABLE: u32 = 14;
 
-    /// Reads it from trailers, or from the headers of a response without a body.
+    /// Reads the gRPC status from the trailers of a response, or from the headers of a response without a body.
     pub(in crate::agent) fn from_headers(headers: &HeaderMap) -> Self {
         Self {
             code: header_text(headers, "grpc-status").parse().ok(),
@@ -21,7 +21,7 @@ impl GrpcStatus {
     }
 }
 
-/// `MemberAdd` for `/etcdserverpb.Cluster/MemberAdd`.
+/// Returns the name of a request's gRPC method, such as `MemberAdd` for the path `/etcdserverpb.Cluster/MemberAdd`.
 pub(super) fn method_name<Body>(request: &Request<Body>) -> String {
     let last_segment = request.uri().path().rsplit('/').next();
     last_segment.unwrap_or_default().to_owned()
@@ -39,7 +39,7 @@ pub(super) fn status_response(code: u32, message: &str) -> Response<()> {
     response
 }
 
-/// Empty if the header is missing or not ASCII.
+/// Returns the value of a header, or an empty string if the header is missing or is not ASCII.
 fn header_text<'a>(headers: &'a HeaderMap, name: &str) -> &'a str {
     headers
         .get(name)
@@ -47,8 +47,8 @@ fn header_text<'a>(headers: &'a HeaderMap, name: &str) -> &'a str {
         .unwrap_or_default()
 }
 
-/// Decodes a gRPC message or a path, in which characters that a header cannot contain are written like `%0A`. A `%` without two hexadecimal
-/// digits stays.
+/// Decodes escapes such as `%0A` in a gRPC message or a URL path. A `%` that is not followed by two hexadecimal digits
+/// is kept as it is.
 pub(super) fn percent_decode(text: &str) -> String {
     let mut parts = text.split('%');
     let mut bytes = parts.next().unwrap_or_default().as_bytes().to_vec();

@@ -31,6 +31,7 @@ pub(super) struct KubeadmCgroup {
 }
 
 impl KubeadmCgroup {
+    /// Creates the control group, and installs the wrapper script through which kubeadm enters it.
     pub(super) fn create() -> Result<Self, KubeadmCgroupError> {
         let path = group_path().ok_or(KubeadmCgroupError::NoVersion2)?;
         let group = Self {
@@ -45,6 +46,8 @@ impl KubeadmCgroup {
         Ok(group)
     }
 
+    /// Returns the text of a wrapper script for kubeadm. The script moves itself into this control group, removes its
+    /// own folder from `PATH`, and then executes the real kubeadm.
     fn script(&self) -> String {
         let dir = self.dir.display();
         format!(
@@ -65,16 +68,19 @@ impl Drop for KubeadmCgroup {
     }
 }
 
-/// The group's path as `nft` takes it; `None` if no hierarchy of cgroup v2 is mounted.
+/// Returns the path of kubeadm's control group relative to [`CGROUP_ROOT`], which is the form that `nft` expects.
+/// Returns `None` if no hierarchy of cgroup v2 is mounted.
 pub(super) fn group_path() -> Option<&'static str> {
     GROUP_PATHS.into_iter().find(|path| {
         let group = Path::new(CGROUP_ROOT).join(path);
+        // Only a hierarchy of cgroup v2 has this file in its root.
         group.with_file_name("cgroup.controllers").exists()
     })
 }
 
-/// The `PATH` with which a command's kubeadm enters the group; `None` while there is no group.
-pub(in crate::agent) fn path_to_kubeadm_cgroup(usual_path: &str) -> Option<String> {
+/// Returns a value for `PATH` in which the wrapper script comes first, so that `kubeadm` enters its control group when
+/// it starts. Returns `None` while that group does not exist.
+pub(in crate::agent) fn path_with_kubeadm_wrapper(usual_path: &str) -> Option<String> {
     // A node that was killed still has the script, but not the group.
     let exists = Path::new(SCRIPT_DIR).exists()
         && group_path().is_some_and(|path| Path::new(CGROUP_ROOT).join(path).exists());

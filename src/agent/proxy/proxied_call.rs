@@ -94,7 +94,8 @@ pub(super) async fn handle_call(
     }
 }
 
-/// Returns the name of a call, and its request. One to the API server is read to its end, because the name may be in the body.
+/// Determines the name of a call, and returns it together with the request. A request to the API server is read to its
+/// end first, because the name of its object may be in the body.
 async fn name_call(
     server: Server,
     request: Request<RecvStream>,
@@ -128,7 +129,7 @@ impl ProxiedCall {
         let request_faults = faults.count_and_find_faults(&self.name, endpoint, CallStage::Request);
 
         let must_see_answer = faults.may_change_answer(&self.name, endpoint)
-            || faults.is_awaited_by_since(&self.name);
+            || faults.would_start_counting(&self.name);
         if request_faults.is_empty() && !must_see_answer {
             let sender = self.context.sender.clone();
             forward_streaming(self.name.server(), request, &mut self.respond, sender).await
@@ -147,24 +148,30 @@ impl ProxiedCall {
         request: Request<RequestBody>,
         request_faults: &[ActiveFault],
     ) -> Outcome {
-        let not_seen = format!("{} did not see it", self.name.server());
+        let not_seen_message = format!("{} did not see it", self.name.server());
         for fault in request_faults {
-            let status = match fault.action() {
-                CallAction::Refuse => None,
-                CallAction::RefuseWith { status } => Some(status),
-                CallAction::RefuseConnections => {
-                    return self.refuse_connections(fault, &not_seen).await;
+            match fault.action() {
+                CallAction::Refuse => {
+                    self.refuse(request, fault, None).await;
+                    return Outcome::not_forwarded(&not_seen_message);
                 }
-                _ => continue,
-            };
-            self.refuse(request, fault, status).await;
-            return Outcome::not_forwarded(&not_seen);
+                CallAction::RefuseWith { status } => {
+                    self.refuse(request, fault, Some(status)).await;
+                    return Outcome::not_forwarded(&not_seen_message);
+                }
+                CallAction::RefuseConnections => {
+                    return self.refuse_connections(fault, &not_seen_message).await;
+                }
+                _ => {}
+            }
         }
         for fault in request_faults {
             if fault.holds(CallStage::Request) {
                 self.hold_request(fault).await;
                 if self.has_kubeadm_given_up().await {
-                    return Outcome::not_forwarded(&format!("{not_seen}: kubeadm had given up"));
+                    return Outcome::not_forwarded(&format!(
+                        "{not_seen_message}: kubeadm had given up"
+                    ));
                 }
             }
         }
@@ -225,7 +232,8 @@ impl ProxiedCall {
         applying
     }
 
-    /// Answers kubeadm with an error, as `fault` demands, without calling the server.
+    /// Answers kubeadm with an error, as `fault` demands, without calling the server. `status` is the gRPC or HTTP code
+    /// of the error; the default is `Unavailable` for etcd, and 500 for the API server.
     async fn refuse(
         &mut self,
         request: Request<RequestBody>,
@@ -235,7 +243,7 @@ impl ProxiedCall {
         // The request is read to its end first, because an earlier answer would make it fail with another error.
         request.into_body().discard().await;
 
-        // Reported first, because kubeadm may exit, and so end the fault, as soon as it has the answer.
+        // The host is told before kubeadm gets the answer, because kubeadm may then exit at once, which ends the fault.
         let server = self.name.server();
         let call = self.method_and_endpoint();
         self.report_fault_to_host(
@@ -256,7 +264,7 @@ impl ProxiedCall {
     }
 
     /// Breaks this call's connection, and lets the kernel refuse all others until the fault ends.
-    async fn refuse_connections(&mut self, fault: &ActiveFault, not_seen: &str) -> Outcome {
+    async fn refuse_connections(&mut self, fault: &ActiveFault, not_seen_message: &str) -> Outcome {
         let proxy = &self.context.proxy;
         match redirect::refuse_connections(&proxy.traffic, fault.rule()).await {
             Ok(()) => {
@@ -271,14 +279,14 @@ impl ProxiedCall {
             }),
         }
         if fault.removed.is_cancelled() {
-            // The fault has ended before its rule existed.
+            // The fault has ended while its rule was being added, so the rule must be removed here.
             let _ = redirect::allow_connections(fault.rule()).await;
         }
 
         self.record_fault_effect("its connection broken", fault);
         Outcome {
             is_connection_broken: true,
-            ..Outcome::not_forwarded(not_seen)
+            ..Outcome::not_forwarded(not_seen_message)
         }
     }
 
@@ -366,8 +374,10 @@ impl ProxiedCall {
     }
 }
 
-/// Answers with a `Status` object, as the API server does. Without `Retry-After`, so that the client library does not hide the error
-/// from kubeadm.
+/// Answers kubeadm with an error in a `Status` object, as the API server does. `code` is the HTTP status, 500 by
+/// default.
+///
+/// The response has no `Retry-After` header, which would make the client library retry and hide the error from kubeadm.
 async fn send_api_error(
     respond: &mut SendResponse<Bytes>,
     code: Option<u16>,

@@ -43,7 +43,7 @@ pub(super) async fn install(traffic: &Traffic, port: u16) -> Result<(), NftError
     remove(traffic).await?;
 
     let action = format!("counter redirect to :{port}");
-    let chain = chain("proxy", "nat hook output priority -100", traffic, &action);
+    let chain = format_chain("proxy", "nat hook output priority -100", traffic, &action);
     apply_rules(&format!("table {} {{\n{chain}}}", redirect_table(traffic))).await
 }
 
@@ -53,7 +53,9 @@ pub(super) async fn remove(traffic: &Traffic) -> Result<(), NftError> {
     remove_table(refusal_table(traffic.server())).await
 }
 
-/// Lets the kernel answer with a reset, before the redirection: open connections break, and new ones are refused.
+/// Adds a rule that makes the kernel answer this traffic with a TCP reset, so that open connections break and new ones
+/// are refused. If the fault lists endpoints, only their addresses are affected. The rule applies before the
+/// redirection to the proxy.
 pub(super) async fn refuse_connections(
     traffic: &Traffic,
     fault: &CallFault,
@@ -72,7 +74,7 @@ pub(super) async fn refuse_connections(
         format!("{family} daddr {{ {addresses} }} reject with tcp reset")
     };
 
-    let chain = chain(
+    let chain = format_chain(
         &refusal_chain(fault),
         "filter hook output priority -150",
         traffic,
@@ -82,9 +84,11 @@ pub(super) async fn refuse_connections(
     apply_rules(&format!("table {table} {{\n{chain}}}")).await
 }
 
+/// Removes the rule that [`refuse_connections`] has added for this fault, if it exists.
 pub(super) async fn allow_connections(fault: &CallFault) -> Result<(), NftError> {
     let table = refusal_table(fault.method.server());
     let chain = format!("chain {table} {}", refusal_chain(fault));
+    // The table and the chain are added first, because deleting a chain that does not exist is an error.
     apply_rules(&format!(
         "add table {table}\nadd {chain}\nflush {chain}\ndelete {chain}\n"
     ))
@@ -106,21 +110,24 @@ fn refusal_table(server: Server) -> &'static str {
     }
 }
 
+/// Returns the name of the `nft` chain that refuses connections for this fault. It is made from a hash of the fault's
+/// key.
 fn refusal_chain(fault: &CallFault) -> String {
     format!("fault_{:.8x}", Sha256::digest(&fault.key))
 }
 
-/// A chain of this type that takes `action` on each packet of the traffic.
-fn chain(name: &str, chain_type: &str, traffic: &Traffic, action: &str) -> String {
+/// Returns the `nft` definition of a chain that applies `action` to each packet of the traffic.
+fn format_chain(name: &str, chain_type: &str, traffic: &Traffic, action: &str) -> String {
     let mut chain = format!("chain {name} {{\ntype {chain_type}\n");
-    for condition in conditions(traffic) {
+    for condition in match_conditions(traffic) {
         let _ = writeln!(chain, "{condition} {action}");
     }
     chain + "}\n"
 }
 
-/// A packet belongs to the traffic if it meets one of these.
-fn conditions(traffic: &Traffic) -> Vec<String> {
+/// Returns the `nft` conditions that select kubeadm's packets to etcd or to the API servers. A packet belongs to the
+/// traffic if it meets any one of them.
+fn match_conditions(traffic: &Traffic) -> Vec<String> {
     let Some(api_servers) = &traffic.api_servers else {
         // Besides kubeadm, only the API server and joinder call etcd, and they use the loopback address.
         let family = nft_family(traffic);
@@ -137,7 +144,8 @@ fn conditions(traffic: &Traffic) -> Vec<String> {
     let ports: Vec<String> = api_servers.ports.iter().map(u16::to_string).collect();
     let ports = ports.join(", ");
     let group = group_path().unwrap_or_default();
-    // Older kernels count a group's level from the machine's root, which a node cannot see. Only the right level can match.
+    // kubeadm's packets are recognised by its cgroup. Older kernels count the group's level from the machine's root, which a
+    // node cannot see. So there is a condition for each possible level, and only the right one matches.
     (1..=MAX_CGROUP_DEPTH)
         .map(|level| format!("tcp dport {{ {ports} }} socket cgroupv2 level {level} \"{group}\""))
         .collect()
