@@ -33,21 +33,29 @@ impl Default for NetworkOptions {
 }
 
 impl NetworkOptions {
+    /// Reads the network options from a workflow's `cluster`, and fills in the defaults. A cluster with several control
+    /// planes gets a load balancer by default.
     pub(crate) fn from_spec(spec: &ClusterSpec) -> Self {
         let has_several_control_planes = spec.control_planes.is_some_and(|count| count > 1);
         let wants_load_balancer = spec.load_balancer.unwrap_or(has_several_control_planes);
-        let endpoint = match spec.endpoint {
-            _ if spec.etcd.members.is_some() => Endpoint::FirstNode,
-            Some(endpoint) => endpoint,
-            None if wants_load_balancer => Endpoint::LoadBalancer,
-            None => Endpoint::FirstNode,
+        let is_etcd_only = spec.etcd.members.is_some();
+        let endpoint = if is_etcd_only {
+            Endpoint::FirstNode
+        } else if let Some(chosen_endpoint) = spec.endpoint {
+            chosen_endpoint
+        } else if wants_load_balancer {
+            Endpoint::LoadBalancer
+        } else {
+            Endpoint::FirstNode
         };
 
         let ports = spec.ports.unwrap_or_default();
         let api_port = ports.api_server.map_or(path::API_PORT, NonZeroU16::get);
-        let endpoint_port = match ports.endpoint {
-            Some(port) if endpoint.has_load_balancer() => port.get(),
-            _ => api_port,
+        // Only a load balancer can listen on another port than the API servers.
+        let endpoint_port = if endpoint.has_load_balancer() {
+            ports.endpoint.map_or(api_port, NonZeroU16::get)
+        } else {
+            api_port
         };
 
         Self {
@@ -59,13 +67,16 @@ impl NetworkOptions {
         }
     }
 
-    /// Whether the network has nothing but IPv4, the usual ports, and joinder's usual endpoints.
+    /// Returns whether the network uses no special option: it has only IPv4, one interface for each node, the default
+    /// ports, and either the default load balancer or the first node as its endpoint.
     pub(crate) fn is_plain(self) -> bool {
-        let plain = Self {
+        let defaults_with_same_endpoint = Self {
             endpoint: self.endpoint,
             ..Self::default()
         };
-        self == plain && matches!(self.endpoint, Endpoint::LoadBalancer | Endpoint::FirstNode)
+        let has_usual_endpoint =
+            matches!(self.endpoint, Endpoint::LoadBalancer | Endpoint::FirstNode);
+        self == defaults_with_same_endpoint && has_usual_endpoint
     }
 }
 
@@ -86,7 +97,9 @@ impl Host {
         Self(Self::NODE_OFFSET.saturating_add(index))
     }
 
-    /// Counted from 1. They have the highest addresses, which only the nodes of a huge cluster would need.
+    /// Returns an address for a machine that is not part of the cluster. `number` counts such machines from 1.
+    ///
+    /// They are given the highest addresses of the subnet, which only the nodes of a huge cluster would need.
     pub(crate) fn unused(number: u8) -> Self {
         Self(Self::HIGHEST.saturating_sub(number - 1))
     }
@@ -107,7 +120,7 @@ impl Host {
 /// The network of a cluster whose subnet is chosen.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterNetwork {
-    /// That of the cluster, and of its network in the engine.
+    /// The name of the cluster, which is also the name of its network in the engine.
     pub name: String,
     pub subnet: Subnet,
     pub options: NetworkOptions,
@@ -119,7 +132,7 @@ impl ClusterNetwork {
         host.address(self.subnet, self.options.ip_family.primary())
     }
 
-    /// The addresses that Kubernetes knows this machine by: two with dual-stack.
+    /// Returns the addresses by which Kubernetes knows this machine, one for each of the cluster's versions of IP.
     pub(crate) fn addresses(&self, host: Host) -> Vec<IpAddr> {
         let versions = self.options.ip_family.versions().iter();
         versions
@@ -127,7 +140,8 @@ impl ClusterNetwork {
             .collect()
     }
 
-    /// The addresses of all of its interfaces. The engine gives each an IPv4 address, also in a cluster with only IPv6.
+    /// Returns the addresses of all network interfaces of this machine. The engine gives each interface an IPv4 address,
+    /// even in a cluster that only uses IPv6.
     pub(crate) fn interface_addresses(&self, host: Host) -> Vec<IpAddr> {
         let mut addresses = Vec::new();
         for attachment in self.attachments(host) {
@@ -141,7 +155,8 @@ impl ClusterNetwork {
         subnet_range(self.subnet, version)
     }
 
-    /// The subnet of the nodes' second interfaces, if they have any: `10.214.7.0/24` next to `10.213.7.0/24`.
+    /// Returns the subnet of the nodes' second interfaces, or `None` if they have only one. It is derived from the
+    /// cluster's own subnet: `10.213.7.0/24` gives `10.214.7.0/24`.
     pub(crate) fn second_subnet(&self) -> Option<Subnet> {
         self.options.second_interface?;
         match second_address(self.subnet.address(0).into()) {
@@ -150,7 +165,8 @@ impl ClusterNetwork {
         }
     }
 
-    /// How a machine is connected to the engine's networks: to the cluster's own, then to the second one, if there is one.
+    /// Lists the engine's networks that a machine is connected to, each with the machine's addresses in it. The cluster's
+    /// own network comes first, followed by its second network if it has one.
     pub(super) fn attachments(&self, host: Host) -> Vec<NetworkAttachment> {
         let mut networks = vec![(self.name.clone(), self.subnet)];
         if let Some(subnet) = self.second_subnet() {
@@ -168,7 +184,7 @@ impl ClusterNetwork {
             .collect()
     }
 
-    /// A name in the cluster's own domain. `.test` is reserved, so nobody else answers for it.
+    /// Returns a DNS name in the cluster's own domain. `.test` is reserved, so no public name server answers for it.
     pub(crate) fn dns_name(&self, label: &str) -> String {
         format!("{label}.{}.test", self.name)
     }
@@ -181,7 +197,8 @@ impl ClusterNetwork {
         }
     }
 
-    /// The endpoint's name if it has one, else its address, as it stands in a URL.
+    /// Returns the host part of the endpoint's URL: its DNS name if it has one, and otherwise its address. `first_node`
+    /// is the index of the first control plane.
     pub(crate) fn endpoint_host(&self, first_node: u8) -> String {
         match self.endpoint_name() {
             Some(name) => name,
@@ -189,7 +206,7 @@ impl ClusterNetwork {
         }
     }
 
-    /// `HOST:PORT`.
+    /// Returns the `HOST:PORT` at which nodes reach an API server. `first_node` is the index of the first control plane.
     pub(crate) fn endpoint(&self, first_node: u8) -> String {
         format!(
             "{}:{}",
@@ -202,8 +219,9 @@ impl ClusterNetwork {
         (self.options.endpoint == Endpoint::DnsName).then(|| self.dns_name("api"))
     }
 
-    /// What each node has in its `/etc/hosts`. Pods in the node's network, such as kube-proxy, get a copy of that file, but cannot ask
-    /// the engine's name server.
+    /// Returns the entries to add to each node's `/etc/hosts`: the endpoint's DNS name, if it has one.
+    ///
+    /// Pods in the node's network, such as kube-proxy, cannot ask the engine's name server, but get a copy of that file.
     pub(super) fn hosts_entries(&self) -> BTreeMap<String, IpAddr> {
         let entry = self
             .endpoint_name()
@@ -212,7 +230,8 @@ impl ClusterNetwork {
     }
 }
 
-/// It sorts after the cluster's own network, which the engine therefore uses for the default route.
+/// Returns the name of a cluster's second network. The name sorts after that of the cluster's own network, so that the
+/// engine uses the latter for the default route.
 pub(super) fn second_network_name(cluster: &str) -> String {
     format!("{cluster}.second")
 }
@@ -224,7 +243,7 @@ pub(super) fn subnet_range(subnet: Subnet, version: IpVersion) -> IpNet {
     }
 }
 
-/// An address as it stands before a port: one of IPv6 has brackets.
+/// Formats an address as the host part of a URL, where an IPv6 address needs brackets.
 pub(crate) fn url_host(address: IpAddr) -> String {
     match address {
         IpAddr::V4(address) => address.to_string(),

@@ -179,7 +179,8 @@ impl Cluster {
     }
 }
 
-/// Whether the API server on this node has loaded the tokens and roles with which it admits a kubelet. `/readyz` passes later.
+/// Returns whether the API server on this node has loaded the tokens and roles that it needs to admit a kubelet. This
+/// becomes true before the whole of `/readyz` passes.
 pub(crate) async fn has_api_server_loaded_objects(node: &Node) -> bool {
     get_body(node, "/readyz/informer-sync").await.is_ok()
 }
@@ -199,6 +200,7 @@ async fn get_body(node: &Node, path: &str) -> Result<String, ApiRequestError> {
 
 /// Lets the node's agent send a GET request to the API server on the same node.
 async fn send_get(node: &Node, url_path: &str) -> Result<CallResult, AgentError> {
+    // Only the agent of joinder 0.2.0 uses `server`. Later ones read the address from the API server's manifest.
     let call = Call::ApiGet {
         server: format!("https://{}", SocketAddr::new(node.address, path::API_PORT)),
         path: url_path.to_owned(),

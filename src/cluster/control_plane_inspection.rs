@@ -128,8 +128,9 @@ impl NewControlPlane<'_> {
     }
 }
 
-/// For how long an agent is to retry requests that get no answer. That is useless while the workflow keeps something broken on purpose,
-/// which may last until its step ends.
+/// Returns how long an agent should retry requests that get no answer.
+///
+/// While the workflow keeps something broken on purpose, there are no retries, because the fault may last until its step ends.
 fn choose_retry_time(events: &Bus) -> Duration {
     let is_fault_active =
         events.read_state(|state| state.cluster.was_interrupted_since(Stamp::now()));

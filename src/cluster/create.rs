@@ -41,7 +41,7 @@ pub(crate) struct PartialCluster {
 }
 
 impl PartialCluster {
-    /// As [`create`], but creates only the first node.
+    /// Creates the network and the containers of a cluster like [`create`], but only the first of its nodes.
     pub(crate) async fn create(options: &CreateOptions<'_>) -> Result<Self, CreateError> {
         let began = Stamp::now();
         let cluster = create_with_nodes(options, &options.topology.nodes[..1]).await?;
@@ -71,7 +71,8 @@ impl PartialCluster {
     }
 }
 
-/// Creates a cluster with these of its planned `nodes`. They get routes to the pods of all planned ones.
+/// Creates a cluster's network and containers. Only `nodes` are created, which may be a subset of the planned nodes, but
+/// they already get routes to the pods of all planned nodes.
 async fn create_with_nodes(
     options: &CreateOptions<'_>,
     nodes: &[PlannedNode],
@@ -184,6 +185,7 @@ async fn create_containers(
     provisioner: &Provisioner<'_>,
 ) -> Result<Containers, CreateError> {
     let node_count = planned_nodes.len();
+    // one port for each node, and one for the load balancer
     let host_ports = free_ports(node_count + 1).await?;
     let node_ports = &host_ports[..node_count];
     let load_balancer_port = host_ports[node_count];

@@ -49,7 +49,8 @@ pub(crate) async fn member_list(
     }
 }
 
-/// The member list as the node's member holds it, which needs no quorum. `None` if it gives none.
+/// Asks the node's etcd member for its local copy of the member list, which it can give without a quorum. Returns `None`
+/// if the member does not answer with a list.
 pub(super) async fn own_member_list(node: &Node) -> Option<Vec<Member>> {
     take_sample(node).await.ok()?.members
 }
@@ -63,7 +64,9 @@ pub(crate) async fn member_status(node: &Node) -> Result<MemberStatus, EtcdQuery
     }
 }
 
-/// The agent has no call for a single sample, so this starts its periodic sampling and takes the first one.
+/// Takes one sample of the node's etcd member: its status and its member list.
+///
+/// The agent has no call for a single sample, so this starts its periodic sampling and returns the first result.
 async fn take_sample(node: &Node) -> Result<EtcdSample, EtcdQueryError> {
     let mut replies = node.agent().call(Call::SampleEtcd {
         etcd: node.etcd_access(),

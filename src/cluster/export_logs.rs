@@ -68,7 +68,7 @@ enum ExportError {
 }
 
 impl Cluster {
-    /// Removes the cluster's secrets from texts.
+    /// Returns a redactor that removes the cluster's secrets from texts.
     pub fn redactor(&self) -> Redactor {
         Redactor::new([
             self.secrets.token.clone(),

@@ -31,25 +31,29 @@ echo "$2""#;
 type Facts = BTreeSet<String>;
 
 impl Cluster {
-    /// Asks etcd, an API server and all nodes at the same time.
+    /// Describes the cluster as short sentences ("facts") about etcd's members, the Node objects, and the files on each
+    /// node. etcd, an API server and all nodes are asked in parallel.
     pub(crate) async fn collect_facts(&self, etcd_data_dir: &str) -> ClusterFacts {
-        let ask_nodes = self.nodes.iter().map(async |node| {
+        let node_requests = self.nodes.iter().map(async |node| {
             let facts = file_facts(node, etcd_data_dir).await;
             (self.short_name(node), facts)
         });
-        let (members, node_objects, files) = tokio::join!(
+        let (members, node_objects, files_by_node) = tokio::join!(
             self.member_facts(),
             self.node_object_facts(),
-            join_all(ask_nodes)
+            join_all(node_requests)
         );
 
-        let mut facts = BTreeMap::from_iter(files);
+        let mut facts = BTreeMap::from_iter(files_by_node);
         facts.insert(ETCD.to_owned(), members);
         facts.insert(API_SERVER.to_owned(), node_objects);
         ClusterFacts(facts)
     }
 
-    /// The list of the first member that has a quorum, or else that of the first one that answers at all.
+    /// Describes etcd's members, and whether etcd has a quorum.
+    ///
+    /// The member list comes from the first member that has a quorum. If no member has one, it comes from the first
+    /// member that answers at all.
     async fn member_facts(&self) -> Collected<Facts> {
         for node in self.member_nodes() {
             if let Ok(members) = member_list(node, QUORUM_TIMEOUT).await {
@@ -67,13 +71,17 @@ impl Cluster {
         Err(NotCollected::from_error("no member answers"))
     }
 
+    /// Describes each etcd member in a sentence such as "cp2 is a learner that has not started".
     fn describe_members(&self, members: &[Member]) -> Facts {
         let describe = |member: &Member| {
             let node = self
                 .nodes
                 .iter()
                 .find(|node| member.has_address(node.address));
-            let name = node.map_or_else(|| member.label(), |node| self.short_name(node));
+            let name = match node {
+                Some(node) => self.short_name(node),
+                None => member.label(),
+            };
             let role = if member.is_learner {
                 "learner"
             } else {
@@ -88,6 +96,7 @@ impl Cluster {
         members.iter().map(describe).collect()
     }
 
+    /// Asks an API server for all Node objects, and describes their labels, annotations and taints.
     async fn node_object_facts(&self) -> Collected<Facts> {
         let list = self
             .get_json("/api/v1/nodes")
@@ -99,24 +108,31 @@ impl Cluster {
 
         let mut facts = Facts::new();
         for object in objects {
-            let name = object["metadata"]["name"].as_str().unwrap_or_default();
-            let node = self.nodes.iter().find(|node| node.name == name);
-            let name = node.map_or_else(|| name.to_owned(), |node| self.short_name(node));
-            facts.extend(describe_node_object(&name, object));
+            let object_name = object["metadata"]["name"].as_str().unwrap_or_default();
+            let shown_name = match self.nodes.iter().find(|node| node.name == object_name) {
+                Some(node) => self.short_name(node),
+                None => object_name.to_owned(),
+            };
+            facts.extend(describe_node_object(&shown_name, object));
         }
         Ok(facts)
     }
 
-    /// `cp2`, as selectors call it.
+    /// Returns the short name by which a workflow selects this node, such as `cp2`.
     fn short_name(&self, node: &Node) -> String {
-        let planned = self.as_topology().nodes;
-        match planned.iter().find(|planned| planned.name == node.name) {
+        let planned_nodes = self.as_topology().nodes;
+        match planned_nodes
+            .iter()
+            .find(|planned| planned.name == node.name)
+        {
             Some(planned) => planned.numbered().to_string(),
             None => node.name.clone(),
         }
     }
 }
 
+/// Describes a Node object in one sentence for each of its labels, kubeadm's annotations, and taints. Taints that follow
+/// the node's conditions are left out, because they come and go by themselves.
 fn describe_node_object(name: &str, object: &Value) -> Facts {
     let mut facts = Facts::from([format!("{name} has a Node")]);
 
@@ -142,12 +158,14 @@ fn keys(map: &Value) -> impl Iterator<Item = &String> {
     map.as_object().into_iter().flat_map(|map| map.keys())
 }
 
+/// Runs a script in the node that describes the files that kubeadm has written there, one fact per line.
 async fn file_facts(node: &Node, etcd_data_dir: &str) -> Collected<Facts> {
     let output = node
         .run_script(LIST_FILES, &[etcd_data_dir, RUNS], SCRIPT_TIMEOUT)
         .await
         .map_err(NotCollected::from_error)?;
 
+    // The script prints `RUNS` last, which shows that its output is complete.
     if output.lines().last() != Some(RUNS) {
         return Err(NotCollected::from_error("its list of files is incomplete"));
     }

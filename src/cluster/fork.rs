@@ -316,7 +316,8 @@ impl SavedCluster {
         Ok(saved)
     }
 
-    /// Makes the unpacked copy of the node image again, if the cluster was created from one and the engine only has the original.
+    /// Rebuilds the saved cluster's node image if it is missing, and was an unpacked copy of another image. Such a copy
+    /// can be made again from its original.
     pub(crate) async fn restore_node_image(
         &self,
         provider: &ImageProvider<'_>,
@@ -328,7 +329,10 @@ impl SavedCluster {
         Ok(())
     }
 
-    /// Finds the node image by its id. An unpacked copy gets another id each time it is made, but its name stands for its contents.
+    /// Finds the saved cluster's node image in the engine by its id.
+    ///
+    /// If the image is an unpacked copy of another one, it is also looked up by name: such a copy gets a new id each time
+    /// it is made, but the same name means the same contents.
     async fn find_node_image(&self, engine: &dyn ContainerEngine) -> Result<Image> {
         if let Some(image) = engine.inspect_image(&self.image_id).await? {
             return Ok(image);
@@ -372,8 +376,10 @@ impl SavedCluster {
         Ok(ForkPlan { topology, images })
     }
 
-    /// A saved cluster may come from anywhere, so its fork gets no folders of this machine.
+    /// Returns the settings for a fork, which are those of the saved cluster without its mounts. A saved cluster may come
+    /// from anywhere, so it must not get access to folders of this machine.
     fn spec_of_fork(&self) -> ClusterSpec {
+        // joinder 0.2.0 saved no settings, only whether there is a load balancer
         let mut spec = self.spec.clone().unwrap_or_else(|| ClusterSpec {
             load_balancer: Some(self.load_balancer),
             ..ClusterSpec::default()
@@ -413,7 +419,7 @@ impl SavedCluster {
     }
 
     /// Waits until a cluster whose nodes have just started can run pods. Only nodes that were Ready when it was saved are waited for.
-    /// Returns the earlier time at which the first API server was ready.
+    /// Returns the time at which the first API server became ready, which is before the end of this wait.
     pub async fn wait_until_ready(&self, cluster: &Cluster, stop: &Stop) -> Result<Stamp> {
         let expected_nodes = self
             .nodes
@@ -433,7 +439,8 @@ impl SavedCluster {
     }
 }
 
-/// The format in which a cluster is saved: the oldest whose readers create the right containers for it.
+/// Returns the format version in which to save a cluster with these settings. The older format is used if a joinder that
+/// ignores the saved settings would still create the right containers.
 fn oldest_format_for(spec: &ClusterSpec) -> u32 {
     let has_plain_containers = spec
         .nodes

@@ -50,7 +50,8 @@ pub(super) struct RestartedCluster<'a> {
 }
 
 impl RestartedCluster<'_> {
-    /// Waits until the cluster can run pods again. Returns the earlier time at which the first API server was ready.
+    /// Waits until the cluster can run pods again. Returns the time at which the first API server became ready, which is
+    /// before the end of this wait.
     pub(super) async fn wait_until_ready(&self, stop: &Stop) -> Result<Stamp, WaitError> {
         let wait_options = WaitOptions {
             limit: READY_TIMEOUT,

@@ -50,7 +50,8 @@ impl ExistingCluster {
         }
     }
 
-    /// Files a container under the role in its label. Helper containers with other roles are ignored.
+    /// Adds a container as a node, the load balancer or the external etcd, according to its role label. Helper containers
+    /// with other roles are ignored.
     fn add_container(&mut self, container: Container) {
         let role = label_or_empty(&container.labels, label::ROLE);
         let is_node = Role::from_name(&role).is_some();
@@ -73,7 +74,9 @@ impl ExistingCluster {
         states.join(", ")
     }
 
-    /// The `cluster` of the workflow that it was created from. Of a cluster of joinder 0.2.0, only the load balancer is known.
+    /// Returns the workflow settings that this cluster was created from, which its nodes keep in a label.
+    ///
+    /// joinder 0.2.0 did not write that label, so for its clusters the result only says whether there is a load balancer.
     pub(crate) fn spec(&self) -> ClusterSpec {
         self.nodes
             .first()
@@ -103,6 +106,7 @@ impl ExistingCluster {
             Some(listed) => Some(engine.inspect_container(&listed.name).await?),
             None => None,
         };
+        // Without a load balancer that has an address, the first node serves as the endpoint.
         let load_balancer = load_balancer.filter(|container| container.address.is_some());
         if load_balancer.is_none() && network.options.endpoint.has_load_balancer() {
             network.options.endpoint = Endpoint::FirstNode;
@@ -132,17 +136,22 @@ pub(super) fn external_etcd_url(network: &ClusterNetwork) -> String {
     format!("http://{address}:{}", path::ETCD_CLIENT_PORT)
 }
 
+/// Reads the workflow's cluster settings from a node container's label. Returns `None` if that is missing or invalid.
 pub(super) fn stored_spec(node: &Container) -> Option<ClusterSpec> {
     serde_json::from_str(node.labels.get(label::SPEC)?).ok()
 }
 
-/// The address by which the cluster knows a container: in a cluster that prefers IPv6, a node's IPv6 address.
+/// Returns the address by which the cluster knows a container, or `None` if the container has no address.
+///
+/// This is its IPv4 address, unless it is a node of a cluster that prefers IPv6. The IPv6 address is derived from the
+/// IPv4 one.
 pub(crate) fn advertised_address(container: &Container) -> Option<IpAddr> {
     let ipv4_address = container.address?;
     let family = stored_spec(container).and_then(|spec| spec.ip_family);
 
     let subnet = Subnet::containing(ipv4_address);
-    Some(Host::with_address(ipv4_address).address(subnet, family.unwrap_or_default().primary()))
+    let ip_version = family.unwrap_or_default().primary();
+    Some(Host::with_address(ipv4_address).address(subnet, ip_version))
 }
 
 /// Why a cluster cannot be used.
@@ -227,7 +236,7 @@ pub async fn attach(
     let existing = find_cluster(engine.as_ref(), name).await?;
 
     let NodesByState { running, absent } = attach_nodes(engine, &existing.nodes, limit).await?;
-    // workers are sorted last
+    // workers are sorted last, so the first running node is only a worker if no other kind of node runs
     let first_node = match running.first() {
         Some(node) if node.role != Role::Worker => node,
         _ => {

@@ -28,7 +28,8 @@ impl Cluster {
         Ok(())
     }
 
-    /// A load balancer that only checks TCP gets a control plane before kubeadm runs there, as most people's do.
+    /// Adds a control plane to the load balancer's backends before kubeadm runs on it, if the load balancer only checks
+    /// TCP connections. This imitates how most people set up theirs. Does nothing for other load balancers or nodes.
     pub(crate) async fn add_backend_in_advance(&self, node: &Node) -> Result<(), NodeError> {
         let options = self.network.options;
         if options.endpoint == Endpoint::TcpLoadBalancer && node.role == Role::ControlPlane {
@@ -48,7 +49,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// One attempt of the wait for an API server. Waiting is pointless once the connection to the node's agent is lost.
+    /// Checks once whether the node's API server is ready. Gives up the wait if the connection to the node's agent is lost.
     async fn poll_api_server(&self, node: &Node) -> Attempt<()> {
         match self.check_api_server(node).await {
             Ok(()) => Attempt::Done(()),

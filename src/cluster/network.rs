@@ -61,8 +61,10 @@ pub(crate) fn parse_address_range(cidr: &str) -> Option<RangeInclusive<u32>> {
     Some(first..=last)
 }
 
-/// The subnet for a cluster whose addresses must be known before it exists. It depends on the name, so that it is the same each time
-/// unless one of these `networks` is in the way.
+/// Chooses a subnet for a cluster whose addresses must be known before it is created.
+///
+/// The subnet is derived from the cluster's name, so that it is the same each time. If one of the existing `networks`
+/// overlaps with it, the next free one is chosen.
 pub(crate) fn preferred_subnet(name: &str, networks: &[Network]) -> Subnet {
     let first_number = subnet_number_of_name(name);
     let mut subnets = (0..=u8::MAX).map(|offset| nth_subnet(first_number.wrapping_add(offset)));
@@ -82,6 +84,7 @@ pub(super) async fn create(
 ) -> Result<ClusterNetwork, EngineError> {
     let spec = NetworkSpec {
         name: topology.name.clone(),
+        // a placeholder if no subnet is requested; `create_in_subnet` sets the real one
         subnet: topology.subnet.unwrap_or(nth_subnet(0)),
         has_ipv6: topology.network.ip_family.has_ipv6(),
         labels,
@@ -141,6 +144,8 @@ fn first_subnet_to_try(name: &str, labels: &Labels) -> u8 {
     }
 }
 
+/// Derives the third byte of a subnet from a hash of the cluster's name. The lowest numbers are avoided, because
+/// temporary clusters take those first.
 fn subnet_number_of_name(name: &str) -> u8 {
     Sha256::digest(name)[0] | AVOID_LOWEST_SUBNETS
 }

@@ -8,6 +8,7 @@ const VIRTUAL_ADDRESS_UNIT: &str = "/etc/systemd/system/joinder-virtual-address.
 const VIRTUAL_ADDRESS_START: &str =
     "/etc/systemd/system/multi-user.target.d/joinder-virtual-address.conf";
 
+/// Returns the files with which a node sets up its default route and the virtual address, if its network needs them.
 pub(super) fn network_files(network: &ClusterNetwork, node: Host) -> Vec<NodeFile> {
     let mut files = Vec::new();
     files.extend(default_gateways_file(network));
@@ -17,9 +18,12 @@ pub(super) fn network_files(network: &ClusterNetwork, node: Host) -> Vec<NodeFil
     files
 }
 
-/// `None` for a node with one interface, which keeps the engine's route.
+/// Builds the file that tells a node with two interfaces the gateway of its default route, for each version of IP.
+///
+/// Returns `None` if the nodes have only one interface, because they then keep the engine's default route.
 fn default_gateways_file(network: &ClusterNetwork) -> Option<NodeFile> {
-    let subnet = if network.options.second_interface?.default_route {
+    let second_interface = network.options.second_interface?;
+    let subnet = if second_interface.default_route {
         network.second_subnet()?
     } else {
         network.subnet
@@ -32,17 +36,18 @@ fn default_gateways_file(network: &ClusterNetwork) -> Option<NodeFile> {
     Some(NodeFile::new(path::DEFAULT_GATEWAYS, 0o644, lines.concat()))
 }
 
+/// Builds the systemd service with which a node takes part in serving the cluster's virtual address, and the drop-in
+/// that starts the service at boot.
 fn virtual_address_files(network: &ClusterNetwork, node: Host) -> [NodeFile; 2] {
+    let virtual_address = network.address(Host::ENDPOINT);
+    let node_address = node.address(network.subnet, IpVersion::V4);
     let unit = include_str!("../../images/node/joinder-virtual-address.service")
-        .replace("@VIRTUAL@", &network.address(Host::ENDPOINT).to_string())
-        .replace(
-            "@NODE@",
-            &node.address(network.subnet, IpVersion::V4).to_string(),
-        );
-    let start = "[Unit]\nWants=joinder-virtual-address.service\n";
+        .replace("@VIRTUAL@", &virtual_address.to_string())
+        .replace("@NODE@", &node_address.to_string());
+    let drop_in = "[Unit]\nWants=joinder-virtual-address.service\n";
 
     [
         NodeFile::new(VIRTUAL_ADDRESS_UNIT, 0o644, unit),
-        NodeFile::new(VIRTUAL_ADDRESS_START, 0o644, start),
+        NodeFile::new(VIRTUAL_ADDRESS_START, 0o644, drop_in),
     ]
 }

@@ -21,7 +21,7 @@ pub(crate) struct MergedNodeSettings {
 }
 
 impl MergedNodeSettings {
-    /// `name` is that of the node's container.
+    /// Merges, in order, all entries of a workflow's `cluster.nodes` that select the node with this container name and role.
     pub(crate) fn for_node(entries: &[NodeSettings], name: &str, role: Role) -> Self {
         let mut merged = Self::default();
         for entry in entries.iter().filter(|entry| selects(entry, name, role)) {
@@ -30,6 +30,8 @@ impl MergedNodeSettings {
         merged
     }
 
+    /// Merges one more entry into these settings. Its host name, variables and files replace earlier ones, and its mounts
+    /// and kubeadm patches are appended.
     fn add(&mut self, entry: &NodeSettings) {
         if entry.hostname.is_some() {
             self.hostname.clone_from(&entry.hostname);
@@ -44,7 +46,8 @@ impl MergedNodeSettings {
         self.kubeadm.extend(entry.kubeadm.clone());
     }
 
-    /// The files that are written into the node before it starts.
+    /// Returns the files to write into the node before it starts: the workflow's own files, of which scripts are made
+    /// executable, and one that passes the workflow's environment variables to systemd's services.
     pub(super) fn node_files(&self) -> Vec<NodeFile> {
         let mut files = Vec::new();
         for (path, text) in &self.files {
@@ -57,9 +60,11 @@ impl MergedNodeSettings {
         files
     }
 
+    /// Returns the text of a systemd configuration file that sets the node's environment variables for all services.
     fn service_env(&self) -> String {
         let mut text = "[Manager]\n".to_owned();
         for (name, value) in &self.env {
+            // In a quoted value, systemd interprets backslash escapes, and `%` begins a specifier.
             let escaped = value
                 .replace('\\', "\\\\")
                 .replace('"', "\\\"")
@@ -71,7 +76,9 @@ impl MergedNodeSettings {
     }
 }
 
+/// Returns whether an entry of a workflow's `cluster.nodes` applies to the node with this container name and role.
 fn selects(entry: &NodeSettings, name: &str, role: Role) -> bool {
+    // A container's name ends with its number within its role, as in `joinder-control-plane-1`.
     let is_first = role == Role::ControlPlane && name.ends_with("-1");
     let mut terms = entry.nodes.0.iter();
     terms.any(|term| match_term(term, name, role, is_first) == TermMatch::Selected)

@@ -26,7 +26,7 @@ pub(super) fn pod_network(own_index: u8, subnet: Subnet, ranges: &PodRanges) -> 
 }
 
 impl Cluster {
-    /// The ranges that its nodes get from this subnet, including nodes that do not run.
+    /// Divides `subnet` into an address range for the pods of each node, including the nodes that do not run.
     ///
     /// # Errors
     /// If the subnet is unusable, or too small.
@@ -38,7 +38,8 @@ impl Cluster {
         subnet.assign(&indexes, Some(self.subnet()), &PodRanges::new())
     }
 
-    /// Reads which ranges the nodes have, for a cluster that another process has created.
+    /// Reads the address ranges of each node's pods from the node, and records them in `self`. This is needed for a
+    /// cluster that another process has created.
     pub(crate) async fn read_pod_ranges(&mut self) -> Result<(), NodeError> {
         for node in &self.nodes {
             if let Some(ranges) = node.pod_ranges().await? {

@@ -58,17 +58,18 @@ impl PodSubnets {
         )
     }
 
-    /// As kubeadm's `podSubnet` lists them.
+    /// Returns the subnets of the pods, separated by commas as in kubeadm's `podSubnet`.
     pub(crate) fn list_pods(&self) -> String {
         join_ranges(self.0.iter().map(|subnet| subnet.pods))
     }
 
-    /// As kubeadm's `serviceSubnet` lists them.
+    /// Returns the subnets of the Services, separated by commas as in kubeadm's `serviceSubnet`.
     pub(crate) fn list_services(&self) -> String {
         join_ranges(self.0.iter().map(|subnet| subnet.services))
     }
 
-    /// As [`PodSubnet::assign`], for each version of IP.
+    /// Gives each node one address range for its pods from the subnet of each version of IP. Nodes in `existing` keep
+    /// their ranges, and no new range overlaps with `node_network`, the subnet of the node containers.
     pub fn assign(
         &self,
         node_indexes: &[u8],
@@ -77,6 +78,7 @@ impl PodSubnets {
     ) -> Result<PodRanges, PodSubnetError> {
         let mut assigned = PodRanges::new();
         for (position, subnet) in self.0.iter().enumerate() {
+            // Each node lists its ranges in the same order as `self` lists the subnets.
             let existing_of_version = existing
                 .iter()
                 .filter_map(|(index, ranges)| Some((*index, *ranges.get(position)?)))

@@ -66,7 +66,7 @@ impl<'a> Provisioner<'a> {
         }
     }
 
-    /// With an authority, nodes get certificates for etcd from it.
+    /// Sets the CA that issues the nodes' certificates for etcd. Only a cluster without Kubernetes has one.
     pub(super) fn with_etcd_authority(self, etcd_authority: Option<Authority>) -> Self {
         Self {
             etcd_authority,
@@ -159,7 +159,7 @@ impl<'a> Provisioner<'a> {
         })
     }
 
-    /// Connects a container to the cluster's own network, with fixed addresses.
+    /// Returns the settings that connect a container to the cluster's own network, with the fixed addresses of `host`.
     fn first_attachment(&self, host: Host) -> Option<NetworkAttachment> {
         self.network.attachments(host).into_iter().next()
     }
@@ -182,6 +182,7 @@ impl<'a> Provisioner<'a> {
                 .map(|(name, value)| format!("{name}={value}")),
         );
 
+        // The cluster's own network comes first, followed by its second network if it has one.
         let mut attachments = self.network.attachments(node.host()).into_iter();
         ContainerSpec {
             name: node.name.clone(),
@@ -262,14 +263,14 @@ impl<'a> Provisioner<'a> {
 
         let load_balancer = loop {
             let spec = self.load_balancer_container(host_port.number);
-            let error = match LoadBalancer::create(
+            let result = LoadBalancer::create(
                 spec,
                 self.network.options,
                 options.overrides,
                 options.engine,
             )
-            .await
-            {
+            .await;
+            let error = match result {
                 Ok(load_balancer) => break load_balancer,
                 Err(error) => error,
             };

@@ -166,8 +166,10 @@ impl Removal<'_> {
         }
     }
 
-    /// For how long the engine must list nothing before the removal is complete. That is longer while it has not answered a request to
-    /// create something, which may still succeed.
+    /// Returns how long the engine must list no objects before the removal counts as complete.
+    ///
+    /// The time is longer while the engine has not answered a request to create something, because that request may
+    /// still succeed.
     fn required_time_without_objects(&self) -> Duration {
         if self.engine.has_unanswered_creations() {
             OPEN_CALLS_SETTLE_TIME
@@ -277,7 +279,7 @@ impl Removal<'_> {
         leftovers
     }
 
-    /// Lists the objects that still exist after the removal was stopped, each with that as its reason. If the engine does not list them in
+    /// Lists the objects that still exist after the user has stopped their removal. If the engine does not list them in
     /// time, the result is a single entry that stands for all of them.
     async fn list_leftovers(&self) -> Leftovers {
         match timeout(FINAL_LIST_TIMEOUT, self.list_objects()).await {

@@ -113,7 +113,7 @@ impl Cluster {
         self.network.subnet
     }
 
-    /// Its name, nodes and network, in the form in which a workflow plans them. All else has its default.
+    /// Describes this cluster as a [`Topology`] with its name, nodes and network. All other fields have their defaults.
     pub(crate) fn as_topology(&self) -> Topology {
         let nodes = self.nodes.iter().map(|node| PlannedNode::from_node(node));
         Topology {
@@ -124,7 +124,7 @@ impl Cluster {
         }
     }
 
-    /// Tells the readers of `events` of nodes that were started by another process.
+    /// Publishes a `NodeUp` event for each node. This is needed if another process has started the nodes.
     pub(crate) fn announce_nodes(&self, events: &Bus) {
         for node in &self.nodes {
             events.publish(Event::NodeUp {
@@ -135,12 +135,12 @@ impl Cluster {
         }
     }
 
-    /// How a node differs from the others.
+    /// Returns the workflow's settings for this particular node, merged from all entries of `cluster.nodes` that select it.
     pub(crate) fn settings_of(&self, node: &Node) -> MergedNodeSettings {
         MergedNodeSettings::for_node(&self.node_settings, &node.name, node.role)
     }
 
-    /// The version of kubeadm on a node.
+    /// Returns the version of kubeadm on a node. This is the cluster's version, unless `skew` lists another for the node.
     pub fn kubeadm_version_on(&self, node: &str) -> &str {
         self.skew.get(node).unwrap_or(&self.kubernetes)
     }

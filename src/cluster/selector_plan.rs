@@ -34,7 +34,9 @@ impl Topology {
         names.join(", ")
     }
 
-    /// Evaluates a selector before the cluster runs. Terms such as `leader` select no node yet; the result notes that there are some.
+    /// Returns the planned nodes that a selector selects, before the cluster runs.
+    ///
+    /// Terms such as `leader` cannot be evaluated yet. They select no node, and set `depends_on_etcd` in the result.
     pub(crate) fn select(&self, selector: &Selector) -> PlannedSelection {
         let mut nodes = BTreeSet::new();
         for node in &self.nodes {
@@ -99,7 +101,7 @@ impl EmptySelection {
         self == Self::AllowedIf(true)
     }
 
-    /// The end of a help text; empty for a step without `allowEmpty`.
+    /// Returns the end of a help text, which says how to allow an empty selection. It is empty if the step has no such option.
     fn how_to_allow(self) -> &'static str {
         match self {
             Self::AllowedIf(_) => "; set `allowEmpty: true` if selecting no node is fine",

@@ -111,6 +111,8 @@ pub(crate) async fn select_one_node(
     Ok(nodes.remove(0))
 }
 
+/// Returns whether one term of a selector selects this node. `raft_roles` decides terms such as `leader`, and `is_first`
+/// says whether this is the cluster's first node.
 fn selects_node(term: &SelectorTerm, node: &Node, is_first: bool, raft_roles: &RaftRoles) -> bool {
     match match_term(term, &node.name, node.role, is_first) {
         TermMatch::Selected => true,

@@ -32,7 +32,7 @@ pub(super) struct SkewedImage {
 }
 
 impl SkewedImage {
-    /// `None` if the node has the cluster's version.
+    /// Returns the node image for a node that has its own version of Kubernetes, or `None` if it has the cluster's version.
     pub(super) fn for_node(node: &PlannedNode, images: &ClusterImages) -> Option<Self> {
         let version = node.version.clone()?;
         let name = images.skewed_node_images.get(&version)?.clone();

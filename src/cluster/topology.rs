@@ -153,7 +153,8 @@ impl PlannedNode {
         }
     }
 
-    /// Its number among the nodes of its role, from 1.
+    /// Returns the node's number among the nodes of its role, from 1. It is read from the end of the node's name, as in
+    /// `joinder-worker-2`.
     pub(crate) fn number(&self) -> u8 {
         let suffix = self.name.rsplit('-').next().unwrap_or_default();
         suffix.parse().unwrap_or(0)
@@ -166,7 +167,7 @@ impl PlannedNode {
         }
     }
 
-    /// A node that exists already.
+    /// Describes a node that already exists as a planned node, without a version of its own.
     pub(crate) fn from_node(node: &Node) -> Self {
         Self {
             name: node.name.clone(),
@@ -208,7 +209,7 @@ impl PlannedNode {
     /// cluster begins, which some terms ask for.
     ///
     /// # Errors
-    /// For a term such as `leader`: this is used to give nodes their versions, and etcd does not run yet then.
+    /// If the selector has a term such as `leader`. Nodes get their versions before etcd runs, so there is no leader yet.
     fn is_selected_by(
         &self,
         selector: &Selector,
@@ -471,7 +472,8 @@ struct NodeCounts {
 }
 
 impl NodeCounts {
-    /// A workflow with `etcd.members` asks for etcd nodes instead of control planes.
+    /// Reads how many nodes of each role a workflow asks for. With `etcd.members`, it asks for etcd nodes instead of
+    /// control planes.
     fn from_spec(spec: &ClusterSpec) -> Self {
         match spec.etcd.members {
             Some(members) => Self {
@@ -489,7 +491,7 @@ impl NodeCounts {
         }
     }
 
-    /// In the order in which nodes get their indexes.
+    /// Returns each role with its number of nodes, in the order in which the nodes get their indexes.
     fn by_role(self) -> [(Role, u8); 3] {
         [
             (Role::ControlPlane, self.control_planes),

@@ -46,6 +46,7 @@ impl TrackedNode {
         }
     }
 
+    /// Returns whether the node runs, but no attempt to connect to it has ended yet, with success or with an error.
     fn awaits_first_attempt(&self) -> bool {
         self.state == "running" && self.node.is_none() && self.connect_error.is_none()
     }
@@ -90,8 +91,9 @@ impl ClusterTracker {
         }
     }
 
-    /// Takes over the current list of the cluster's containers, and starts a background attempt to connect to each running node that has no
-    /// working connection. `is_connection_lost` says whether the connection to the node of this name has ended.
+    /// Updates the tracked nodes from the current list of the cluster's containers, and starts a background attempt to
+    /// connect to each running node that has no working connection. `is_connection_lost` says whether the connection to
+    /// the node of this name has ended.
     ///
     /// Returns the names of the nodes whose containers no longer exist.
     pub fn update(
@@ -108,7 +110,8 @@ impl ClusterTracker {
                 .or_insert_with(|| TrackedNode::new(node_role(container), node_index(container)));
             tracked.state.clone_from(&container.state);
 
-            let needs_connection = tracked.node.is_none() || is_connection_lost(&container.name);
+            let was_never_connected = tracked.node.is_none();
+            let needs_connection = was_never_connected || is_connection_lost(&container.name);
             if container.state == "running" && needs_connection && !tracked.is_connecting {
                 tracked.is_connecting = true;
                 self.attempts.spawn(attempt_connection(
@@ -170,12 +173,12 @@ impl ClusterTracker {
         }
     }
 
-    /// Has each running node been reached, or at least tried?
+    /// Returns whether at least one attempt to connect has ended for each running node, successfully or not.
     pub fn has_tried_all_nodes(&self) -> bool {
         !self.nodes.values().any(TrackedNode::awaits_first_attempt)
     }
 
-    /// The error of a node with another clock, which no later attempt can change.
+    /// Returns the error if a node was found to have another clock than this process. No later attempt to connect can fix that.
     pub fn clock_mismatch(&self) -> Option<&ClockMismatch> {
         self.clock_mismatch.as_ref()
     }

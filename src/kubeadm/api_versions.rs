@@ -18,12 +18,15 @@ pub(crate) const FLAG_LISTS: [&str; 5] = [
 /// In the `ClusterConfiguration` of v1beta3. v1beta4 has it for each node, as `timeouts.controlPlaneComponentHealthCheck`.
 pub(super) const CONTROL_PLANE_TIMEOUT: &str = "/apiServer/timeoutForControlPlane";
 
-/// Writes a document in this version. What v1beta3 lacks stays, so that kubeadm warns of it.
+/// Converts one of kubeadm's configuration documents to `api_version`, in place.
+///
+/// Fields that v1beta3 does not have are kept in a conversion to it, so that kubeadm warns about them.
 pub(super) fn convert(document: &mut Value, api_version: &str) {
     match api_version {
         V1BETA3 => write_flags_as_maps(document),
         V1BETA4 => {
             write_flags_as_lists(document);
+            // v1beta4 has this timeout in the documents of the nodes, where `apply_node_settings` sets it.
             remove_value(document, CONTROL_PLANE_TIMEOUT);
             if let Some(timeout) = remove_value(document, "/discovery/timeout") {
                 set_value(document, "/timeouts/discovery", timeout);
@@ -33,7 +36,8 @@ pub(super) fn convert(document: &mut Value, api_version: &str) {
     }
 }
 
-/// As in v1beta4: a list of names and values.
+/// Converts each map of flags in a kubeadm document, such as `extraArgs`, to the form of v1beta4: a list of names and
+/// values. Flags whose value is `null` are left out.
 pub(crate) fn write_flags_as_lists(document: &mut Value) {
     for pointer in FLAG_LISTS {
         let Some(Value::Object(map)) = document.pointer(pointer) else {
@@ -53,7 +57,8 @@ pub(crate) fn write_flags_as_lists(document: &mut Value) {
     }
 }
 
-/// As in v1beta3. Of a repeated flag, the last value stays.
+/// Converts each list of flags in a kubeadm document, such as `extraArgs`, to the form of v1beta3: a map from names to
+/// values. If a flag is repeated, its last value is kept.
 pub(crate) fn write_flags_as_maps(document: &mut Value) {
     for pointer in FLAG_LISTS {
         let Some(Value::Array(list)) = document.pointer(pointer) else {
@@ -74,7 +79,8 @@ pub(crate) fn remove_value(document: &mut Value, pointer: &str) -> Option<Value>
     document.pointer_mut(parent)?.as_object_mut()?.remove(key)
 }
 
-/// Sets the key at a JSON pointer. What is above it becomes a map, if it is something else.
+/// Sets the value at a JSON pointer such as `/timeouts/discovery`. Each parent on the way that is missing, or is not an
+/// object, is replaced with an empty object first.
 pub(crate) fn set_value(document: &mut Value, pointer: &str, value: Value) {
     let mut target = document;
     for key in pointer.split('/').skip(1) {

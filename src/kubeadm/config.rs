@@ -25,7 +25,7 @@ pub(crate) const IGNORED_PREFLIGHT_ERRORS: &[&str] = &[
     "Swap",
 ];
 
-/// After a restart, components wait until the old lease ends, so it stays short also on a very slow machine.
+/// Limits how much longer leases get on a slow machine, because a restarted component has to wait until its old lease ends.
 const MAX_LEASE_FACTOR: u32 = 4;
 
 /// The defaults of the controller manager and the scheduler for the election of their leader, in seconds.
@@ -77,7 +77,7 @@ impl ClusterSettings {
 /// The settings of one node.
 #[derive(Clone, Debug)]
 pub(crate) struct ConfiguredNode {
-    /// `None`: kubeadm takes the host name.
+    /// The name of its Node object, or `None` to let kubeadm use the host name.
     name: Option<String>,
     /// One for each version of IP; the first is advertised.
     addresses: Vec<IpAddr>,
@@ -86,6 +86,8 @@ pub(crate) struct ConfiguredNode {
 }
 
 impl ConfiguredNode {
+    /// Collects what kubeadm's configuration needs to know about a node. The node is named after its container, unless
+    /// the workflow gives it a host name, which kubeadm then uses.
     pub(crate) fn new(cluster: &Cluster, node: &Node) -> Self {
         let settings = cluster.settings_of(node);
         Self {
@@ -96,7 +98,7 @@ impl ConfiguredNode {
     }
 }
 
-/// The YAML of all documents that `kubeadm init` reads on this node, with the user's patches applied.
+/// Returns the YAML of all documents that `kubeadm init` reads on this node, with the user's patches applied.
 ///
 /// # Errors
 /// If the workflow sets a timeout, and this version of kubeadm has no `timeouts`.
@@ -129,12 +131,12 @@ fn cluster_configuration(cluster_settings: &ClusterSettings, rules: &VersionRule
     if network.endpoint != Endpoint::None {
         cluster["controlPlaneEndpoint"] = json!(cluster_settings.endpoint);
     }
-    // kubeadm's default is for IPv4
+    // kubeadm's default subnet for Services only has IPv4 addresses
     if network.ip_family.has_ipv6() {
         cluster["networking"]["serviceSubnet"] = json!(subnets.list_services());
     }
 
-    // RSA keys take kubeadm about 3 s in each node. The setting came with v1beta4.
+    // ECDSA saves the 3 s that kubeadm needs to generate RSA keys in each node. Only v1beta4 has this setting.
     if cluster_settings.from_workflow.is_fast && rules.uses_v1beta4() {
         cluster["encryptionAlgorithm"] = json!("ECDSA-P256");
     }
@@ -227,7 +229,7 @@ fn kube_proxy_configuration() -> Value {
     })
 }
 
-/// The YAML of the `JoinConfiguration` for this node, with the user's patches applied.
+/// Returns the YAML of the `JoinConfiguration` for this node, with the user's patches applied.
 ///
 /// # Errors
 /// If the workflow sets a timeout, and this version of kubeadm has no `timeouts`.
@@ -256,8 +258,8 @@ pub(crate) fn join_document(
     render(cluster_settings, &node.patches, vec![join])
 }
 
-/// The YAML of the `UpgradeConfiguration` for an upgrade to `version`, with the user's patches applied. It exists since v1beta4, and has a
-/// section for each subcommand of `kubeadm upgrade`.
+/// Returns the YAML of the `UpgradeConfiguration` for an upgrade to `version`, with the user's patches applied. This kind
+/// of document exists since v1beta4, and has a section for each subcommand of `kubeadm upgrade`.
 ///
 /// # Errors
 /// If the workflow sets a timeout, and this version of kubeadm has no `timeouts`.
@@ -300,7 +302,8 @@ pub(crate) fn upgrade_document(
     render(cluster_settings, &[], vec![upgrade])
 }
 
-/// Names the folder with joinder's own patches, which only nodes on slow machines have (`slow_machine_patches`).
+/// On a slow machine, points kubeadm to the folder with joinder's patches for the static pods (`slow_machine_patches`).
+/// On other machines there are no such patches, and the document is not changed.
 fn set_patches_dir(document: &mut Value, cluster_settings: &ClusterSettings) {
     if cluster_settings.is_slow_machine() {
         document["patches"] = json!({"directory": path::PATCHES_DIR});
@@ -352,7 +355,8 @@ impl KubeadmTimeout {
     }
 }
 
-/// All entries of `timeouts` in kubeadm's configuration, each with kubeadm's default. The user's workflow can only set the first three.
+/// Lists all entries of `timeouts` in kubeadm's configuration, each with kubeadm's default and the workflow's value. A
+/// workflow can only set the first three.
 fn list_timeouts(workflow: &KubeadmSettings) -> [KubeadmTimeout; 7] {
     let defaults = JoinTimeouts::default();
     [

@@ -54,7 +54,7 @@ pub(crate) struct Kubeadm {
     pub stop: Stop,
     /// kubeadm's `--v`.
     pub log_level: u8,
-    /// They are asked for facts if a command fails.
+    /// The nodes that are asked for facts if a command fails.
     pub witnesses: Witnesses,
 }
 
@@ -106,6 +106,7 @@ impl Kubeadm {
             argv: argv.clone(),
         });
 
+        // The nodes need the wall-clock time of the start, and the duration is measured with the monotonic clock.
         let start_time = Stamp::now();
         let began = Instant::now();
         let mut transcript = Transcript::default();
@@ -124,7 +125,8 @@ impl Kubeadm {
         check_exit(exit, &transcript, command, node)
     }
 
-    /// Publishes the facts from which the cause of a failure follows, unless the user interrupts the run first.
+    /// Asks the nodes for facts that may explain why kubeadm has failed on `node`, and publishes them. Publishes nothing
+    /// if the user interrupts the run first.
     async fn inspect_failure(
         &self,
         node: &Node,
@@ -206,11 +208,10 @@ impl Kubeadm {
                     transcript.append(pipe, redacted_text, continues);
                 }
                 ProcessEvent::Exited { code, .. } => {
-                    return Ok(match code {
-                        _ if process.is_stopped() => Exit::Stopped,
-                        Some(code) => Exit::Code(code),
-                        None => Exit::Killed,
-                    });
+                    if process.is_stopped() {
+                        return Ok(Exit::Stopped);
+                    }
+                    return Ok(code.map_or(Exit::Killed, Exit::Code));
                 }
             }
         }
@@ -314,7 +315,7 @@ impl Transcript {
         }
     }
 
-    /// The last line on this pipe, if its next piece continues it.
+    /// Returns the last line on this pipe if it is incomplete, so that the next piece can be appended to it.
     fn unfinished_line_mut(&mut self, pipe: Pipe) -> Option<&mut String> {
         if !self.unfinished_pipes.contains(&pipe) {
             return None;
@@ -325,8 +326,10 @@ impl Transcript {
             .map(|(_, line)| line)
     }
 
-    /// kubeadm's error message in its last lines or, if it was killed without one, a message that says so. Returns `None` if it succeeded
-    /// or gave no message. `exit` is `None` if the connection to the node was lost.
+    /// Finds kubeadm's error message in its last lines. If kubeadm was killed before it printed one, returns a message
+    /// that says so.
+    ///
+    /// Returns `None` if kubeadm succeeded or printed no error. `exit` is `None` if the connection to the node was lost.
     fn find_error(&self, exit: Option<Exit>) -> Option<String> {
         if exit == Some(Exit::Code(0)) {
             return None;
@@ -339,7 +342,7 @@ impl Transcript {
         message
     }
 
-    /// The phase that the error names, or else the last one that kubeadm announced.
+    /// Returns the phase in which kubeadm has ended: the one that its error names, or else the last one that it announced.
     fn final_phase(&self, error: Option<&str>) -> Option<String> {
         let failed_phase = error.and_then(kubeadm::failed_phase);
         failed_phase
@@ -347,7 +350,7 @@ impl Transcript {
             .map(str::to_owned)
     }
 
-    /// The last lines, each kind of line once.
+    /// Returns kubeadm's last lines, with the repetitions of a line folded into one entry with a count.
     fn fold(&self) -> Vec<FoldedLine> {
         let mut log = FoldedLog::default();
         for (_, line) in &self.recent_lines {

@@ -162,7 +162,7 @@ fn summarize_yaml_error(error: &serde_saphyr::Error) -> String {
 }
 
 impl KubeadmOverrides {
-    /// The changes that a workflow makes by `cluster.kubeadm`.
+    /// Builds the overrides from the YAML documents under a workflow's `cluster.kubeadm`, if it has any.
     pub fn from_documents(documents: Option<&str>) -> Result<Self, PatchError> {
         let mut overrides = Self::default();
         if let Some(text) = documents {
@@ -183,7 +183,7 @@ impl KubeadmOverrides {
         Ok(())
     }
 
-    /// kubeadm's `--v`; joinder needs the lines of level 5.
+    /// Returns the value for kubeadm's `--v`. The default is 5, because joinder needs the lines of that level.
     pub fn log_level(&self) -> u8 {
         self.verbosity.unwrap_or(5)
     }
@@ -227,7 +227,8 @@ impl KubeadmOverrides {
         !is_disabled && !is_skipped
     }
 
-    /// Checks that there are only patches of these kinds, for a place at which no others have an effect.
+    /// Checks that the `kind` of each patch is one of `allowed`. This is used for places in a workflow where patches of
+    /// other kinds would have no effect.
     pub(crate) fn check_kinds(&self, allowed: &'static [&'static str]) -> Result<(), PatchError> {
         let mut kinds = self
             .merges
@@ -283,21 +284,24 @@ impl KubeadmOverrides {
         }
     }
 
+    /// Applies the user's flags, and then the user's patches, to an `InitConfiguration`. `certificateKey` is removed
+    /// unless kubeadm is to copy the certificates itself.
     fn apply_to_init(&self, init: &mut Value) {
         if self.copy_certs != CopyCerts::Auto {
             remove_field(init, "certificateKey");
         }
         self.apply_node_settings(init);
 
-        let own_token = init["bootstrapTokens"][0]["token"].clone();
+        let joinder_token = init["bootstrapTokens"][0]["token"].clone();
         self.merge_patches(init, INIT_CONFIGURATION);
-        // For an entry without a token kubeadm would make one up, which no joining node knows.
+        // A patch may have replaced the list with an entry that has no token. kubeadm would then generate one that no
+        // joining node knows, so joinder's token is put back.
         if let Some(Value::Array(entries)) = init.get_mut("bootstrapTokens")
             && let Some(entry) = entries
                 .iter_mut()
                 .find(|entry| entry.is_object() && entry["token"].is_null())
         {
-            entry["token"] = own_token;
+            entry["token"] = joinder_token;
         }
     }
 
@@ -318,6 +322,8 @@ impl KubeadmOverrides {
         }
     }
 
+    /// Applies the settings that `InitConfiguration` and `JoinConfiguration` share: the ignored preflight errors, the
+    /// folder of patches, and the timeout for the control plane.
     fn apply_node_settings(&self, document: &mut Value) {
         if let Some(ignored) = &self.ignored_preflight_errors {
             document["nodeRegistration"]["ignorePreflightErrors"] = json!(ignored);
@@ -325,6 +331,7 @@ impl KubeadmOverrides {
         if self.has_patches_dir {
             document["patches"] = json!({"directory": path::PATCHES_DIR});
         }
+        // A patch for v1beta3 has this timeout in the `ClusterConfiguration`, but v1beta4 expects it here.
         if document["apiVersion"] == V1BETA4
             && let Some(timeout) = self.cluster_setting(CONTROL_PLANE_TIMEOUT)
         {
@@ -386,7 +393,8 @@ fn keep_node_cidr_allocation_off(cluster: &mut Value) {
     merge(cluster, &json!({"controllerManager": {"extraArgs": flag}}));
 }
 
-/// [`merge`], except that the document keeps its `kind` and `apiVersion`, to which the patch is converted.
+/// Merges a patch into one of kubeadm's documents, after converting the patch to the document's `apiVersion`. The
+/// document keeps its own `kind` and `apiVersion`.
 fn merge_document(document: &mut Value, patch: &Value) {
     let mut patch = patch.clone();
     remove_field(&mut patch, "kind");

@@ -18,8 +18,8 @@ pub struct PodSettings {
 /// The value of `networking.podSubnet` or `networking.serviceSubnet`: at most one subnet for each version of IP.
 pub(crate) struct SubnetList {
     key: &'static str,
-    /// As JSON.
-    given: String,
+    /// The user's value, for error messages.
+    given_json: String,
     /// Empty if the key is not set.
     pub(crate) subnets: Vec<IpNet>,
 }
@@ -50,7 +50,7 @@ impl SubnetList {
             .find(|subnet| version_of(subnet) == version)
     }
 
-    /// Fails if the list is set, and lacks this version.
+    /// Checks that the list has a subnet for this version of IP. An empty list passes, because the default is used then.
     fn check_has(&self, version: IpVersion) -> Result<(), PodSubnetError> {
         if self.subnets.is_empty() || self.find(version).is_some() {
             return Ok(());
@@ -58,11 +58,11 @@ impl SubnetList {
         Err(PodSubnetError::MissingVersion {
             version,
             key: self.key,
-            given: self.given.clone(),
+            given: self.given_json.clone(),
         })
     }
 
-    /// Warnings about subnets of a version that the nodes do not have.
+    /// Returns a warning for each subnet that cannot be routed, because the nodes do not have its version of IP.
     fn describe_unrouted(&self, family: IpFamily) -> impl Iterator<Item = String> {
         self.subnets
             .iter()
@@ -90,7 +90,7 @@ impl KubeadmOverrides {
     pub fn pod_settings(&self, family: IpFamily) -> Result<PodSettings, PodSubnetError> {
         let pods = self.subnet_list("podSubnet")?;
         let services = self.subnet_list("serviceSubnet")?;
-        // Services may have one version also with dual-stack.
+        // Even in a dual-stack cluster, Services only need a subnet for the primary version of IP.
         services.check_has(family.primary())?;
 
         let mut subnets = PodSubnets(Vec::new());
@@ -117,14 +117,15 @@ impl KubeadmOverrides {
         Ok(PodSettings { subnets, warnings })
     }
 
-    /// Reads `networking.KEY` of the user's patches of `ClusterConfiguration`.
+    /// Reads the subnets under `networking.KEY` in the user's patches of `ClusterConfiguration`. The list is empty if the
+    /// key is missing or its value is empty.
     ///
     /// # Errors
     /// If the value is not a list of subnets, or has two of one version of IP.
     pub(crate) fn subnet_list(&self, key: &'static str) -> Result<SubnetList, PodSubnetError> {
         let mut list = SubnetList {
             key,
-            given: String::new(),
+            given_json: String::new(),
             subnets: Vec::new(),
         };
         let value = match self.cluster_setting(&format!("/networking/{key}")) {
@@ -132,12 +133,12 @@ impl KubeadmOverrides {
             _ => return Ok(list),
         };
 
-        list.given = value.to_string();
+        list.given_json = value.to_string();
         match value.as_str().and_then(SubnetList::parse_subnets) {
             Some(subnets) => Ok(SubnetList { subnets, ..list }),
             None => Err(PodSubnetError::NotASubnet {
                 key,
-                given: list.given,
+                given: list.given_json,
             }),
         }
     }

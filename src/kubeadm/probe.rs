@@ -35,7 +35,8 @@ const NODE_FACTS_SCRIPT: &str = r#"for process in /proc/[0-9]*; do
 done 2>/dev/null
 echo "version $(kubeadm version -o short)""#;
 
-/// May the next control plane join now? `absent`: control planes whose containers do not run.
+/// Asks the cluster for its current state, and advises whether the next control plane may join now. `absent` lists the
+/// control planes whose containers do not run.
 pub(crate) async fn advise_now(
     nodes: &[Arc<Node>],
     absent: &[AbsentNode],
@@ -124,7 +125,8 @@ fn join_messages(errors: &[EtcdQueryError]) -> String {
     messages.join("; ")
 }
 
-/// Asks the etcd members of these nodes in parallel for a linearizable member list, and returns that of the first node that has one.
+/// Asks the etcd members of these nodes in parallel for a linearizable member list, and returns the list of the first
+/// node in `nodes` that gives one.
 async fn read_member_list(nodes: &[&Node]) -> Result<Vec<Member>, NoMemberList> {
     if nodes.is_empty() {
         return Err(NoMemberList::NoControlPlane);
@@ -176,8 +178,9 @@ fn build_situation(
     }
 }
 
-/// The version of kubeadm on the node that would join next, which is the first one without a started etcd member. If there is no such
-/// node or it reports no version, the first version that any node reports.
+/// Returns the version of kubeadm on the node that would join next, which is the first one without a started etcd member.
+///
+/// If there is no such node, or it reports no version, falls back to the first version that any node reports.
 fn joining_kubeadm_version(nodes: &[QueriedNode<'_>], members: &[Member]) -> Option<String> {
     let next_to_join = nodes
         .iter()
@@ -275,7 +278,7 @@ struct NodeFacts {
 }
 
 impl NodeFacts {
-    /// Parses the output of [`NODE_FACTS_SCRIPT`]: a line `etcd WORD` for each word of etcd's command line, a line `kubeadm` if that runs,
+    /// Parses the output of [`NODE_FACTS_SCRIPT`]: a line `etcd WORD` for each word of etcd's command line, a line `kubeadm` if kubeadm runs,
     /// and a line `version VERSION`.
     fn parse(output: &str) -> Self {
         let etcd_argv: Vec<&str> = output

@@ -48,10 +48,10 @@ pub enum VersionError {
 }
 
 impl VersionRules {
-    /// The rules for `v1.36.3` or `1.36.3`.
+    /// Returns the rules for a version of Kubernetes, written as `v1.36.3` or `1.36.3`.
     ///
     /// # Errors
-    /// If that is not a version, or one that is too old.
+    /// If the text is not a version, or the version is older than 1.22.
     pub fn for_version(text: &str) -> Result<Self, VersionError> {
         let without_prefix = text.trim().trim_start_matches('v');
         let version = Version::parse(without_prefix).map_err(|source| VersionError::Invalid {
@@ -88,7 +88,8 @@ impl VersionRules {
         })
     }
 
-    /// v1beta4 came with 1.31. It writes extra arguments as a list of name and value, v1beta3 as a map.
+    /// Returns whether kubeadm's configuration is written in v1beta4 rather than v1beta3. Unless the user has chosen
+    /// one, v1beta4 is used from Kubernetes 1.31 on, which introduced it.
     pub fn uses_v1beta4(&self) -> bool {
         match self.chosen_config_api {
             Some(api) => api == ConfigApi::V1beta4,
@@ -151,7 +152,8 @@ impl VersionRules {
         Ok(())
     }
 
-    /// Before 1.33 etcd's phase is part of `control-plane-join`, and the kubelet waits for its certificate before it.
+    /// Returns whether `kubeadm join` has the separate phase `etcd-join`. Before 1.33, etcd joins as a part of
+    /// `control-plane-join`, after the kubelet has waited for its certificate.
     pub(super) fn has_etcd_join_phase(&self) -> bool {
         self.is_at_least_minor(33)
     }
@@ -172,7 +174,7 @@ impl VersionRules {
 )]
 pub struct UnsupportedKeyAlgorithm(String);
 
-/// Checks an `encryptionAlgorithm`. Names that kubeadm does not know are left to kubeadm.
+/// Checks that joinder can read the keys of this `encryptionAlgorithm`. Unknown names pass, and are left for kubeadm to refuse.
 ///
 /// # Errors
 /// For ML-DSA, which kubeadm has since 1.38 (kubernetes/kubernetes#142037).
@@ -193,7 +195,7 @@ pub enum HealthCheck {
 }
 
 impl HealthCheck {
-    /// Does it pass with this many of the started voters healthy?
+    /// Returns whether this check passes if `healthy` of the `started` voters are healthy.
     pub fn passes(self, healthy: usize, started: usize) -> bool {
         match self {
             Self::Each => healthy >= started,

@@ -14,7 +14,7 @@ use crate::event::{Collected, NotCollected};
 use crate::sys::clock::Stamp;
 use crate::sys::fold::FoldedLine;
 
-/// A node needs about 2 s. One that is paused never answers.
+/// A node needs about 2 s to collect its facts. A paused node never answers.
 const AGENT_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// The control planes of a cluster, which can tell why kubeadm has failed on any of its nodes.
@@ -26,6 +26,8 @@ pub(crate) struct Witnesses {
 }
 
 impl Witnesses {
+    /// Prepares to ask the cluster's control planes about a failure. The ports of their API servers and of etcd become
+    /// the targets to which each asked node will try to connect.
     pub(crate) fn of_cluster(cluster: &Cluster) -> Self {
         let control_planes: Vec<Arc<Node>> = cluster.control_planes().cloned().collect();
 
@@ -52,44 +54,56 @@ impl Witnesses {
         }
     }
 
-    /// Asks all of them, and the `failed` node, at the same time. `began` is when the failed command did.
+    /// Collects the facts that may explain why kubeadm has failed on `failed_node`. That node and all control planes are
+    /// asked in parallel. `kubeadm_start` is the time at which the failed command began.
     pub(super) async fn collect(
         &self,
-        failed: &Node,
-        began: Stamp,
+        failed_node: &Node,
+        kubeadm_start: Stamp,
         kubeadm_output: Vec<FoldedLine>,
         kubeadm_error: Option<String>,
     ) -> FailureFacts {
-        // A configuration can lead kubeadm to another endpoint than the cluster's own.
-        let called = kubeadm_error
+        // The user's configuration may have sent kubeadm to another endpoint than the cluster's own, so the address in
+        // its error takes precedence.
+        let called_address = kubeadm_error
             .as_deref()
             .and_then(kubeadm::called_api_server);
-        let endpoint = called.map_or_else(|| self.endpoint.clone(), |address| address.to_string());
+        let endpoint = match called_address {
+            Some(address) => address.to_string(),
+            None => self.endpoint.clone(),
+        };
 
         let mut targets = self.targets.clone();
         targets.extend(endpoint_target(&endpoint));
 
-        let others = self
+        let other_nodes = self
             .control_planes
             .iter()
             .map(Arc::as_ref)
-            .filter(|node| node.name != failed.name);
-        let questions = others
-            .chain([failed])
-            .map(async |node| (node.name.clone(), ask(node, began, &targets).await));
+            .filter(|node| node.name != failed_node.name);
+        let requests = other_nodes.chain([failed_node]).map(async |node| {
+            let facts = collect_node_facts(node, kubeadm_start, &targets).await;
+            (node.name.clone(), facts)
+        });
 
         FailureFacts {
             endpoint,
             kubeadm_output,
             kubeadm_error,
-            nodes: join_all(questions).await.into_iter().collect(),
+            nodes: join_all(requests).await.into_iter().collect(),
         }
     }
 }
 
-async fn ask(node: &Node, began: Stamp, targets: &[ConnectionTarget]) -> Collected<NodeFacts> {
+/// Asks joinder's agent in a node for the facts that may explain the failure of a kubeadm command, including which of
+/// `targets` the node can connect to.
+async fn collect_node_facts(
+    node: &Node,
+    kubeadm_start: Stamp,
+    targets: &[ConnectionTarget],
+) -> Collected<NodeFacts> {
     let call = Call::CollectFailureFacts {
-        kubeadm_start: began.wall,
+        kubeadm_start: kubeadm_start.wall,
         targets: targets.to_vec(),
         etcd: node.etcd_access(),
     };
@@ -103,6 +117,8 @@ async fn ask(node: &Node, began: Stamp, targets: &[ConnectionTarget]) -> Collect
     }
 }
 
+/// Parses an API server's endpoint, `HOST:PORT` or `[IPV6]:PORT`, into a target for connection attempts. Returns `None`
+/// if it has no valid port.
 fn endpoint_target(endpoint: &str) -> Option<ConnectionTarget> {
     let (host, port) = endpoint.rsplit_once(':')?;
 

@@ -83,7 +83,7 @@ async fn run_agent(
     Err(LinkingError::from_output(&spec.image, &last_line).into())
 }
 
-/// One attempt of the wait for a container's end. The result is its exit code, if the engine reports one.
+/// Checks once whether the container has exited. If it has, the result is its exit code, if the engine reports one.
 async fn poll_exit_code(engine: &dyn ContainerEngine, name: &str) -> Attempt<Option<i64>> {
     match engine.inspect_container(name).await {
         Ok(container) if container.state == "exited" => Attempt::Done(container.exit_code),

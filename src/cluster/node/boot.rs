@@ -168,7 +168,8 @@ impl Node {
         }
     }
 
-    /// One attempt of the wait for containerd's CRI. The wait is given up if the agent is lost, or if containerd runs without its CRI plugin.
+    /// Checks once whether containerd's CRI answers. Gives up the wait if the agent is lost, or if containerd runs
+    /// without its CRI plugin.
     async fn poll_containerd(&self) -> Attempt<()> {
         let Err(error) = self.check_containerd(BOOT_TIMEOUT).await else {
             return Attempt::Done(());

@@ -116,7 +116,7 @@ impl Node {
         self.agent.borrow().clone()
     }
 
-    /// The current connection, and each later one.
+    /// Returns a channel that has the current connection to the node's agent, and gets the new one after each restart.
     pub fn watch_agent(&self) -> watch::Receiver<Arc<Agent>> {
         self.agent.subscribe()
     }
@@ -149,7 +149,7 @@ impl Node {
         }
     }
 
-    /// The file that its etcd logs to, if etcd is not a pod.
+    /// Returns the file to which etcd logs on a node without Kubernetes. Returns `None` for other nodes, where etcd is a pod.
     pub fn etcd_log(&self) -> Option<&'static str> {
         match self.role {
             Role::Etcd => Some(path::ETCD_LOG),

@@ -104,7 +104,7 @@ impl Node {
         result
     }
 
-    /// The path of a folder that does not exist yet.
+    /// Chooses a random path in the node for a folder in which to stage a copy. The folder is not created.
     pub(super) fn new_staging_dir(&self) -> Result<String> {
         let name = random::word(8).map_err(|source| NodeError::files(&self.name, source))?;
         Ok(format!("{}/{name}", path::STAGING_DIR))
@@ -271,8 +271,8 @@ pub(crate) async fn copy_from_container(
 
 /// Downloads `readable_path` from a container and unpacks it at `to`. Returns the entries that were skipped, each with the reason.
 ///
-/// `from` is the path that the user asked for, and only gives the copy its name. `readable_path` differs from it if that was a link, or
-/// had to be copied to a folder that the engine can read.
+/// `from` is the path that the user asked for, and only gives the copy its name. The two paths differ if `from` is a
+/// link, or had to be copied to a folder that the engine can read.
 async fn download(
     engine: &dyn ContainerEngine,
     container: &str,

@@ -14,7 +14,7 @@ const DISK_COMMAND_TIMEOUT: Duration = Duration::from_mins(2);
 const FIND_DISK: &str = r#"[ -e "$1" ] || { echo 'the node has no disks of its own; create the cluster with `disks: true`'; exit 1; }
 exec "$1" check "$2""#;
 
-/// With these files, a node mounts its disks when it boots.
+/// Returns the files that give a node disks of its own: the scripts that mount and throttle them, and an empty disk image.
 pub(crate) fn disk_files() -> [NodeFile; 3] {
     let disks = include_str!("../../../images/disk/disks");
     let limit_disk = include_str!("../../../images/disk/limit-disk");
@@ -27,14 +27,14 @@ pub(crate) fn disk_files() -> [NodeFile; 3] {
 }
 
 impl Node {
-    /// Checks that a new node has mounted its disks. If not, it is from now on treated as a node without them.
+    /// Checks that a new node has mounted its own disks. If it has not, it is treated as a node without disks from now on.
     pub(crate) async fn check_disks(&mut self) -> Result<(), AgentError> {
         let result = self.find_disk(path::KUBERNETES_DIR).await;
         self.has_disks = result.as_ref().is_ok_and(|mount| mount.starts_with('/'));
         result.map(drop)
     }
 
-    /// Where the disk that has `folder` is mounted as a whole.
+    /// Returns the mount point of the node's own disk that contains `folder`.
     ///
     /// # Errors
     /// [`AgentError::Refused`] with the reason, if the folder is not on a disk of its own.
@@ -46,14 +46,15 @@ impl Node {
         Ok(output.trim().to_owned())
     }
 
-    /// Stops all processes, and lets the next boot find only what has reached the disks. The container must be killed afterwards.
+    /// Simulates a power failure for the node's disks: stops its processes, and arranges that the next boot finds only
+    /// the data that has been written to the disks so far. The caller must kill the container afterwards.
     pub(crate) async fn discard_unsynced_writes(&self) -> Result<(), AgentError> {
         self.run(&[path::DISKS_SCRIPT, "cut-power"], DISK_COMMAND_TIMEOUT)
             .await?;
         Ok(())
     }
 
-    /// Limits writes to a disk that [`Self::find_disk`] has returned.
+    /// Limits the rate of writes to one of the node's disks. `disk` is a mount point that [`Self::find_disk`] has returned.
     pub(crate) async fn limit_disk(
         &self,
         disk: &str,
@@ -61,16 +62,14 @@ impl Node {
     ) -> Result<(), AgentError> {
         self.has_disk_limit.store(true, Ordering::Relaxed);
         let rate = bytes_per_second.to_string();
-        self.run_with_error_prefix(
-            &[path::LIMIT_DISK_SCRIPT, "set", disk, &rate],
-            "",
-            DISK_COMMAND_TIMEOUT,
-        )
-        .await?;
+        let argv = [path::LIMIT_DISK_SCRIPT, "set", disk, &rate];
+        let no_error_prefix = "";
+        self.run_with_error_prefix(&argv, no_error_prefix, DISK_COMMAND_TIMEOUT)
+            .await?;
         Ok(())
     }
 
-    /// Does nothing without a limit.
+    /// Removes the limit on writes that [`Self::limit_disk`] has set. Does nothing if there is no limit.
     pub(crate) async fn lift_disk_limit(&self) -> Result<(), AgentError> {
         if self.has_disk_limit.load(Ordering::Relaxed) {
             self.run(&[path::LIMIT_DISK_SCRIPT, "lift"], DISK_COMMAND_TIMEOUT)

@@ -124,12 +124,12 @@ fn dry_run_error(message: String) -> EngineError {
     }
 }
 
-/// The result of calls that no action makes.
+/// Returns the error for an engine call that a dry run does not support, because no action on a cluster needs it.
 fn unsupported<T>() -> Result<T> {
     Err(dry_run_error("a dry run cannot do this".into()))
 }
 
-/// kubeadm's configuration is reported with its text, other files only with their size.
+/// Describes a file that a dry run would write: kubeadm's configuration by its indented text, and others by their size.
 fn describe_contents(path: &str, contents: &[u8]) -> String {
     if path == KUBEADM_CONFIG {
         let text = String::from_utf8_lossy(contents);

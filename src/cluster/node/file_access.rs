@@ -26,6 +26,7 @@ impl Node {
             return self.upload_file(path, mode, bytes).await;
         }
 
+        // The engine cannot write to the node's own disks, so the file is uploaded elsewhere and then moved.
         let staged = format!("{}/file", self.new_staging_dir()?);
         self.upload_file(&staged, mode, bytes).await?;
         self.run_script(MOVE_FROM_STAGING, &[&staged, path], STAGING_TIMEOUT)
@@ -33,7 +34,8 @@ impl Node {
         Ok(())
     }
 
-    /// The engine does not see what a node has mounted itself, so such files go through the staging folder.
+    /// Returns whether this path is on one of the disks that the node has mounted itself. The engine cannot see those
+    /// disks, so their files must be copied through the staging folder.
     fn is_on_own_disk(&self, path: &str) -> bool {
         let folders = [path::KUBERNETES_DIR, path::ETCD_DATA];
         self.has_disks
@@ -49,15 +51,16 @@ impl Node {
         Ok(())
     }
 
-    /// A file or folder of the node as a tar archive.
+    /// Reads a file or folder of the node as a tar archive.
     ///
     /// # Errors
-    /// The engine's; `NotFound` if it does not exist.
+    /// The engine's error, which has the kind `NotFound` if the path does not exist.
     pub async fn read_tar(&self, path: &str) -> Result<Vec<u8>> {
         if !self.is_on_own_disk(path) {
             return self.download_tar(path).await;
         }
 
+        // The engine cannot read the node's own disks, so the node first copies the files to a folder that it can read.
         let staging_dir = self.new_staging_dir()?;
         self.run_script(COPY_TO_STAGING, &[path, &staging_dir], STAGING_TIMEOUT)
             .await?;
@@ -79,7 +82,7 @@ impl Node {
     /// Reads one file of the node.
     ///
     /// # Errors
-    /// The engine's; `NotFound` if it does not exist.
+    /// The engine's error, which has the kind `NotFound` if the file does not exist.
     pub async fn read_file(&self, path: &str) -> Result<Bytes> {
         let tar = self.read_tar(path).await?;
         let bytes =
@@ -95,7 +98,8 @@ impl Node {
         }
     }
 
-    /// Where kubeadm has put things on this node.
+    /// Reads the node's static pod manifests, which show the ports and folders that kubeadm has configured. Returns the
+    /// default layout if the node has no folder of manifests.
     pub(crate) async fn layout(&self) -> Result<NodeLayout> {
         let tar = match self.read_tar(MANIFESTS_DIR).await {
             Ok(tar) => tar,
@@ -105,14 +109,14 @@ impl Node {
         parse_layout(&tar).map_err(|source| NodeError::files(&self.name, source))
     }
 
-    /// The Kubernetes version of its image, `v1.36.3`.
+    /// Reads the Kubernetes version of the node's image, such as `v1.36.3`.
     pub(crate) async fn read_kubernetes_version(&self) -> Result<String> {
         let bytes = self.read_file(path::VERSION_FILE).await?;
         Ok(String::from_utf8_lossy(&bytes).trim().to_owned())
     }
 }
 
-/// `tar` is an archive of the folder of manifests.
+/// Extracts the manifests of the API server and of etcd from an archive of a node's folder of static pod manifests.
 fn parse_layout(tar: &[u8]) -> io::Result<NodeLayout> {
     let mut layout = NodeLayout::default();
     for entry in tar::Archive::new(tar).entries()? {

@@ -169,7 +169,8 @@ pub(crate) fn slow_machine_patches() -> Vec<PatchFile> {
     patches
 }
 
-/// kubeadm expects names of the form `TARGET[SUFFIX]+TYPE.json`. The suffix `0` keeps this one apart from those of the user's patches.
+/// Returns the file name for joinder's patch of a static pod, in the form that kubeadm expects: `TARGET[SUFFIX]+TYPE.json`.
+/// The suffix `0` keeps the name apart from those of the user's patches.
 fn strategic_patch_file_name(pod: &str) -> String {
     format!("{pod}0+strategic.json")
 }

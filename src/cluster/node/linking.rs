@@ -22,8 +22,10 @@ pub struct LinkingError {
     reason: String,
 }
 
-/// Whether this error of a program's start means that glibc's dynamic loader is missing. "No such file or directory" does, unless it is the
-/// loader itself that says so about a shared library.
+/// Returns whether the error from starting a program means that glibc's dynamic loader is missing.
+///
+/// The kernel reports that as "No such file or directory". The loader uses the same words for a missing shared library,
+/// but then the loader itself exists.
 fn shows_missing_loader(error: &str) -> bool {
     error.to_lowercase().contains("no such file or directory")
         && !error.contains("shared libraries")

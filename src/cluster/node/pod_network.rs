@@ -26,7 +26,8 @@ pub struct PodRoute {
 }
 
 impl PodNetwork {
-    /// Adds the files that depend on the ranges.
+    /// Adds the files that configure this node's pod network to its archive: the address ranges of its pods, the CNI
+    /// configuration, and the script that sets the routes to other nodes' pods.
     pub(super) fn add_files(&self, archive: &mut TarBuilder) -> io::Result<()> {
         let ranges = self.range_texts().join(",") + "\n";
         archive.add_file(path::POD_RANGE, 0o644, ranges.as_bytes())?;

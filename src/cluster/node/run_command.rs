@@ -10,7 +10,7 @@ use crate::event::Role;
 use crate::sys::wait::timeout;
 
 impl Node {
-    /// Starts a command with [`Node::env`], which `extra_env` overrides.
+    /// Starts a command in the node, with the variables of [`Node::env`] and `extra_env`. The latter take precedence.
     pub fn spawn(
         &self,
         argv: Vec<String>,
@@ -21,8 +21,10 @@ impl Node {
         self.agent().run_with_env(argv, env)
     }
 
-    /// Variables for commands: on a control plane kubectl finds the administrator's kubeconfig, as in kind's nodes; on a node with etcd
-    /// alone, etcdctl finds the member.
+    /// Returns the environment variables for commands in this node.
+    ///
+    /// On a control plane they point kubectl to the administrator's kubeconfig, as in kind's nodes. On a node with only
+    /// etcd, they point etcdctl to its member.
     pub fn env(&self) -> BTreeMap<String, String> {
         match self.role {
             Role::ControlPlane => BTreeMap::from([("KUBECONFIG".into(), path::ADMIN_CONF.into())]),

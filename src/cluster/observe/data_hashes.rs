@@ -57,8 +57,8 @@ pub(super) async fn publish_hashes(nodes: &SharedNodes, events: &Bus) {
 
 /// Fetches and publishes a hash of the data of each of these etcd voters, and compares the hashes.
 ///
-/// They must be of the same revision. So the voters are asked in turn until one gives its newest hash, and the remaining ones are then asked
-/// for that revision.
+/// Only hashes of the same revision can be compared. So the voters are asked in turn until one gives its newest hash, and
+/// the remaining ones are then asked for their hashes at that revision.
 async fn fetch_and_compare(
     nodes: &SharedNodes,
     voter_names: &BTreeSet<String>,

@@ -58,7 +58,7 @@ impl Observer {
         Self::start_with_interval(nodes, SAMPLE_INTERVAL, events)
     }
 
-    /// As [`Observer::start`], with fewer samples while no member joins.
+    /// Starts to observe these nodes like [`Observer::start`], but takes fewer samples while no member is joining.
     pub fn start_for_fast_cluster(nodes: &[Arc<Node>], events: &Bus) -> Self {
         Self::start_with_interval(nodes, FAST_SAMPLE_INTERVAL, events)
     }
@@ -161,7 +161,7 @@ impl Observer {
         self.clients = Some(context);
     }
 
-    /// Reads the state of the cluster without a copy.
+    /// Calls `read` with the current state of the cluster, which avoids copying the state.
     pub fn read_state<T>(&self, read: impl FnOnce(&ClusterState) -> T) -> T {
         self.events.read_state(|state| read(&state.cluster))
     }
@@ -178,7 +178,7 @@ impl Observer {
         })
     }
 
-    /// Stops the samplers and waits for them.
+    /// Stops the samplers and waits for them. Then publishes the time spans of joins whose nodes were never seen Ready.
     pub async fn stop(mut self) {
         self.stop.cancel();
         while self.tasks.join_next().await.is_some() {}

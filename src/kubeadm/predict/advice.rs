@@ -108,14 +108,14 @@ pub struct Advice {
 }
 
 impl Advice {
-    /// The findings that keep the answer from being yes.
+    /// Returns the findings that have decided an answer of "no" or "cannot tell". An answer of "yes" has no such findings.
     pub fn reasons(&self) -> impl Iterator<Item = &Finding> {
         self.findings
             .iter()
             .filter(|finding| finding.answer != Answer::Yes && finding.answer == self.answer)
     }
 
-    /// One line: the answer, and what keeps it from being yes.
+    /// Returns the answer in one line, followed by its reasons in parentheses unless it is "yes".
     pub fn summary(&self) -> String {
         let answer = self.answer.as_str();
         let reasons: Vec<String> = self

@@ -187,16 +187,22 @@ fn check_alarms(situation: &Situation) -> Finding {
 
     let observation = format!("{with_errors} of {started} voters report {first_error}");
     let remedy = remedy_for_status_error(first_error);
-    match situation.health_check() {
-        Some(HealthCheck::Each) => check.yes(format!("{observation}, which this kubeadm ignores")),
-        _ if has_healthy_majority => check.yes(format!("{observation}, the others nothing")),
-        Some(HealthCheck::Majority) => check.no(observation, remedy),
-        // the version of kubeadm is not known
-        None => check.cannot_tell(
+    let health_check = situation.health_check();
+    if health_check == Some(HealthCheck::Each) {
+        return check.yes(format!("{observation}, which this kubeadm ignores"));
+    }
+    if has_healthy_majority {
+        return check.yes(format!("{observation}, the others nothing"));
+    }
+
+    let is_kubeadm_version_unknown = health_check.is_none();
+    if is_kubeadm_version_unknown {
+        return check.cannot_tell(
             format!("{observation}; whether this kubeadm ignores it is not known"),
             remedy,
-        ),
+        );
     }
+    check.no(observation, remedy)
 }
 
 fn remedy_for_status_error(error: &str) -> &'static str {

@@ -36,10 +36,10 @@ pub(super) fn check_connections(situation: &Situation) -> Finding {
     advise_without_agreement(&check, &tally)
 }
 
-/// Advises whether etcd would accept a new member now, if its voters neither all accept one nor all refuse it.
+/// Advises whether etcd would accept a new member now, in the case that its voters do not all give the same answer.
 ///
-/// That is unknown, with one exception: the answer is no if some voters are only known to need more time, until their connections are
-/// 5 s old.
+/// The result is usually "cannot tell". It is "no" if the only obstacle is that some voters must wait for a known time,
+/// until their connections are 5 s old.
 fn advise_without_agreement(check: &Check<'_>, tally: &AcceptanceTally) -> Finding {
     if !tally.without_metric.is_empty() {
         let metric = etcd::metric::ACTIVE_PEERS;
@@ -203,8 +203,9 @@ impl Connections {
         self.times_until_old_enough.len() + self.of_unknown_age
     }
 
-    /// The time until `needed` of the connections of known age are 5 s old; `None` if there are fewer of them.
+    /// Returns the time until `needed` connections are 5 s old, or `None` if fewer than `needed` have a known age.
     fn time_until_old_enough(&self, needed: usize) -> Option<Duration> {
+        // The list is sorted, so this is the last of the needed connections to become old enough.
         self.times_until_old_enough.get(needed - 1).copied()
     }
 }

@@ -50,7 +50,8 @@ pub struct JoinDuration {
 }
 
 impl JoinDuration {
-    /// The duration of a join in which kubeadm waits for this long: at least that, and at most that plus a margin for its actual work.
+    /// Estimates the duration of a join in which kubeadm spends the time `waits` waiting. The maximum adds a margin for
+    /// kubeadm's actual work on a busy machine.
     pub(super) fn with_waits(waits: Duration) -> Self {
         Self {
             min: waits,
@@ -101,7 +102,8 @@ impl fmt::Display for JoinDuration {
 }
 
 impl fmt::Display for PredictedFailure {
-    /// Writes the texts of which kubeadm's error will contain one, what the join will leave in etcd's member list, and how long it will take.
+    /// Describes the failure: the possible error messages of kubeadm, what the join will leave in etcd's member list, and
+    /// how long it will take.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let quoted_texts: Vec<String> = self.texts.iter().map(|text| format!("{text:?}")).collect();
         let possible_errors = quoted_texts.join(" or ");

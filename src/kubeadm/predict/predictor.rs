@@ -227,8 +227,10 @@ impl Predictor {
         }
     }
 
-    /// Why etcd refuses to add the joining node as a learner; `None` if it does not. If the node is already in the member list, kubeadm reuses
-    /// that member and adds nothing. Otherwise etcd first requires connections to enough voters, and then a free learner slot.
+    /// Predicts why etcd will refuse to add the joining node as a learner. Returns `None` if there will be no refusal.
+    ///
+    /// If the node is already in the member list, kubeadm reuses that member and adds nothing. Otherwise etcd first
+    /// requires connections to enough voters, and then a free learner slot.
     fn predict_member_add_refusal(&mut self, before: &JoinPreconditions) -> Option<Refusal> {
         if before.membership != ExistingMembership::Nothing {
             self.cite_rules(&[rules::EXISTING_MEMBER_IS_REUSED]);
@@ -333,7 +335,7 @@ impl Predictor {
         failure.leaving_in_etcd(Residue::Voter)
     }
 
-    /// Corrects a prediction in which all joins succeed for the fact that they run in parallel.
+    /// Adjusts the prediction for joins that run in parallel, and that would all succeed one after the other.
     ///
     /// etcd takes one learner at a time, so the joins queue. Each retries `MemberAdd` until kubeadm's `etcdAPICall` timeout, and those whose
     /// turn comes later fail with etcd's last refusal.
@@ -378,8 +380,10 @@ impl Predictor {
         certain_successes..=possible_successes
     }
 
-    /// The shortest time from one learner being added to the next, which meets this many voters. If etcd requires connections to all
-    /// voters, the connection to the newest one must first become 5 s old.
+    /// Returns the shortest time between the additions of two learners, if the cluster has this many voters when the
+    /// second one is added.
+    ///
+    /// If etcd requires connections to all voters, the connection to the newest voter must first become 5 s old.
     fn shortest_turn(&self, voters: usize) -> Duration {
         if self.etcd.connections_needed(voters) == voters {
             MIN_CONNECTION_AGE
@@ -389,7 +393,8 @@ impl Predictor {
     }
 }
 
-/// The shortest range of time that contains each of these. For an empty list, that of a join in which kubeadm never waits.
+/// Returns the smallest range of time that contains all of these ranges. For an empty list, returns the duration of a
+/// join in which kubeadm never waits.
 fn range_covering_all(durations: Vec<JoinDuration>) -> JoinDuration {
     let union = durations.into_iter().reduce(JoinDuration::union);
     union.unwrap_or(JoinDuration::with_waits(Duration::ZERO))
@@ -407,7 +412,8 @@ fn failed_health_check(before: &JoinPreconditions, waits: Duration) -> Predicted
 
 /// The failure of a join that has retried `MemberAdd` for the whole of `call_timeout`, while other joins had their turns.
 ///
-/// kubeadm reports etcd's last refusal: either another learner exists, or that was promoted too recently. No member is left in etcd.
+/// kubeadm reports etcd's last refusal: either another learner exists, or the previous learner was promoted too
+/// recently. No member is left in etcd.
 fn timed_out_in_queue(call_timeout: Duration) -> PredictedFailure {
     PredictedFailure {
         texts: vec![
@@ -419,8 +425,8 @@ fn timed_out_in_queue(call_timeout: Duration) -> PredictedFailure {
     }
 }
 
-/// Translates what etcd's member list had of a node before its join into the "residue": what the list has of it after a failed join.
-/// This is for joins that fail before they change the list.
+/// Returns the residue of a join that fails before it changes etcd's member list. The residue is the entry that the list
+/// has for the node afterwards, which is then the same as its `membership` before the join.
 fn unchanged_residue(membership: ExistingMembership) -> Residue {
     match membership {
         ExistingMembership::Nothing => Residue::None,

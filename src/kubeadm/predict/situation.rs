@@ -106,7 +106,7 @@ impl Situation {
         self.members.iter().filter(|member| !member.is_learner)
     }
 
-    /// kubeadm's client asks only these.
+    /// Returns the voters that have started at least once. kubeadm's etcd client only asks these.
     pub(super) fn started_voters(&self) -> impl Iterator<Item = &Member> {
         self.voters().filter(|voter| voter.has_started())
     }
@@ -137,7 +137,8 @@ impl Situation {
         by_id.or(by_address).or(by_name)
     }
 
-    /// What a member answers; `None` if it has no node, or the etcd on its node has another id.
+    /// Returns the reply of the etcd on this member's node. Returns `None` if the member has no node, or if the etcd
+    /// there has answered with another member's id.
     pub(super) fn reply_of(&self, member: &Member) -> Option<&MemberReply> {
         match &self.node_of(member)?.reply {
             MemberReply::Status(status) if status.id != member.id => None,
@@ -157,7 +158,7 @@ impl Situation {
         Some(rules.etcd_health_check())
     }
 
-    /// How the joining kubeadm may judge etcd's health: both ways if its version is not known.
+    /// Returns the checks of etcd's health that the joining kubeadm may make: one if its version is known, otherwise both.
     pub(super) fn possible_health_checks(&self) -> Vec<HealthCheck> {
         match self.health_check() {
             Some(check) => vec![check],
@@ -177,7 +178,7 @@ impl Situation {
             .ok_or(UnknownLearnerLimit::NoVoterAnswers)
     }
 
-    /// How the joins of these nodes will end, in parallel or one after the other.
+    /// Predicts how the joins of these nodes will end, if they run in parallel or one after the other.
     pub(crate) fn predict(
         &self,
         joining: Vec<String>,
@@ -289,7 +290,7 @@ impl Situation {
         versions.pop_first().ok_or(Unpredictable::NoEtcdVersion)
     }
 
-    /// The error with which a voter reports this alarm.
+    /// Returns the error message with which a voter reports this alarm, or `None` if no voter reports it.
     fn find_alarm(&self, alarm: Alarm) -> Option<&String> {
         self.errors()
             .find(|error| Alarm::parse(error) == Some(alarm))
@@ -354,8 +355,8 @@ impl Situation {
         }
     }
 
-    /// Whether this old status of a member is from the current raft term, and so from under the current leader. Returns `None` if no voter
-    /// answers.
+    /// Returns whether a member was following the current leader when it reported this status, which is the case if the
+    /// status has the current raft term. Returns `None` if no voter answers, so that the current term is not known.
     fn has_followed_current_leader(&self, status: &MemberStatus) -> Option<bool> {
         let current_term = self
             .answering_voters()
