@@ -154,7 +154,8 @@ impl Subnet {
         Ipv4Addr::new(a, b, c, last_byte)
     }
 
-    /// The unique local address that reads like the IPv4 one: `fd00:10:213:7::11` for `10.213.7.11`.
+    /// Returns the unique local IPv6 address that is written with the same digits as the IPv4 address that ends in
+    /// `last_byte`. For example, `10.213.7.11` becomes `fd00:10:213:7::11`.
     pub fn ipv6_address(self, last_byte: u8) -> Ipv6Addr {
         let [a, b, c] = self.0.map(with_same_digits_in_hex);
         Ipv6Addr::new(0xfd00, a, b, c, 0, 0, 0, with_same_digits_in_hex(last_byte))
@@ -169,10 +170,14 @@ impl Subnet {
     }
 }
 
-/// 213 becomes 0x213.
+/// Returns the number whose hexadecimal digits are the decimal digits of `number`. For example, 213 becomes 0x213.
 fn with_same_digits_in_hex(number: u8) -> u16 {
     let number = u16::from(number);
-    (number / 100) * 0x100 + (number / 10 % 10) * 0x10 + number % 10
+    let hundreds = number / 100;
+    let tens = number / 10 % 10;
+    let ones = number % 10;
+
+    hundreds * 0x100 + tens * 0x10 + ones
 }
 
 impl fmt::Display for Subnet {
@@ -242,7 +247,8 @@ pub struct Exec {
 /// The engine. Errors name the object of the call. Removing something that does not exist succeeds.
 #[async_trait]
 pub trait ContainerEngine: Send + Sync {
-    /// Whether a call timed out that may still create something. Only implementations with timeouts can know.
+    /// Returns whether a call that creates something has not been answered, so that the engine may still create the
+    /// object. Only an implementation that tracks its calls can know this; the default is `false`.
     fn has_unanswered_creations(&self) -> bool {
         false
     }
@@ -252,13 +258,13 @@ pub trait ContainerEngine: Send + Sync {
     /// Containers with all these labels (`key` or `key=value`), running or not.
     async fn list_containers(&self, labels: &[String]) -> Result<Vec<Container>>;
 
-    /// Fails with [`super::EngineErrorKind::NotFound`] if it does not exist.
+    /// Returns the container with this name. Fails with [`super::EngineErrorKind::NotFound`] if it does not exist.
     async fn inspect_container(&self, name: &str) -> Result<Container>;
 
-    /// Does not start it.
+    /// Creates a container, but does not start it.
     async fn create_container(&self, spec: &ContainerSpec) -> Result<()>;
 
-    /// Does nothing if it is running.
+    /// Starts a container. Does nothing if it is already running.
     async fn start_container(&self, name: &str) -> Result<()>;
 
     /// Sends a signal (`SIGKILL`, `SIGHUP`, …) to the first process of a container.
@@ -270,7 +276,7 @@ pub trait ContainerEngine: Send + Sync {
     /// Freezes all processes of a container.
     async fn pause_container(&self, name: &str) -> Result<()>;
 
-    /// Does nothing if it is not frozen.
+    /// Lets the processes of a paused container continue. Does nothing if the container is not paused.
     async fn resume_container(&self, name: &str) -> Result<()>;
 
     /// Kills and removes a container with its anonymous volumes.
@@ -293,13 +299,13 @@ pub trait ContainerEngine: Send + Sync {
     /// Starts a process in a running container.
     async fn exec(&self, name: &str, argv: &[String]) -> Result<Exec>;
 
-    /// `None` while it runs.
+    /// Returns the exit code of a process that [`Self::exec`] has started, or `None` while it is still running.
     async fn exec_exit_code(&self, id: &str) -> Result<Option<i64>>;
 
     /// Networks with all these labels; all networks if the list is empty.
     async fn list_networks(&self, labels: &[String]) -> Result<Vec<Network>>;
 
-    /// Fails with [`super::EngineErrorKind::SubnetTaken`] if the subnet overlaps with another one.
+    /// Creates a network. Fails with [`super::EngineErrorKind::SubnetTaken`] if its subnet overlaps with another one.
     async fn create_network(&self, spec: &NetworkSpec) -> Result<()>;
 
     async fn remove_network(&self, name: &str) -> Result<()>;

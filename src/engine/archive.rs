@@ -81,13 +81,17 @@ impl TarBuilder {
         Ok(())
     }
 
+    /// Adds a folder, and the folders above it that are still missing.
     pub fn add_dir(&mut self, path: &str) -> io::Result<()> {
-        let with_one_slash = format!("{}/", path.trim_matches('/'));
-        if with_one_slash.matches('/').count() == 1 {
-            // `add_parent_dirs` skips top-level folders
-            return append_dir(&mut self.builder, path.trim_matches('/'));
+        let dir = path.trim_matches('/');
+        let is_top_level = !dir.contains('/');
+        if is_top_level {
+            // `add_parent_dirs` would skip a top-level folder.
+            return append_dir(&mut self.builder, dir);
         }
-        self.add_parent_dirs(&with_one_slash)
+
+        // With a trailing slash, the folder itself counts as one of the parents.
+        self.add_parent_dirs(&format!("{dir}/"))
     }
 
     pub fn add_symlink(&mut self, path: &str, target: &str) -> io::Result<()> {
@@ -96,15 +100,17 @@ impl TarBuilder {
         append_symlink(&mut self.builder, path, target)
     }
 
-    /// Does not fail in practice: it is written to memory.
+    /// Ends the archive and returns it. This does not fail in practice, because it only writes to memory.
     pub fn finish(self) -> io::Result<Tar> {
         let mut segments = self.finished_segments;
         segments.push(Segment::Bytes(self.builder.into_inner()?.into()));
         Ok(Tar(segments))
     }
 
-    /// Adds an entry for each folder above the relative `path` that has none yet. Top-level folders are skipped, except `/kind`:
-    /// every image has them, and an entry for `/etc` would reset its mode.
+    /// Adds an entry for each folder above the relative `path`, unless the archive already has one.
+    ///
+    /// Top-level folders other than `/kind` are skipped. Every image already has them, and an entry for a folder such
+    /// as `/etc` would reset its mode.
     fn add_parent_dirs(&mut self, path: &str) -> io::Result<()> {
         for (end, _) in path.match_indices('/') {
             let dir = &path[..end];
@@ -217,7 +223,7 @@ pub fn read_files(tar: &[u8]) -> io::Result<Vec<(String, Vec<u8>)>> {
     Ok(files)
 }
 
-/// The contents of the file in an archive that has only one.
+/// Returns the contents of the first regular file in an archive that is expected to hold exactly one.
 pub fn read_single_file(tar: &[u8]) -> io::Result<Vec<u8>> {
     match read_files(tar)?.into_iter().next() {
         Some((_path, bytes)) => Ok(bytes),

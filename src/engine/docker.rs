@@ -65,7 +65,8 @@ impl DockerEngine {
         Ok(engine)
     }
 
-    /// Connects to `unix://PATH`, without the user's logins.
+    /// Connects to the engine at an address of the form `unix://PATH`. Pulls through this connection do not use the
+    /// credentials of `docker login`.
     pub async fn connect_to_address(address: &str) -> Result<Self> {
         let endpoint = Endpoint {
             address: address.to_owned(),
@@ -74,8 +75,9 @@ impl DockerEngine {
         Self::connect_to(&endpoint).await
     }
 
-    /// Connects to the engine at `endpoint`, and negotiates an API version. Fails if the engine is too old. The result does not
-    /// know the user's logins for registries.
+    /// Connects to the engine at `endpoint`, and negotiates an API version. Fails if the engine is too old.
+    ///
+    /// `config_dir` is left unset, so pulls through this connection do not use the credentials of `docker login`.
     async fn connect_to(endpoint: &Endpoint) -> Result<Self> {
         let socket_path = endpoint.socket_path()?;
 
@@ -110,8 +112,10 @@ impl DockerEngine {
         })
     }
 
-    /// The MTU of Docker's default bridge, as the options for a new network. A new network does not inherit it, and larger packets
-    /// would be lost in a VPN. `None` if there is no such bridge, or it sets no MTU.
+    /// Returns the driver options that give a new network the same MTU as Docker's default bridge. A new network does
+    /// not inherit that MTU, and larger packets would be lost in a VPN.
+    ///
+    /// Returns `None` if there is no default bridge, or if it sets no MTU.
     async fn mtu_option(&self) -> Option<HashMap<String, String>> {
         let bridge = self.api.inspect_network("bridge", None).await.ok()?;
         let mtu = bridge.options?.remove_entry(MTU_OPTION)?;
@@ -119,12 +123,13 @@ impl DockerEngine {
     }
 }
 
-/// The process at the other end of a socket. The kernel reports 0 for a process in another pid namespace.
+/// Returns the id of the process at the other end of a socket. Returns `None` if it is unknown, which includes a
+/// process in another pid namespace, for which the kernel reports 0.
 fn peer_pid(stream: &UnixStream) -> Option<i32> {
     stream.peer_cred().ok()?.pid().filter(|pid| *pid > 0)
 }
 
-/// Writes what the engine sends of `source`, a file or an image.
+/// Copies a download from the engine to `writer`. `source` names the downloaded file or image in errors.
 async fn write_chunks(
     mut chunks: BoxStream<'_, Result<Bytes, ApiError>>,
     source: &str,
@@ -277,12 +282,12 @@ impl ContainerEngine for DockerEngine {
         path: &str,
         writer: &mut (dyn Write + Send),
     ) -> Result<()> {
-        let target = format!("{name}:{path}");
+        let source = format!("{name}:{path}");
         let options = query::DownloadFromContainerOptions {
             path: path.to_owned(),
         };
         let chunks = self.api.download_from_container(name, Some(options));
-        write_chunks(chunks.boxed(), &target, writer).await
+        write_chunks(chunks.boxed(), &source, writer).await
     }
 
     async fn exec(&self, name: &str, argv: &[String]) -> Result<Exec> {
@@ -401,10 +406,8 @@ impl ContainerEngine for DockerEngine {
                 Err(api_error) => {
                     // The engine's error only names the failed step. The reason is at the end of the output.
                     let mut error = EngineError::from(api_error);
-                    error.message.push('\n');
-                    error
-                        .message
-                        .push_str(&last_lines(&output, BUILD_OUTPUT_LINES));
+                    let end_of_output = last_lines(&output, BUILD_OUTPUT_LINES);
+                    error.message = format!("{}\n{end_of_output}", error.message);
                     return Err(error);
                 }
             }

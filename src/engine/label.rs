@@ -62,8 +62,10 @@ pub fn from_pairs<const N: usize>(pairs: [(&str, &str); N]) -> Labels {
         .into()
 }
 
-/// The labels that all objects of one run and cluster get. Objects that end with this process also name it and its machine, so that
-/// `joinder gc` can remove them if the process is killed.
+/// Returns the labels that every object of one run and cluster gets.
+///
+/// With [`Lifetime::Process`], they also identify this process and its machine, so that `joinder gc` can remove the
+/// objects if the process is killed.
 pub fn for_cluster(run: &str, cluster: &str, lifetime: Lifetime) -> Labels {
     let now = Stamp::now().wall.to_string();
     let mut labels = from_pairs([(RUN, run), (CLUSTER, cluster), (CREATED, &now)]);
@@ -83,7 +85,7 @@ pub fn with_role(mut labels: Labels, role: &str) -> Labels {
     labels
 }
 
-/// `labels` plus those of kind's and kinder's nodes, so that their commands find the node.
+/// Adds the labels that kind and kinder put on their nodes, so that the commands of those tools find this node too.
 #[must_use]
 pub fn with_kind_labels(mut labels: Labels, cluster: &str, role: &str) -> Labels {
     for (cluster_key, role_key) in KIND_KEYS {
@@ -99,7 +101,7 @@ pub(crate) fn has_kind_labels(labels: &Labels) -> bool {
         .any(|(cluster_key, _)| labels.contains_key(*cluster_key))
 }
 
-/// `None` if the label is missing or damaged.
+/// Returns when the object with these labels was created, or `None` if that label is missing or invalid.
 pub(crate) fn creation_time(labels: &Labels) -> Option<Timestamp> {
     labels.get(CREATED)?.parse().ok()
 }

@@ -9,8 +9,10 @@ use crate::sys::owner::{Liveness, Owner, Uncertainty, boot_time, machine_fingerp
 /// The states of a container without processes.
 const STOPPED_STATES: [&str; 4] = ["created", "exited", "stopped", "dead"];
 
-/// Finds out whether the joinder process that created an object with these labels still runs. `None` if the labels name no such
-/// owner. `containers` must include all containers of that owner.
+/// Finds out whether the joinder process that created an object with these labels, its owner, is still running.
+/// Returns `None` if the labels name no owner.
+///
+/// `containers` must include all containers of that owner.
 pub(crate) fn owner_liveness(labels: &Labels, containers: &[Container]) -> Option<Liveness> {
     let owner = labels.get(label::OWNER)?;
     let has_active_container = containers
@@ -57,15 +59,17 @@ impl Machine {
         };
         let origin = self.origin_of(labels);
 
-        // A clone of this machine may pass for it, so the other signs must fit a restart too, which stops all containers.
+        // A clone of this machine can have the same fingerprint. So a restart is only assumed if this machine has
+        // booted since the object was created, and all containers of the owner are stopped, as they would be after a
+        // restart.
         let was_machine_restarted =
             origin == Origin::ThisMachine && self.has_booted_after(labels) && !has_active_container;
 
         match owner_process.liveness() {
-            // The process ran under another boot id. That was this machine before its restart, which has ended the process.
+            // The owner ran under another boot id, but on this machine. The restart has ended it.
             Liveness::Unknown(Uncertainty::OtherKernel) if was_machine_restarted => Liveness::Ended,
-            // The boot id matches, and there is no such process here. But virtual machines that are resumed from one snapshot
-            // share their boot id, so it may run on the other one.
+            // The boot id matches, and the owner is not running here. But virtual machines that are resumed from one
+            // snapshot share their boot id, so the owner may still be running on the machine that created the object.
             Liveness::Ended if origin == Origin::OtherMachine => {
                 Liveness::Unknown(Uncertainty::OtherKernel)
             }

@@ -47,7 +47,7 @@ impl Algorithm {
     /// In the order in which they are tried.
     pub(super) const ALL: [Self; 2] = [Self::Sha256, Self::Sha512];
 
-    /// What a checksum file has after the name of the file that it is about.
+    /// Returns the suffix that is appended to a file's name to get the name of its checksum file.
     pub(super) fn file_suffix(self) -> &'static str {
         match self {
             Self::Sha256 => ".sha256",

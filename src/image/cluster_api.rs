@@ -195,9 +195,8 @@ impl ManagerBuild<'_> {
         build_variant(&request, engine, cache_dir, stop, on_progress).await
     }
 
-    /// Compiles Cluster API's managers (the controller programs). Returns all that has to be copied into the image,
-    /// each with its destination: the programs, their manifests, and a start script and CRDs that are embedded in
-    /// joinder.
+    /// Compiles Cluster API's managers (the controller programs), and returns everything that has to be copied into
+    /// the image: the programs, their manifests, and the start script and CRDs that are embedded in joinder.
     async fn compile_and_list_files(
         &self,
         source_dir: &Path,
@@ -213,25 +212,26 @@ impl ManagerBuild<'_> {
                 .compile_manager(manager.name, source_dir, &package_dir)
                 .await?;
             let manifests_dir = package_dir.join("config");
-            paths.push(placed_in_cluster_api_dir(
+            paths.push(copy_to_cluster_api_home(
                 program,
                 &format!("bin/{}", manager.name),
             ));
-            paths.push(placed_in_cluster_api_dir(manifests_dir, manager.name));
+            paths.push(copy_to_cluster_api_home(manifests_dir, manager.name));
         }
 
         for (name, text) in EMBEDDED_FILES {
             let path = self.work_dir.join(name);
             write_text(&path, text)?;
-            paths.push(placed_in_cluster_api_dir(path, name));
+            paths.push(copy_to_cluster_api_home(path, name));
         }
         Ok(paths)
     }
 
-    /// Writes a `go.mod` and a `go.sum` with which a downloaded release can be compiled into the work folder.
+    /// Copies the `go.mod` and `go.sum` of a downloaded release into the work folder, adapted so that the release
+    /// compiles.
     ///
-    /// Upstream's `go.mod` takes the module `api` from the subfolder `./api`. A download does not contain that folder,
-    /// so the copy names the released version of that module instead.
+    /// The original `go.mod` takes the module `api` from the subfolder `./api`, which a download does not contain.
+    /// The copy uses the released version of that module instead.
     fn write_module_files(&self, source_dir: &Path, version: &Version) -> Result<(), ImageError> {
         let original =
             fs::read_to_string(source_dir.join("go.mod")).path_context("read", source_dir)?;
@@ -259,6 +259,7 @@ impl ManagerBuild<'_> {
         let action = format!("build Cluster API's manager {manager}");
         let go_build = match &self.source {
             ManagerSource::Release(version) => {
+                // Use the adapted `go.mod` from `write_module_files` instead of the release's own.
                 let modfile = format!("-modfile={}", self.work_dir.join("go.mod").display());
                 let linker_flags =
                     format!("-s -w -X {MODULE}/version.gitVersion={}", version.tagged());
@@ -298,8 +299,9 @@ fn find_manager_package(source_dir: &Path, subfolder: &str) -> Result<PathBuf, I
     Ok(folder)
 }
 
-/// The request to copy a local file or folder into the image, below [`CLUSTER_API_HOME`].
-fn placed_in_cluster_api_dir(source: PathBuf, relative_destination: &str) -> CopiedPath {
+/// Returns a request to copy a local file or folder into the image, to `relative_destination` below
+/// [`CLUSTER_API_HOME`].
+fn copy_to_cluster_api_home(source: PathBuf, relative_destination: &str) -> CopiedPath {
     CopiedPath {
         source,
         destination: format!("{CLUSTER_API_HOME}/{relative_destination}"),

@@ -167,8 +167,8 @@ impl ImageError {
         }
     }
 
-    /// Wraps the error in one that also lists the `leftovers`: the containers, images and folders that the clean-up
-    /// after it could not remove. Without leftovers, the error stays as it is.
+    /// Adds to the error a list of the containers, images and folders that could not be cleaned up. Returns the error
+    /// unchanged if `leftovers` is empty.
     pub(super) fn with_leftovers(self, leftovers: &[String]) -> Self {
         if leftovers.is_empty() {
             return self;
@@ -200,9 +200,9 @@ impl ImageError {
     /// The error's message without its [`Self::hint`], for callers that show the two in different places.
     pub fn message_without_hint(&self) -> String {
         let message = self.to_string();
-        let last_line = hint_line(self.hint().as_deref());
+        let hint_suffix = hint_line(self.hint().as_deref());
         message
-            .strip_suffix(&last_line)
+            .strip_suffix(&hint_suffix)
             .unwrap_or(&message)
             .to_owned()
     }

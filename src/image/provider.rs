@@ -95,20 +95,27 @@ impl<'a> ImageProvider<'a> {
         self.replace_etcd_if_needed(base, &etcd).await
     }
 
-    /// As [`Self::node_image`], but settles for another patch version if that one cannot be had.
+    /// Returns a node image with these versions, like [`Self::node_image`].
+    ///
+    /// If the exact version of Kubernetes is not available, this warns and returns an image with another patch
+    /// version of the same minor version. If that fails too, the first error is returned.
     pub(crate) async fn closest_node_image(
         &self,
         kubernetes: &str,
         etcd: Option<&str>,
     ) -> Result<Image, ImageError> {
         let error = match self.node_image(Some(kubernetes), etcd).await {
-            Err(
-                error @ (ImageError::Missing { .. }
-                | ImageError::Pull { .. }
-                | ImageError::Release { .. }),
-            ) => error,
-            result => return result,
+            Ok(image) => return Ok(image),
+            Err(error) => error,
         };
+        let is_unavailable = matches!(
+            error,
+            ImageError::Missing { .. } | ImageError::Pull { .. } | ImageError::Release { .. }
+        );
+        if !is_unavailable {
+            return Err(error);
+        }
+        // A request for a minor version has already accepted any patch version.
         let Ok(VersionRequest::Exact(version)) = VersionRequest::parse(kubernetes) else {
             return Err(error);
         };
@@ -138,7 +145,8 @@ impl<'a> ImageProvider<'a> {
         }
     }
 
-    /// The version of Kubernetes that a cluster gets if it names none. Nothing is pulled to find it out.
+    /// Returns the version of Kubernetes for a cluster that does not name one, without pulling anything. It is
+    /// joinder's default minor version if an image has that, and otherwise the newest published version.
     pub(crate) async fn default_kubernetes(&self) -> Result<VersionRequest, ImageError> {
         let default_minor = VersionRequest::default();
         if self.choose_node_image(&default_minor).await?.is_some() {
@@ -180,10 +188,10 @@ impl<'a> ImageProvider<'a> {
         }
     }
 
-    /// Returns an image of etcd without Kubernetes.
+    /// Returns an image that contains only etcd, in the given version.
     ///
-    /// Without a `version`, it has joinder's default version if the user has built that image, and else the etcd of the
-    /// default node image.
+    /// Without a `version`, the image of joinder's default version is used if the user has built it. Otherwise etcd
+    /// is taken from the default node image.
     pub(crate) async fn etcd_image(&self, version: Option<&str>) -> Result<Image, ImageError> {
         if let Some(version) = version {
             return self.exact_etcd_image(&Version::parse_etcd(version)?).await;
@@ -199,8 +207,8 @@ impl<'a> ImageProvider<'a> {
         self.etcd_image_from_node_image(node_image).await
     }
 
-    /// Returns an image of etcd without Kubernetes that has the same version of etcd as this node image. If the engine
-    /// has none, the programs are taken out of the node image.
+    /// Returns an image that contains only etcd, in the same version as this node image. If the engine has no such
+    /// image yet, one is built from the programs in the node image.
     pub(crate) async fn etcd_image_from_node_image(
         &self,
         node_image: Image,
@@ -215,14 +223,18 @@ impl<'a> ImageProvider<'a> {
 
         let source = EtcdSource::NodeImage(node_image);
         match self.derive_etcd_image(&etcd, &source).await {
-            // The build fails if the node image does not contain etcd because its nodes pull it. Use another source then.
+            // Some node images do not contain etcd, because their nodes pull it. The build fails for them, so get
+            // etcd from another source.
             Err(ImageError::Engine { .. }) => self.exact_etcd_image(&etcd).await,
             result => result,
         }
     }
 
-    /// Returns the name of a copy of a node image whose nodes start faster, and makes it if the engine lacks it. `None` if the image
-    /// needs no such copy, or after a warning if it cannot be made: nodes work without it.
+    /// Returns the name of a copy of `node_image` in which the component images are already unpacked, so that its
+    /// nodes start faster. The copy is built if the engine does not have it yet.
+    ///
+    /// Returns `None` if the engine does not have `node_image`, or if it needs no unpacking. If the copy cannot be
+    /// built, this warns and also returns `None`, because nodes work without the copy.
     pub(crate) async fn unpacked_node_image(
         &self,
         node_image: &str,
@@ -312,8 +324,10 @@ impl<'a> ImageProvider<'a> {
         }
     }
 
-    /// Pulls an image unless the engine has it. If the registry does not deliver it, the error says that no
-    /// `description` is there, and suggests the `build_command`.
+    /// Returns the image `name`, and pulls it if the engine does not have it.
+    ///
+    /// A failed pull becomes an [`ImageError::Missing`], which calls the image by its `description` and suggests
+    /// running `build_command`.
     async fn pull_published_image(
         &self,
         name: &str,
@@ -333,8 +347,9 @@ impl<'a> ImageProvider<'a> {
         }
     }
 
-    /// Makes a node image for a version of which none is published: downloads the programs and images of that release,
-    /// and puts them into another node image. For a minor version, the newest release is used.
+    /// Builds a node image for a version of Kubernetes that has no published image. It downloads the programs and
+    /// images of that release, and puts them into another node image. If the request is for a minor version, its
+    /// newest release is used.
     async fn derive_release_image(&self, request: &VersionRequest) -> Result<Image, ImageError> {
         let kubernetes = match request {
             VersionRequest::Exact(version) => version.clone(),
@@ -407,10 +422,10 @@ impl<'a> ImageProvider<'a> {
         recipe.build(self.session(), name).await
     }
 
-    /// Returns the node image into which the programs and images of this version of Kubernetes are best put.
+    /// Returns the best base image to which the programs and images of this version of Kubernetes can be added.
     ///
-    /// One of the same minor version is preferred, because it has the right etcd and CoreDNS. If there is no such image, or
-    /// it cannot be pulled, the nearest version that the engine already has is used.
+    /// An image of the same minor version is preferred, because it has the right etcd and CoreDNS. If there is no
+    /// such image, or it cannot be pulled, the nearest version that the engine already has is used.
     async fn nearest_node_image(&self, kubernetes: &Version) -> Result<Image, ImageError> {
         let same_minor = VersionRequest::same_minor_as(kubernetes);
         let Some(choice) = self.choose_node_image(&same_minor).await? else {
@@ -475,8 +490,8 @@ impl<'a> ImageProvider<'a> {
         .await
     }
 
-    /// Returns an image of this version of etcd without Kubernetes, and derives it from another image if the engine has
-    /// none.
+    /// Returns an image that contains only etcd, in exactly this version. If the engine has no such image yet, it is
+    /// derived from another image.
     async fn exact_etcd_image(&self, version: &Version) -> Result<Image, ImageError> {
         if let Some(image) = self.find_etcd_image(version).await? {
             return Ok(image);
@@ -676,7 +691,7 @@ fn registry_advice(answer: &str) -> String {
     }
 }
 
-/// The command that compiles a node image.
+/// Returns the command with which the user can compile a node image that satisfies the request.
 fn node_build_command(request: &VersionRequest) -> String {
     let version = if *request == VersionRequest::default() {
         default_versions::KUBERNETES.to_owned()

@@ -16,8 +16,10 @@ impl Version {
         semver::Version::parse(without_prefix).ok().map(Self)
     }
 
-    /// Parses a version, with or without a leading `v`. The error calls it `subject`, as in "etcd version", and shows
-    /// the valid `example`.
+    /// Parses a version, with or without a leading `v`.
+    ///
+    /// `subject` and `example` are only used in the error. `subject` says what was being parsed, such as "etcd
+    /// version", and `example` is a valid value.
     pub(super) fn parse(
         subject: &'static str,
         given: &str,
@@ -54,7 +56,8 @@ impl Version {
         format!("v{}", self.0)
     }
 
-    /// The version in an image tag, where `+` is not allowed; kubeadm replaces it in the same way.
+    /// Returns the version in the form for an image tag. Tags cannot contain `+`, so it is replaced by `_`, as
+    /// kubeadm does.
     pub fn in_image_tag(&self) -> String {
         self.to_string().replace('+', "_")
     }
@@ -129,7 +132,7 @@ impl VersionRequest {
         }
     }
 
-    /// The oldest release that it accepts, as in `v1.36.0`.
+    /// Returns the oldest release that satisfies this request, such as `v1.36.0` for `v1.36`.
     pub fn oldest_release(&self) -> String {
         match self {
             Self::Exact(version) => version.tagged(),

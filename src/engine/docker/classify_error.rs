@@ -38,7 +38,8 @@ pub(super) fn with_action(
     move |error| EngineError::from(error).with_action(action, target)
 }
 
-/// Removing something that does not exist succeeds.
+/// Converts the result of a call that removes something. "Not found" counts as success, because the object is gone
+/// either way.
 pub(super) fn ignore_not_found<T>(removal: Result<T, ApiError>) -> Result<()> {
     match removal.map_err(EngineError::from) {
         Err(error) if !error.has_kind(EngineErrorKind::NotFound) => Err(error),
@@ -87,7 +88,8 @@ pub(super) fn contains_any(message: &str, phrases: &[&str]) -> bool {
     phrases.iter().any(|phrase| message.contains(phrase))
 }
 
-/// The text of an error, followed by that of each of its sources, unless the text already contains it.
+/// Returns the message of an error followed by the messages of its sources, separated by colons. A source is skipped
+/// if an earlier message already quotes it.
 fn describe_with_causes(error: &dyn Error) -> String {
     let mut text = error.to_string();
     let mut next_cause = error.source();

@@ -16,7 +16,7 @@ pub(super) const CONNECT_ACTION: &str = "reach the container engine at";
 
 /// Docker's socket, and that of a Podman that runs as root.
 const DEFAULT_SOCKETS: [&str; 2] = ["/var/run/docker.sock", "/run/podman/podman.sock"];
-/// The context that is stored nowhere.
+/// The name of Docker's built-in context, which has no file of its own.
 const DEFAULT_CONTEXT: &str = "default";
 
 /// The address of an engine, and why it was chosen.
@@ -27,7 +27,7 @@ pub(crate) struct Endpoint {
     pub source: EndpointSource,
 }
 
-/// What has named an engine.
+/// Where the address of an engine comes from.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum EndpointSource {
     /// The variable `DOCKER_HOST`.
@@ -45,7 +45,7 @@ pub(crate) struct Context {
     is_from_variable: bool,
 }
 
-/// A context is selected, but has no address.
+/// Why the address of the selected context cannot be read.
 #[derive(Debug, Error)]
 enum ContextError {
     #[error("it does not exist")]
@@ -57,7 +57,7 @@ enum ContextError {
     },
 }
 
-/// What the choice depends on.
+/// The environment variables and the configuration folder that decide which engine is used.
 #[derive(Debug, Default)]
 struct Settings {
     host: Option<String>,
@@ -168,12 +168,13 @@ impl Context {
         }
     }
 
-    /// Reads the engine's address from the file in which `docker` stores this context, in a folder that is named by the hash of the
-    /// context's name. `None` if the file names no address.
+    /// Reads the engine's address from this context's `meta.json`. Returns `None` if the file has no address.
+    ///
+    /// The `docker` program keeps that file in a folder that is named after the SHA-256 of the context's name.
     fn read_address(&self, config_dir: Option<&Path>) -> Result<Option<String>, ContextError> {
         let config_dir = config_dir.ok_or(ContextError::Missing)?;
-        let id = Sha256::digest(&self.name);
-        let path = config_dir.join(format!("contexts/meta/{id:x}/meta.json"));
+        let name_hash = Sha256::digest(&self.name);
+        let path = config_dir.join(format!("contexts/meta/{name_hash:x}/meta.json"));
 
         match read_json(&path) {
             Ok(meta) => Ok(non_empty_text(&meta["Endpoints"]["docker"]["Host"])),
@@ -228,8 +229,8 @@ impl Settings {
         })
     }
 
-    /// The context that `DOCKER_CONTEXT` names, or else the one from `docker context use`. `None` if that is the default context,
-    /// or if neither names one.
+    /// Returns the Docker context that is selected by `DOCKER_CONTEXT`, or else by `docker context use`. Returns
+    /// `None` if no context is selected, or if the selected one is the default context.
     fn selected_context(&self) -> Option<Context> {
         let name = self.context.clone().or_else(|| self.current_context())?;
         if name == DEFAULT_CONTEXT {
@@ -257,7 +258,7 @@ pub(super) fn config_dir() -> Option<PathBuf> {
     Some(Path::new(&home).join(".docker"))
 }
 
-/// The address of the first default socket that exists, or Docker's if none does.
+/// Returns the address of the first default socket that exists. If no socket exists, returns the address of Docker's.
 fn default_address() -> String {
     let socket = DEFAULT_SOCKETS
         .into_iter()

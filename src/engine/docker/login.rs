@@ -21,7 +21,8 @@ const HELPER_TIMEOUT: Duration = Duration::from_secs(20);
 /// What helpers print if they work, but have nothing for a registry.
 const HELPER_HAS_NOTHING: &str = "credentials not found";
 
-/// Why stored credentials cannot be used. It never holds what a file or a helper contains.
+/// Why stored credentials cannot be used. The messages never quote a file or a helper's output, which may contain
+/// secrets.
 #[derive(Debug, Error)]
 pub(super) enum LoginError {
     #[error("{} cannot be read: {source}", path.display())]
@@ -48,9 +49,11 @@ pub(super) enum ConfigError {
 }
 
 impl ConfigError {
-    /// Finds out why the library `docker_credential`, which gives no reason, has refused a file with these contents.
+    /// Works out what is wrong with the `contents` of a `config.json` that the crate `docker_credential` has
+    /// rejected. That crate gives no reason itself.
     fn diagnose(contents: &[u8]) -> Self {
-        // Any JSON fits a `Value`, so this error has only a position, and never quotes a password.
+        // Any JSON fits a `Value`, so an error can only be about syntax. Such an error gives a position and never
+        // quotes a password.
         match serde_json::from_slice::<serde_json::Value>(contents) {
             Ok(_) => Self::Structure,
             Err(error) => Self::Syntax(error),
@@ -91,12 +94,13 @@ impl Registry {
         &self,
         config_dir: &Path,
     ) -> Result<Option<DockerCredentials>, LoginError> {
-        let config = config_dir.join("config.json");
+        let config_path = config_dir.join("config.json");
         let (sender, receiver) = oneshot::channel();
 
-        // A plain thread is used, because tokio waits for its own at exit, and a helper may hang.
+        // A credential helper may hang. It runs on a plain thread, because tokio would wait for one of its own
+        // blocking threads when the program exits.
         let registry = self.clone();
-        let path = config.clone();
+        let path = config_path.clone();
         std::thread::spawn(move || {
             // Sending fails if the timeout below has passed.
             let _ = sender.send(registry.read_credentials(path));
@@ -104,17 +108,20 @@ impl Registry {
 
         match timeout(HELPER_TIMEOUT, receiver).await {
             Ok(Ok(credentials)) => credentials,
-            _ => Err(LoginError::HelperTimeout(config)),
+            _ => Err(LoginError::HelperTimeout(config_path)),
         }
     }
 
     /// Reads this registry's credentials from Docker's `config.json`, or from the credential helper that the file names. Blocks
     /// while the helper runs. `None` if the user is not logged in.
-    fn read_credentials(&self, config: PathBuf) -> Result<Option<DockerCredentials>, LoginError> {
-        let contents = match fs::read(&config) {
+    fn read_credentials(
+        &self,
+        config_path: PathBuf,
+    ) -> Result<Option<DockerCredentials>, LoginError> {
+        let contents = match fs::read(&config_path) {
             Ok(contents) => contents,
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
-            Err(error) => return Err(ConfigError::Io(error).in_file(config)),
+            Err(error) => return Err(ConfigError::Io(error).in_file(config_path)),
         };
 
         match docker_credential::get_credential_from_reader(contents.as_slice(), &self.0) {
@@ -126,16 +133,16 @@ impl Registry {
                 Ok(None)
             }
             Err(CredentialRetrievalError::HelperCommunicationError) => {
-                Err(LoginError::HelperMissing(config))
+                Err(LoginError::HelperMissing(config_path))
             }
             Err(
                 CredentialRetrievalError::HelperFailure { .. }
                 | CredentialRetrievalError::MalformedHelperResponse,
-            ) => Err(LoginError::HelperFailed(config)),
+            ) => Err(LoginError::HelperFailed(config_path)),
             Err(CredentialRetrievalError::ConfigReadError) => {
-                Err(ConfigError::diagnose(&contents).in_file(config))
+                Err(ConfigError::diagnose(&contents).in_file(config_path))
             }
-            Err(_) => Err(ConfigError::DamagedLogin.in_file(config)),
+            Err(_) => Err(ConfigError::DamagedLogin.in_file(config_path)),
         }
     }
 
@@ -167,15 +174,18 @@ impl Registry {
     }
 }
 
-/// The first part of an image's name is a registry only if it could not be a user of Docker Hub.
+/// Returns whether the part of an image's name before the first slash is the host of a registry, rather than a user
+/// of Docker Hub.
 fn is_registry_host(first_part: &str) -> bool {
     first_part == "localhost"
         || first_part.contains(['.', ':'])
         || first_part.contains(char::is_uppercase)
 }
 
-/// Converts the credentials in a request from standard base64, which the client library bollard writes, to the base64 for URLs that
-/// the engine reads. The two differ for passwords with `~`, `?` or `>`, and the engine ignores a header that it cannot read.
+/// Re-encodes the registry credentials in a request as URL-safe base64.
+///
+/// The client library bollard writes standard base64, but the engine reads the URL-safe form and ignores a header
+/// that it cannot decode. The two forms differ for passwords that contain `~`, `?` or `>`.
 pub(super) fn correct_auth_header<B>(mut request: Request<B>) -> Request<B> {
     if let Some(header) = request.headers_mut().get_mut("x-registry-auth")
         && let Ok(text) = header.to_str()

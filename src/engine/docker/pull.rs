@@ -51,11 +51,14 @@ impl DockerEngine {
 
         let login_problem = match stored_login {
             Ok(Some(credentials)) => {
-                match self.pull_once(name, Some(credentials), on_progress).await {
-                    Ok(()) => return Ok(()),
-                    Err(error) if !is_login_refusal(&error) => return Err(error),
-                    Err(refusal) => format!("with your login: {}", mask(&refusal.message)),
+                let result = self.pull_once(name, Some(credentials), on_progress).await;
+                let Err(error) = result else {
+                    return Ok(());
+                };
+                if !is_login_refusal(&error) {
+                    return Err(error);
                 }
+                format!("with your login: {}", mask(&error.message))
             }
             Ok(None) => "you are not logged in".to_owned(),
             Err(error) => error.to_string(),
@@ -142,7 +145,7 @@ struct LayerBytes {
 }
 
 impl LayerBytes {
-    /// `None` if one of the counts is missing or negative.
+    /// Reads the byte counts from a progress message. Returns `None` if a count is missing or negative.
     fn from_message(message: &CreateImageInfo) -> Option<Self> {
         let detail = message.progress_detail.as_ref()?;
         Some(Self {
@@ -179,8 +182,8 @@ impl PullState {
             .filter_map(|report| report.status.as_deref())
     }
 
-    /// Stores what a message says about its layer. If that differs from the layer's previous message, the pull has made progress
-    /// now.
+    /// Stores the status that a message reports for its layer. If the report differs from that layer's previous one,
+    /// it counts as progress, and `last_change` is set to now.
     fn update_status(&mut self, message: &CreateImageInfo) {
         let detail = message.progress_detail.as_ref();
         let report = LayerReport {
@@ -232,7 +235,7 @@ fn with_tag(name: &str) -> String {
     }
 }
 
-/// Whether a pull has failed because the registry wants a login, or another one.
+/// Returns whether a pull has failed because the registry requires a login, or does not accept the one that was sent.
 fn is_login_refusal(error: &EngineError) -> bool {
     // "permission denied" is about the engine's own files, and must not count as a registry's "denied".
     let message = error

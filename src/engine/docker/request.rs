@@ -122,7 +122,8 @@ fn unconfined_host_config() -> HostConfig {
         readonly_paths: Some(Vec::new()),
         // All devices are allowed, because a nested container can only be given what this one has.
         device_cgroup_rules: Some(vec!["a *:* rwm".into()]),
-        // a daemon's defaults could put another program in front of systemd, or map its root to another user
+        // These two override defaults that a daemon may have: starting an init program before systemd, and mapping
+        // the container's root to another user.
         init: Some(false),
         userns_mode: Some("host".into()),
         // kubelet and systemd must see the same cgroup root
@@ -205,7 +206,7 @@ fn label_map(labels: &Labels) -> HashMap<String, String> {
     labels.clone().into_iter().collect()
 }
 
-/// The list for a request; `None` if it is empty, which leaves the engine's default in place.
+/// Copies a list for use in a request. Returns `None` for an empty list, so that the engine uses its default.
 fn non_empty(list: &[String]) -> Option<Vec<String>> {
     if list.is_empty() {
         None

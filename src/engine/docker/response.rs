@@ -52,8 +52,8 @@ fn reported_filesystem(driver_status: &[Vec<String>]) -> Option<String> {
     })
 }
 
-/// The name of the file system of a folder on this machine, if it is btrfs or XFS, on which nodes have additional requirements.
-/// `None` for all others.
+/// Returns the name of the file system of a folder on this machine, if it is btrfs or XFS. Only these two matter,
+/// because nodes have additional requirements on them. Returns `None` for any other file system.
 fn local_filesystem(folder: &str) -> Option<String> {
     match statfs(folder).ok()?.filesystem_type() {
         statfs::BTRFS_SUPER_MAGIC => Some("btrfs".to_owned()),
@@ -126,7 +126,7 @@ fn host_ports(bindings: PortMap) -> BTreeMap<u16, u16> {
     ports
 }
 
-/// The number in `6443/tcp`.
+/// Parses the port number from a text such as `6443/tcp`.
 fn port_number(port_and_protocol: &str) -> Option<u16> {
     port_and_protocol.split('/').next()?.parse().ok()
 }
@@ -135,8 +135,9 @@ fn first_host_port(bindings: &[PortBinding]) -> Option<u16> {
     bindings.first()?.host_port.as_ref()?.parse().ok()
 }
 
-/// The container's address in the first network, by name, in which it has one. The configured address is preferred, because a stopped
-/// container has no active one.
+/// Returns a container's IPv4 address in the first of its networks that gives it one, in alphabetical order.
+///
+/// The configured address is preferred to the active one, because a stopped container has no active address.
 fn first_address(networks: HashMap<String, EndpointSettings>) -> Option<Ipv4Addr> {
     BTreeMap::from_iter(networks)
         .into_values()
@@ -156,10 +157,12 @@ impl From<models::Network> for Network {
     fn from(network: models::Network) -> Self {
         let pools = network.ipam.and_then(|ipam| ipam.config);
         let mut subnets = pools.into_iter().flatten().filter_map(|pool| pool.subnet);
+        let ipv4_subnet = subnets.find(|subnet| !subnet.contains(':'));
+
         Self {
             name: network.name.unwrap_or_default(),
             labels: sorted_labels(network.labels),
-            subnet: subnets.find(|subnet| !subnet.contains(':')),
+            subnet: ipv4_subnet,
         }
     }
 }

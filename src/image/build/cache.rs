@@ -20,7 +20,7 @@ use crate::sys::wait::{Attempt, WaitOptions, wait};
 /// Maximum time to wait for another build.
 const LOCK_TIMEOUT: Duration = Duration::from_hours(2);
 const LOCK_POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// Enough to avoid collisions.
+/// How many digits of a key are used in file names. This many are enough to avoid collisions.
 const KEY_DIGITS_IN_NAMES: usize = 24;
 const UNFINISHED_SUFFIX: &str = ".tmp";
 const LOCKS_DIR: &str = "locks";
@@ -159,8 +159,9 @@ impl Cache {
     }
 }
 
-/// Tries to lock `file` until no other process holds its lock. The first time that one does, the user is told so.
-/// `path` is the file's path and `name` says what is being built; both are only for messages.
+/// Locks `file`, and waits for as long as another process holds the lock. The user is told once about the wait.
+///
+/// `path` is the file's path, and `name` says what is being built. Both are only used in messages.
 async fn wait_for_file_lock(
     file: &File,
     path: &Path,
@@ -194,7 +195,8 @@ async fn wait_for_file_lock(
     }
 }
 
-/// One attempt to lock a file. The wait goes on only while another process holds the lock; any other error ends it.
+/// Tries once to lock a file. Returns `NotYet` if another process holds the lock, so that the caller tries again.
+/// Success and all other errors are final.
 fn try_lock(file: &File, path: &Path) -> Attempt<io::Result<()>> {
     match file.try_lock() {
         Ok(()) => Attempt::Done(Ok(())),
@@ -213,6 +215,7 @@ pub(crate) struct EntryLock {
 }
 
 impl EntryLock {
+    /// Creates an empty folder in which the locked entry can be built. The returned value keeps holding the lock.
     pub(crate) fn create_work_dir(self) -> Result<WorkDir, ImageError> {
         remove_if_exists(&self.work_dir)?;
         fs::create_dir(&self.work_dir).path_context("make the folder", &self.work_dir)?;

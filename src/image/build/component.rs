@@ -32,7 +32,8 @@ impl Component {
         }
     }
 
-    /// The module that determines whether a version is available.
+    /// Returns the first of the component's Go modules. A version of the component is available if this module has
+    /// it.
     pub(super) fn main_module(self) -> &'static str {
         self.modules()[0]
     }
@@ -86,9 +87,11 @@ impl Component {
         self.packages().iter().copied().map(binary_name)
     }
 
-    /// The linker's flags: no symbols, and the version information that kubeadm and the API check.
+    /// Returns the Go linker's flags for this component. They strip the symbols, and set the version that the
+    /// programs report.
     ///
-    /// `date` is the date of the module's version, so that builds are reproducible.
+    /// `date` becomes the build date. It is the release date of the module rather than today's, so that builds are
+    /// reproducible.
     pub(super) fn linker_flags(self, version: &Version, date: &str) -> String {
         let mut flags = vec![STRIP_SYMBOLS.to_owned()];
         let tagged = version.tagged();
@@ -106,8 +109,8 @@ impl Component {
     }
 }
 
-/// The name of the program that a Go package gives: the last part of its path, without the major version `/v3`. etcd's
-/// package `server` is renamed.
+/// Returns the name of the program that is built from a Go package: the last part of the package's path, ignoring a
+/// `/v3` suffix. The exception is etcd's package `server`, whose program is called `etcd`.
 fn binary_name(package: &str) -> &str {
     let last_part = package.trim_end_matches("/v3").rsplit('/').next();
     match last_part.unwrap_or_default() {
@@ -119,11 +122,11 @@ fn binary_name(package: &str) -> &str {
 /// The linker's flags that set the variables from which Kubernetes' programs report their version, as its own build
 /// scripts do.
 fn kubernetes_version_flags(version: &Version, date: &str) -> Vec<String> {
-    let numbers = version.minor_version();
+    let minor_version = version.minor_version();
     let variables = [
         ("gitVersion", version.tagged()),
-        ("gitMajor", numbers.major.to_string()),
-        ("gitMinor", numbers.minor.to_string()),
+        ("gitMajor", minor_version.major.to_string()),
+        ("gitMinor", minor_version.minor.to_string()),
         ("gitTreeState", "clean".to_owned()),
         // a module archive does not contain its commit
         ("gitCommit", "unknown".to_owned()),

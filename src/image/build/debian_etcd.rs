@@ -51,6 +51,7 @@ pub(super) fn find_apt_candidate() -> Result<AptCandidate, ImageError> {
     })
 }
 
+/// Extracts the version that apt would install from the output of `apt-cache policy`.
 fn candidate_in_policy(output: &str) -> Option<&str> {
     output
         .lines()

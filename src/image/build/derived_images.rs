@@ -21,10 +21,10 @@ use crate::image::version::Version;
 pub(crate) struct NodeRecipe<'a> {
     pub(crate) base: &'a Image,
     pub(crate) kubernetes: &'a Version,
-    /// The files of that version, unless the base has it.
+    /// The files of that Kubernetes version. `None` if the base image already has the version.
     pub(crate) release: Option<&'a VariantFiles>,
     pub(crate) etcd: &'a Version,
-    /// An image of that version of etcd alone, unless the base has it.
+    /// An image that contains only that version of etcd. `None` if the base image already has the version.
     pub(crate) etcd_image: Option<&'a Image>,
 }
 
@@ -105,8 +105,8 @@ impl EtcdSource {
         }
     }
 
-    /// Builds an image of etcd without Kubernetes from this source. It has the same layout as one of `joinder build
-    /// etcd-image`.
+    /// Builds an image that contains only etcd, with the programs from this source. The image has the same layout as
+    /// one from `joinder build etcd-image`.
     pub(crate) async fn build_etcd_image(
         &self,
         session: Session<'_>,
@@ -153,7 +153,7 @@ fn pack_etcd_base_files() -> io::Result<TarBuilder> {
     let mut archive = TarBuilder::default();
     archive.add_file("/files/etc/passwd", 0o644, ETCD_IMAGE_PASSWD.as_bytes())?;
 
-    // The archive only gets the folders that have a file, so each gets an empty one.
+    // The archive only contains folders that have a file in them, so an empty `.keep` file is added to each.
     for folder in ["var/lib", "var/log", "tmp", "root"] {
         archive.add_file(&format!("/files/{folder}/.keep"), 0o644, b"")?;
     }

@@ -130,8 +130,8 @@ pub(super) struct ModuleFiles {
     pub(super) go_sum: String,
 }
 
-/// The `go.mod` and `go.sum` that joinder carries for this version of a component, so that its builds are reproducible.
-/// `None` if it has none, as for all but the default versions.
+/// Returns the `go.mod` and `go.sum` that are embedded in joinder for this version of a component, and that make its
+/// builds reproducible. Returns `None` if no files are embedded, which is the case for all but the default versions.
 pub(super) fn pinned_module(
     component: &str,
     version: &str,

@@ -11,7 +11,7 @@ use super::plan::{ETCD_IMAGE_PASSWD, EtcdImagePlan};
 use crate::image::error::ImageError;
 use crate::image::session::Session;
 
-/// etcd's tools write to `/tmp`.
+/// The folders of the image. `tmp` is among them because etcd's tools write to it.
 const DIRS: [&str; 6] = [
     "usr/local/bin",
     "etc",
@@ -47,8 +47,8 @@ pub(super) async fn assemble_etcd_image(
     archive.load_into_engine(session, work_dir).await
 }
 
-/// Adds all files of an etcd image to a layer: some folders, `/etc/passwd`, and those of etcd's programs that `bin_dir`
-/// has.
+/// Adds all files of an etcd image to a layer: a few folders, `/etc/passwd`, the etcd programs that exist in
+/// `bin_dir`, and their shared libraries, if they need any.
 fn add_etcd_files(layer: &mut LayerWriter, bin_dir: &Path) -> io::Result<()> {
     for dir in DIRS {
         layer.add_dir_with_parents(dir)?;
@@ -62,7 +62,7 @@ fn add_etcd_files(layer: &mut LayerWriter, bin_dir: &Path) -> io::Result<()> {
         }
     }
 
-    // Only Debian's etcd needs shared libraries. They are in a folder next to that of the programs.
+    // Only Debian's etcd needs shared libraries. Its build puts them into a folder next to `bin_dir`.
     if let Some(stage_dir) = bin_dir.parent() {
         let libraries = stage_dir.join(LIBRARIES_DIR);
         if libraries.is_dir() {

@@ -152,7 +152,9 @@ fn etcd_requirements(plan: &EtcdImagePlan, cache: &Cache) -> Requirements<'stati
     requirements
 }
 
-/// Compiles a version of Kubernetes, and asks its kubeadm which version of etcd it installs; `None` if it names none.
+/// Compiles a version of Kubernetes, and asks the compiled kubeadm which version of etcd it installs. Returns `None`
+/// if kubeadm's answer includes no version of etcd.
+///
 /// The programs stay in the cache for the node image that is built next.
 pub(crate) async fn compile_and_ask_for_etcd(
     kubernetes: &str,
@@ -282,8 +284,8 @@ impl<'a> PlannedImage<'a> {
 
     /// Waits until the image is assembled, and tells the user how long that took.
     ///
-    /// Only a hard stop (the second Ctrl-C) interrupts this, because the engine may still execute an interrupted call.
-    /// For the first Ctrl-C, `assembly` itself checks between its calls to the engine.
+    /// Only a hard stop (the second Ctrl-C) cancels `assembly`, because the engine may still execute a call that was
+    /// cancelled. After the first Ctrl-C, `assembly` stops by itself between two calls to the engine.
     async fn await_assembly(
         &self,
         session: Session<'_>,
@@ -298,8 +300,10 @@ impl<'a> PlannedImage<'a> {
     }
 }
 
-/// Removes the image that had the name before, if joinder has built it from a plan and it has no other name. A failure
-/// is ignored: the engine refuses while a container uses the image.
+/// Removes an image that has lost its name to a newly built one, provided that joinder built it from a plan and that
+/// it has no other name.
+///
+/// A failure is ignored, because the engine refuses to remove an image that a container still uses.
 async fn remove_replaced_image(engine: &dyn ContainerEngine, replaced: &Image) {
     if replaced.labels.contains_key(label::PLAN)
         && let Ok(Some(image)) = engine.inspect_image(&replaced.id).await

@@ -4,7 +4,7 @@ use super::component::Component;
 use super::embedded::GO_MOD_TEMPLATE;
 use crate::image::version::Version;
 
-/// What a generated `go.mod` takes over from that of the component.
+/// The settings that a generated `go.mod` copies from the component's own `go.mod`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct UpstreamGoMod {
     go_version: String,
@@ -91,9 +91,11 @@ fn required_modules(component: Component, version: &Version) -> String {
     )
 }
 
-/// The `replace` block for Kubernetes' staging modules, such as `k8s.io/api`; empty without any. Upstream takes
-/// them from folders of its repository, which a downloaded module lacks, so they are replaced by their released
-/// versions.
+/// Returns the `replace` block that pins Kubernetes' staging modules, such as `k8s.io/api`, to their released
+/// versions. Returns an empty string if the component has no staging modules.
+///
+/// Kubernetes' own `go.mod` takes these modules from folders of its repository, which a downloaded module does not
+/// contain.
 fn replace_directive(upstream: &UpstreamGoMod, version: &Version) -> String {
     if upstream.staging_modules.is_empty() {
         return String::new();

@@ -74,8 +74,8 @@ pub(crate) fn go_command(
         .env("GOTOOLCHAIN", "auto")
 }
 
-/// Compiles the programs of a component into `dir/bin`. For that, `dir` becomes a Go module that requires this version
-/// of the component.
+/// Compiles the programs of a component into `dir/bin`. To do so, it turns `dir` into a Go module that depends on
+/// this version of the component.
 pub(super) async fn build_component(
     component: Component,
     version: &Version,
@@ -93,7 +93,8 @@ pub(super) async fn build_component(
         .write_go_mod_and_sum(component, version, &upstream)
         .await?;
 
-    // The date of the version serves as the build date, and later as that of images, so that builds are reproducible.
+    // The release date of the version is used as the build date, so that builds are reproducible. It is also saved to
+    // a file, because the images that are built later use it as their creation time.
     let info: VersionInfo = serde_json::from_str(&read_text(&upstream.info)?).unwrap_or_default();
     write_text(&dir.join(DATE_FILE), &info.time)?;
 
@@ -104,7 +105,7 @@ pub(super) async fn build_component(
         .await?;
 
     if component == Component::Etcd {
-        // Go names a binary after its package
+        // Go names a binary after its package, and etcd's main package is called `server`.
         let server = dir.join("bin/server");
         fs::rename(&server, dir.join("bin/etcd")).path_context("rename", &server)?;
     }
@@ -196,11 +197,13 @@ impl BuildModule<'_> {
     }
 }
 
-/// The Go toolchain to compile a source with, such as `go1.24.6`. It is the one in the source's file `.go-version`.
-/// `None` means that the machine's Go will do: it has the same minor version, or there is no such file.
+/// Decides which Go toolchain must compile the source in `source_dir`, according to the file `.go-version` there.
 ///
-/// The minor version matters. For example, since Go 1.26 `net/url` refuses an IPv4 address in brackets, which makes the
-/// preflight check `HTTPProxyCIDR` of kubeadm 1.34.0 fail on every cluster.
+/// Returns a name such as `go1.24.6` if that file asks for another minor version than this machine's Go has. Returns
+/// `None` if the machine's Go can be used, because the minor versions match or the file does not exist.
+///
+/// The minor version matters. For example, since Go 1.26 `net/url` refuses an IPv4 address in brackets, which makes
+/// the preflight check `HTTPProxyCIDR` of kubeadm 1.34.0 fail on every cluster.
 async fn required_toolchain(
     source_dir: &Path,
     working_dir: &Path,
@@ -231,7 +234,7 @@ fn requires_other_minor(required: &str, installed: &str) -> bool {
     !required.is_empty() && major_and_minor(required) != major_and_minor(installed)
 }
 
-/// The first two numbers of `1.24.6` or `go1.26.8`.
+/// Returns the first two numbers of a Go version such as `1.24.6` or `go1.26.8`.
 fn major_and_minor(go_version: &str) -> Vec<&str> {
     go_version
         .trim_start_matches("go")
@@ -240,8 +243,8 @@ fn major_and_minor(go_version: &str) -> Vec<&str> {
         .collect()
 }
 
-/// The date of the version whose programs are in `bin_dir`, from the file that their build has left next to that
-/// folder. For programs that were not compiled here, it is a fixed date.
+/// Returns the release date of the programs in `bin_dir`, which [`build_component`] has saved in a file next to that
+/// folder. Returns a fixed date if there is no such file, as for programs that were not compiled here.
 pub(super) fn commit_date(bin_dir: &Path) -> String {
     if let Some(stage_dir) = bin_dir.parent()
         && let Ok(date) = fs::read_to_string(stage_dir.join(DATE_FILE))
@@ -269,7 +272,7 @@ pub(crate) async fn download_module(
 
     let available = list_newest_versions(module, working_dir, stop).await;
     if available.is_empty() {
-        // If not even the list of versions is available, the cause is the network and not the version.
+        // Go cannot list any versions either, so the cause is the network rather than the version.
         return Err(ImageError::Command {
             action: format!("download {query}"),
             command: format!("go mod download {query}"),

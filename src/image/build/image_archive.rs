@@ -31,8 +31,10 @@ pub(super) struct ImageConfig {
 }
 
 impl ImageConfig {
-    /// A configuration with these labels and the current time as the creation time. The time also goes into a label: an
-    /// image that is derived from this one inherits the label but is newer, which tells the two apart.
+    /// Creates a configuration with these labels, and with the current time as the image's creation time.
+    ///
+    /// The time is also stored in a label. An image that is derived from this one inherits the label but has a later
+    /// creation time, so comparing the two shows whether joinder itself has built an image.
     pub(super) fn created_now(labels: &Labels) -> Self {
         let now = Stamp::now().wall.to_string();
         let mut labels = labels.clone();

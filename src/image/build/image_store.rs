@@ -115,8 +115,10 @@ impl StoreContainer<'_> {
             .map_err(|source| ImageError::Wait { action, source })
     }
 
-    /// Checks once whether containerd answers. If its container has exited, waiting is of no use, and the result has
-    /// the end of its log.
+    /// Checks once whether containerd answers in its container.
+    ///
+    /// If the container has exited, further waiting is pointless, so this returns `Never` with the last lines of the
+    /// container's log.
     async fn ping_containerd(&self) -> Attempt<()> {
         let engine = self.session.engine;
         let exec_error = match run_in_container(engine, &self.name, &["ctr", "version"]).await {
@@ -183,7 +185,8 @@ impl StoreContainer<'_> {
         })
     }
 
-    /// Stops containerd, and fails unless it has ended gracefully: only then are its databases complete.
+    /// Stops containerd, and fails if it exits with an error. Its databases are only complete after a graceful
+    /// shutdown.
     async fn stop_containerd(&self) -> Result<(), ImageError> {
         let action = "end containerd in the build container";
         let engine = self.session.engine;
@@ -224,7 +227,8 @@ impl StoreContainer<'_> {
     }
 }
 
-/// A temporary container in which containerd can unpack images. It mounts each layer for that, which the engine does not allow by default.
+/// Returns the specification of a temporary container in which containerd can unpack images. containerd mounts each
+/// layer to unpack it, so the container gets the right to mount, which it would not have by default.
 pub(super) fn container_that_may_mount(name: &str, image: &str) -> ContainerSpec {
     ContainerSpec {
         name: name.to_owned(),
@@ -239,8 +243,10 @@ pub(super) fn container_that_may_mount(name: &str, image: &str) -> ContainerSpec
     }
 }
 
-/// Wraps the archive of an image in a tar for the upload into the container. The file is deleted at once; it stays
-/// readable because the result keeps it open.
+/// Wraps the archive of an image in another tar archive, which can be uploaded into the container.
+///
+/// The file `image_archive` is deleted right away. Its contents stay readable, because the returned archive keeps the
+/// file open.
 fn pack_for_upload(image_archive: &Path) -> io::Result<Tar> {
     let mut upload = TarBuilder::default();
     upload.add_local_file(UPLOADED_IMAGE_PATH, 0o600, image_archive)?;

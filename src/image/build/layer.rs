@@ -52,7 +52,7 @@ pub(super) async fn write_layer(
     .await
 }
 
-/// Paths in a layer have no leading slash.
+/// Writes the tar file of an image layer. Paths in a layer have no leading slash.
 pub(super) struct LayerWriter {
     builder: Builder<HashingWriter>,
     path: PathBuf,
@@ -81,8 +81,10 @@ impl LayerWriter {
         })
     }
 
-    /// Adds a folder and all folders above it. They all get the default mode, so do not use this below a folder that
-    /// has another mode in a lower layer.
+    /// Adds a folder and all folders above it.
+    ///
+    /// They all get the default mode. Do not use this if one of them has another mode in a lower layer, because that
+    /// mode would be overridden.
     pub(super) fn add_dir_with_parents(&mut self, path: &str) -> io::Result<()> {
         for (end, _) in path.match_indices('/') {
             self.add_dir(&path[..end])?;
@@ -90,7 +92,7 @@ impl LayerWriter {
         self.add_dir(path)
     }
 
-    /// Does nothing if the layer has the folder.
+    /// Adds a folder, unless the layer already has it.
     pub(super) fn add_dir(&mut self, path: &str) -> io::Result<()> {
         if self.added_dirs.insert(path.to_owned()) {
             append_dir(&mut self.builder, path)?;
@@ -114,8 +116,10 @@ impl LayerWriter {
         append_symlink(&mut self.builder, path, target)
     }
 
-    /// Adds an entry of another archive under a new path. A symbolic link is added with its target, because a long
-    /// target is not part of the header.
+    /// Copies an entry of another tar archive into this layer, under a new path.
+    ///
+    /// For a symbolic link, the target is passed on separately, because a long target does not fit into the copied
+    /// header.
     pub(super) fn add_entry(
         &mut self,
         path: &Path,
@@ -130,16 +134,18 @@ impl LayerWriter {
         }
     }
 
-    /// Adds everything below a folder with owners, modes, times and hard links, sorted by name. The contents of `emptied_dirs` are left
-    /// out, and so are devices and sockets.
+    /// Adds everything below the local folder `root`, sorted by name. Owners, modes, times and hard links are
+    /// preserved.
+    ///
+    /// The folders in `emptied_dirs` are added without their contents. Devices and sockets are skipped.
     pub(super) fn add_tree(&mut self, root: &Path, emptied_dirs: &[&str]) -> io::Result<()> {
-        let mut walk = TreeWalk {
+        let mut tree_walk = TreeWalk {
             layer: self,
             root,
             emptied_dirs,
             first_paths: HashMap::new(),
         };
-        walk.add_children(Path::new(""))
+        tree_walk.add_children(Path::new(""))
     }
 
     pub(super) fn finish(self) -> io::Result<Layer> {
@@ -254,7 +260,7 @@ fn header_from_metadata(metadata: &Metadata) -> io::Result<Header> {
     let mut header = Header::new_gnu();
     header.set_metadata_in_mode(metadata, HeaderMode::Complete);
     header.set_mode(metadata.mode() & PERMISSION_BITS);
-    // owners by number only: the image has other users than this machine
+    // Owners are stored by number only, because the image has other user names than this machine.
     header.set_username("")?;
     header.set_groupname("")?;
     Ok(header)

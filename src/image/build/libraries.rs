@@ -6,10 +6,10 @@ use std::path::Path;
 use crate::image::error::{ImageError, PathContext};
 use crate::image::host::files::create_dirs;
 
-/// The paths of the libraries in the output of `ldd`: the first absolute path in each line.
+/// Extracts the paths of the libraries from the output of `ldd`, by taking the first absolute path in each line.
 ///
-/// Lines that end with a colon name the examined program, and are skipped. So is the kernel's virtual library, which
-/// has no path.
+/// Lines that end with a colon are skipped, because they name the examined program. The kernel's virtual library is
+/// skipped too, because it has no path.
 pub(super) fn libraries_in_ldd_output(output: &str) -> Vec<&str> {
     output
         .lines()

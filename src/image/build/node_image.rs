@@ -22,7 +22,7 @@ use crate::image::error::{ImageError, check_not_stopped};
 use crate::image::host::kubeadm::list_images;
 use crate::image::session::Session;
 
-/// Their parents belong to the root file system.
+/// The folders for a node's configuration. Their parent folders already exist in the root file system.
 const CONFIG_DIRS: [&str; 7] = [
     "etc/systemd/system/kubelet.service.d",
     "etc/systemd/journald.conf.d",
@@ -222,8 +222,8 @@ async fn write_binaries_layer(
     .await
 }
 
-/// Adds kubeadm, kubelet and kubectl, with the links in `/kind/bin` that kind's images have, and those of etcd's tools
-/// that its source has.
+/// Adds kubeadm, kubelet and kubectl to the layer, with links to them in `/kind/bin`, as in kind's images. Also adds
+/// etcd's command-line tools, skipping any that the source of etcd does not provide.
 fn add_kubernetes_and_etcd_tools(layer: &mut LayerWriter, dirs: &StageDirs) -> io::Result<()> {
     for name in KUBERNETES_TOOLS {
         install_program(layer, &dirs.kubernetes, name)?;

@@ -38,12 +38,12 @@ pub(crate) struct NodeImagePlan {
 }
 
 impl NodeImagePlan {
-    /// Decides what goes into a node image that has Kubernetes and etcd from these sources. The plan has a stage for
-    /// each part that is built and cached separately: the root file system, and each group of programs. Source folders
-    /// are read, but nothing is built yet.
+    /// Plans a node image that has Kubernetes and etcd from these sources. The plan has a stage for each part that is
+    /// built and cached separately: the root file system, and each group of programs. Source folders are read, but
+    /// nothing is built yet.
     ///
-    /// Without a `name`, it is made of the versions. Without a `debian_mirror`, that of this machine's apt sources is
-    /// used.
+    /// If `name` is `None`, the image is named after its versions. If `debian_mirror` is `None`, the mirror is taken
+    /// from this machine's apt sources.
     ///
     /// # Errors
     /// If a version or the name is malformed, or the programs in a source folder cannot be used.
@@ -200,10 +200,11 @@ pub(crate) struct EtcdImagePlan {
 }
 
 impl EtcdImagePlan {
-    /// Resolves the source of etcd. Reads the source folder, if there is one, but creates nothing.
+    /// Plans an image of etcd whose programs come from `source`. A source folder is read, but nothing is built yet.
+    /// If `name` is `None`, the image is named after the version.
     ///
     /// # Errors
-    /// [`ImageError::InvalidVersionOrName`]; [`ImageError::InvalidBinaries`].
+    /// If the version or the name is malformed, or the programs in a source folder cannot be used.
     pub(crate) fn new(source: &BinarySource, name: Option<&str>) -> Result<Self, ImageError> {
         let VersionedStage { version, stage } = VersionedStage::for_etcd(source)?;
         let name = match name {
@@ -213,7 +214,8 @@ impl EtcdImagePlan {
         Ok(Self::from_stage(name, &version, stage))
     }
 
-    /// Uses etcd from this machine's Debian packages, in the version that apt would install.
+    /// Plans an image of etcd whose programs come from Debian's packages, in the version that apt would install on
+    /// this machine.
     ///
     /// # Errors
     /// If apt has no such package, or the name is invalid.

@@ -26,8 +26,10 @@ const OTHER_COMPONENTS: [&str; 3] = ["coredns", "pause", "etcd"];
 pub(super) struct PodImageNames(BTreeMap<&'static str, String>);
 
 impl PodImageNames {
-    /// Parses the output of `kubeadm config images list`. etcd's image gets the tag of the version that really goes
-    /// into it, with the revision `-0` that kubeadm's tags for etcd have.
+    /// Finds the name of each component's image in `list`, the output of `kubeadm config images list`.
+    ///
+    /// For etcd, kubeadm's tag is replaced by the version `etcd`, which is the one that goes into the image. The
+    /// suffix `-0` is the image revision that kubeadm's tags for etcd end with.
     pub(super) fn parse(list: &str, etcd: &Version) -> Result<Self, ImageError> {
         let mut names = BTreeMap::new();
         for component in KUBERNETES_COMPONENTS.into_iter().chain(OTHER_COMPONENTS) {
@@ -47,7 +49,8 @@ impl PodImageNames {
         Ok(Self(names))
     }
 
-    /// Panics for a component that is in neither of this file's lists.
+    /// Returns the name of a component's image. Panics unless the component is in [`KUBERNETES_COMPONENTS`] or
+    /// [`OTHER_COMPONENTS`].
     pub(super) fn get(&self, component: &str) -> &str {
         &self.0[component]
     }
@@ -124,8 +127,8 @@ impl PodImage {
         }
     }
 
-    /// The image for etcd's static pod. It has those of etcd's programs that exist in `dirs.etcd`: not every source of
-    /// etcd has `etcdutl`.
+    /// Describes the image for etcd's static pod. Programs that do not exist in `dirs.etcd` are left out, because not
+    /// every source of etcd provides `etcdutl`.
     fn etcd(dirs: &StageDirs, names: &PodImageNames) -> Self {
         let programs = ETCD_PROGRAMS
             .into_iter()
@@ -156,7 +159,7 @@ impl PodImage {
                 Program::in_root("pause", dirs.pause.join("pause")),
                 Program::in_root("catatonit", dirs.rootfs.join(CATATONIT_FILE)),
             ],
-            // No options here: a container's own arguments, such as `-v`, must be the first ones that `pause` gets.
+            // The entry point has no options, so that `pause` gets only the container's own arguments, such as `-v`.
             entrypoint: vec!["/pause".into()],
             ..Self::default()
         }

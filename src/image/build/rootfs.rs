@@ -102,8 +102,9 @@ pub(super) fn key_input() -> String {
     lists.map(|list| list.join(",")).join(";")
 }
 
-/// Makes a node's root file system from a Debian mirror, and leaves it in `stage_dir` as an image layer. The programs
-/// that the images of kube-proxy and pause take from Debian are copied there too.
+/// Builds a node's root file system from a Debian mirror, and packs it as an image layer in `stage_dir`.
+///
+/// Also copies the Debian programs that the kube-proxy image and the pause image need into `stage_dir`.
 pub(super) async fn build_stage(
     mirror: &str,
     stage_dir: &Path,
@@ -124,7 +125,7 @@ pub(super) async fn build_stage(
     .await
 }
 
-/// The lowest layer of node images, from a finished stage.
+/// Returns the layer with the root file system that [`build_stage`] has left in `stage_dir`.
 pub(super) fn finished_layer(stage_dir: &Path) -> Result<Layer, ImageError> {
     Ok(Layer {
         file: stage_dir.join(LAYER_FILE),
@@ -198,7 +199,8 @@ fn list_iptables_extensions(root: &Path) -> io::Result<Vec<String>> {
     Ok(extensions)
 }
 
-/// Copies programs or loadable objects out of the root file system, with the libraries that its loader finds for them.
+/// Copies programs or shared objects from the root file system `root` to the same paths below `destination`, together
+/// with the libraries that they need. The libraries are found by running `ldd` inside `root`.
 async fn copy_with_libraries(
     programs: &[&str],
     root: &Path,
@@ -266,7 +268,8 @@ fn remove_file_or_dir(path: &Path) -> io::Result<()> {
     }
 }
 
-/// Removes what belongs to the machine that has built the image. Each node creates its id when it first starts.
+/// Resets the machine id, the DNS settings and the host name in a root file system, so that those of the build
+/// machine do not end up in the image. Each node creates its own id when it first starts.
 fn clear_machine_identity(root: &Path) -> io::Result<()> {
     let dbus_machine_id = root.join("var/lib/dbus/machine-id");
     if dbus_machine_id.exists() {

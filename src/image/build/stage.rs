@@ -16,7 +16,7 @@ use crate::image::host;
 use crate::image::host::binaries::{BinarySet, ETCD_BINARIES, KUBERNETES_BINARIES};
 use crate::image::version::Version;
 
-/// Increased when the way changes in which an image of etcd is built.
+/// Increase this whenever images of etcd are built differently, so that cached ones are not reused.
 pub(super) const ETCD_RECIPE_VERSION: &str = "1";
 const DISPLAYED_KEY_DIGITS: usize = 12;
 // These keep apart the cache keys of stages that get the same programs in different ways.
@@ -35,13 +35,18 @@ pub(crate) enum BinarySource {
 impl FromStr for BinarySource {
     type Err = std::convert::Infallible;
 
-    /// A path contains a slash or begins with `dir:` or `path:`; anything else is a version, optionally after `go:`.
+    /// Parses a folder or a version.
+    ///
+    /// The prefixes `dir:` and `path:` mark a folder, and `go:` marks a version. Without a prefix, a text that looks
+    /// like a path is a folder, and anything else is a version.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let text = text.trim();
+        let looks_like_path = text.contains('/') || text == "." || text == "..";
+
         let source = match text.split_once(':') {
             Some(("dir" | "path", path)) => Self::Dir(path.into()),
             Some(("go", version)) => Self::Version(version.into()),
-            _ if text.contains('/') || text == "." || text == ".." => Self::Dir(text.into()),
+            _ if looks_like_path => Self::Dir(text.into()),
             _ => Self::Version(text.into()),
         };
         Ok(source)
@@ -89,8 +94,8 @@ pub(super) struct VersionedStage {
 }
 
 impl VersionedStage {
-    /// Describes the build step that provides Kubernetes' programs: for a version they are compiled from its Go
-    /// modules, and from a folder they are taken as they are.
+    /// Describes the stage that provides Kubernetes' programs. If the source is a version, they are compiled from its
+    /// Go modules. If it is a folder, the programs in it are used as they are.
     pub(super) fn for_kubernetes(source: &BinarySource) -> Result<Self, ImageError> {
         match source {
             BinarySource::Version(version) => {
@@ -102,8 +107,8 @@ impl VersionedStage {
         }
     }
 
-    /// Describes the build step that provides etcd's programs: for a version they are compiled from its Go modules, and
-    /// from a folder they are taken as they are. The path may name that folder, or the `etcd` binary in it.
+    /// Describes the stage that provides etcd's programs. If the source is a version, they are compiled from its Go
+    /// modules. If it is a folder, or the `etcd` binary in one, the programs in that folder are used as they are.
     pub(super) fn for_etcd(source: &BinarySource) -> Result<Self, ImageError> {
         match source {
             BinarySource::Version(version) => {
@@ -257,9 +262,10 @@ impl Stage {
 /// modules. The programs are cached under the result. `pinned` is the `go.mod` and `go.sum` that joinder has embedded
 /// for this version, if it has any.
 fn go_modules_key(component: Component, version: &Version, pinned: Option<&ModuleFiles>) -> String {
-    // The real build date follows from the version, so it need not be in the key.
+    // The real build date follows from the version, which is in the key already. So a placeholder is enough.
     const PLACEHOLDER_DATE: &str = "DATE";
-    // A fixed word for the rule that such a build uses the Go that the source's file `.go-version` names.
+    // Without pinned files, this word goes into the key. It records that the Go toolchain is chosen by the source's
+    // file `.go-version`.
     const TOOLCHAIN_RULE: &str = ".go-version";
 
     let linker_flags = component.linker_flags(version, PLACEHOLDER_DATE);

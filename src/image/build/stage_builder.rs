@@ -11,8 +11,8 @@ use crate::image::release::server_layout::is_released;
 use crate::image::session::OnProgress;
 use crate::sys::stop::Stop;
 
-/// The recipe of a stage that still has to be built. `None` if its result is in the cache, or comes from a user's
-/// folder.
+/// Returns the recipe for a stage if the stage still has to be built. Returns `None` if its result is already in the
+/// cache, or comes from a user's folder.
 pub(super) fn pending_recipe<'a>(stage: &'a Stage, cache: &Cache) -> Option<&'a Recipe> {
     match &stage.output {
         StageOutput::Cached(recipe) if !cache.contains(stage.cache_entry()) => Some(recipe),
@@ -66,8 +66,8 @@ impl StageBuilder<'_> {
         Ok(())
     }
 
-    /// Builds the root file system and the programs at the same time, since the first mostly waits for the network and
-    /// the others for the CPU. If one of the two fails, the other is stopped.
+    /// Builds the root file system and the programs at the same time. They hardly compete: the root file system
+    /// mostly waits for the network, and the programs for the CPU. If either build fails, the other one is stopped.
     async fn build_in_parallel(self, stages: &NodeStages<Stage>) -> Result<StageDirs, ImageError> {
         let shared_stop = self.stop.child();
         let builder = StageBuilder {
@@ -82,7 +82,7 @@ impl StageBuilder<'_> {
 
         match results {
             (Ok(rootfs), Ok(programs)) => Ok(programs.with_rootfs(rootfs)),
-            // Report the failure of the programs, and not the stop that it has caused.
+            // The root file system was only stopped because the programs had failed, so report their error.
             (Err(rootfs_error), Err(programs_error)) if rootfs_error.is_stop() => {
                 Err(programs_error)
             }
@@ -122,7 +122,7 @@ impl StageBuilder<'_> {
             )
             .await?;
 
-        // Every recipe but that of the root file system puts its programs into the subfolder `bin`.
+        // The root file system is directly in the stage's folder. All other recipes put their programs into `bin`.
         match recipe {
             Recipe::Debootstrap { .. } => Ok(stage_dir),
             _ => Ok(stage_dir.join("bin")),

@@ -32,18 +32,26 @@ const SCRIPT_TIMEOUT: Duration = Duration::from_mins(5);
 const CONTAINER_ID_LENGTH: usize = 8;
 const TAG_LENGTH: usize = 12;
 
-/// Whether nodes of this image would have to unpack its images. Those that joinder has built or unpacked, and their variants, have labels.
+/// Returns whether the component images inside this node image are still packed, so that each node would have to
+/// unpack them.
+///
+/// This is decided by labels. They are already unpacked in an image that joinder has built ([`label::IMAGE`]) or
+/// unpacked ([`label::UNPACKED_FROM`]), and in its variants, which inherit those labels.
 pub(crate) fn has_packed_images(image: &Image) -> bool {
     !image.labels.contains_key(label::IMAGE) && !image.labels.contains_key(label::UNPACKED_FROM)
 }
 
-/// The same name on each machine, for the same contents.
+/// Returns the name for the unpacked copy of the node image `base`. The tag is a hash of the id of `base` and of the
+/// unpacking script, so the same contents get the same name on every machine.
 pub(crate) fn unpacked_image_name(base: &Image) -> String {
     let key = cache_key(&[&base.id, SCRIPT]);
     format!("{UNPACKED_REPOSITORY}:{}", &key[..TAG_LENGTH])
 }
 
-/// Builds the image `name` from `base`. `work_dir` takes the unpacked layers in between.
+/// Builds the image `name`, a copy of the node image `base` in which the component images are already unpacked.
+///
+/// Unpacking needs mounts, which the engine's builder does not allow. So it is done in a container first, and the
+/// result is passed to the builder as an archive in `work_dir`.
 pub(crate) async fn build_unpacked_image(
     session: Session<'_>,
     base: &Image,
@@ -64,27 +72,29 @@ pub(crate) async fn build_unpacked_image(
         .await
 }
 
-/// Writes the unpacked layers of `base` to an archive, by means of a container that is removed afterwards.
+/// Unpacks the component images of `base` in a temporary container, and downloads the result to `archive_path`. The
+/// container is removed afterwards, whether or not that has succeeded.
 async fn unpack_in_container(
     session: Session<'_>,
     base: &Image,
     archive_path: &Path,
 ) -> Result<(), ImageError> {
-    let name = format!("joinder-unpack-{}", random_id(CONTAINER_ID_LENGTH)?);
+    let container_name = format!("joinder-unpack-{}", random_id(CONTAINER_ID_LENGTH)?);
     let container = ContainerSpec {
+        // This only keeps the container running. The script is started separately.
         entrypoint: vec!["sleep".into(), "infinity".into()],
-        ..container_that_may_mount(&name, image_reference(base))
+        ..container_that_may_mount(&container_name, image_reference(base))
     };
 
     let result = async {
         start_with_script(session.engine, &container).await?;
-        run_script(session, &name).await?;
-        download_result(session.engine, &name, archive_path).await
+        run_script(session, &container_name).await?;
+        download_result(session.engine, &container_name, archive_path).await
     }
     .await;
 
     let temporary = TemporaryObjects {
-        containers: vec![name],
+        containers: vec![container_name],
         ..TemporaryObjects::default()
     };
     let leftovers = temporary.remove_all(session.engine, session.stop).await;
@@ -93,6 +103,7 @@ async fn unpack_in_container(
     Ok(())
 }
 
+/// Creates the container, copies the unpacking script into it, and starts the container. The script is not run yet.
 async fn start_with_script(
     engine: &dyn ContainerEngine,
     container: &ContainerSpec,
@@ -111,6 +122,7 @@ async fn start_with_script(
     engine.start_container(name).await.engine_context(ACTION)
 }
 
+/// Packs the unpacking script together with the configuration for the containerd that it starts.
 fn pack_script() -> io::Result<Tar> {
     let mut files = TarBuilder::default();
     files.add_file(SCRIPT_PATH, 0o755, SCRIPT.as_bytes())?;
@@ -122,18 +134,23 @@ fn pack_script() -> io::Result<Tar> {
     files.finish()
 }
 
-/// After a stop or a timeout, the script ends with its container.
+/// Runs the unpacking script in a running container, and fails unless it exits with code 0.
+///
+/// After a stop or a timeout, this returns without killing the script. The script ends when the caller removes the
+/// container.
 async fn run_script(session: Session<'_>, container: &str) -> Result<(), ImageError> {
     let argv = [SCRIPT_PATH, "unpack"];
     let script = timeout(
         SCRIPT_TIMEOUT,
         run_in_container(session.engine, container, &argv),
     );
-    let result = match session.stop.soft.run_until_cancelled(script).await {
-        Some(Ok(result)) => result.engine_context(ACTION)?,
-        Some(Err(_elapsed)) => return Err(script_error("no end in time".to_owned(), "")),
-        None => return Err(ImageError::stopped(ACTION)),
+    let Some(result_or_timeout) = session.stop.soft.run_until_cancelled(script).await else {
+        return Err(ImageError::stopped(ACTION));
     };
+    let Ok(engine_result) = result_or_timeout else {
+        return Err(script_error("no end in time".to_owned(), ""));
+    };
+    let result = engine_result.engine_context(ACTION)?;
 
     if result.exit_code == 0 {
         return Ok(());
@@ -153,6 +170,7 @@ fn script_error(status: String, output: &str) -> ImageError {
     }
 }
 
+/// Downloads the folder in which the unpacking script has left its result, as a tar file at `archive_path`.
 async fn download_result(
     engine: &dyn ContainerEngine,
     container: &str,
@@ -167,12 +185,14 @@ async fn download_result(
     writer.flush().path_context("write", archive_path)
 }
 
-/// `build_label` is the `KEY="VALUE"` by which the clean-up finds the images of this build.
+/// Writes the Dockerfile that adds the archive of unpacked layers to the node image `base`. `build_label` is the
+/// `KEY="VALUE"` by which the clean-up finds the images of this build.
 fn dockerfile(base: &Image, build_label: &str) -> String {
     let mut dockerfile = DockerfileWriter::default();
     dockerfile.begin_final_stage(image_reference(base));
     dockerfile.set_labels(&[build_label, &format_label(label::UNPACKED_FROM, &base.id)]);
     dockerfile.extract_archive(ARCHIVE_NAME, "/kind/");
+    // The archive includes a copy of the script. Its command `link` fills containerd's folder with links to the layers.
     dockerfile.run("/kind/unpacked/script link");
     dockerfile.finish()
 }

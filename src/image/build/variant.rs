@@ -29,7 +29,8 @@ const LOCK_NAME_PREFIX: &str = "variant";
 /// Builds a variant of a node image: the base image with the releases, programs, images and files that the request
 /// names.
 ///
-/// After an error, the name refers to the same image as before, and the error lists what could not be removed.
+/// If the build fails, an existing image with the requested name is left unchanged, and the error lists anything that
+/// could not be cleaned up.
 pub(crate) async fn build_variant(
     request: &VariantRequest,
     engine: &dyn ContainerEngine,

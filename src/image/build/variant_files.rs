@@ -91,8 +91,8 @@ impl VariantFiles {
         Ok(files)
     }
 
-    /// Asks the release's kubeadm which version of etcd it installs. `None` if there is no release among these files,
-    /// or if kubeadm names no version.
+    /// Asks the release's kubeadm which version of etcd it installs. Returns `None` if these files include no
+    /// release, or if kubeadm's answer includes no version of etcd.
     pub(crate) async fn default_etcd_version(
         &self,
         stop: &Stop,
@@ -166,15 +166,18 @@ fn add_upgrade_release(archive: &mut TarBuilder, release: &FetchedRelease) -> io
     Ok(())
 }
 
-/// Adds the files and folders that the user wants copied into the image. Number N, counted from 1, goes into the
-/// folder `work/paths/N`, and its destination is line N of the file `work/destinations`. A script copies it there.
+/// Adds the files and folders that the user wants copied into the image.
+///
+/// The Nth path, counted from 1, goes into the folder `work/paths/N`, and its destination becomes line N of the file
+/// `work/destinations`. The build's helper script later copies each path to its destination.
 fn add_copied_paths(archive: &mut TarBuilder, paths: &[CopiedPath]) -> io::Result<()> {
     let mut destinations = String::new();
     for (number, path) in (1..).zip(paths) {
         destinations.push_str(&path.destination);
         destinations.push('\n');
 
-        // The copy has the name that the user wrote, also for a link. `.` has no name until it is resolved, and `/` never.
+        // The copy keeps the name that the user wrote, even if that is a link to another name. A path such as `.`
+        // only has a name once it is resolved, and `/` has no name at all.
         let resolved = path.source.canonicalize()?;
         let name = match path.source.file_name().or(resolved.file_name()) {
             Some(name) => name.to_string_lossy().into_owned(),

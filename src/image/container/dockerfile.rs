@@ -74,10 +74,11 @@ impl<'a> DockerfileBuild<'a> {
         Ok(())
     }
 
-    /// Waits for the result of the engine's `build`. Returns `None` at once after a hard stop (the second Ctrl-C).
+    /// Waits for the engine's `build` and returns its result. After a hard stop (the second Ctrl-C), returns `None`
+    /// without waiting any longer.
     ///
-    /// The engine cannot be told to end a build, but the build fails once the container of its current step is gone. So
-    /// after a soft stop (the first Ctrl-C), that container is killed again and again until the build has ended.
+    /// The engine has no call to cancel a build, but a build fails once the container of its current step is gone. So
+    /// after a soft stop (the first Ctrl-C), this repeatedly kills that container until the build has ended.
     async fn await_build<T>(&self, mut build: impl Future<Output = T> + Unpin) -> Option<T> {
         loop {
             tokio::select! {
@@ -123,14 +124,15 @@ impl<'a> DockerfileBuild<'a> {
         stopped_error(name).with_leftovers(&[self.describe_all_images()])
     }
 
-    /// Describes the images of this build as a leftover, for when it is not known which there are.
+    /// Describes all images of this build as one leftover, with the command that removes them. This is used when the
+    /// individual images cannot be listed.
     fn describe_all_images(&self) -> String {
         let filter = self.label_filter();
         format!("images (docker image prune --filter label={filter})")
     }
 
     /// Removes the build's intermediate images, which have no tag. If the build has failed, removes all its images.
-    /// Returns descriptions of those that could not be removed.
+    /// Returns a description of each image that could not be removed.
     async fn remove_unneeded_images(&self, has_failed: bool) -> Vec<String> {
         let engine = self.session.engine;
         let Ok(images) = engine.list_images(&[self.label_filter()]).await else {

@@ -36,7 +36,8 @@ pub(crate) async fn remove_orphans(engine: &dyn ContainerEngine) -> Result<(), I
 async fn try_remove_orphans(engine: &dyn ContainerEngine) -> Result<(), EngineError> {
     let filter = [format!("{}={BUILD_ROLE}", label::ROLE)];
 
-    // Each check needs this list: a container that still runs shows that no restart of the machine has ended its process.
+    // `is_orphan` needs this list for volumes and images too. If a container of the owner is still running, the owner
+    // cannot have been ended by a restart of the machine.
     let containers = engine.list_containers(&filter).await?;
     for container in &containers {
         if is_orphan(&container.labels, &containers) {
@@ -63,7 +64,8 @@ fn is_orphan(labels: &Labels, containers: &[Container]) -> bool {
     owner_liveness(labels, containers) == Some(Liveness::Ended)
 }
 
-/// Removes an image tag by tag, because the engine refuses to remove one with several tags by its id.
+/// Removes an image by removing each of its tags, or by its id if it has no tag. The engine refuses to remove an
+/// image by its id while it has several tags.
 async fn remove_by_all_names(
     engine: &dyn ContainerEngine,
     image: &Image,

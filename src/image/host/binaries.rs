@@ -133,8 +133,8 @@ impl BinarySet {
         names
     }
 
-    /// Describes the problems of a folder that show without running anything: missing binaries, and binaries that
-    /// cannot be used.
+    /// Lists the problems of a folder that can be found without running any program: binaries that are missing, and
+    /// binaries that cannot be used.
     fn file_problems(&self, dir: &Path) -> Vec<String> {
         let mut problems = Vec::new();
 
@@ -156,8 +156,8 @@ impl BinarySet {
         problems
     }
 
-    /// Whether the folder has `NAME.tar` for one of the binaries that run in images, as the folder of a downloaded
-    /// release does.
+    /// Returns whether the folder contains an image archive such as `kube-apiserver.tar`, as a downloaded release
+    /// does. The statically linked binaries are the ones that run in images, so their names are tried.
     fn has_image_archives(&self, dir: &Path) -> bool {
         self.statically_linked
             .iter()

@@ -59,13 +59,15 @@ impl HostCommand {
         self
     }
 
-    /// Adds to the inherited variables. The last value of a name counts.
+    /// Sets an environment variable, in addition to the inherited ones. If a name is set twice, the last value is
+    /// used.
     pub(crate) fn env(mut self, name: &str, value: &str) -> Self {
         self.env.push((name.to_owned(), value.to_owned()));
         self
     }
 
-    /// Gives it new mount and process namespaces: its mounts and processes end with it, even if joinder is killed.
+    /// Makes the command run in its own mount and process namespaces, so that its mounts and child processes end with
+    /// it, even if joinder is killed.
     pub(crate) fn isolated(mut self) -> Self {
         self.is_isolated = true;
         self
@@ -163,8 +165,8 @@ impl Output {
         }
     }
 
-    /// The last lines of standard error or, if that is empty, of standard output: debootstrap and Go write errors to
-    /// either.
+    /// Returns the last lines of standard error, or of standard output if standard error is empty. debootstrap and Go
+    /// may write their errors to either stream.
     fn last_error_lines(&self) -> String {
         let text = if self.stderr.trim().is_empty() {
             &self.stdout

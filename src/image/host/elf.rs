@@ -66,8 +66,10 @@ impl Elf {
     }
 }
 
-/// The type of each entry in the table of program headers, as far as `header` reaches. The type is the first field of
-/// an entry. `None` if the file header, which says where the table is, is cut off.
+/// Returns the type of each entry in an ELF file's table of program headers. The type is the first field of an entry.
+///
+/// `header` holds the first bytes of the file, and entries beyond its end are skipped. Returns `None` if it is too
+/// short to say where the table is.
 fn program_header_types(header: &[u8]) -> Option<Vec<u32>> {
     let table_position = usize::try_from(read_u64(header, TABLE_POSITION_OFFSET)?).ok()?;
     let entry_size = usize::from(read_u16(header, ENTRY_SIZE_OFFSET)?);

@@ -27,7 +27,8 @@ pub(crate) async fn list_images(
         .await
 }
 
-/// Asks a kubeadm which version of etcd it installs with a version of Kubernetes. `None` if it names none.
+/// Asks a kubeadm which version of etcd it installs with a version of Kubernetes. Returns `None` if its answer
+/// includes no version of etcd.
 pub(crate) async fn default_etcd_version(
     kubeadm: &Path,
     kubernetes: &str,

@@ -18,7 +18,8 @@ pub(crate) fn is_executable_file(path: &Path) -> bool {
     let Ok(metadata) = path.metadata() else {
         return false;
     };
-    metadata.is_file() && metadata.permissions().mode() & 0o111 != 0
+    let has_execute_bit = metadata.permissions().mode() & 0o111 != 0;
+    metadata.is_file() && has_execute_bit
 }
 
 pub(super) fn is_installed(program: &str) -> bool {

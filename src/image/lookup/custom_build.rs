@@ -16,8 +16,8 @@ pub(crate) fn is_custom_build(image: &Image, requested_name: Option<&str>) -> bo
 
     match requested_name {
         Some(name) => !is_published(name) && !is_release_name(name, image),
-        // joinder has chosen it, so it is either one that joinder has built, or a release of kind. kind's have no tag if they were
-        // pulled by their digest, but are known by the lack of joinder's labels.
+        // joinder only chooses images that it has built itself, and releases of kind. A release of kind has no tag if
+        // it was pulled by its digest, but it can be recognized because it lacks joinder's labels.
         None => has_joinder_labels(image),
     }
 }

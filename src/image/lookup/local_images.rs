@@ -60,8 +60,8 @@ pub(crate) async fn choose_node_image(
     Ok(listed.map(|listed| NodeImageChoice::ToPull(listed.name.clone())))
 }
 
-/// Chooses the node image for a cluster that names no version. It has joinder's default minor version or, if no image
-/// has that, the newest version in the `published` list.
+/// Chooses the node image for a cluster that names no version. An image of joinder's default minor version is
+/// preferred. If there is no such image, the newest version in the `published` list is used.
 pub async fn choose_default_node_image(
     engine: &dyn ContainerEngine,
     published: &PublishedImages,
@@ -106,8 +106,8 @@ struct Preference {
 }
 
 impl Preference {
-    /// Collects the facts by which an image is ranked among several node images that fit. The fields are compared in
-    /// this order, and the image with the greatest value is used.
+    /// Collects the facts by which a node image is ranked when several images fit a request. The fields are compared
+    /// in the order below, and the image that ranks highest is used.
     fn of(image: &Image) -> Self {
         Self {
             has_name: !image.tags.is_empty(),
@@ -187,16 +187,16 @@ async fn list_named_like_published(
 ) -> Result<Vec<NodeImageName>, ImageError> {
     let images = list_images(engine, &[]).await?;
 
-    let mut namesakes = Vec::new();
+    let mut matching_images = Vec::new();
     for name in images.into_iter().flat_map(|image| image.tags) {
         let has_published_name = is_in_kindest_node_repository(&name) || published.contains(&name);
         if has_published_name && let Some(kubernetes) = version_in_tag(&name) {
-            namesakes.push(NodeImageName { kubernetes, name });
+            matching_images.push(NodeImageName { kubernetes, name });
         }
     }
 
-    sort_newest_first(&mut namesakes);
-    Ok(namesakes)
+    sort_newest_first(&mut matching_images);
+    Ok(matching_images)
 }
 
 fn is_in_kindest_node_repository(name: &str) -> bool {
@@ -261,15 +261,15 @@ pub fn image_reference(image: &Image) -> &str {
     image.tags.first().unwrap_or(&image.id)
 }
 
-/// Lists the images that match the label `filters` and that `joinder build` has built, without those that only inherit
-/// its labels. The newest comes first.
+/// Lists the images that `joinder build` has built and that match the label `filters`, newest first. Images that have
+/// only inherited joinder's labels from their base image are left out.
 pub(crate) async fn list_built_images(
     engine: &dyn ContainerEngine,
     filters: &[String],
 ) -> Result<Vec<Image>, ImageError> {
     let mut images = list_images(engine, filters).await?;
     images.retain(is_built_by_joinder);
-    // Images without a tag come last: they have lost it to a newer build.
+    // Images without a tag come last, because a newer build has taken their tag.
     images.sort_by_key(|image| (image.tags.is_empty(), Reverse(image.created)));
     Ok(images)
 }
@@ -293,16 +293,18 @@ fn etcd_filter(version: &Version) -> String {
     format!("{}={version}", label::ETCD)
 }
 
-/// Whether joinder has built this very image. An image that someone derives from it inherits the label with the
-/// creation time, but its real creation time is later.
+/// Returns whether joinder has built this image itself, as opposed to someone deriving it from one of joinder's.
+///
+/// joinder stores the creation time in a label. A derived image inherits that label, but its real creation time is
+/// later.
 fn is_built_by_joinder(image: &Image) -> bool {
     label::creation_time(&image.labels).is_some_and(|time| time.as_second() == image.created)
 }
 
-/// Returns the first of the `images`, or `None` if the list is empty.
+/// Inspects and returns the first of the `images`, or returns `None` if the list is empty.
 ///
-/// The engine's lists do not include the architecture, so the image is inspected, which fails if it is for another
-/// processor.
+/// Fails if the image is for another processor. This takes an inspection, because the engine's lists do not include
+/// the architecture.
 async fn inspect_first(
     engine: &dyn ContainerEngine,
     images: Vec<Image>,

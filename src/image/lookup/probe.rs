@@ -33,10 +33,11 @@ pub(crate) struct NodeVersions {
     pub(crate) etcd: Option<Version>,
 }
 
-/// The versions that a cluster made of this image runs.
+/// Returns the versions of Kubernetes and etcd in a node image. They are read from its labels if possible, and
+/// otherwise found out in a short-lived container.
 ///
 /// # Errors
-/// [`ImageError::Unusable`] if nodes cannot be made of it.
+/// [`ImageError::Unusable`] if the image cannot be used for nodes.
 pub(crate) async fn node_versions(
     engine: &dyn ContainerEngine,
     image: &Image,
@@ -56,8 +57,8 @@ fn versions_in_labels(image: &Image) -> Option<NodeVersions> {
     })
 }
 
-/// Starts a short-lived container of the image to find out its version of Kubernetes, and the version of etcd that its
-/// kubeadm installs by default. The container is removed afterwards, also if that fails.
+/// Starts a short-lived container of the image to find out its version of Kubernetes, and the version of etcd that
+/// its kubeadm installs by default. The container is removed afterwards, even after a failure.
 pub(crate) async fn probe_versions(
     engine: &dyn ContainerEngine,
     image: &Image,
@@ -89,7 +90,8 @@ async fn probe_container(
     engine: &dyn ContainerEngine,
     container: &ContainerSpec,
 ) -> Result<NodeVersions, ImageError> {
-    // Read the file before the start, for a clear error: an image that is no node image may not even have `sleep` to run.
+    // Read the version file before starting the container. An image that is not a node image may not even be able to
+    // start, and the missing file gives a clearer error.
     let kubernetes = read_version_file(engine, container).await?.tagged();
 
     let action = "ask an image's kubeadm for its images";
@@ -111,8 +113,8 @@ async fn probe_container(
     })
 }
 
-/// Fails if the output of a script that has searched a node image for programs has lines of the form `missing PROGRAM`.
-/// The image's name and its version of Kubernetes are only for the error.
+/// Fails if [`PROBE_SCRIPT`] has found that the node image lacks a program, which it reports as `missing PROGRAM`.
+/// `image` and `kubernetes` are only used in the error.
 fn check_no_program_missing(
     script_output: &str,
     image: &str,
@@ -144,22 +146,22 @@ async fn read_version_file(
     container: &ContainerSpec,
 ) -> Result<Version, ImageError> {
     let mut tar = Vec::new();
-    match engine
+    let download = engine
         .download_archive(&container.name, VERSION_FILE, &mut tar)
-        .await
+        .await;
+    if let Err(error) = &download
+        && error.has_kind(EngineErrorKind::NotFound)
     {
-        Err(error) if error.has_kind(EngineErrorKind::NotFound) => {
-            return Err(ImageError::Unusable {
-                reason: format!(
-                    "{} is not a node image: it has no file {VERSION_FILE}",
-                    container.image
-                ),
-                hint: "use `kindest/node:VERSION`, or an image of `joinder build node-image`"
-                    .to_owned(),
-            });
-        }
-        result => result.engine_context("read the Kubernetes version of an image")?,
+        return Err(ImageError::Unusable {
+            reason: format!(
+                "{} is not a node image: it has no file {VERSION_FILE}",
+                container.image
+            ),
+            hint: "use `kindest/node:VERSION`, or an image of `joinder build node-image`"
+                .to_owned(),
+        });
     }
+    download.engine_context("read the Kubernetes version of an image")?;
 
     let contents = read_single_file(&tar).path_context("read", Path::new(VERSION_FILE))?;
     let text = String::from_utf8_lossy(&contents);

@@ -106,7 +106,7 @@ impl PublishedImages {
             .find(|image| request.accepts(&image.kubernetes))
     }
 
-    /// Whether a node image fits, so that none has to be made.
+    /// Returns whether the list has a node image with the requested version of Kubernetes.
     pub fn has_node_image(&self, request: &VersionRequest) -> bool {
         self.find_node_image(request).is_some()
     }
@@ -163,7 +163,7 @@ fn parse_line(line: &str) -> Result<Line<'_>, LineError> {
 
     let name = name.to_owned();
     match version_in_tag(&name) {
-        // Any other major version is that of another program, as in `mirror/etcd-amd64:v3.6.8`.
+        // Kubernetes' major version is 1. Any other one belongs to another program, as in `mirror/etcd-amd64:v3.6.8`.
         Some(kubernetes) if kubernetes.minor_version().major == 1 => {
             Ok(Line::NodeImage(NodeImageName { kubernetes, name }))
         }

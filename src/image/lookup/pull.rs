@@ -14,7 +14,7 @@ use crate::sys::wait::pause;
 const RETRY_PAUSES: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(3)];
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 const BYTES_PER_MEGABYTE: u64 = 1_000_000;
-/// Parts of answers that will be the same a moment later.
+/// Phrases in a registry's answer which show that trying again will not help.
 const PERMANENT_REFUSALS: [&str; 6] = [
     "not found",
     "no such host",
@@ -64,20 +64,20 @@ pub(crate) async fn find_image(
     Ok(Some(image))
 }
 
-/// Fails if the image is known to be for another architecture than this machine. joinder copies its own program into
-/// the nodes, so both need the same.
+/// Fails if the image is known to be for another architecture than this machine's. They must match, because joinder
+/// copies its own executable into the nodes.
 fn check_architecture(image: &Image, name: &str) -> Result<(), ImageError> {
-    let local = host::host_arch();
-    if image.arch.is_empty() || image.arch == local {
+    let host_arch = host::host_arch();
+    if image.arch.is_empty() || image.arch == host_arch {
         return Ok(());
     }
 
     Err(ImageError::Unusable {
         reason: format!(
-            "{name} is an image for {}, but joinder runs on {local}",
+            "{name} is an image for {}, but joinder runs on {host_arch}",
             image.arch
         ),
-        hint: format!("replace it: docker pull --platform linux/{local} {name}"),
+        hint: format!("replace it: docker pull --platform linux/{host_arch} {name}"),
     })
 }
 
@@ -99,10 +99,10 @@ async fn pull_with_retries(session: Session<'_>, name: &str) -> Result<(), Image
         };
 
         if is_transient(&error)
-            && let Some(duration) = remaining_pauses.next()
+            && let Some(pause_length) = remaining_pauses.next()
         {
             // A stop cuts the pause short, and is reported at the top of the loop.
-            let _ = pause("the next attempt to pull", duration, soft_stop).await;
+            let _ = pause("the next attempt to pull", pause_length, soft_stop).await;
         } else {
             return Err(ImageError::Pull {
                 image: name.to_owned(),

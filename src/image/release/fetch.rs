@@ -17,10 +17,11 @@ use crate::image::session::{OnProgress, Session};
 use crate::image::version::Version;
 use crate::sys::stop::Stop;
 
-/// Puts the requested files of a release into the existing folder `dir`, for `joinder get build-artifacts`. Each file is written atomically, after its published checksum was verified.
+/// Puts the requested files of a release into the existing folder `dir`, for `joinder get build-artifacts`. Each file
+/// is written atomically, after its published checksum has been verified.
 ///
 /// # Errors
-/// [`ImageError::Release`]; files that were already finished stay.
+/// [`ImageError::Release`] if a file cannot be fetched. Files that were already complete stay in `dir`.
 pub(crate) async fn get_artifacts(
     source: &ReleaseSource,
     requested: RequestedFiles,
@@ -163,8 +164,8 @@ impl Fetcher<'_> {
         })
     }
 
-    /// Takes the requested files out of a node image into `dir`. If the file with the version of Kubernetes is among
-    /// them, that version is returned too.
+    /// Extracts the requested files from a node image into `dir`. If they include the version file, the result also
+    /// has the version of Kubernetes.
     async fn fetch_from_image(
         &self,
         image: &str,
@@ -189,7 +190,7 @@ impl Fetcher<'_> {
             None => None,
         };
 
-        // For other sources, a version file is only stored if the caller asks for copies of all files. Match that here.
+        // With `UseInPlace`, the other kinds of sources store no version file. Leave it out of the paths here too.
         if self.local_files == LocalFiles::UseInPlace {
             paths.remove(VERSION_FILE);
         }

@@ -129,23 +129,24 @@ fn unpack(mut tar: File, requested: RequestedFiles, dir: &Path) -> io::Result<Fi
     let mut paths = FilePaths::new();
     for entry in tar::Archive::new(tar).entries()? {
         let mut entry = entry?;
-        let name = entry
+        let file_name = entry
             .path()?
             .file_name()
             .unwrap_or_default()
             .to_string_lossy()
             .into_owned();
         // A node image also has images that are not part of Kubernetes' release, such as etcd's.
-        let is_unwanted_image = requested == RequestedFiles::Images && !name.starts_with("kube-");
+        let is_unwanted_image =
+            requested == RequestedFiles::Images && !file_name.starts_with("kube-");
         if is_unwanted_image || !entry.header().entry_type().is_file() {
             continue;
         }
 
-        let destination = dir.join(&name);
+        let destination = dir.join(&file_name);
         let temporary_path = temporary_file_next_to(&destination)?.into_temp_path();
         entry.unpack(&temporary_path)?;
         temporary_path.persist(&destination)?;
-        paths.insert(name, destination);
+        paths.insert(file_name, destination);
     }
     Ok(paths)
 }

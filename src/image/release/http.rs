@@ -18,7 +18,7 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 const MAX_TEXT_BYTES: usize = 1 << 20;
 
-/// A failed request. It does not keep the client's error, whose text may have the URL's password.
+/// A failed request. The HTTP client's own error is not kept, because its text may include a password from the URL.
 #[derive(Debug, Error)]
 #[error("GET {url}: {failure}")]
 pub struct HttpError {
@@ -116,10 +116,12 @@ async fn send_request(url: &str) -> Result<Response, Failure> {
 
     let response = result?;
     let status = response.status();
+    let is_temporary_error =
+        status == StatusCode::TOO_MANY_REQUESTS || status >= StatusCode::INTERNAL_SERVER_ERROR;
+
     if status == StatusCode::OK {
         Ok(response)
-    } else if status == StatusCode::TOO_MANY_REQUESTS || status >= StatusCode::INTERNAL_SERVER_ERROR
-    {
+    } else if is_temporary_error {
         Err(Failure::Busy(status.as_u16()))
     } else {
         Err(Failure::Refused(status.as_u16()))

@@ -51,8 +51,10 @@ pub(super) async fn resolve_label(label: &str) -> Result<Version, ReleaseError> 
     }
 }
 
-/// Asks the release server for the newest release of a minor version. Until the first release there is no label
-/// `stable-MINOR`, and the newest pre-release (`latest-MINOR`) is returned.
+/// Asks the release server for the newest release of a minor version.
+///
+/// The label `stable-MINOR` only exists once that minor version has been released. If it cannot be resolved, the
+/// newest pre-release (`latest-MINOR`) is returned instead.
 pub(crate) async fn newest_release(minor: MinorVersion) -> Result<Version, ImageError> {
     let stable_label = format!("release/stable-{minor}");
     let latest_label = format!("release/latest-{minor}");

@@ -92,8 +92,8 @@ fn locate_on_disk(path: &Path, requested: RequestedFiles) -> Result<LocatedFiles
     }
 }
 
-/// Takes a single local file as the requested program or image archive. A program gets its usual name, whatever the
-/// file is called. A request for several files fails.
+/// Uses a single local file as the requested program or image archive. A program is stored under its usual name,
+/// whatever the file is called. Fails if the request needs several files.
 fn locate_single_file(
     path: &Path,
     requested: RequestedFiles,
@@ -135,8 +135,8 @@ fn locate_in_folder(dir: &Path, requested: RequestedFiles) -> Result<LocatedFile
     Ok(located)
 }
 
-/// The names of the files to take from a folder: all its image archives if any images are requested, and else the
-/// fixed names of the requested files.
+/// Returns the names of the files to take from a folder. For [`RequestedFiles::AnyImages`], these are all image
+/// archives in the folder. Every other request has a fixed list of names.
 fn required_names(dir: &Path, requested: RequestedFiles) -> Result<Vec<String>, ReleaseError> {
     if requested == RequestedFiles::AnyImages {
         let archives = list_image_archives(dir)?;
@@ -150,7 +150,8 @@ fn required_names(dir: &Path, requested: RequestedFiles) -> Result<Vec<String>, 
     Ok(names.into_iter().map(str::to_owned).collect())
 }
 
-/// Fails with the names of all files that the folder lacks. The version file counts too if it is requested.
+/// Checks that the folder has all files in `names`, and the version file if that is requested. The error lists every
+/// missing file.
 fn check_complete(
     dir: &Path,
     names: &[String],

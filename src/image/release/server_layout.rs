@@ -38,8 +38,8 @@ pub(super) fn artifact_location(channel: &str, version: &Version, name: &str) ->
     file_location(channel, &file, mirror.as_deref())
 }
 
-/// The location of a file of a channel (`release` or `ci`): on the channel's official server, or else in the `mirror`,
-/// which is a URL or a local folder.
+/// Returns the location of a file in a channel (`release` or `ci`). The file is in the `mirror` if one is given,
+/// which may be a URL or a local folder. Otherwise it is on the channel's official server.
 fn file_location(channel: &str, file: &str, mirror: Option<&str>) -> Location {
     let official_server = if channel == "ci" {
         CI_SERVER
@@ -58,7 +58,8 @@ fn file_location(channel: &str, file: &str, mirror: Option<&str>) -> Location {
     }
 }
 
-/// Whether the release server, or its mirror, has the programs of a version.
+/// Returns whether the release server, or its mirror, has the programs of a version. Only the kubelet is looked for.
+/// On a server, its small checksum file is requested instead of the program.
 pub(crate) async fn is_released(version: &Version) -> bool {
     match artifact_location("release", version, "kubelet") {
         Location::Url(url) => http::get_text(&format!("{url}.sha256")).await.is_ok(),
@@ -98,10 +99,10 @@ pub(super) fn mirror_hint(url: &str) -> String {
     }
 }
 
-/// The end of a URL from its last channel on, as in `ci/latest.txt`.
+/// Returns the part of a URL that starts at its last `release` or `ci` folder, such as `ci/latest.txt`.
 fn path_from_channel(url: &str) -> Option<&str> {
-    let slash_index = url.rfind("/release/").max(url.rfind("/ci/"))?;
-    Some(&url[slash_index + 1..])
+    let slash_before_channel = url.rfind("/release/").max(url.rfind("/ci/"))?;
+    Some(&url[slash_before_channel + 1..])
 }
 
 #[cfg(test)]

@@ -58,7 +58,7 @@ impl RequestedFiles {
             Self::Binaries => NODE_BINARIES.to_vec(),
             // Those three, and also kube-proxy and the programs of the control plane.
             Self::AllPrograms => KUBERNETES_BINARIES.required.to_vec(),
-            // These two differ only for sources that can be listed, where `AnyImages` takes every archive that is there.
+            // `AnyImages` only differs for sources whose files can be listed, and a server's files cannot.
             Self::Images | Self::AnyImages => IMAGE_ARCHIVES.to_vec(),
         }
     }
@@ -94,8 +94,8 @@ impl ReleaseSource {
         Self::Label(format!("{channel}/{version}"))
     }
 
-    /// A URL on an official release server or on the mirror becomes the label that it stands for. Any other one is a
-    /// plain folder on a server.
+    /// Classifies a URL as a source. A URL on an official release server or on the mirror becomes the equivalent
+    /// label. Any other URL is taken as a plain folder on a server.
     fn from_url(url: &str) -> Self {
         let url = url.trim_end_matches('/');
         match path_on_known_server(url) {

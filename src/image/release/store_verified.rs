@@ -145,7 +145,7 @@ impl FileStore<'_> {
         let mut file = temporary_file_next_to(destination).map_err(file_error(destination))?;
         let algorithm = match &checksum {
             Some(checksum) => checksum.algorithm,
-            // The digest is not used then, so any algorithm will do.
+            // Without a checksum, the digest is never compared, so any algorithm will do.
             None => Algorithm::Sha256,
         };
         let digest = self
@@ -234,7 +234,7 @@ impl Retries<'_> {
             return Err(download_error(error, url));
         };
 
-        // A request to stop cuts the pause short. That needs no error here, because it also cancels the whole download.
+        // A stop cuts the pause short. It need not be reported here, because it also cancels the whole download.
         let _ = pause("the next try", duration, &self.stop.soft).await;
         Ok(())
     }
