@@ -161,8 +161,8 @@ impl ActionContext {
         }
     }
 
-    /// Waits until the node is Ready, its static pods are Ready, and its etcd member is a started voter.
-    /// Does nothing if the options say not to wait.
+    /// Waits until the node is Ready, its static pods are Ready, and its etcd member, if it has one, is a started
+    /// voter. Returns at once if `--wait` is 0.
     pub(super) async fn wait_until_ready(&self, node: &Node) -> Result<()> {
         if self.options.wait.is_zero() {
             return Ok(());
@@ -205,8 +205,8 @@ impl ActionContext {
         });
     }
 
-    /// Runs kubectl with the administrator's kubeconfig in a node, and prints its output line by line. Returns what it
-    /// has written to standard output, if it succeeds.
+    /// Runs kubectl with the administrator's kubeconfig in a node, and prints its output line by line. Returns its
+    /// standard output, or an error if it fails.
     pub(super) async fn run_kubectl(&self, node: &Node, args: &[&str]) -> Result<String> {
         let mut argv = ["kubectl", "--kubeconfig", path::ADMIN_CONF]
             .map(String::from)
@@ -259,7 +259,8 @@ impl ActionContext {
         Ok(CommandEnd::Failed(CommandFailure::Stopped))
     }
 
-    /// Runs a shell script with these arguments in a node, and returns its output. A stop ends the wait for it.
+    /// Runs a shell script with these arguments in a node, and returns its output. After a stop, this fails without
+    /// waiting for the script to end.
     pub(super) async fn run_script(
         &self,
         node: &Node,
@@ -294,8 +295,8 @@ fn dry_run_engine(engine: Arc<dyn ContainerEngine>, events: Bus) -> Arc<dyn Cont
     Arc::new(DryRunEngine::new(engine, sink))
 }
 
-/// Connects to the nodes of an existing Kubernetes cluster, and completes what is known about it: its secrets, and the nodes
-/// whose kubeadm has another version than the cluster.
+/// Connects to the nodes of an existing Kubernetes cluster. Also fills in the cluster's secrets, and records in
+/// `skew` each node whose kubeadm has another version than the cluster.
 async fn attach_cluster(
     engine: &Arc<dyn ContainerEngine>,
     options: &ActionOptions,
@@ -318,8 +319,8 @@ async fn attach_cluster(
     Ok(cluster)
 }
 
-/// The version of a node's kubeadm. In a dry run, or if kubeadm does not answer, it is read from the node's version
-/// file instead.
+/// Asks a node's kubeadm for its version. In a dry run, or if kubeadm does not answer, the version is read from the
+/// node's version file instead.
 async fn kubeadm_version(node: &Node, dry_run: bool) -> Result<String> {
     if !dry_run
         && let Ok(output) = node

@@ -59,8 +59,10 @@ pub(super) async fn copy_authorities(context: &ActionContext, nodes: &[Arc<Node>
     Ok(())
 }
 
-/// The files that these nodes need. If any of them is a worker, that is only the cluster's CA. etcd's CA is only needed
-/// with stacked etcd.
+/// Returns the certificate and key files to copy to these nodes.
+///
+/// If any of the nodes is a worker, only the cluster's CA is copied. Control planes also get the front proxy's CA and
+/// the service account keys, and with stacked etcd they get etcd's CA.
 fn files_to_copy(context: &ActionContext, nodes: &[Arc<Node>]) -> Vec<&'static str> {
     if nodes.iter().any(|node| node.role == Role::Worker) {
         CLUSTER_CA_FILES.to_vec()
@@ -71,14 +73,15 @@ fn files_to_copy(context: &ActionContext, nodes: &[Arc<Node>]) -> Vec<&'static s
     }
 }
 
-/// Private keys are readable only by their owner.
+/// Returns the mode for a copied file. Private keys are readable only by their owner.
 fn file_mode(file: &str) -> u32 {
     let is_private_key = Path::new(file).extension() == Some(OsStr::new("key"));
     if is_private_key { 0o600 } else { 0o644 }
 }
 
-/// Handles a file that should be copied, but that the first control plane lacks. That is only reported if it is the key
-/// of a CA, or in a dry run. Otherwise it is an error.
+/// Handles a file that should be copied but does not exist on the first control plane.
+///
+/// A missing CA key gives a warning, and any other missing file in a dry run gives a note. Otherwise this fails.
 fn warn_or_refuse_missing_file(context: &ActionContext, path: String) -> Result<()> {
     let node = context.cluster.first_node().name.clone();
 

@@ -49,7 +49,7 @@ pub enum ActionError {
 }
 
 impl ActionError {
-    /// Was the request itself wrong, so that nothing was tried?
+    /// Returns whether the request itself was wrong, so that the action was not even attempted.
     pub fn is_bad_request(&self) -> bool {
         matches!(
             self,

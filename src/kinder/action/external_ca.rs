@@ -31,12 +31,12 @@ pub(super) async fn set_up_external_ca(context: &ActionContext) -> Result<()> {
         }
     }
 
-    let key = format!("{}/ca.key", path::PKI_DIR);
+    let ca_key_path = format!("{}/ca.key", path::PKI_DIR);
     for node in &context.cluster.nodes {
-        remove_file(context, node, &key).await?;
+        remove_file(context, node, &ca_key_path).await?;
     }
     context.note(format!(
-        "all certificates are signed, and {key} is removed from all nodes"
+        "all certificates are signed, and {ca_key_path} is removed from all nodes"
     ));
     Ok(())
 }

@@ -74,7 +74,7 @@ async fn wait_for_signed_token(context: &ActionContext) -> Result<()> {
     match wait(condition, &options, || check_token_is_signed(context)).await {
         Ok(()) => {}
         Err(error @ WaitError::Stopped { .. }) => return Err(error.into()),
-        // A configuration may leave out the token, or the controller that signs it.
+        // This is not an error, because a configuration may leave out the token or the controller that signs with it.
         Err(error) => context.warn(error.to_string()),
     }
     Ok(())

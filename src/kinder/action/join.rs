@@ -49,7 +49,8 @@ pub(super) async fn join_nodes(context: &mut ActionContext) -> Result<()> {
         }
         Order::Parallel => join_and_wait(context, &nodes).await,
         Order::Staged => {
-            // Each join starts once etcd has promoted the learner of the one before. The observer polls etcd to see that.
+            // In staged order, each join starts once etcd has promoted the learner of the previous join. The observer
+            // polls etcd to detect the promotions.
             let cluster = context.cluster.clone();
             context.step_context.start_observer(&cluster);
             join_and_wait(context, &nodes).await
@@ -80,7 +81,8 @@ async fn join_and_wait(context: &ActionContext, nodes: &[Arc<Node>]) -> Result<(
     Ok(())
 }
 
-/// Whether the way in which joining nodes discover the cluster needs a bootstrap token. The default one does.
+/// Returns whether joining nodes need a bootstrap token with the chosen discovery mode. They do with the default
+/// mode.
 fn joins_with_token(context: &ActionContext) -> bool {
     matches!(
         context.options.kubeadm_overrides.discovery,
@@ -88,7 +90,8 @@ fn joins_with_token(context: &ActionContext) -> bool {
     )
 }
 
-/// Gets the certificate authorities to the joining control planes, as `--copy-certs` says.
+/// Makes the certificate authorities available to the control planes among `nodes`. Depending on `--copy-certs`, they
+/// are uploaded to the cluster, copied as files, or not provided at all.
 async fn provide_certificates(context: &ActionContext, nodes: &[Arc<Node>]) -> Result<()> {
     let mut control_planes = nodes.to_vec();
     control_planes.retain(|node| node.role == Role::ControlPlane);

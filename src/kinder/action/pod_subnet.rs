@@ -3,8 +3,10 @@
 use super::{ActionContext, ActionError, Refusal, Result};
 use crate::cluster::{Cluster, PodRanges, PodSubnets};
 
-/// Gives each node its range of pod addresses from the pod subnet that `kubeadm init` is going to get. The nodes were
-/// created with ranges of the default subnet, before `--config-patch` could name another one.
+/// Gives each node its range of pod addresses from the pod subnet that `kubeadm init` is going to use.
+///
+/// This is needed because the nodes were created with ranges of the default subnet, and `--config-patch` may name
+/// another one.
 pub(super) async fn assign_pod_ranges(context: &ActionContext) -> Result<()> {
     let cluster = &context.cluster;
     let settings = context
@@ -40,8 +42,8 @@ pub(super) async fn assign_pod_ranges(context: &ActionContext) -> Result<()> {
     Ok(())
 }
 
-/// Whether each node already has its `expected` range of pod addresses. A node without a recorded range has that of
-/// the default subnet.
+/// Returns whether each node already has its `expected` range of pod addresses. A node that has no recorded range is
+/// using its range of the default subnet.
 async fn nodes_have_ranges(cluster: &Cluster, expected: &PodRanges) -> Result<bool> {
     let default_ranges =
         cluster.pod_ranges_from(&PodSubnets::default_for(cluster.network.options.ip_family))?;

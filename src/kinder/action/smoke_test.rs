@@ -35,7 +35,7 @@ pub(super) async fn run_smoke_test(context: &ActionContext) -> Result<()> {
         context,
         node: &node,
     };
-    // An earlier test may have left them behind.
+    // An earlier test may have left its Deployment and Service behind.
     test.run_app_script(REMOVE_SCRIPT).await?;
 
     let test_result = test.deploy_and_check().await;
@@ -136,7 +136,8 @@ impl SmokeTest<'_> {
 
     /// Sends the pod a DNS query for [`QUERIED_NAME`], and fails unless the answer has a record.
     async fn check_dns(&self, pod_address: &str) -> Result<()> {
-        // Scripts run in `sh`, but this one needs bash. `joinder` is its `$0`, and the address its `$1`.
+        // Scripts run in `sh`, but the DNS query needs bash. In the inner script, `$0` is `joinder` and `$1` is the
+        // pod's address.
         let run_in_bash = r#"bash -c "$1" joinder "$2""#;
         let args = [DNS_QUERY_SCRIPT, pod_address];
         let output = self

@@ -46,7 +46,8 @@ fn parse_version(text: &str) -> Result<String, Refusal> {
     }
 }
 
-/// Fails unless the node's upgrade folder has the files of this version, as its file `version` says.
+/// Checks that the node's upgrade folder is for this version of Kubernetes, by reading the file `version` in that
+/// folder.
 async fn check_upgrade_folder(node: &Node, version: &str) -> Result<()> {
     let file = format!("{}/version", path::UPGRADE_DIR);
     let Some(content) = node.read_file_if_exists(&file).await? else {

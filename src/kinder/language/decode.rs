@@ -80,7 +80,7 @@ pub(super) fn decode_file(root: &YamlNode, problems: &mut Vec<Problem>) -> Kinde
     }
 }
 
-/// The timeout that a task gets from this value of its key `timeout`. An invalid value gives the default, and is not
+/// Decodes `node`, the value of a task's key `timeout`. An invalid value gives the default timeout, and is not
 /// reported.
 pub(in crate::kinder) fn task_timeout(node: &YamlNode) -> Duration {
     let mut decoder = Decoder {
@@ -184,7 +184,7 @@ impl Decoder<'_> {
         let problems_before = self.problems.len();
         let task_nodes = self.decode_list(list);
 
-        // A value that is no list has just been reported as such.
+        // If the value is not a list, `decode_list` has just reported that, and one message is enough.
         let is_already_reported = self.problems.len() > problems_before;
         if task_nodes.is_empty() && !is_already_reported {
             let position = list.unwrap_or(root).position;
@@ -200,14 +200,15 @@ impl Decoder<'_> {
             .collect()
     }
 
-    /// Decodes one task, which must have either `cmd` or `import`. Mistakes are reported, and the task is still
-    /// returned, with defaults. `None` only if the node is not a map.
+    /// Decodes one task, which must have either `cmd` or `import`. Invalid values are reported and replaced by
+    /// defaults. Returns `None` only if the node is not a map.
     fn decode_task(&mut self, node: &YamlNode) -> Option<KinderTask> {
         let problems_before = self.problems.len();
         let fields = self.decode_fields(node, &TASK_KEYS);
         let task = self.decode_task_values(node.position, &fields);
 
-        // A missing `cmd` is not reported on top of another problem, which may be its cause, such as a misspelled key.
+        // A missing `cmd` is only reported if the task has no other problem. Another problem, such as a misspelled
+        // key, may be the reason why it is missing.
         let has_problems = self.problems.len() > problems_before;
         if task.is_import() {
             self.check_keys_of_import(&fields);
@@ -314,7 +315,8 @@ impl Decoder<'_> {
         }
     }
 
-    /// Decodes a boolean. A missing key and null are `false`; so is any other value, which is reported.
+    /// Decodes a boolean. A missing key or null gives `false`. A value of any other type is reported, and also gives
+    /// `false`.
     fn decode_bool(&mut self, node: Option<&YamlNode>) -> bool {
         let Some(node) = node else { return false };
 
@@ -332,21 +334,26 @@ impl Decoder<'_> {
         }
     }
 
-    /// Decodes a task's timeout. A missing key gives the default; so does an invalid value, which is reported.
+    /// Decodes a task's timeout. A missing key gives the default. An invalid value is reported, and also gives the
+    /// default.
     fn decode_timeout(&mut self, node: Option<&YamlNode>) -> Duration {
         let Some(node) = node else {
             return DEFAULT_TASK_TIMEOUT;
         };
 
-        let problem = match &node.value {
-            YamlValue::Scalar(scalar) => match parse_timeout(node, &scalar.text) {
-                Ok(timeout) => return timeout,
-                Err(error) => Problem::at(node.position, error.to_string()),
-            },
-            YamlValue::List(_) | YamlValue::Map(_) => wrong_type(node, "a duration"),
+        let YamlValue::Scalar(scalar) = &node.value else {
+            let problem = wrong_type(node, "a duration");
+            self.problems.push(problem.with_help(TIMEOUT_HELP));
+            return DEFAULT_TASK_TIMEOUT;
         };
-        self.problems.push(problem.with_help(TIMEOUT_HELP));
-        DEFAULT_TASK_TIMEOUT
+
+        match parse_timeout(node, &scalar.text) {
+            Ok(timeout) => timeout,
+            Err(error) => {
+                self.report(node.position, error.to_string(), TIMEOUT_HELP);
+                DEFAULT_TASK_TIMEOUT
+            }
+        }
     }
 }
 
@@ -387,7 +394,8 @@ fn parse_timeout(node: &YamlNode, text: &str) -> Result<Duration, TimeoutError> 
     Ok(Duration::from_nanos(nanoseconds.unsigned_abs()))
 }
 
-/// The value of an unquoted scalar; everything else counts as text.
+/// Returns what YAML 1.1 reads an unquoted scalar as: null, a boolean, a number or text. Quoted scalars, lists and
+/// maps are all reported as text.
 fn typed_value(node: &YamlNode) -> PlainScalar {
     match &node.value {
         YamlValue::Scalar(scalar) if scalar.style == ScalarStyle::Plain => {
@@ -428,7 +436,7 @@ fn is_go_zero_value(node: &YamlNode) -> bool {
     }
 }
 
-/// The problem that a node is not what was `expected`, as in "a list".
+/// Returns the problem for a node that has the wrong type. `expected` describes the right type, such as "a list".
 fn wrong_type(node: &YamlNode, expected: &str) -> Problem {
     let actual = match &node.value {
         YamlValue::Map(_) => "a map".into(),

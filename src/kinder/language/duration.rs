@@ -98,8 +98,8 @@ fn unit_nanoseconds(unit: &str, text: &str) -> Result<u64, DurationError> {
     }
 }
 
-/// Multiplies a decimal `number` such as `1.5` by the nanoseconds of its unit, without floating point. What is below a
-/// nanosecond is dropped. `None` if the result is too large.
+/// Multiplies a decimal `number` such as `1.5` by the nanoseconds of its unit, without using floating point.
+/// Fractions of a nanosecond are dropped. Returns `None` if the result is too large.
 fn to_nanoseconds(number: &str, unit_nanoseconds: u64) -> Option<u64> {
     // More than enough: a nanosecond is in the 13th decimal place of an hour.
     const MAX_FRACTION_DIGITS: usize = 18;

@@ -64,8 +64,10 @@ impl Importer<'_> {
         file
     }
 
-    /// Reads and decodes the file that `task` names in its key `import`; the task itself stands in `importing_file`. `None` if the
-    /// file cannot be read, or is among the `open_files` and so would import itself. Both are reported as problems.
+    /// Reads and decodes the file that `task` imports. `importing_file` is the file that contains the task.
+    ///
+    /// Reports a problem and returns `None` if the file cannot be read, or if it is already being decoded, which
+    /// means that the imports form a cycle.
     fn decode_imported_file(
         &mut self,
         task: &KinderTask,

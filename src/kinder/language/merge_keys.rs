@@ -27,8 +27,10 @@ pub(super) fn resolve_merge_keys(node: &mut YamlNode, problems: &mut Vec<Problem
     }
 }
 
-/// Adds to a map's `entries` those of `source`, which is the value of its merge key: a map, or a list of maps. An entry
-/// whose key is already there is skipped, so the map's own entries win, and then earlier maps over later ones.
+/// Merges `source`, the value of a merge key, into a map's `entries`. `source` is a map or a list of maps.
+///
+/// A key that is already present is skipped. So the map's own entries take precedence, followed by the merged maps in
+/// their order.
 fn merge_into(entries: &mut Vec<MapEntry>, source: YamlNode, problems: &mut Vec<Problem>) {
     let maps = match source.value {
         YamlValue::List(maps) => maps,

@@ -18,7 +18,8 @@ pub(in crate::kinder) fn list_items<'a>(map: &'a YamlNode, key: &str) -> &'a [Ya
     }
 }
 
-/// The text that kinder reads: an unquoted `yes` is `true`.
+/// Returns the text that kinder reads from a scalar. An unquoted scalar is interpreted as YAML 1.1, so that `yes`
+/// becomes `true`, for example.
 pub(in crate::kinder) fn scalar_text(scalar: &YamlScalar) -> String {
     if scalar.style == ScalarStyle::Plain {
         yaml11_text(&scalar.text)

@@ -13,7 +13,7 @@ pub(super) fn column(text: &str, position: usize) -> usize {
     position - line_start(text, position)
 }
 
-/// The lines that are only a comment, without their indentation.
+/// Returns the lines that contain nothing but a comment, without their indentation.
 pub(super) fn comment_lines<'a>(lines: impl Iterator<Item = &'a str>) -> Vec<String> {
     lines
         .map(str::trim)
@@ -22,17 +22,18 @@ pub(super) fn comment_lines<'a>(lines: impl Iterator<Item = &'a str>) -> Vec<Str
         .collect()
 }
 
-/// The comment lines after `start` and above the line that has `position`.
+/// Returns the comment lines between the byte offset `start` and the line that contains the byte offset `position`.
 pub(super) fn comments_above(text: &str, start: usize, position: usize) -> Vec<String> {
     let end = line_start(text, position);
     comment_lines(text[start.min(end)..end].lines())
 }
 
-/// Shortens the byte `range` of a YAML key or list item in `text` by the blank lines and comment lines at its end, because
-/// those belong to the next key or item. Returns the new end of the range, and the comments that were removed.
+/// Splits off the blank lines and comment lines at the end of a YAML key or list item, because they belong to the
+/// next key or item. `range` is its byte range in `text`. Returns the new end of the range, and the comments that
+/// were split off.
 ///
-/// A comment that is indented by more than `max_indent` is still part of the value, and stays. So does the first line of the
-/// range.
+/// A comment that is indented by more than `max_indent` is part of the value, and stays in the range. The first line
+/// of the range always stays.
 pub(super) fn split_trailing_comments(
     text: &str,
     range: Range<usize>,

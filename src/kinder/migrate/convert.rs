@@ -50,7 +50,8 @@ pub(crate) fn migrate_workflow(
     };
     let mut migration = workflow.migrate()?;
 
-    // What is doubtful in the original, such as a timeout without a unit, looks intended in the translation.
+    // Pass on the warnings about the original. A likely mistake, such as a timeout without a unit, would look
+    // intentional in the translation.
     for plan in &workflow.planned.plans {
         migration.notes.extend(plan.warnings().cloned());
     }
@@ -114,8 +115,8 @@ impl KinderWorkflow<'_> {
         }
     }
 
-    /// Writes the workflow in joinder's language, but keeps all its `commands`. If one of them calls kinder, a note gives the `reason`
-    /// why it has not become a built-in step.
+    /// Writes the workflow in joinder's language without replacing any command by a built-in step. If any of the
+    /// `commands` calls kinder, a note tells the user the `reason` why it was not replaced.
     fn write_with_commands(
         &self,
         commands: &[Command],

@@ -32,7 +32,7 @@ pub(super) fn check_same_meaning(
     }
 }
 
-/// Names the first thing in which two planned files differ, for a message. `None` if they are the same.
+/// Describes the first difference between two planned files. Returns `None` if they are the same.
 fn file_difference(old: &PlannedFile, new: &PlannedFile) -> Option<String> {
     for (old_plan, new_plan) in old.plans.iter().zip(&new.plans) {
         if let Some(difference) = plan_difference(old_plan, new_plan) {
@@ -45,7 +45,7 @@ fn file_difference(old: &PlannedFile, new: &PlannedFile) -> Option<String> {
     None
 }
 
-/// Names the first thing in which two plans differ, for a message. `None` if they are the same.
+/// Describes the first difference between two plans. Returns `None` if they are the same.
 fn plan_difference(old: &Plan, new: &Plan) -> Option<String> {
     if old.summary != new.summary {
         return Some("its summary".to_owned());
@@ -65,8 +65,8 @@ fn plan_difference(old: &Plan, new: &Plan) -> Option<String> {
     None
 }
 
-/// What stands for the artifacts folder in a plan's commands: the value of `ARTIFACTS` if the file sets that variable
-/// itself, and else a placeholder.
+/// Returns the text by which a plan's commands refer to the artifacts folder. This is the value of `ARTIFACTS` if the
+/// file sets that variable itself, and otherwise a placeholder.
 fn artifacts_folder(plan: &Plan) -> &str {
     match plan.env.iter().find(|(name, _)| name == ARTIFACTS_VARIABLE) {
         Some((_, folder)) => folder,
@@ -81,8 +81,8 @@ fn environment_without_artifacts(plan: &Plan) -> Vec<&(String, String)> {
         .collect()
 }
 
-/// Names the first thing in which two tasks differ, for a message. A command that has become one of joinder's steps is
-/// not compared with that step.
+/// Describes the first difference between a task before and after the migration. Returns `None` if there is no
+/// difference. If the task's command was replaced by a built-in step, the command and the step are not compared.
 fn task_difference(old: &Task, new: &Task, artifacts_folder: &str) -> Option<&'static str> {
     if old.description.trim_end() != new.description.trim_end() {
         Some("its description")
@@ -99,9 +99,11 @@ fn task_difference(old: &Task, new: &Task, artifacts_folder: &str) -> Option<&'s
     }
 }
 
-/// Names the first thing in which a command differs before and after the migration, for a message; `None` if nothing does.
+/// Describes the first difference between a command before and after the migration. Returns `None` if there is no
+/// difference.
 ///
-/// The old command has a placeholder where the new one has the `artifacts_folder`, which does not count as a difference.
+/// The old command has a placeholder for the artifacts folder, which is replaced by `artifacts_folder` before
+/// comparing.
 fn command_difference(old: &Cmd, new: &Cmd, artifacts_folder: &str) -> Option<&'static str> {
     let old_program = old.program.replace(ARTIFACTS_PLACEHOLDER, artifacts_folder);
     let old_args: Vec<String> = old

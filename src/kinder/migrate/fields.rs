@@ -60,8 +60,8 @@ pub(super) fn top_level_fields(file: &SourceFile, layout: Layout) -> Vec<Field<'
 }
 
 impl<'a> Field<'a> {
-    /// A key with its value whose original lines in `source` are not used. It has no comments and an empty byte range, and
-    /// will be written from the parsed `entry`.
+    /// Creates a field that will be written from the parsed `entry`, rather than from its original lines in `source`.
+    /// Such a field has no comments, and its byte range is empty.
     fn without_lines(source: &'a str, entry: &'a MapEntry, layout: Layout) -> Self {
         Self {
             source,
@@ -88,13 +88,13 @@ impl<'a> Field<'a> {
         }
     }
 
-    /// The comment on the line of its scalar value.
+    /// Returns the comment that follows this field's scalar value on the same line, as in `name: init # comment`.
     pub(super) fn comment_after_value(&self) -> Option<String> {
         let rest_of_line = self.text_from(self.entry.node.position.end).lines().take(1);
         comment_lines(rest_of_line).pop()
     }
 
-    /// The comment lines below its key.
+    /// Returns the comment lines inside this field, below the line of its key.
     pub(super) fn comments_below_key(&self) -> Vec<String> {
         comment_lines(self.text_from(self.range.start).lines().skip(1))
     }
@@ -110,7 +110,7 @@ impl<'a> Field<'a> {
         }
     }
 
-    /// The keys of its value, if that is a map.
+    /// Splits this field's value into one field for each of its keys. The result is empty if the value is not a map.
     pub(super) fn fields(&self) -> Vec<Field<'a>> {
         map_fields(
             self.source,
@@ -133,8 +133,8 @@ impl<'a> Field<'a> {
         }
     }
 
-    /// Whether the items of this field's list can keep their original lines and comments. That needs a list with dashes: in
-    /// `[a, b]`, the items have no lines of their own.
+    /// Returns whether the items of this field's list can keep their original lines and comments. The list must be
+    /// written with dashes for that, because the items of `[a, b]` have no lines of their own.
     fn can_keep_lines_of_items(&self) -> bool {
         let value_text = &self.source[self.entry.node.position.start..];
         self.layout == Layout::Preserved && !value_text.starts_with('[')
@@ -213,8 +213,10 @@ fn split_map_with_comments<'a>(
     fields
 }
 
-/// The entries of a YAML map whose text ends at the byte offset `map_end`, in the order in which they are written. Entries whose
-/// keys stand after that are left out: an alias has copied them into the map from elsewhere.
+/// Returns the entries of a YAML map in the order in which they are written.
+///
+/// `map_end` is the byte offset at which the map's text ends. An entry whose key lies beyond it is left out, because
+/// an alias has copied that entry into the map from elsewhere.
 fn entries_in_text_order(map: &YamlNode, map_end: usize) -> Vec<&MapEntry> {
     let mut entries: Vec<&MapEntry> = map
         .entries()
@@ -226,9 +228,9 @@ fn entries_in_text_order(map: &YamlNode, map_end: usize) -> Vec<&MapEntry> {
 }
 
 /// Given the byte offsets of two neighbouring keys, returns where the first one's value ends, and the comments above the second.
-fn find_field_end(source: &str, key: usize, next_key: usize) -> (usize, Vec<String>) {
-    let next_key_line = line_start(source, next_key).max(key);
-    split_trailing_comments(source, key..next_key_line, column(source, key))
+fn find_field_end(source: &str, key_start: usize, next_key_start: usize) -> (usize, Vec<String>) {
+    let next_key_line = line_start(source, next_key_start).max(key_start);
+    split_trailing_comments(source, key_start..next_key_line, column(source, key_start))
 }
 
 /// Cuts the text of a YAML list with dashes, which is the byte `range` of `source`, into one item for each of its `nodes`.
@@ -280,8 +282,8 @@ fn text_after_dash<'a>(source: &'a str, item: &YamlNode) -> &'a str {
     source.get(after_dash..first_byte(item)).unwrap_or_default()
 }
 
-/// Returns the byte offset in `source` at which an `item` of a YAML list ends, and the comment lines below it. Those reach to the
-/// dash of the `next_item`, or, below the last item, to `list_end`.
+/// Returns the byte offset in `source` at which an `item` of a YAML list ends, and the comment lines below the item.
+/// The comments extend to the dash of the `next_item`, or to `list_end` if this is the last item.
 fn find_item_end(
     source: &str,
     item: &YamlNode,
@@ -302,7 +304,7 @@ fn dash_before(source: &str, item: &YamlNode) -> usize {
     source[..start].rfind('-').unwrap_or(start)
 }
 
-/// The first byte of a value; of a map, that of its first key.
+/// Returns the byte offset at which a node starts. For a map, this is the start of its first key.
 fn first_byte(node: &YamlNode) -> usize {
     node.entries()
         .iter()

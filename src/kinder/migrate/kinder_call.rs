@@ -80,10 +80,11 @@ impl KinderCall {
         Some(call)
     }
 
-    /// Records a flag of this command line of kinder, which is to be replaced by one of joinder's built-in steps.
+    /// Records a flag of this kinder command.
     ///
-    /// A flag in `self.flags` prevents that unless the step supports it. So flags that do not change what happens to the cluster are
-    /// left out; those in `self.dropped_flags` are mentioned in a note to the user.
+    /// The command can only be replaced by a built-in step if that step supports every flag in `self.flags`. So flags
+    /// that have no effect on the cluster are kept out of `self.flags`. Some of them go into `self.dropped_flags`
+    /// instead, so that the user gets a note about them.
     fn add_flag(&mut self, name: &str, value: String) {
         match name {
             "loglevel" => {}
@@ -100,12 +101,12 @@ impl KinderCall {
         }
     }
 
-    /// Its first two arguments, such as `do` and `kubeadm-init`.
+    /// Returns the first two positional arguments, such as `do` and `kubeadm-init`.
     pub(super) fn subcommand(&self) -> (&str, &str) {
         (self.positional(0), self.positional(1))
     }
 
-    /// Empty if there are not so many.
+    /// Returns the positional argument at `index`, or an empty string if there are fewer arguments.
     fn positional(&self, index: usize) -> &str {
         self.positionals.get(index).map_or("", String::as_str)
     }

@@ -28,7 +28,8 @@ fn needs_no_quotes(text: &str) -> bool {
     begins_plainly && has_plain_characters && !has_separator && is_read_as_text
 }
 
-/// As [`quoted`], for a text between brackets or braces.
+/// Writes a text as a YAML scalar for use inside `[…]` or `{…}`. This is like [`quoted`], but it also quotes texts
+/// with a comma or a colon, which are separators there.
 pub(super) fn quoted_in_brackets(text: &str) -> String {
     if needs_no_quotes(text) && text.contains([',', ':']) {
         format!("'{text}'")

@@ -43,8 +43,8 @@ pub(super) fn load_with_imports(path: &Path, text: String) -> Result<SourceFile,
 }
 
 impl SourceFile {
-    /// Parses a file and, recursively, the files that its tasks import. A file that cannot be read or is not YAML ends
-    /// this with an error; lesser problems are added to `problems`.
+    /// Parses a file and, recursively, the files that its tasks import. Fails if a file cannot be read or is not
+    /// YAML. Other problems are added to `problems`, and parsing continues.
     fn parse(
         path: &Path,
         text: String,
@@ -112,7 +112,8 @@ impl Command {
     }
 }
 
-/// Reports each merge key of YAML 1.1 (`<<`) anywhere in a tree, because version 2 of the workflow language has none.
+/// Reports each merge key of YAML 1.1 (`<<`) anywhere in a tree, because version 2 of the workflow language does not
+/// support them.
 fn refuse_merge_keys(node: &YamlNode, problems: &mut Vec<Problem>) {
     if let YamlValue::List(items) = &node.value {
         for item in items {
@@ -130,7 +131,8 @@ fn refuse_merge_keys(node: &YamlNode, problems: &mut Vec<Problem>) {
     }
 }
 
-/// The text of a key; empty if it is missing.
+/// Returns the value of `key` in a map as text. The result is empty if the key is missing or its value is not a
+/// scalar.
 pub(super) fn text_value(map: &YamlNode, key: &str) -> String {
     find_value(map, key).map(node_text).unwrap_or_default()
 }

@@ -96,7 +96,8 @@ pub(super) fn convert_commands(commands: &[Command]) -> Result<Steps, Obstacle> 
     })
 }
 
-/// The step that replaces a command on `cluster`, as a line of YAML; `None` if it stays a command.
+/// Returns the built-in step that replaces a command, as a line of YAML, or `None` if the command stays as it is.
+/// `cluster` is the name of the workflow's cluster.
 fn convert_command(command: &Command, cluster: &str) -> Result<Option<String>, Obstacle> {
     match KinderCall::parse(command) {
         Some(call) => convert_call(&call, cluster),
@@ -104,7 +105,7 @@ fn convert_command(command: &Command, cluster: &str) -> Result<Option<String>, O
     }
 }
 
-/// Fails unless the calls include `kinder do kubeadm-init`, and that does not come before `kinder create cluster`.
+/// Checks that the calls include `kinder do kubeadm-init`, and that it comes after `kinder create cluster`.
 fn check_init_follows_create(calls: &[KinderCall]) -> Result<(), Obstacle> {
     let init_position = find_position(calls, DO_KUBEADM_INIT).ok_or(Obstacle::NoInit)?;
     match find_position(calls, CREATE_CLUSTER) {
@@ -227,8 +228,8 @@ fn check_flags(call: &KinderCall, cluster: &str) -> Result<(), Obstacle> {
     }
 }
 
-/// The first flag of a call that joinder's step for it cannot express: `NAME`, or `NAME=VALUE` if only the value is
-/// the problem.
+/// Finds a flag of a kinder call that the corresponding built-in step cannot express. Returns `NAME` if the flag is
+/// not supported at all, or `NAME=VALUE` if only this value is unsupported.
 fn find_inexpressible_flag(call: &KinderCall) -> Option<String> {
     if let Some(flag) = call.unsupported_flag(supported_flags(call)) {
         return Some(flag.to_owned());
@@ -245,7 +246,7 @@ fn find_inexpressible_flag(call: &KinderCall) -> Option<String> {
 }
 
 fn join_step(call: &KinderCall) -> Result<String, Obstacle> {
-    // kinder joins one node after the other, and does not mind if none is left
+    // kinder joins one node after the other, and succeeds even if no node is left to join.
     Ok(match only_node_selector(call)? {
         Some(node) => format!("join: {{nodes: {node}, order: serial}}"),
         None => "join: {order: serial, allowEmpty: true}".to_owned(),
@@ -298,7 +299,8 @@ fn export_step(call: &KinderCall) -> Result<String, Obstacle> {
     })
 }
 
-/// Fails if the call's task has a working folder (`dir`). Steps have none, so relative paths would mean other files.
+/// Fails if the call's task has a working folder (`dir`). Built-in steps have no working folder, so relative paths
+/// would refer to other files.
 fn refuse_working_dir(call: &KinderCall) -> Result<(), Obstacle> {
     if call.has_working_dir {
         Err(Obstacle::HasDir(call.subcommand().0.to_owned()))
@@ -334,11 +336,11 @@ fn node_selector(container: &str) -> Option<String> {
 
 /// Whether a text is just the Go template `{{ .env.ARTIFACTS }}`, with or without the dashes that trim space.
 fn is_artifacts_folder(text: &str) -> bool {
-    let action = text
+    let expression = text
         .trim()
         .strip_prefix("{{")
         .and_then(|rest| rest.strip_suffix("}}"));
-    action.is_some_and(|action| action.trim_matches('-').trim() == ".env.ARTIFACTS")
+    expression.is_some_and(|expression| expression.trim_matches('-').trim() == ".env.ARTIFACTS")
 }
 
 #[cfg(test)]

@@ -95,8 +95,10 @@ impl Editor<'_> {
         self.edits.push(Edit { range, replacement });
     }
 
-    /// Records the edits that a value needs in version 2. `key_end` is the byte offset at which the value's key ends,
-    /// or at which its list item begins; it is needed if no value is written there.
+    /// Records the edits that a value needs in order to mean the same in version 2.
+    ///
+    /// `key_end` is the byte offset at which the value's key ends, or at which its list item begins. If the value was
+    /// left out, as in `key:`, an explicit one is inserted there.
     fn edit_value(&mut self, node: &YamlNode, key_end: usize) {
         match &node.value {
             YamlValue::Scalar(scalar) => self.edit_scalar(node, scalar, key_end),
@@ -161,7 +163,7 @@ impl Editor<'_> {
         }
     }
 
-    /// The position after the colon that follows a key; `key_end` if none follows.
+    /// Returns the byte offset just after the colon that follows a key. Returns `key_end` itself if no colon follows.
     fn after_colon(&self, key_end: usize) -> usize {
         match self.source[key_end..].trim_start().strip_prefix(':') {
             Some(rest) => self.source.len() - rest.len(),
@@ -171,7 +173,7 @@ impl Editor<'_> {
 
     /// Escapes each `{{` in a scalar that begins at the byte offset `start`, so that version 2 sees no template in it.
     fn escape_template_braces(&mut self, start: usize, scalar: &YamlScalar) {
-        // The search runs to the end of the file, so it stops after as many matches as the scalar has.
+        // `match_indices` would search to the end of the file, so take only as many matches as the scalar contains.
         let count_in_scalar = scalar.text.matches("{{").count();
         for (offset, braces) in self.source[start..]
             .match_indices("{{")
@@ -200,8 +202,8 @@ impl Editor<'_> {
     }
 }
 
-/// Whether a scalar is a null that stands for a value that was left out, as in `key:`. `written` is the source text at
-/// the scalar's position.
+/// Returns whether a scalar is a null because its value was left out, as in `key:`, rather than written as `null` or
+/// `~`. `written` is the source text at the scalar's position.
 fn is_omitted(scalar: &YamlScalar, written: &str) -> bool {
     let is_spelled_out = !scalar.text.is_empty() && written.starts_with(&scalar.text);
     is_unquoted_null(scalar) && !is_spelled_out
@@ -267,8 +269,10 @@ fn write_duration(duration: Duration) -> String {
     format!("{}{unit}", nanoseconds / factor)
 }
 
-/// Writes a value for version 2 on one line, from the parsed tree and without its original text. A scalar stays as it
-/// is if it is unquoted and means the same in both versions. kinder has no nested maps, so a map is written empty.
+/// Writes a value for version 2 on one line, from the parsed tree rather than from its original text.
+///
+/// An unquoted scalar that means the same in both versions is written unchanged. A map is written as `{}`, because
+/// kinder's values are never maps.
 fn write_on_one_line(node: &YamlNode, kind: ValueKind) -> String {
     match &node.value {
         YamlValue::Scalar(scalar)

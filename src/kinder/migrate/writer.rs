@@ -80,8 +80,8 @@ fn write_variables(
     text
 }
 
-/// Writes the entries of a workflow's YAML `map` of variables, and adds their names to `defined_names`. A variable whose name is
-/// there already is left out. All comments stay.
+/// Writes the variables in a workflow's `vars` or `env` map, and adds their names to `defined_names`. A variable that
+/// is already in `defined_names` is skipped, but the comments above it are still written.
 fn write_new_variables(map: &Field<'_>, defined_names: &mut BTreeSet<String>) -> String {
     let mut text = join_lines(&map.comments) + &join_lines(map.comment_after_key());
 
@@ -121,7 +121,7 @@ impl TaskKey {
         }
     }
 
-    /// Takes the place of a field, and keeps its comments.
+    /// Creates a key that is written as `text` in the place of `field`, and keeps that field's comments.
     fn replacing(field: &Field<'_>, text: String) -> Self {
         Self {
             comments: [field.comments.clone(), field.comments_below_key()].concat(),
@@ -155,8 +155,10 @@ impl TaskWriter<'_> {
         text + &join_lines(list.trailing_comments)
     }
 
-    /// Writes the tasks of the `imported` file in the place of the `task` that imports it. Above them go all comments of that
-    /// task, a comment that names the file, and the comments from the top of the file.
+    /// Writes the tasks of the `imported` file in the place of the `task` that imports it.
+    ///
+    /// They are preceded by the comments of the importing task, a comment that names the imported file, and the
+    /// comments from the top of that file.
     fn write_import(&mut self, task: &Item<'_>, imported: &SourceFile) -> String {
         let mut comments = Vec::new();
         for field in &task.fields {
@@ -199,8 +201,10 @@ impl TaskWriter<'_> {
         write_list_item(&keys)
     }
 
-    /// Returns a name of one line for the current task that no earlier task has, and records it as used. It is the
-    /// `old_name`, or `step N` if that is empty, followed by a number such as `(2)` if necessary.
+    /// Chooses a name for the current task that no earlier task has, and records it as used.
+    ///
+    /// The name is `old_name` on a single line, or `step N` if `old_name` is empty. If that is taken, a number such
+    /// as `(2)` is appended.
     fn reserve_unique_name(&mut self, old_name: &str) -> String {
         let one_line = old_name.trim().replace(char::is_control, " ");
         let base = if one_line.is_empty() {
@@ -220,8 +224,8 @@ impl TaskWriter<'_> {
     }
 }
 
-/// Writes `field`, the key `name` of a task, with `new_name` as its value and with its original comments. `None` if the `old_name` is
-/// empty, because such a task gets a new key instead.
+/// Converts a task's `name` key so that it has `new_name` as its value, and keeps its comments. Returns `None` if
+/// `old_name` is empty, because the caller adds a new `name` key for such a task.
 fn convert_name_key(field: &Field<'_>, old_name: &str, new_name: &str) -> Option<TaskKey> {
     if old_name.is_empty() {
         return None;
@@ -241,10 +245,10 @@ fn convert_name_key(field: &Field<'_>, old_name: &str, new_name: &str) -> Option
     })
 }
 
-/// Converts one key of a kinder task to joinder's language. `None` for a key that is dropped.
+/// Converts one key of a kinder task to joinder's language. Returns `None` if the key is dropped.
 ///
-/// If the task's command is replaced by a built-in step, `step` is its line of YAML, such as `init: {}`. That takes the place of `cmd`;
-/// of `args` only the comments stay, and `dir` is dropped.
+/// If the task's command is replaced by a built-in step, `step` is that step's line of YAML, such as `init: {}`. The
+/// line then replaces `cmd`, `args` is reduced to its comments, and `dir` is dropped.
 fn convert_key(field: &Field<'_>, step: Option<&str>) -> Option<TaskKey> {
     let Some(step) = step else {
         return translate_key(field);
@@ -314,7 +318,7 @@ fn indent_with_dash(text: &str) -> String {
     indent(text).replacen(' ', "-", 1)
 }
 
-/// A key at the top of the file; nothing if its body is empty.
+/// Writes a top-level `key` with `body` indented below it. Returns an empty string if the body is empty.
 fn write_section(key: &str, body: &str) -> String {
     if body.is_empty() {
         String::new()
