@@ -98,7 +98,10 @@ pub(super) fn plan_case(
     let mut findings = Findings::new(root, problems);
 
     let has_kubernetes = workflow.cluster.etcd.members.is_none();
-    workflow.cluster.disks |= has_kubernetes && workflow.tasks.iter().any(Task::needs_disks);
+    // Nodes get disks of their own if a fault needs them, even if the workflow does not ask for that.
+    if has_kubernetes && workflow.tasks.iter().any(Task::needs_disks) {
+        workflow.cluster.disks = true;
+    }
 
     let cluster = plan_and_check_cluster(&workflow.cluster, &inputs.cluster, &mut findings);
     cluster_checks::check_settings(&workflow.cluster, &mut findings);
@@ -158,12 +161,15 @@ pub(super) fn plan_case(
     Ok(plan)
 }
 
-/// The case as a workflow that can run by itself. Its templates are evaluated, so it has no use for their inputs. If flags or a
-/// configuration file have changed the cluster as `written`, it has the `planned` one.
+/// Converts the case's YAML tree into a workflow that runs without any flags or other files. `vars` and `env` are
+/// left out, because the templates are already evaluated.
+///
+/// `written` is the `cluster` section in the file, and `planned` is that section after flags and a configuration file
+/// were applied. If they differ, the result has the planned one.
 fn standalone_workflow(root: &YamlNode, written: &ClusterSpec, planned: &ClusterSpec) -> Value {
     let mut workflow = root.to_json(&["vars", "env"]);
 
-    // A record says separately whether its cluster is fast.
+    // `--fast` does not count as a change, because the record of a run stores it separately.
     let planned = ClusterSpec {
         fast: written.fast,
         ..planned.clone()
@@ -174,6 +180,7 @@ fn standalone_workflow(root: &YamlNode, written: &ClusterSpec, planned: &Cluster
     workflow
 }
 
+/// Removes the entries whose value is null from all objects in a JSON value, at any depth.
 fn without_nulls(value: Value) -> Value {
     match value {
         Value::Object(entries) => {
@@ -187,6 +194,8 @@ fn without_nulls(value: Value) -> Value {
     }
 }
 
+/// Reports each invariant that the workflow expects to be `violated`, but also switches `off`, so that it is never
+/// checked.
 fn check_violated_are_judged(invariants: &Invariants, findings: &mut Findings<'_>) {
     let path = KeyPath::default().key("invariants").key("violated");
     for (index, invariant) in invariants.violated.iter().enumerate() {
@@ -298,7 +307,8 @@ fn check_supported_by_kubernetes(plan: &Plan, findings: &mut Findings<'_>) {
     }
 }
 
-/// Lays out the cluster's nodes, with their names and addresses. Errors are reported; after one in the nodes, the result is `None`.
+/// Plans the cluster's nodes, addresses and pod subnets, and reports errors to `findings`. Returns `None` if the
+/// nodes cannot be planned. After an error in the pod subnets, the cluster is still returned.
 fn plan_and_check_cluster(
     spec: &ClusterSpec,
     inputs: &ClusterInputs<'_>,
@@ -310,18 +320,19 @@ fn plan_and_check_cluster(
             if let Err(error) = set_pod_subnets(&mut cluster.topology) {
                 findings.report(&kubeadm_path, error.to_string());
             }
-            return Some(cluster);
+            Some(cluster)
         }
         Err(ClusterError::Topology(errors)) => {
             for error in errors {
                 findings.report(&error.path, error.to_string());
             }
+            None
         }
         Err(ClusterError::ConfigFile(problems)) => {
             findings.report_named_file(&kubeadm_path, &problems);
+            None
         }
     }
-    None
 }
 
 #[cfg(test)]

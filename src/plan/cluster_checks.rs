@@ -10,12 +10,13 @@ use crate::workflow::{ClusterSpec, Findings, KeyPath, NodeSettings};
 
 /// Linux's `HOST_NAME_MAX`, less the zero at the end.
 const MAX_HOSTNAME_LENGTH: usize = 63;
-/// A node mounts a tmpfs on each when it starts, which hides what was there.
+/// A starting node mounts a tmpfs on each of these folders, which hides the files that were put there before.
 const TEMPORARY_FOLDERS: [&str; 2] = ["/run/", "/tmp/"];
 
+/// Reports the mistakes in a workflow's `cluster` section that can be found without planning its nodes.
 pub(super) fn check_settings(spec: &ClusterSpec, findings: &mut Findings<'_>) {
     let path = KeyPath::default().key("cluster");
-    check_texts(spec, &path, findings);
+    check_versions_and_documents(spec, &path, findings);
     check_endpoint(spec, &path, findings);
 
     for (index, settings) in spec.nodes.iter().enumerate() {
@@ -28,7 +29,8 @@ pub(super) fn check_settings(spec: &ClusterSpec, findings: &mut Findings<'_>) {
     }
 }
 
-/// Checks that each entry of `cluster.nodes` is for nodes that the cluster has, or that a task may add.
+/// Checks the selector of each entry of `cluster.nodes`. It must not depend on etcd's state, as `leader` does, and it
+/// must select a node of the cluster. The second check is skipped if a task can add nodes later.
 pub(super) fn check_selected_nodes(
     spec: &ClusterSpec,
     topology: &Topology,
@@ -62,8 +64,8 @@ pub(super) fn check_selected_nodes(
     }
 }
 
-/// Checks versions and kubeadm documents, whose format the types do not check.
-fn check_texts(spec: &ClusterSpec, path: &KeyPath, findings: &mut Findings<'_>) {
+/// Checks that the versions of Kubernetes and etcd, and the kubeadm documents in the workflow, can be parsed.
+fn check_versions_and_documents(spec: &ClusterSpec, path: &KeyPath, findings: &mut Findings<'_>) {
     if let Some(version) = &spec.kubernetes
         && let Err(error) = VersionRequest::parse(version)
     {
@@ -75,6 +77,7 @@ fn check_texts(spec: &ClusterSpec, path: &KeyPath, findings: &mut Findings<'_>) 
         report_invalid_version(&error, &path.key("etcd").key("version"), findings);
     }
 
+    // `kubeadm` holds either YAML documents or the path of a file. A file is checked when it is read.
     let documents = spec
         .kubeadm
         .as_deref()
@@ -101,6 +104,8 @@ fn report_invalid_version(error: &ImageError, path: &KeyPath, findings: &mut Fin
     }
 }
 
+/// Reports settings of the control plane's endpoint that contradict each other: `loadBalancer` together with
+/// `endpoint`, and a port that this kind of endpoint cannot have.
 fn check_endpoint(spec: &ClusterSpec, path: &KeyPath, findings: &mut Findings<'_>) {
     if spec.endpoint.is_some() && spec.load_balancer.is_some() {
         findings.report_with_help(
@@ -112,8 +117,10 @@ fn check_endpoint(spec: &ClusterSpec, path: &KeyPath, findings: &mut Findings<'_
 
     let network = NetworkOptions::from_spec(spec);
     let has_config_file = spec.kubeadm.as_deref().is_some_and(config_file::is_path);
-    let port = spec.ports.and_then(|ports| ports.endpoint);
-    if port.is_some_and(|port| port.get() != network.endpoint_port) && !has_config_file {
+    let requested_port = spec.ports.and_then(|ports| ports.endpoint);
+    // Without a load balancer, the endpoint has the API servers' port, whichever port is requested.
+    let is_port_ignored = requested_port.is_some_and(|port| port.get() != network.endpoint_port);
+    if is_port_ignored && !has_config_file {
         findings.report_with_help(
             &path.key("ports").key("endpoint"),
             "only a load balancer can have another port than the API servers",
@@ -141,11 +148,10 @@ fn check_hostname(settings: &NodeSettings, path: &KeyPath, findings: &mut Findin
 
 fn check_env(settings: &NodeSettings, path: &KeyPath, findings: &mut Findings<'_>) {
     for (name, _) in &settings.env.0 {
-        if name.is_empty()
-            || !name
-                .chars()
-                .all(|character| character.is_ascii_alphanumeric() || character == '_')
-        {
+        let has_valid_characters = name
+            .chars()
+            .all(|character| character.is_ascii_alphanumeric() || character == '_');
+        if name.is_empty() || !has_valid_characters {
             findings.report_with_help(
                 &path.key("env"),
                 format!("{name:?} cannot be the name of a variable"),
@@ -155,19 +161,24 @@ fn check_env(settings: &NodeSettings, path: &KeyPath, findings: &mut Findings<'_
     }
 }
 
+/// Checks the files that are written into nodes. Each needs an absolute path outside the temporary folders. A path
+/// that ends in `/` creates a folder, and so must have an empty text.
 fn check_files(settings: &NodeSettings, path: &KeyPath, findings: &mut Findings<'_>) {
     let path = path.key("files");
     for (file, text) in &settings.files.0 {
-        if !file.starts_with('/') || file == "/" || file.split('/').any(|part| part == "..") {
+        let has_parent_component = file.split('/').any(|part| part == "..");
+        let is_valid_path = file.starts_with('/') && file != "/" && !has_parent_component;
+        let temporary_folder = TEMPORARY_FOLDERS
+            .iter()
+            .find(|folder| file.starts_with(**folder));
+
+        if !is_valid_path {
             findings.report_with_help(
                 &path,
                 format!("{file:?} is not the absolute path of a file"),
                 "write it as in /etc/motd",
             );
-        } else if let Some(folder) = TEMPORARY_FOLDERS
-            .iter()
-            .find(|folder| file.starts_with(**folder))
-        {
+        } else if let Some(folder) = temporary_folder {
             findings.report_with_help(
                 &path,
                 format!("{file} would be lost: a node starts with an empty {folder}"),
@@ -183,10 +194,14 @@ fn check_files(settings: &NodeSettings, path: &KeyPath, findings: &mut Findings<
     }
 }
 
+/// Checks that each mount has the form `FROM:TO` or `FROM:TO:OPTIONS`, where `TO` is an absolute path.
 fn check_mounts(settings: &NodeSettings, path: &KeyPath, findings: &mut Findings<'_>) {
     for (index, mount) in settings.mounts.iter().enumerate() {
         let parts: Vec<&str> = mount.split(':').collect();
-        let is_valid = matches!(parts[..], [from, to] | [from, to, _] if !from.is_empty() && to.starts_with('/'));
+        let is_valid = match parts[..] {
+            [from, to] | [from, to, _] => !from.is_empty() && to.starts_with('/'),
+            _ => false,
+        };
         if !is_valid {
             findings.report_with_help(
                 &path.key("mounts").index(index),
@@ -197,17 +212,20 @@ fn check_mounts(settings: &NodeSettings, path: &KeyPath, findings: &mut Findings
     }
 }
 
+/// Checks the kubeadm documents of an entry of `cluster.nodes`. They must be written in the workflow instead of in a
+/// file, and may only be an `InitConfiguration` or a `JoinConfiguration`.
 fn check_node_documents(settings: &NodeSettings, path: &KeyPath, findings: &mut Findings<'_>) {
     if settings
         .kubeadm
         .as_deref()
         .is_some_and(config_file::is_path)
     {
-        return findings.report_with_help(
+        findings.report_with_help(
             &path.key("kubeadm"),
             "only `cluster.kubeadm` can name a file",
             "write the documents here",
         );
+        return;
     }
 
     let result = KubeadmOverrides::from_documents(settings.kubeadm.as_deref())

@@ -13,16 +13,16 @@ use crate::workflow::{ClusterSpec, Problems};
 #[derive(Clone, Copy)]
 pub(crate) struct ClusterInputs<'a> {
     pub(crate) options: &'a PlanOptions,
-    /// What relative paths in the section begin at.
+    /// The folder against which relative paths in the section are resolved.
     pub(crate) folder: &'a Path,
-    /// Applies to the file of `--config`.
+    /// Whether the version in the file of `--config` or the one in the workflow takes precedence.
     pub(crate) version_source: VersionSource,
     /// Whether templates use the cluster's addresses, so that its subnet must be chosen now.
     pub(crate) needs_addresses: bool,
 }
 
 pub(crate) struct ClusterPlan {
-    /// Its `spec` stands by itself: it needs neither the command line nor another file.
+    /// The `spec` in this topology is complete: the flags and the configuration file are already applied to it.
     pub(crate) topology: Topology,
     /// Set if a configuration file was used.
     pub(crate) config: Option<ConfigReport>,
@@ -39,7 +39,8 @@ impl From<Problems> for ClusterError {
     }
 }
 
-/// Plans the nodes and their network. The pods' subnets are left to [`set_pod_subnets`].
+/// Plans a cluster's nodes and their network from a workflow's `cluster` section, the command-line flags, and the
+/// user's kubeadm or kind configuration file if there is one. The pods' subnets are left to [`set_pod_subnets`].
 pub(crate) fn plan_cluster(
     mut spec: ClusterSpec,
     inputs: &ClusterInputs<'_>,
@@ -47,31 +48,43 @@ pub(crate) fn plan_cluster(
     apply_flags(&mut spec, inputs.options);
     resolve_mounts(&mut spec, inputs.folder);
     let file = take_config_file(&mut spec, inputs)?;
-    follow_bind_port(&mut spec);
+    default_api_port_to_bind_port(&mut spec);
 
-    let mut config = None;
+    // The file is applied in two steps. First it fills in the settings on which the nodes and their addresses depend.
+    let mut config_report = None;
     if let Some((file, version_source)) = &file {
-        config = Some(file.complete_topology(&mut spec, *version_source)?);
+        config_report = Some(file.complete_topology(&mut spec, *version_source)?);
     }
 
-    let name = inputs.options.cluster_name.as_deref();
-    let mut topology = Topology::from_spec(&spec, name).map_err(ClusterError::Topology)?;
-    if topology.subnet.is_none() && (inputs.needs_addresses || file.is_some()) {
-        let subnet = preferred_subnet(&topology.name, &inputs.options.networks);
+    let cluster_name = inputs.options.cluster_name.as_deref();
+    let mut draft = Topology::from_spec(&spec, cluster_name).map_err(ClusterError::Topology)?;
+    let needs_subnet_now = inputs.needs_addresses || file.is_some();
+    if draft.subnet.is_none() && needs_subnet_now {
+        let subnet = preferred_subnet(&draft.name, &inputs.options.networks);
         spec.subnet = Some(subnet.ipv4_range().to_string());
-        topology.subnet = Some(subnet);
+        draft.subnet = Some(subnet);
     }
-    let inline_warnings = warn_of_foreign_hosts(&spec, &topology);
+    let hosts_warning = foreign_hosts_warning(&spec, &draft);
 
-    if let (Some((file, _)), Some(report), Some(subnet)) = (&file, &mut config, topology.subnet) {
-        file.translate(&mut spec, &topology, &topology.network_in(subnet), report)?;
+    // Then the file's other settings are added to `spec`, with its addresses replaced by those of the test cluster.
+    if let Some((file, _)) = &file
+        && let Some(report) = &mut config_report
+        && let Some(subnet) = draft.subnet
+    {
+        file.translate(&mut spec, &draft, &draft.network_in(subnet), report)?;
     }
 
-    let mut topology = Topology::from_spec(&spec, name).map_err(ClusterError::Topology)?;
-    topology.warnings.extend(inline_warnings);
-    Ok(ClusterPlan { topology, config })
+    // `spec` may have changed since the draft, so the topology is built again.
+    let mut topology = Topology::from_spec(&spec, cluster_name).map_err(ClusterError::Topology)?;
+    topology.warnings.extend(hosts_warning);
+    Ok(ClusterPlan {
+        topology,
+        config: config_report,
+    })
 }
 
+/// Overrides the settings in `spec` with `--ip-family`, `--fast` and `--endpoint`. The last two are ignored for a
+/// cluster that consists of etcd alone.
 fn apply_flags(spec: &mut ClusterSpec, options: &PlanOptions) {
     let flags = &options.cluster;
     spec.ip_family = flags.ip_family.or(spec.ip_family);
@@ -84,7 +97,8 @@ fn apply_flags(spec: &mut ClusterSpec, options: &PlanOptions) {
     }
 }
 
-/// The engine would take a relative path for the name of a volume.
+/// Makes the source of each mount absolute if it begins with `.`, by resolving it against `folder`. Otherwise the
+/// container engine would mistake the relative path for the name of a volume.
 fn resolve_mounts(spec: &mut ClusterSpec, folder: &Path) {
     for mount in spec
         .nodes
@@ -100,7 +114,11 @@ fn resolve_mounts(spec: &mut ClusterSpec, folder: &Path) {
     }
 }
 
-/// The file of `--config`, or else that of a path in `cluster.kubeadm`. Such a path is removed from `spec` in either case.
+/// Returns the user's configuration file, and whether its version or the workflow's takes precedence. The file is
+/// that of `--config`, or else the one whose path is in `spec.kubeadm`. Such a path is removed from `spec` in either
+/// case.
+///
+/// Returns `None` if there is no file, or if the cluster consists of etcd alone.
 fn take_config_file(
     spec: &mut ClusterSpec,
     inputs: &ClusterInputs<'_>,
@@ -113,36 +131,37 @@ fn take_config_file(
         .take_if(|value| config_file::is_path(value))
         .map(|value| inputs.folder.join(value.trim()));
 
-    Ok(match (&inputs.options.cluster.config, path) {
-        (Some(file), _) => Some((file.clone(), inputs.version_source)),
-        (None, Some(path)) => Some((
-            Arc::new(ConfigFile::read(&path)?),
-            VersionSource::PreferWorkflow,
-        )),
-        (None, None) => None,
-    })
+    if let Some(file) = &inputs.options.cluster.config {
+        return Ok(Some((file.clone(), inputs.version_source)));
+    }
+    let Some(path) = path else {
+        return Ok(None);
+    };
+    let file = Arc::new(ConfigFile::read(&path)?);
+    Ok(Some((file, VersionSource::PreferWorkflow)))
 }
 
-/// The endpoint and the published port must lead to the port that the workflow gives to the API server.
-fn follow_bind_port(spec: &mut ClusterSpec) {
+/// If the workflow's kubeadm documents give the API server a `bindPort`, copies it to `ports.apiServer`, unless that
+/// is set. The endpoint and the published port then lead to the port on which the API server listens.
+fn default_api_port_to_bind_port(spec: &mut ClusterSpec) {
     if let Some(port) = inline_patches(spec).bind_port() {
-        spec.ports
-            .get_or_insert_default()
-            .api_server
-            .get_or_insert(port);
+        let ports = spec.ports.get_or_insert_default();
+        ports.api_server.get_or_insert(port);
     }
 }
 
-/// Documents that cannot be read are reported by the checks of a workflow.
+/// Parses the kubeadm documents in `spec`. Invalid documents count as empty here, because the workflow's checks
+/// report them.
 fn inline_patches(spec: &ClusterSpec) -> KubeadmOverrides {
     KubeadmOverrides::from_documents(spec.kubeadm.as_deref()).unwrap_or_default()
 }
 
-/// Must be called while `spec` has only the workflow's own documents.
-fn warn_of_foreign_hosts(spec: &ClusterSpec, topology: &Topology) -> Option<String> {
-    let of_nodes = spec.nodes.iter().map(|settings| &settings.kubeadm);
+/// Returns a warning if the kubeadm documents in the workflow name hosts outside the test cluster, and otherwise
+/// `None`. Call this before the documents of a configuration file are added to `spec`.
+fn foreign_hosts_warning(spec: &ClusterSpec, topology: &Topology) -> Option<String> {
+    let documents_of_nodes = spec.nodes.iter().map(|settings| &settings.kubeadm);
     let texts: Vec<&str> = std::iter::once(&spec.kubeadm)
-        .chain(of_nodes)
+        .chain(documents_of_nodes)
         .flatten()
         .map(String::as_str)
         .collect();
@@ -150,13 +169,15 @@ fn warn_of_foreign_hosts(spec: &ClusterSpec, topology: &Topology) -> Option<Stri
     let hosts: Vec<String> = config_file::find_foreign_hosts(&texts.join("\n---\n"), topology)
         .into_iter()
         .collect();
-    (!hosts.is_empty()).then(|| {
-        format!(
-            "`kubeadm` names hosts outside the test cluster, which its nodes may call: {}; put the documents into a file and give its \
+    if hosts.is_empty() {
+        return None;
+    }
+
+    Some(format!(
+        "`kubeadm` names hosts outside the test cluster, which its nodes may call: {}; put the documents into a file and give its \
              path, and joinder replaces them",
-            hosts.join(", ")
-        )
-    })
+        hosts.join(", ")
+    ))
 }
 
 /// Copies the pod subnets from kubeadm's configuration into the topology. If they cannot be divided into a range for each node, that is

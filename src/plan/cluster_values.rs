@@ -6,7 +6,10 @@ use crate::workflow::expand::ClusterValues;
 use crate::workflow::file::{YamlNode, decode};
 use crate::workflow::{ClusterSpec, IpVersion};
 
-/// `None` if the `cluster` of this workflow has mistakes.
+/// Plans the workflow's cluster, and returns the values that templates can read as `{{ .cluster.MACHINE.FIELD }}`:
+/// the names and addresses of each node and of the control plane's endpoint.
+///
+/// Returns `None` if the `cluster` section has mistakes. They are not reported here.
 pub(super) fn find_cluster_values(
     workflow: &YamlNode,
     inputs: &ClusterInputs<'_>,
@@ -19,7 +22,7 @@ pub(super) fn find_cluster_values(
     let network = topology.network_in(topology.subnet?);
 
     let mut values = ClusterValues::new();
-    let mut add = |machine: &str, fields: Vec<(&str, String)>| {
+    let mut add_machine = |machine: &str, fields: Vec<(&str, String)>| {
         values.extend(
             fields
                 .into_iter()
@@ -37,18 +40,20 @@ pub(super) fn find_cluster_values(
                 .address(subnet, network.options.ip_family.primary());
             fields.push(("secondAddress", address.to_string()));
         }
-        add(&node.numbered().to_string(), fields);
+        add_machine(&node.numbered().to_string(), fields);
     }
 
     if !topology.is_etcd_only() {
         let mut fields = address_fields(&network, network.endpoint_machine(FIRST_NODE_INDEX));
         fields.push(("host", network.endpoint_host(FIRST_NODE_INDEX)));
         fields.push(("port", network.options.endpoint_port.to_string()));
-        add("endpoint", fields);
+        add_machine("endpoint", fields);
     }
     Some(values)
 }
 
+/// Returns the template fields for a machine's addresses: `address` for the primary one, and `ipv4` and `ipv6` for
+/// each IP version that the cluster uses.
 fn address_fields(network: &ClusterNetwork, host: Host) -> Vec<(&'static str, String)> {
     let mut fields = vec![("address", network.address(host).to_string())];
     for &version in network.options.ip_family.versions() {

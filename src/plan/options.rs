@@ -40,7 +40,7 @@ pub struct ClusterFlags {
 }
 
 impl ClusterFlags {
-    /// What the given flags change, for reports: `config kubeadm.yaml`, `ipFamily ipv6`.
+    /// Describes each flag that was given in a few words for reports, as in `config kubeadm.yaml` or `ipFamily ipv6`.
     pub(crate) fn describe(&self) -> Vec<String> {
         let file_name = self.config.as_ref().and_then(|file| file.path.file_name());
         let changes = [

@@ -2,7 +2,8 @@
 
 use crate::workflow::closest_name;
 
-/// The name that was probably meant, or else all names after `heading`.
+/// Returns advice for an unknown `name`: the most similar of `known_names`, or if no name is similar, a list of all
+/// of them that begins with `heading`.
 pub(super) fn suggest_name(name: &str, known_names: &[&str], heading: &str) -> String {
     match closest_name(name, known_names.iter().copied()) {
         Some(similar) => format!("did you mean {similar:?}?"),

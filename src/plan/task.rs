@@ -84,7 +84,7 @@ impl Task {
         self.watch_calls || matches!(&self.step, Step::Join(join) if join.watch_calls)
     }
 
-    /// Whether one of its faults, or of those of its group, needs the nodes to have disks of their own.
+    /// Whether this task, or a task in its group, injects a fault that needs the nodes to have disks of their own.
     pub(super) fn needs_disks(&self) -> bool {
         self.with_group_tasks().any(|task| {
             matches!(&task.step, Step::Fault(fault) if fault.needs_disks())
@@ -101,12 +101,13 @@ impl Task {
         }
     }
 
-    /// Whether the task names joins that are to fail, or has them predicted.
+    /// Whether the task's expectations allow a join to fail: they name the nodes that must fail, or let joinder
+    /// predict the results (`oracle`).
     pub(super) fn expects_failed_joins(&self) -> bool {
         matches!(self.expect.joins, Some(Joins::Failing(_) | Joins::Oracle))
     }
 
-    /// The tasks of its group; none if its step is not a group.
+    /// Returns the tasks in this task's group, or an empty slice if its step is not a group.
     pub fn group_tasks(&self) -> &[Self] {
         match &self.step {
             Step::Group(group) => &group.tasks,
@@ -225,7 +226,8 @@ macro_rules! steps {
                 }
             }
 
-            /// What faults can wait for while it runs; `None` where no fault can be injected.
+            /// Returns what happens during the step that can trigger a fault, or `None` if no fault can be injected
+            /// during it.
             pub(super) fn fault_points(&self, topology: &Topology) -> Option<StepActivity> {
                 match self {
                     $(Self::$step(step) => step.fault_points(topology),)*

@@ -119,7 +119,8 @@ impl Plan {
         }
     }
 
-    /// The nodes that some task's `joins` expects to fail. With `oracle` it may be any node.
+    /// Returns the names of the nodes whose join some task expects to fail. If a task lets joinder predict the
+    /// results (`oracle`), any join may fail, so all nodes are returned.
     fn nodes_expected_to_fail(&self) -> BTreeSet<String> {
         let mut terms = Vec::new();
         for task in self.all_tasks() {
@@ -185,7 +186,7 @@ impl Plan {
         Ok(())
     }
 
-    /// All tasks, those of a group after it.
+    /// Iterates over all tasks in order. The tasks inside a group follow the group's own task.
     pub fn all_tasks(&self) -> impl Iterator<Item = &Task> {
         self.tasks.iter().flat_map(Task::with_group_tasks)
     }

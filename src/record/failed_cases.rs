@@ -39,7 +39,7 @@ pub(crate) struct FailedCases {
 /// If the events cannot be used, or contain no failure but are incomplete.
 pub(crate) fn read_failed_cases(dir: &Path) -> Result<FailedCases, RecordError> {
     let mut progress = RunProgress::default();
-    let read_warnings = read_unmasked_events(dir, |entry| progress.apply(entry.event))?;
+    let read_warnings = read_unmasked_events(dir, |record| progress.apply(record.event))?;
 
     let has_run_ended = progress.exit_code.is_some();
     let mut warnings = read_warnings.messages(has_run_ended);
@@ -74,7 +74,8 @@ struct RunProgress {
 }
 
 impl RunProgress {
-    /// Takes the next event of the run. A case counts as not passed from its start until an event shows that it has passed.
+    /// Updates the progress with the next event of the run. A case counts as not passed from its start until an event
+    /// shows that it has passed.
     fn apply(&mut self, event: Event) {
         match event {
             Event::CaseStarted {

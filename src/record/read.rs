@@ -30,7 +30,8 @@ pub(crate) fn read_events(
     read_unmasked_events(dir, |entry| on_event(&entry.mask_secrets()))
 }
 
-/// The record in a run's folder. It may have been compressed since.
+/// Returns the path of the record in a run's folder: `events.jsonl`, or `events.jsonl.gz` if only the compressed file
+/// exists.
 pub(crate) fn events_file(dir: &Path) -> PathBuf {
     let plain = dir.join(EVENTS_FILE);
     let compressed = dir.join(COMPRESSED_EVENTS_FILE);
@@ -72,8 +73,10 @@ struct LineParser {
 }
 
 impl LineParser {
-    /// Reads the next line of the record as an event. A line that is not an event is counted for the warnings, and gives `Ok(None)`. An error means
-    /// that the whole record must not be used.
+    /// Parses the next line of the record as an event.
+    ///
+    /// If the line is not a readable event, it is counted in the warnings, and this returns `Ok(None)`. An error
+    /// means that the whole record must not be used.
     fn parse(&mut self, line: &Line) -> Result<Option<EventRecord>, RecordError> {
         self.line_number += 1;
         if !self.has_read_event {
@@ -94,19 +97,23 @@ impl LineParser {
         }
     }
 
-    /// Refuses a record whose first event names a format that this joinder cannot read. Only its keys `format` and `joinder` are looked at,
-    /// since the rest may differ between formats. A line without a format passes.
+    /// Fails if this line, the first event of a record, names a format that this version of joinder cannot read.
+    ///
+    /// Only the keys `format` and `joinder` are parsed, because the others may differ between formats. A line without
+    /// a format is accepted.
     fn check_format(&self, line: &Line) -> Result<(), RecordError> {
-        match serde_json::from_slice::<Header>(&line.bytes) {
-            Ok(header) if !(OLDEST_EVENT_FORMAT..=EVENT_FORMAT).contains(&header.format) => {
-                Err(RecordError::UnsupportedFormat {
-                    path: self.path.clone(),
-                    format: header.format,
-                    written_by: header.joinder,
-                })
-            }
-            _ => Ok(()),
+        let Ok(header) = serde_json::from_slice::<Header>(&line.bytes) else {
+            return Ok(());
+        };
+        if (OLDEST_EVENT_FORMAT..=EVENT_FORMAT).contains(&header.format) {
+            return Ok(());
         }
+
+        Err(RecordError::UnsupportedFormat {
+            path: self.path.clone(),
+            format: header.format,
+            written_by: header.joinder,
+        })
     }
 
     /// Takes the sequence number of the event that was just read, and counts the events that are repeated, out of order or
@@ -123,7 +130,8 @@ impl LineParser {
         self.highest_seq = seq;
     }
 
-    /// Refuses the start of a case whose folder is absolute or has `..`. Reports are written into that folder, so it must be below the run's.
+    /// Fails if the event starts a case whose folder is absolute or contains `..`. Reports are written into that
+    /// folder, so it must be inside the run's folder.
     fn check_case_folder(&self, event: &Event) -> Result<(), RecordError> {
         let Event::CaseStarted { folder, .. } = event else {
             return Ok(());
@@ -142,14 +150,15 @@ impl LineParser {
         }
     }
 
-    /// Counts a line that is no event as one of three things: the cut-off end of a run that was killed, an event of a newer joinder, or
-    /// damage. Blank lines are ignored.
+    /// Counts a line that could not be parsed as an event. It is either the cut-off last line of a run that was
+    /// killed, an event from a newer version of joinder, or a damaged line. Blank lines are ignored.
     fn count_unreadable(&mut self, line: &Line, error: &serde_json::Error) {
         if line.bytes.trim_ascii().is_empty() {
             return;
         }
 
-        // Any file may lack its last line feed. That only points to a killed run if the file looks like a record.
+        // A missing line feed at the end only suggests a killed run if the file is a record at all. Any other file
+        // may lack one too.
         let is_start_of_valid_json = error.is_eof();
         let looks_like_record = self.has_read_event || is_start_of_valid_json;
         if !line.is_complete && looks_like_record {

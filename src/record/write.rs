@@ -25,7 +25,8 @@ pub(crate) struct RecordWriter {
 }
 
 impl RecordWriter {
-    /// Starts an empty record in `dir`. Fails if its name is taken by something that is no regular file.
+    /// Creates an empty record in `dir`, replacing an existing one. Fails if its path is taken by something other
+    /// than a regular file.
     pub(crate) fn create(dir: &Path) -> io::Result<Self> {
         let path = dir.join(EVENTS_FILE);
         check_replaceable(&path)?;
@@ -33,7 +34,7 @@ impl RecordWriter {
         Ok(Self { path, file })
     }
 
-    /// Flushes at once, so that a run that is killed loses no event.
+    /// Writes an event as one line of JSON. It is flushed at once, so that no event is lost if the run is killed.
     pub(crate) fn append(&mut self, entry: &EventRecord) -> io::Result<()> {
         serde_json::to_writer(&mut self.file, entry)?;
         self.file.write_all(b"\n")?;
@@ -55,8 +56,8 @@ impl RecordWriter {
     /// Whether the record's path still leads to the file that is being written.
     fn is_still_in_folder(&self) -> bool {
         match (fs::metadata(&self.path), self.file.get_ref().metadata()) {
-            (Ok(in_folder), Ok(open)) => {
-                in_folder.dev() == open.dev() && in_folder.ino() == open.ino()
+            (Ok(file_at_path), Ok(open_file)) => {
+                file_at_path.dev() == open_file.dev() && file_at_path.ino() == open_file.ino()
             }
             _ => false,
         }

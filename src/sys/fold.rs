@@ -34,7 +34,8 @@ pub struct FoldedLog {
 }
 
 impl FoldedLog {
-    /// Adds a line, and forgets the oldest one if there are then more than `max_lines`.
+    /// Appends a line. If an earlier line differs from it only in its numbers, that line is removed, and its count is
+    /// carried over to the new one. The oldest line is dropped if there are then more than `max_lines`.
     pub(crate) fn push(&mut self, text: &str, max_lines: usize) {
         let shape = without_counters(text);
         let position = self.lines.iter().position(|(other, _)| *other == shape);
@@ -61,7 +62,8 @@ impl FoldedLog {
     }
 }
 
-/// A line without its numbers, except for addresses and the ports of servers.
+/// Removes the numbers from a log line, so that repetitions with different times or counters compare equal. IP
+/// addresses and the ports of servers are kept.
 fn without_counters(line: &str) -> String {
     let mut shape = String::with_capacity(line.len());
     let mut rest = line;
@@ -74,13 +76,17 @@ fn without_counters(line: &str) -> String {
         let (number, after_number) = from_number.split_at(length);
 
         shape.push_str(text);
-        shape.extend(as_address(number.trim_end_matches([':', '.'])));
+        if let Some(address) = as_address(number.trim_end_matches([':', '.'])) {
+            shape.push_str(&address);
+        }
         rest = after_number;
     }
 
     shape + rest
 }
 
+/// Returns `number` as an address if it is `IP` or `IP:PORT`, and `None` otherwise. A client's port is left out,
+/// because it changes with each connection.
 fn as_address(number: &str) -> Option<String> {
     match number.parse::<SocketAddr>() {
         Ok(client) if client.port() >= FIRST_CLIENT_PORT => Some(client.ip().to_string()),

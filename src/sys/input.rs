@@ -88,7 +88,8 @@ impl Format {
     }
 }
 
-/// Whether a path is `-`, or a pipe that a shell has made. These can be read only once.
+/// Returns whether a path is `-` (standard input), or a pipe that a shell has made. Such an input can be read only
+/// once.
 pub(crate) fn is_pipe(path: &Path) -> bool {
     path == Path::new("-") || SHELL_PIPES.iter().any(|folder| path.starts_with(folder))
 }
@@ -158,7 +159,7 @@ fn is_cr_line_end(text: &str, index: usize) -> bool {
     !text[index..].starts_with("\r\n")
 }
 
-/// Whether lines in UTF-8 can be appended to a file that begins with these bytes.
+/// Returns whether a file that begins with these bytes is uncompressed UTF-8, so that more lines can be appended to it.
 pub(crate) fn is_plain_utf8(start: impl Read) -> io::Result<bool> {
     let (format, _) = peek_format(start)?;
     Ok(matches!(format, Format::Utf8 { .. }))

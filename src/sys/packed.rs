@@ -34,7 +34,7 @@ impl Packed {
         Ok(text)
     }
 
-    /// The files of a packed folder, sorted by name; none if the program file is damaged.
+    /// Unpacks a packed folder into its files, sorted by name. The list is empty if the program file is damaged.
     pub(crate) fn files(self) -> Vec<PackedFile> {
         let text = self.text().unwrap_or_default();
         // Names and texts alternate, each ended by a zero byte.

@@ -6,8 +6,8 @@ use procfs::process::Stat;
 /// The unit of times in `stat`: `USER_HZ`, which Linux fixes at 100.
 pub(crate) const MICROS_PER_TICK: u64 = 10_000;
 
-/// Parses `stat`. `None` if the process has ended, also if it is a zombie: its parent has not read
-/// its exit status yet.
+/// Parses the text of `/proc/PID/stat`. Returns `None` if the text is invalid, or if the process has ended: it is a
+/// zombie (state `Z`) or dead (state `X`).
 pub(crate) fn parse_running_stat(text: &str) -> Option<Stat> {
     let stat = Stat::from_read(text.as_bytes()).ok()?;
     match stat.state {
@@ -21,8 +21,8 @@ pub(crate) fn cpu_micros(stat: &Stat) -> u64 {
     (stat.utime + stat.stime) * MICROS_PER_TICK
 }
 
-/// The number after a name at the beginning of a line, as in `status` and `io`. Unlike the parsers
-/// of `procfs`, it does not depend on the other lines.
+/// Finds the line that begins with `name` in a file such as `/proc/PID/status`, and returns the number in it. Unlike
+/// the parsers of the `procfs` crate, this does not depend on the other lines.
 pub(crate) fn find_number(text: &str, name: &str) -> Option<u64> {
     text.lines().find_map(|line| {
         let value = line.strip_prefix(name)?.trim();

@@ -4,8 +4,8 @@ use std::fmt::Write as _;
 
 use super::terminal::{is_invisible, make_printable};
 
-/// The word, quoted if a shell would change it. The result is one line that a terminal and a CI log show unchanged, so that it can be
-/// copied from there.
+/// Quotes a word for a shell, unless it is safe without quotes. The result is a single line that terminals and CI logs
+/// show unchanged, so that it can be copied from them.
 pub(crate) fn quoted(word: &str) -> String {
     if !word.is_empty() && word.chars().all(is_safe_unquoted) {
         return word.to_owned();
@@ -43,7 +43,7 @@ fn quoted_with_escapes(word: &str) -> String {
     format!("$'{escaped}'")
 }
 
-/// A command as one line for display: of an argument with several lines, only the first is shown.
+/// Formats a command as one line for display. An argument with several lines is cut off after its first line.
 pub(crate) fn abbreviated_command_line<'a>(argv: impl IntoIterator<Item = &'a String>) -> String {
     let arguments: Vec<String> = argv
         .into_iter()

@@ -66,7 +66,8 @@ impl Stop {
         }
     }
 
-    /// A stop for part of the work: it ends with `self`, and can be ended separately.
+    /// Returns a stop for one part of the work. It is cancelled whenever `self` is, but its soft stop can also be
+    /// requested without affecting `self`.
     #[must_use]
     pub fn child(&self) -> Self {
         Self {

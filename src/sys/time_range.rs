@@ -16,7 +16,8 @@ impl TimeRange {
         Self { start, end }
     }
 
-    /// Zero if it ends before it starts, which only a damaged record has.
+    /// Returns the length of the range. It is zero if the range ends before it starts, which only happens in a damaged
+    /// record.
     pub fn duration(self) -> Duration {
         self.end.since(self.start)
     }

@@ -16,13 +16,16 @@ pub(crate) fn escape_markdown(text: &str) -> String {
         let before = &text[..index];
         let after = &text[index + c.len_utf8()..];
         let is_at_edge = before.is_empty() || after.is_empty();
+        // `@` and `#` would link to users and issues. White space at the start or end of the text would begin a code
+        // block, or break the emphasis around the text.
+        let needs_numeric_entity = c == '@' || c == '#' || (c.is_whitespace() && is_at_edge);
+
         match c {
             '\n' => escaped += "<br>",
             '<' => escaped += "&lt;",
             '>' => escaped += "&gt;",
             '&' => escaped += "&amp;",
-            // `@` and `#` link to users and issues. Spaces at an edge start a code block, or undo the emphasis around the text.
-            _ if c == '@' || c == '#' || (c.is_whitespace() && is_at_edge) => {
+            _ if needs_numeric_entity => {
                 let _ = write!(escaped, "&#{};", u32::from(c));
             }
             _ if is_markup(before, c, after) => escaped.extend(['\\', c]),
@@ -56,7 +59,8 @@ pub(crate) fn code_span(code: &str) -> String {
         return escape_markdown(&code);
     }
 
-    // Markdown drops one space on each side. The padding protects the code's own spaces, and keeps its backticks off the fence.
+    // Markdown drops one space on each side of inline code. The padding is dropped instead of the code's own spaces,
+    // and it separates the code's own backticks from the fence.
     let padding = if code.starts_with(['`', ' ']) || code.ends_with(['`', ' ']) {
         " "
     } else {
@@ -66,7 +70,7 @@ pub(crate) fn code_span(code: &str) -> String {
     format!("{fence}{padding}{code}{padding}{fence}")
 }
 
-/// Code in a table cell.
+/// Formats a text as inline code for a table cell, in which `|` must be escaped.
 pub(crate) fn code_cell(code: &str) -> String {
     code_span(code).replace('|', "\\|")
 }

@@ -85,7 +85,7 @@ pub(crate) fn one_line(text: &str) -> String {
     make_printable(text).replace('\n', "\\n")
 }
 
-/// `text` between a prefix and a suffix; nothing at all if it is empty.
+/// Puts `text` between a prefix and a suffix. Returns an empty string if `text` is empty.
 pub(crate) fn surround_nonempty(prefix: &str, text: &str, suffix: &str) -> String {
     if text.is_empty() {
         String::new()
@@ -112,7 +112,8 @@ pub(crate) fn paint(tone: Tone, text: &str, use_colour: bool) -> String {
     }
 }
 
-/// Coloured lines of plain text, without a line feed after the last one.
+/// Joins lines into one text for the terminal, each made printable and in the colour of its tone. No line feed
+/// follows the last line.
 pub(crate) fn paint_lines(lines: &[StyledLine], use_colour: bool) -> String {
     let painted: Vec<String> = lines
         .iter()
@@ -126,13 +127,13 @@ pub(crate) fn display_width(text: &str) -> usize {
     console::measure_text_width(text)
 }
 
-/// Plain text, cut with `…` if it is wider than `columns`.
+/// Shortens a plain text to at most `columns` terminal columns. If it is cut, it ends with `…`.
 pub(crate) fn truncate_to_width(text: &str, columns: usize) -> String {
     let ellipsis = if columns == 0 { "" } else { "…" };
     console::truncate_str(text, columns, ellipsis).into_owned()
 }
 
-/// Plain text in exactly this many columns.
+/// Shortens a plain text, or pads it with spaces, so that it takes exactly `columns` terminal columns.
 pub(crate) fn fit_to_width(text: &str, columns: usize) -> String {
     let text = truncate_to_width(text, columns);
     let padding = columns.saturating_sub(display_width(&text));

@@ -70,7 +70,7 @@ impl Limit {
         }
     }
 
-    /// As in `16 MiB` or `1000`.
+    /// Formats the maximum for a message, such as `16 MiB` or `1000`.
     fn format_max(self) -> String {
         if self.counts_bytes {
             format!("{} MiB", self.max >> 20)
@@ -87,7 +87,7 @@ impl Limit {
         )
     }
 
-    /// Accepts a value up to the maximum.
+    /// Checks that `value` does not exceed this limit. The error points at `position`.
     pub(crate) fn check(self, value: usize, position: Position) -> Result<(), Problem> {
         if value <= self.max {
             Ok(())

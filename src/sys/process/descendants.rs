@@ -69,7 +69,7 @@ impl Descendants {
     }
 }
 
-/// `None` if the process has ended.
+/// Returns the id of a process's group, or `None` if the process has ended.
 fn process_group(pid: i32) -> Option<i32> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
     Some(proc::parse_running_stat(&stat)?.pgrp)

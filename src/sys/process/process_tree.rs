@@ -26,8 +26,8 @@ pub(super) struct ProcessTree {
 }
 
 impl ProcessTree {
-    /// Tracks the program `leader`, which leads its own process group. `mark` is a value in its environment, by which descendants
-    /// are found that leave the group.
+    /// Starts tracking the program `leader`, which leads its own process group. `mark` is a value in the program's
+    /// environment. It identifies descendants even after they have left the group.
     pub(super) fn new(leader: &Child, mark: Option<String>) -> Self {
         let leader_pid = leader.id().and_then(|pid| i32::try_from(pid).ok());
         Self {
@@ -41,12 +41,13 @@ impl ProcessTree {
         self.is_leader_reaped = true;
     }
 
-    /// Leaves the remaining processes alone.
+    /// Stops tracking the processes, without killing those that still run.
     pub(super) fn release(mut self) {
         self.kill_on_drop = false;
     }
 
-    /// After the program has ended, waits up to [`LEAK_TIMEOUT`] for its descendants to end too. Describes those that still run.
+    /// Waits up to [`LEAK_TIMEOUT`] for the descendants of a program that has ended. Returns a description of each one
+    /// that still runs.
     pub(super) async fn find_leaked(&self) -> Vec<String> {
         let deadline = Instant::now() + LEAK_TIMEOUT;
         loop {
@@ -58,8 +59,8 @@ impl ProcessTree {
         }
     }
 
-    /// Ends the program `leader` and all its descendants: with SIGTERM, and with SIGKILL after `grace` or at a hard stop. Describes
-    /// the processes that survived even that.
+    /// Ends the program `leader` and all its descendants: first with SIGTERM, and then with SIGKILL after `grace` or at
+    /// a hard stop. Returns a description of each process that has survived even SIGKILL.
     pub(super) async fn shut_down(
         &mut self,
         leader: &mut Child,

@@ -14,7 +14,8 @@ use super::ordinary_values::is_ordinary;
 use super::replacement::MASK;
 use super::secret_names::is_secret_name;
 
-/// Returns a copy of `data` with its secrets masked. `None` if it has no secret, or if no masked form of it is a valid `T`.
+/// Returns a copy of `data` with its secrets masked. Returns `None` if it has no secret, or if masking any of them
+/// would make it an invalid `T`.
 pub(crate) fn mask_data<T: Serialize + DeserializeOwned>(data: &T) -> Option<T> {
     let mut json = serde_json::to_value(data).ok()?;
     let secret_count = mask_all(&mut json);
@@ -56,7 +57,7 @@ fn mask_where_type_allows<T: Serialize + DeserializeOwned>(
     last_valid_copy
 }
 
-/// A copy without secrets.
+/// Returns a copy of a JSON value with all its secrets masked.
 pub(crate) fn mask_json(json: &Value) -> Value {
     let mut masked = json.clone();
     mask_all(&mut masked);

@@ -75,8 +75,8 @@ impl Redactor {
         }
     }
 
-    /// Like [`Self::lines`], for output that a workflow's expectations search. The values of secret variables stay in it, and are
-    /// masked later, when the output is published.
+    /// Returns a redactor like [`Self::lines`] for output that a workflow's expectations search. It leaves the values
+    /// of secret variables in place; they are masked later, when the output is published.
     pub fn lines_to_judge(&self) -> LineRedactor<'_> {
         LineRedactor {
             masks_secret_variables: false,
@@ -261,7 +261,8 @@ fn find_unclosed_pem_block(line: &str) -> Option<&str> {
     }
 }
 
-/// All lines of a PEM block but the last are full.
+/// Returns whether `text` is base64 of at least the full width of a PEM line. In a PEM block, only the last line is
+/// shorter.
 fn is_full_pem_line(text: &str) -> bool {
     text.len() >= PEM_WIDTH && is_base64(text)
 }
@@ -284,7 +285,8 @@ fn has_private_key_boundary(text: &str, boundary: &str) -> bool {
     label.is_some_and(|label| label.ends_with("PRIVATE KEY"))
 }
 
-/// A header line of an old encrypted key, or the empty line after it.
+/// Returns whether a line is a header of an encrypted key in the old PEM format, or the empty line that follows those
+/// headers.
 fn is_pem_header(line: &str) -> bool {
     line.is_empty() || line.starts_with("Proc-Type:") || line.starts_with("DEK-Info:")
 }
@@ -297,13 +299,13 @@ fn is_base64(text: &str) -> bool {
     !text.is_empty() && text.chars().all(is_base64_char)
 }
 
-/// The mask, with the line ending of `line`.
+/// Replaces the content of a line with the mask, and keeps its line ending.
 fn mask_line(line: &str) -> String {
     let content_length = line.trim_end_matches(['\n', '\r']).len();
     format!("{MASK}{}", &line[content_length..])
 }
 
-/// Masks the lines at the end of `lines` that are base64, back to the first line that is neither that nor masked already.
+/// Masks the run of base64 lines at the end of `lines`. Lines that are already masked count as part of the run.
 fn mask_trailing_base64_lines(lines: &mut [String]) {
     for line in lines.iter_mut().rev() {
         if !is_base64(line.trim()) && line.trim() != MASK {

@@ -13,7 +13,8 @@ const MIN_MIXED_RANDOM_LENGTH: usize = 8;
 /// So many are no word in any case.
 const MIN_RANDOM_LENGTH: usize = 16;
 
-/// Masks the values that follow the name of a secret, and passwords in URLs. `None` if the text has none.
+/// Masks the values that follow the name of a secret, and the passwords in URLs. Returns `None` if there is nothing to
+/// mask.
 pub(super) fn mask_named_values(text: &str) -> Option<String> {
     let secret_ranges = find_named_values(text);
     if secret_ranges.is_empty() {
@@ -48,9 +49,9 @@ pub(super) fn find_named_values(text: &str) -> Vec<Range<usize>> {
         let name = &text[name_start..name_end];
         search_start = name_end;
 
-        let in_after_name =
+        let range_after_name =
             find_url_password(after_name).or_else(|| find_secret_value(name, after_name));
-        if let Some(range) = in_after_name {
+        if let Some(range) = range_after_name {
             let in_text = shift_range(range, name_end);
             search_start = in_text.end;
             secret_ranges.push(in_text);
@@ -204,7 +205,7 @@ fn ends_unquoted_value(c: char) -> bool {
     c.is_whitespace() || "\"'`,;&|\\})]".contains(c)
 }
 
-/// A placeholder for a secret: `$TOKEN`, `{{ .env.TOKEN }}`, `<token>`, a mask.
+/// Returns whether a value only stands in for a secret, such as `$TOKEN`, `{{ .env.TOKEN }}`, `<token>` or a mask.
 fn is_placeholder(value: &str) -> bool {
     value.starts_with(['$', '{', '<', '[', '*'])
 }
@@ -222,7 +223,8 @@ fn looks_random(value: &str) -> bool {
         .any(is_random_run)
 }
 
-/// Whether a run of letters and digits is too long to be a word. If it has both, a shorter run is enough.
+/// Returns whether a run of letters and digits is too long to be an ordinary word. If it mixes letters and digits, a
+/// shorter run is enough.
 fn is_random_run(run: &str) -> bool {
     let has_digit = run.contains(|c: char| c.is_ascii_digit());
     let has_letter = run.contains(|c: char| c.is_ascii_alphabetic());

@@ -44,8 +44,8 @@ pub(super) fn mask_private_keys(text: &str) -> Option<String> {
     if masked == text { None } else { Some(masked) }
 }
 
-/// Masks one line of a text in which a private key begins but does not end: all of it if it is a long word of base64, and otherwise
-/// only what follows a key's `-----BEGIN` marker.
+/// Masks one line of a text in which a private key begins but does not end. A line that is one long word of base64 is
+/// masked entirely. In any other line, only what follows a key's `-----BEGIN` marker is masked.
 fn mask_line_of_unfinished_key(line: &str) -> String {
     let body = line.trim();
     let is_body = body.len() > BOOTSTRAP_TOKEN_LENGTH && body.chars().all(is_base64_char);
@@ -92,7 +92,8 @@ pub(super) fn mask_inline_private_keys(line: &str) -> String {
     masked + rest
 }
 
-/// The position after the first `-----BEGIN LABEL-----`.
+/// Returns the offset just after the first `-----BEGIN LABEL-----` in the text, where the body of that PEM block
+/// starts.
 fn find_pem_body(text: &str) -> Option<usize> {
     let label_start = text.find(PEM_BEGIN)? + PEM_BEGIN.len();
     let label_length = text[label_start..].find(PEM_DASHES)?;
@@ -121,8 +122,8 @@ fn ends_word(c: char) -> bool {
     !is_base64_char(c) && !matches!(c, '.' | '_' | '-')
 }
 
-/// The position of a private key in base64, a JSON web token or a bootstrap token within a word; `None` if it has none of them.
-/// `follows_backslash` says that a backslash stands before the word.
+/// Finds a private key in base64, a JSON web token or a bootstrap token within a word, and returns its range.
+/// `follows_backslash` says whether the character before the word is a backslash.
 fn find_secret_in_word(word: &str, follows_backslash: bool) -> Option<Range<usize>> {
     if let Some(start) = word.find(PEM_BEGIN_IN_BASE64)
         && is_encoded_private_key(&word[start..])

@@ -87,7 +87,8 @@ pub(super) fn is_secret_variable(name: &str) -> bool {
     ends_with_short_hint || mentions_secret || ends_with_secret_phrase
 }
 
-/// Whether a flag, a key or a word in a text is the name of a secret. In capitals, it is taken for a variable.
+/// Returns whether a flag, a key or a word in a text is the name of a secret. A name in capitals is judged by the rules
+/// for environment variables.
 pub(super) fn is_secret_name(name: &str) -> bool {
     if is_in_capitals(name) {
         is_secret_variable(name)

@@ -7,7 +7,7 @@ use crate::workflow::file::{Problem, YamlNode, YamlValue, closest_name};
 
 const PREFIX: &str = ".cluster";
 
-/// Whether a template anywhere in this tree uses one of the values.
+/// Returns whether any template in this YAML tree refers to a value below `.cluster`.
 pub(crate) fn uses_cluster_values(node: &YamlNode) -> bool {
     match &node.value {
         YamlValue::Scalar(scalar) => {
@@ -18,7 +18,9 @@ pub(crate) fn uses_cluster_values(node: &YamlNode) -> bool {
     }
 }
 
-/// Replaces each use of a value in a template by a string literal, so that the template engine need not know them.
+/// Returns the text of a template in which each reference such as `.cluster.cp2.address` is replaced by its value in
+/// quotes, so that the template engine does not need to know these values. Fails at the first reference that has no
+/// value.
 pub(super) fn insert_cluster_values(
     source: TemplateSource<'_>,
     values: &ClusterValues,
@@ -28,8 +30,10 @@ pub(super) fn insert_cluster_values(
 
     for reference in find_cluster_references(source.text) {
         let after_prefix = &source.text[reference.offset + PREFIX.len()..];
-        let rest = after_prefix.trim_start_matches(|c: char| c.is_ascii_alphanumeric() || c == '.');
-        let fields = &after_prefix[..after_prefix.len() - rest.len()];
+        let after_reference =
+            after_prefix.trim_start_matches(|c: char| c.is_ascii_alphanumeric() || c == '.');
+        // For `.cluster.cp2.address`, `fields` is `.cp2.address`, and `name` is `cp2.address`.
+        let fields = &after_prefix[..after_prefix.len() - after_reference.len()];
         let name = fields.trim_start_matches('.');
         let Some(value) = values.get(name) else {
             let problem = Problem::at(
@@ -41,7 +45,7 @@ pub(super) fn insert_cluster_values(
 
         text += &source.text[copied_until..reference.offset];
         text.extend(["\"", value, "\""]);
-        copied_until = source.text.len() - rest.len();
+        copied_until = source.text.len() - after_reference.len();
     }
     Ok(text + &source.text[copied_until..])
 }
@@ -52,6 +56,9 @@ fn find_cluster_references(text: &str) -> Vec<Reference> {
     references
 }
 
+/// Returns advice for a template that uses `.cluster.NAME`, where `name` is not among the `values`. A name has the form
+/// `MACHINE.FIELD`, such as `cp2.address`. If the machine exists, its fields are listed. Otherwise a similar machine is
+/// suggested, or all machines are listed.
 fn advise_on_unknown_value(name: &str, values: &ClusterValues) -> String {
     let machine = name.split('.').next().unwrap_or_default();
     let fields: Vec<&str> = values
@@ -66,10 +73,11 @@ fn advise_on_unknown_value(name: &str, values: &ClusterValues) -> String {
         .keys()
         .filter_map(|known| known.strip_suffix(".address"))
         .collect();
+    if machines.is_empty() {
+        return "the cluster has no addresses before its other mistakes are fixed".to_owned();
+    }
+
     match closest_name(machine, machines.iter().copied()) {
-        _ if machines.is_empty() => {
-            "the cluster has no addresses before its other mistakes are fixed".to_owned()
-        }
         Some(meant) if !meant.ends_with(char::is_numeric) => format!("did you mean `{meant}`?"),
         _ => format!("the cluster begins with: {}", machines.join(", ")),
     }

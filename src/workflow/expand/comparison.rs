@@ -4,6 +4,8 @@
 
 use gtmpl_ng::{FuncError, Template, Value, funcs};
 
+/// Replaces the template engine's comparison functions with versions that refuse to compare a text with a number or a
+/// boolean, as Go does.
 pub(super) fn add_comparisons(template: &mut Template) {
     template.add_func("eq", |args| funcs::eq(check_types(args)?));
     template.add_func("ne", |args| funcs::ne(check_types(args)?));
@@ -13,17 +15,17 @@ pub(super) fn add_comparisons(template: &mut Template) {
     template.add_func("ge", |args| funcs::ge(check_types(args)?));
 }
 
-/// Returns the arguments of a comparison, unless there is a text among them and also a number or a boolean.
+/// Checks that the arguments of a comparison do not mix a text with a number or a boolean, and returns them unchanged.
 fn check_types(args: &[Value]) -> Result<&[Value], FuncError> {
     let has_text = args.iter().any(|arg| matches!(arg, Value::String(_)));
     let number_or_boolean = args
         .iter()
         .find(|arg| matches!(arg, Value::Number(_) | Value::Bool(_)));
 
-    match number_or_boolean {
-        Some(value) if has_text => Err(FuncError::Generic(format!(
+    if has_text && let Some(value) = number_or_boolean {
+        return Err(FuncError::Generic(format!(
             "a text cannot be compared with {value}; vars are texts, so write \"{value}\" in quotes"
-        ))),
-        _ => Ok(args),
+        )));
     }
+    Ok(args)
 }

@@ -20,7 +20,8 @@ pub(crate) struct FlattenedFile {
 }
 
 impl FlattenedFile {
-    /// Adds the vars and environment of an imported file. The importing file wins, and of two imports the first.
+    /// Adds the vars and environment variables of an imported file as defaults. A name that is already defined, by this
+    /// file or by an earlier import, keeps its value.
     fn add_defaults(&mut self, imported: Self) {
         for (name, value) in imported.vars {
             self.vars.entry(name).or_insert(value);
@@ -117,10 +118,10 @@ impl Importer<'_> {
         }
     }
 
-    /// Carries out an `import_task` of `file`, which is at `path`. Returns the tasks of the file that `target`, the value of the key
-    /// `import`, names. The vars of that file become defaults in `file`.
+    /// Carries out one `import_task` of `file`, and returns the imported tasks. `target` is the value of the task's key
+    /// `import`, and `path` is where `file` was read from. The imported file's vars become defaults in `file`.
     ///
-    /// Errors are reported, and `file` is then marked as incomplete, so that what is missing causes no further errors.
+    /// After an error, `file` is marked as incomplete, so that the missing tasks and vars cause no further errors.
     fn import_tasks(
         &mut self,
         import_task: &YamlNode,
@@ -152,7 +153,7 @@ impl Importer<'_> {
         // The caller has already reported a value that is a list or a map.
         let name = target.as_scalar()?;
         if name.text.is_empty() {
-            // It has also reported null, which is a key without any value, but not the empty text `""`.
+            // The caller has also reported a key without any value (null). Only the empty text `""` is left to report.
             if !name.is_null() {
                 self.problems
                     .push(Problem::at(target.position, "the import names no file"));
@@ -204,8 +205,8 @@ fn check_imported_file(root: &YamlNode, problems: &mut Vec<Problem>) -> bool {
     problems.len() == earlier_problems
 }
 
-/// Refuses a file whose `version` is a number other than 2, that of joinder's own language. A version that is missing or not a number
-/// passes here, and is reported later with the other errors of type.
+/// Refuses a file whose `version` is a number other than 2, which is the version of joinder's own language. A version
+/// that is missing or not a number is accepted here, and is reported later together with the other type errors.
 fn check_version(root: &YamlNode, path: &Path) -> Result<(), Problem> {
     let Some(node) = root.get("version") else {
         return Ok(());

@@ -40,8 +40,8 @@ impl CaseFilter {
 
     /// Splits a filter such as `order=parallel,n=3` into pairs of axis and value.
     ///
-    /// A value may itself contain commas and spaces. So it is read as the longest value that `known` has for its axis, and only if
-    /// none of those fits does it end at the next separator.
+    /// A value may itself contain commas and spaces, so the `known` pairs of axis and value decide where it ends: the
+    /// longest known value that matches is taken. An unknown value ends at the next separator.
     pub fn split_pairs(&self, known: &[(&str, &str)]) -> Vec<(&str, &str)> {
         let mut pairs = Vec::new();
         let mut rest = self.0.trim_start_matches(SEPARATORS);
@@ -56,8 +56,8 @@ impl CaseFilter {
     }
 }
 
-/// The length of the value of `axis` that `text` begins with: of the longest fitting one among the `known` pairs of axis and value, or
-/// else of everything up to the next separator.
+/// Returns the length of the value of `axis` at the start of `text`. This is the longest value of that axis among the
+/// `known` pairs that `text` begins with. If no known value matches, the value extends to the next separator.
 fn value_length(text: &str, axis: &str, known: &[(&str, &str)]) -> usize {
     let longest_known = known
         .iter()
@@ -239,7 +239,8 @@ fn estimate_bytes(axes: &[Axis], combination_count: usize) -> usize {
     bytes
 }
 
-/// The combination with this index, which is read as a number with one digit for each axis.
+/// Returns the combination of values with this `index`. The index is read as a number with one digit for each axis,
+/// where the base of a digit is the number of that axis's values. The last axis changes fastest.
 fn combination_at(axes: &[Axis], index: usize) -> Combination {
     let mut combination = Combination::new();
     let mut higher_digits = index;

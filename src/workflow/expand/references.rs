@@ -31,7 +31,7 @@ pub(super) struct Reference {
 }
 
 impl Reference {
-    /// As it stands in the template: `.vars.NAME`.
+    /// Returns the reference as it is written in a template, such as `.vars.NAME`.
     pub(super) fn source_text(&self) -> String {
         match self.namespace {
             Some(namespace) => format!(".{}.{}", namespace.as_str(), self.name),
@@ -51,16 +51,13 @@ impl Reference {
             _ => None,
         };
 
-        let name = match (namespace, rest.strip_prefix('.')) {
-            // `.vars.NAME` or `.env.NAME`
-            (Some(_), Some(after_second_dot)) => {
-                let (second_identifier, _) = split_identifier(after_second_dot);
-                second_identifier
-            }
-            // `.vars` or `.env` alone
-            (Some(_), None) => return None,
-            // `.NAME`, a mistake that is reported later
-            (None, _) => first_identifier,
+        let name = if namespace.is_some() {
+            let after_second_dot = rest.strip_prefix('.')?;
+            let (second_identifier, _) = split_identifier(after_second_dot);
+            second_identifier
+        } else {
+            // `.NAME` without a namespace is a mistake, which is reported later.
+            first_identifier
         };
         Some(Self {
             namespace,
@@ -163,10 +160,10 @@ pub(super) fn contains_template(text: &str) -> bool {
     text.contains("{{")
 }
 
-/// All names that a Go template refers to, such as `.vars.x`, in order.
+/// Returns all names that a Go template refers to, such as `.vars.x`, in order.
 ///
-/// Inside `range` and `with`, the dot stands for the current item, so `.name` is a field of that. There only names below `.vars` and
-/// `.env` are returned.
+/// Inside `range` and `with`, the dot stands for the current item, so `.name` is a field of that item and not a
+/// reference. In such blocks, only names below `.vars` and `.env` are returned.
 pub(super) fn find_references(text: &str) -> Vec<Reference> {
     let mut references = Vec::new();
     let mut open_blocks = Vec::new();
@@ -244,13 +241,13 @@ fn action_may_use_any_name(after_opening: &str) -> bool {
     searched.contains(['.', '$'])
 }
 
-/// The keyword of an action, without the `-` that trims space.
+/// Returns the first word of a template action, such as `if` or `end`. The `-` in `{{- if` is skipped.
 fn first_word(action: &str) -> &str {
     let mut words = action.trim_start_matches(['-', ' ']).split([' ', '}', '-']);
     words.next().unwrap_or_default()
 }
 
-/// The identifier that a text begins with, which may be empty, and the rest.
+/// Splits a text into the identifier at its start, which may be empty, and the rest.
 fn split_identifier(text: &str) -> (&str, &str) {
     let rest = text.trim_start_matches(is_identifier_char);
     text.split_at(text.len() - rest.len())

@@ -97,7 +97,7 @@ fn evaluate_with_engine(
 ) -> Result<String, Vec<Problem>> {
     let TemplateSource { text, position, .. } = source;
     let references = find_references(text);
-    // With the other setting, an unknown name is only an error if the evaluation comes to it, and not in a branch that is skipped.
+    // With `RejectIfEvaluated`, unknown names are only found during the evaluation below, so skipped branches may have them.
     if values.unknown_names == UnknownNames::RejectAlways {
         let problems = source.find_unknown_names(&references, values);
         if !problems.is_empty() {
@@ -164,7 +164,8 @@ fn check_copied_values(source: TemplateSource<'_>, values: &TemplateValues) -> R
         .map_err(|problem| problem.with_help("name the values that it uses, as in `.vars.NAME`"))
 }
 
-/// Checks the result of a template: it must not use a value that does not exist, nor take the output of all templates above its limit.
+/// Checks the output of a template. Fails if the template has used a value that does not exist, or if this output takes
+/// the total of all templates above its limit.
 fn check_output(output: &str, source: TemplateSource<'_>) -> Result<(), Problem> {
     // like Go, the engine writes `<no value>` for a missing value instead of failing
     if output.contains(NO_VALUE) && !source.text.contains(NO_VALUE) {
@@ -193,7 +194,7 @@ fn resolve_label(args: &[Value]) -> Result<Value, FuncError> {
     Ok(Value::String(version))
 }
 
-/// Go's `index`: returns an empty text for a missing key in a map of texts.
+/// Implements the template function `index`. Like Go's, it returns an empty text if a map of texts lacks the key.
 fn index_or_empty(args: &[Value]) -> Result<Value, FuncError> {
     match gtmpl_ng::funcs::index(args)? {
         Value::NoValue => Ok(Value::String(String::new())),
@@ -205,10 +206,10 @@ fn fail_as_unknown_name(_: &[Value]) -> Result<Value, FuncError> {
     Err(FuncError::Generic(UNKNOWN_NAME_MARKER.into()))
 }
 
-/// The data that a Go template is evaluated with: a map with the keys `vars` and `env`.
+/// Builds the data that the Go template `text` is evaluated with: a map with the keys `vars` and `env`.
 ///
-/// The engine would silently accept a name that has no value. So each of the template's `references` without one is bound to a function
-/// that fails when the evaluation comes to it.
+/// The engine would silently accept a name that has no value. So each of the `references` that has no value is bound to
+/// a function that fails when it is evaluated.
 fn build_context(text: &str, references: &[Reference], values: &TemplateValues) -> Value {
     // Only the values that the template names are copied, unless it may use others too.
     let needs_all = may_use_any_name(text);
@@ -335,7 +336,8 @@ fn evaluation_problem(position: Position, engine_error: &str) -> Problem {
     }
 }
 
-/// The engine's error for too much output is recognized by the limit that it quotes.
+/// Returns whether an error of the template engine is about too much output. Such an error is recognised by the limit
+/// that it quotes.
 fn is_output_limit_error(engine_error: &str) -> bool {
     engine_error.contains(&TEMPLATE_OUTPUT_LIMIT.max.to_string())
 }

@@ -20,7 +20,7 @@ pub(super) struct TemplateSource<'a> {
 }
 
 impl TemplateSource<'_> {
-    /// A problem for each of its references that has no value, up to the number after which checking ends.
+    /// Returns an error for each of the template's `references` that has no value, but at most [`MAX_PROBLEMS`].
     pub(super) fn find_unknown_names(
         self,
         references: &[Reference],
@@ -73,11 +73,12 @@ impl TemplateSource<'_> {
         Err(problem.with_help(help))
     }
 
-    /// Where a name that the template uses, such as `.vars.x`, stands in the file; the position of the whole template if it cannot be
-    /// found there.
+    /// Finds where a name that the template uses, such as `.vars.x`, is written in the file. Falls back to the position
+    /// of the whole template if the name cannot be found.
     ///
-    /// The reference only knows its offset in the template's text after YAML has removed quotes, escapes and indentation. So the name
-    /// is searched for in the file: its nth occurrence in that text is taken to be the nth after the template's start.
+    /// The reference's offset is of no direct use, because YAML has removed quotes, escapes and indentation from the
+    /// template's text. So the file is searched for the name: its nth occurrence in the template is taken to be its nth
+    /// occurrence in the file after the template's start.
     pub(super) fn locate(self, reference: &Reference) -> Position {
         let file_text = self.sources.text(self.position.file);
         let Some(rest_of_file) = file_text.get(self.position.start..) else {

@@ -84,8 +84,8 @@ pub(crate) fn resolve_values(
     resolver.values
 }
 
-/// Remembers the values of those variables of a file whose names mark them as secret, so that they are masked in all output. Of the
-/// environment, only the variables that the file defines in `file_env` are looked at.
+/// Registers the values of a file's variables whose names mark them as secret, so that they are masked in all output.
+/// An environment variable is only considered if the file defines it in `file_env`.
 fn remember_secrets(values: &TemplateValues, file_env: &BTreeMap<String, RawText>) {
     for (name, value) in &values.vars {
         secret::remember_variable(name, value);
@@ -250,7 +250,8 @@ impl Resolver<'_> {
         }
     }
 
-    /// Whether the file is in kinder's language. Only that language has this rule for unknown names.
+    /// Returns whether the file is written in kinder's language. Only such files use
+    /// [`UnknownNames::RejectIfEvaluated`], so that setting identifies them.
     fn is_kinder_file(&self) -> bool {
         self.values.unknown_names == UnknownNames::RejectIfEvaluated
     }
@@ -264,8 +265,9 @@ impl Resolver<'_> {
         VAR_DEPTH_LIMIT.check(self.in_progress.len() + 1, position)
     }
 
-    /// Evaluates a template with the values so far, in which `env_overrides` replace environment variables. If that fails, the errors are
-    /// reported and the result is empty.
+    /// Evaluates a template with the values that are resolved so far. For this template only, `env_overrides` replace
+    /// the environment variables of the same names. If the evaluation fails, the errors are reported and the result is
+    /// empty.
     fn render(
         &mut self,
         text: &str,

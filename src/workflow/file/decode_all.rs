@@ -29,8 +29,8 @@ struct Removal {
 }
 
 impl Removal {
-    /// Whether an error is only a consequence of this removal: it says that the map from which the key was removed now lacks that key,
-    /// or lacks one of several alternative keys ([`ONE_OF`]).
+    /// Returns whether an error is only a consequence of this removal. That is the case if it complains that the map
+    /// from which the key was removed lacks that key, or lacks one of several alternative keys ([`ONE_OF`]).
     fn explains(&self, error: &DecodeError) -> bool {
         let Some(missing_key) = error.missing_key else {
             return false;

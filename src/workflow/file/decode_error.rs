@@ -105,7 +105,8 @@ impl DecodeError {
         })
     }
 
-    /// Sets the position, if none is set yet: the first node that the error passes is the one that it is about.
+    /// Attributes the error to `node` at `position`, unless it already has a position. An error travels outwards
+    /// through the tree, so the first node to claim it is the one that caused it.
     fn locate(mut self, node: &YamlNode, position: Position) -> Self {
         if self.position.is_none() {
             self.position = Some(position);
@@ -124,7 +125,8 @@ impl DecodeError {
 }
 
 impl de::Error for DecodeError {
-    /// Takes the error of a value's type. serde passes it on as one text, so advice after [`HELP_SEPARATOR`] is split off again here.
+    /// Converts the error with which a type has refused a value. serde passes it on as a single text, so any advice
+    /// after [`HELP_SEPARATOR`] is split off again here.
     fn custom<T: fmt::Display>(error: T) -> Self {
         let text = error.to_string();
         match text.split_once(HELP_SEPARATOR) {
@@ -171,8 +173,8 @@ impl de::Error for DecodeError {
     }
 }
 
-/// The most specific advice for a key that is not among the `known` keys of its map. If it is no common mistake and no typo, the
-/// known keys are listed.
+/// Returns the most specific advice for a key that is not among the `known` keys of its map. If the key is neither a
+/// common mistake nor a typo, the advice lists the known keys.
 fn advise_on_unknown_key(key: &str, known: &[&'static str]) -> String {
     if matches!(key, "args" | "dir") {
         format!("`{key}` belongs to `cmd`")

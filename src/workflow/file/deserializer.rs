@@ -22,7 +22,8 @@ impl<'a> NodeDeserializer<'a> {
         Self { node }
     }
 
-    /// This node as a scalar with a value. It is an error if the node is null, a list or a map, or a template that could not be evaluated.
+    /// Returns this node as a scalar. Fails if it is null, a list, a map, or a template that could not be evaluated.
+    /// `expected` describes the wanted type for the error message.
     fn read_scalar(self, expected: &dyn Expected) -> Result<&'a YamlScalar, DecodeError> {
         let error = match &self.node.value {
             YamlValue::Scalar(scalar) if scalar.is_null() => {
@@ -96,7 +97,7 @@ impl<'a> NodeDeserializer<'a> {
         }
     }
 
-    /// Gives an error the position of this node, unless it has one.
+    /// Gives the error in `result`, if any, the position of this node. An error that already has a position keeps it.
     fn locate<T>(self, result: Result<T, DecodeError>) -> Result<T, DecodeError> {
         result.map_err(|error| error.at_node(self.node))
     }
@@ -211,7 +212,8 @@ impl<'de> de::Deserializer<'de> for NodeDeserializer<'_> {
     }
 }
 
-/// The keys that a struct with these fields has in a file: all but [`ONE_OF`], which stands for the variants of an enum.
+/// Returns the keys that a struct with these fields has in a file. [`ONE_OF`] is left out, because it is not a real
+/// key, but stands for the variants of an enum.
 fn keys_of_fields(keys: &[&'static str]) -> Vec<&'static str> {
     keys.iter().copied().filter(|key| *key != ONE_OF).collect()
 }

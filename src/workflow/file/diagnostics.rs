@@ -12,7 +12,8 @@ const MAX_DISPLAYED_PROBLEMS: usize = 50;
 /// Further repetitions of one error are only counted.
 const MAX_DISPLAYED_REPETITIONS: usize = 8;
 
-/// Whether the rest of a file is left unchecked after these `problems`: there are too many, or a limit is exceeded.
+/// Returns whether to stop checking a file, because there are already too many `problems`, or one of them is an
+/// exceeded limit.
 pub(crate) fn should_stop_checking(problems: &[Problem]) -> bool {
     problems.len() >= MAX_PROBLEMS || problems.iter().any(|problem| problem.exceeds_limit)
 }
@@ -33,8 +34,10 @@ struct DistinctProblem<'a> {
 }
 
 impl Problems {
-    /// Sorts the errors by position and removes duplicates. A character that only looks like a space is reported in addition, if the files
-    /// have one, since it causes errors that seem to be elsewhere.
+    /// Collects errors for display: sorts them by position, removes duplicates, and keeps at most [`MAX_PROBLEMS`].
+    ///
+    /// If a file has a character that only looks like a space, an error for it is added, because such a character
+    /// causes errors that seem to be elsewhere.
     pub(crate) fn new(sources: Sources, mut list: Vec<Problem>, has_skipped_checks: bool) -> Self {
         list.extend(sources.find_unicode_space());
         list.sort_by_key(|problem| problem.position);
@@ -90,7 +93,8 @@ impl Problems {
         }
     }
 
-    /// `also at w.yaml:3:9, w.yaml:5:1`, shortened if there are too many.
+    /// Formats the other positions of a repeated error, as in `also at w.yaml:3:9, w.yaml:5:1`. A long list is
+    /// shortened.
     fn describe_repetitions(&self, positions: &[Position]) -> String {
         let displayed: Vec<String> = positions
             .iter()
@@ -106,12 +110,13 @@ impl Problems {
     }
 }
 
-/// A warning with its line and a caret, but without the word `warning`, which its reader adds.
+/// Renders a warning with its source line and a caret. The word `warning` is left out, because it is added when the
+/// text is shown.
 pub(crate) fn render_warning(warning: &Problem, sources: &Sources) -> String {
     Renderer::plain().render(&[annotate(Level::WARNING.no_name(), warning, sources)])
 }
 
-/// The message, the source line with a caret, and the advice.
+/// Builds the parts of a diagnostic for the renderer: the message, the source line with a caret, and the advice.
 fn annotate<'a>(level: Level<'a>, problem: &'a Problem, sources: &'a Sources) -> Group<'a> {
     let mut group = Group::with_title(level.primary_title(problem.message.as_str()));
     if let Some(position) = problem.position {

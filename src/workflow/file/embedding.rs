@@ -2,6 +2,8 @@
 
 use super::{Position, YamlNode, YamlValue};
 
+/// Maps positions in a YAML text that is embedded as a value in a file, such as the data of a `ConfigMap`, to positions
+/// in that file.
 pub(super) struct Embedding {
     /// That of the whole value. It stands for each line that the file does not have literally, as in a quoted text.
     value_position: Position,
@@ -16,14 +18,18 @@ struct EmbeddedLine {
 }
 
 impl Embedding {
-    /// Finds the lines of `value`, which is at `value_position` in `file_text`.
+    /// Locates each line of the text `value` in `file_text`, starting at `value_position`.
+    ///
+    /// The parser has removed the value's indentation, so each line is searched for without its surrounding whitespace.
+    /// Blank lines are skipped, and the search ends at the first line that the file does not contain literally.
     pub(super) fn find(value: &str, value_position: Position, file_text: &str) -> Self {
         let mut lines = Vec::new();
         let mut next_in_value = 0;
         let mut next_in_file = value_position.start;
 
         for line in value.split_inclusive('\n') {
-            let start_in_value = next_in_value + (line.len() - line.trim_start().len());
+            let indentation = line.len() - line.trim_start().len();
+            let start_in_value = next_in_value + indentation;
             next_in_value += line.len();
             let content = line.trim();
             if content.is_empty() {
@@ -46,8 +52,10 @@ impl Embedding {
         }
     }
 
-    /// Turns a position in the value into one in the file.
+    /// Converts a position in the embedded text into a position in the file. The result does not extend beyond the line
+    /// in which it starts. If no line was located at or before `inner`, the position of the whole value is returned.
     pub(super) fn translate(&self, inner: Position) -> Position {
+        // Find the last line that starts at or before the position.
         let begun_lines = self
             .lines
             .partition_point(|line| line.start_in_value <= inner.start);
@@ -64,6 +72,7 @@ impl Embedding {
         }
     }
 
+    /// Converts all positions in a tree that was parsed from the embedded text into positions in the file.
     pub(super) fn translate_tree(&self, node: &mut YamlNode) {
         node.position = self.translate(node.position);
         match &mut node.value {

@@ -428,7 +428,8 @@ impl OpenCollection {
     }
 }
 
-/// The error for a key that is a list or a map, which is how YAML reads a template without quotes.
+/// Returns the error for a key that is a list or a map. YAML reads a template without quotes, `{{ … }}`, as such a key,
+/// so that case gets its own advice.
 fn collection_as_key(position: Position, text: &str) -> Problem {
     let (before, rest) = text.split_at(position.start);
     if before.ends_with('{') || rest.starts_with("{{") {
@@ -439,7 +440,8 @@ fn collection_as_key(position: Position, text: &str) -> Problem {
     }
 }
 
-/// Whether a text has more than markers of documents and comments.
+/// Returns whether a YAML text contains anything besides blank lines, comments and the document markers `---` and
+/// `...`.
 fn has_content(text: &str) -> bool {
     text.lines().any(|line| {
         let without_comment = line.split('#').next().unwrap_or_default();

@@ -26,12 +26,13 @@ impl Position {
         Self::at_offset(file, 0)
     }
 
-    /// The line in which it starts, counted from 1. `text` is that of its file.
+    /// Returns the line in which this position starts, counted from 1. `text` is the content of its file.
     pub(super) fn line_in(self, text: &str) -> usize {
         input::line_number_at(text, self.start)
     }
 
-    /// The character of its line at which it starts, counted from 1. `text` is that of its file.
+    /// Returns the column at which this position starts, in characters and counted from 1. `text` is the content of its
+    /// file.
     pub(super) fn column_in(self, text: &str) -> usize {
         let earlier_characters = text[..self.start]
             .chars()

@@ -64,7 +64,8 @@ pub(crate) fn closest_name<'a>(
     }
 }
 
-/// Equal words rank above all others.
+/// Returns the Jaro-Winkler similarity of two words, from 0 to 1. Equal words get 2, so that they rank above all
+/// others.
 fn similarity(name: &str, word: &str) -> f64 {
     if name == word {
         2.0

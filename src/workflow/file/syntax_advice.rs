@@ -12,7 +12,7 @@ const UNICODE_SPACES: [(char, &str); 5] = [
     ('\u{200b}', "a zero-width space"),
 ];
 
-/// The parser's error, with advice in plain words.
+/// Turns the YAML parser's error `message` into a problem at `position`, and adds advice if it is a common mistake.
 pub(super) fn explain_syntax_error(message: &str, position: Position, text: &str) -> Problem {
     // the parser looks ahead, and may reach its own limit first
     if message.contains("recursion limit") {
@@ -82,7 +82,8 @@ fn suffixes_where_spaces_matter(line: &str) -> Vec<&str> {
     }
 }
 
-/// A problem if `text`, which is at the offset `start` of its file, begins with a character that only looks like a space.
+/// Returns a problem if `text` begins with a character that only looks like a space. `start` is the offset of `text` in
+/// its file.
 fn check_leading_unicode_space(text: &str, file: usize, start: usize) -> Option<Problem> {
     let (character, name) = UNICODE_SPACES
         .into_iter()

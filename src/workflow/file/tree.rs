@@ -94,7 +94,8 @@ pub(crate) struct MapEntry {
 }
 
 impl MapEntry {
-    /// Where to point for an error in its value: at a scalar itself, otherwise at the key.
+    /// Returns the position to show for an error in this entry's value. That is the value itself if it is a scalar, and
+    /// the key if the value is null, a list or a map.
     pub(crate) fn error_position(&self) -> Position {
         match self.node.as_scalar() {
             Some(scalar) if !scalar.is_null() => self.node.position,
@@ -145,7 +146,7 @@ impl YamlNode {
         Some(&mut entry.node)
     }
 
-    /// Empty if this is not a map.
+    /// Returns the entries of this map, or an empty slice if this node is not a map.
     pub(crate) fn entries(&self) -> &[MapEntry] {
         match &self.value {
             YamlValue::Map(entries) => entries,
@@ -194,7 +195,7 @@ impl YamlNode {
         position
     }
 
-    /// How many values (keys included) this node and all below it are, and how many bytes of text they have.
+    /// Measures this node and everything below it: the number of values, including keys, and the bytes of their texts.
     pub(crate) fn size(&self) -> TreeSize {
         let mut total = TreeSize {
             values: 1,

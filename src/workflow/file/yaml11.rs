@@ -58,7 +58,8 @@ fn parse_number(text: &str) -> Option<PlainScalar> {
     None
 }
 
-/// Whether Go can read the integer, written as `text`, as an `int64` or a `uint64`. The latter must not have a `+`.
+/// Returns whether Go can read `integer`, which is written as `text`, as an `int64` or a `uint64`. Go does not accept a
+/// leading `+` for a `uint64`.
 fn fits_64_bits(integer: i128, text: &str) -> bool {
     let fits_unsigned = u64::try_from(integer).is_ok() && !text.starts_with('+');
     fits_unsigned || i64::try_from(integer).is_ok()
@@ -95,7 +96,8 @@ fn parse_integer(text: &str) -> Option<i128> {
     })
 }
 
-/// A number that is too large for a float is a text, and so are Rust's `inf` and `nan`.
+/// Parses a finite float. Returns `None` for a number that is too large, and for Rust's `inf` and `nan`, because YAML
+/// reads those as texts.
 fn parse_float(text: &str) -> Option<f64> {
     text.parse::<f64>().ok().filter(|value| value.is_finite())
 }
@@ -131,7 +133,8 @@ pub(crate) fn yaml11_key(scalar: &str) -> Option<String> {
     }
 }
 
-/// Formats a number as kinder's Go library does: rounded to a 32-bit float, with as few digits as identify that.
+/// Formats a number as kinder's Go library does: rounded to a 32-bit float, and with the fewest digits that identify
+/// that float.
 #[expect(clippy::cast_possible_truncation, reason = "as the library does")]
 fn format_as_go_float(value: f64) -> String {
     if value.is_nan() {

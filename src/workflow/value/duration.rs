@@ -71,8 +71,8 @@ impl FromStr for DurationSpec {
     }
 }
 
-/// Whether a comma stands between a digit and three more, as in `1,500`. It separates thousands in some languages, and decimals in
-/// others.
+/// Returns whether the text has a comma that follows a digit and is followed by three digits, as in `1,500`. Such a
+/// comma separates thousands in some languages, and decimals in others.
 fn has_ambiguous_comma(text: &str) -> bool {
     text.as_bytes().windows("1,500".len()).any(|window| {
         window[0].is_ascii_digit()

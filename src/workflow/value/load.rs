@@ -30,19 +30,22 @@ pub struct Load {
 }
 
 impl Load {
-    /// Calls per second of each writer. By default fewer on a slow machine, where they would take the time that the cluster needs.
+    /// Returns the calls per second of each etcd writer. The default is lower on a slow machine, where the writers
+    /// would take processor time that the cluster needs.
     pub fn write_rate(&self) -> u32 {
         self.rate.unwrap_or(slowed_down(DEFAULT_RATE))
     }
 
-    /// Sets the rate of a fast cluster, unless the workflow has its own, or no clients.
+    /// Switches to the lower default rate of a fast cluster. Does nothing if the workflow sets its own rate, or turns
+    /// the clients off.
     pub fn lower_default_rate(&mut self) {
         if !self.off {
             self.rate.get_or_insert(slowed_down(FAST_RATE));
         }
     }
 
-    /// Calls per second of each other client.
+    /// Returns the calls per second of each etcd reader and each client of the API server: a fifth of the write rate,
+    /// but at least 1.
     pub fn read_rate(&self) -> u32 {
         (self.write_rate() / 5).max(1)
     }
@@ -52,6 +55,7 @@ impl Load {
     }
 }
 
+/// Divides a rate by the factor of `--patience`, the flag for slow machines. The result is at least 1.
 fn slowed_down(rate: u32) -> u32 {
     (rate / patience_factor()).max(1)
 }

@@ -52,7 +52,7 @@ string_enum! {
 }
 
 impl IpFamily {
-    /// Its versions of IP. etcd and the API servers advertise the first.
+    /// Returns the IP versions of this family. The first is the one that etcd and the API servers advertise.
     pub(crate) fn versions(self) -> &'static [IpVersion] {
         match self {
             Self::Ipv4 => &[IpVersion::V4],
@@ -113,7 +113,7 @@ pub struct SecondInterface {
     pub default_route: bool,
 }
 
-/// An [`Endpoint`] or an [`IpFamily`], as files and flags spell it.
+/// Returns the name of an enum value, such as an [`Endpoint`] or an [`IpFamily`], as it is spelled in files and flags.
 pub(crate) fn name_of(value: &impl clap::ValueEnum) -> String {
     let possible_value = value.to_possible_value();
     possible_value

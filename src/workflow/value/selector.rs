@@ -57,7 +57,7 @@ impl SelectorTerm {
         ("learner", Self::Learner),
     ];
 
-    /// Whether it can only be resolved when the step begins.
+    /// Returns whether this term selects nodes by their role in etcd, which is only known when the step begins.
     pub fn depends_on_etcd(&self) -> bool {
         matches!(self, Self::Leader | Self::Followers | Self::Learner)
     }
@@ -95,7 +95,7 @@ impl SelectorTerm {
     }
 }
 
-/// The number, from 1, that follows one of the prefixes.
+/// Parses a text that consists of one of the `prefixes` and a number of at least 1, and returns the number.
 fn number_after(text: &str, prefixes: &[&str]) -> Option<u8> {
     let digits = prefixes
         .iter()

@@ -17,7 +17,8 @@ const MAX_PATCH: u64 = 200;
 pub struct VersionConstraint(VersionReq);
 
 impl VersionConstraint {
-    /// Whether a version, with or without a leading `v`, matches. An invalid one never does.
+    /// Returns whether a version, with or without a leading `v`, meets the constraint. A pre-release counts as its
+    /// release, and an invalid version never matches.
     pub fn matches(&self, text: &str) -> bool {
         let Ok(version) = Version::parse(text.trim_start_matches('v')) else {
             return false;
@@ -117,7 +118,8 @@ pub struct When {
 }
 
 impl When {
-    /// Why these versions do not match; `None` if they do. An unknown version never matches.
+    /// Checks the versions of Kubernetes and etcd against the constraints, and describes the first constraint that is
+    /// not met. Returns `None` if all are met. An unknown version does not meet any constraint.
     pub fn describe_mismatch(
         &self,
         kubernetes: Option<&str>,
