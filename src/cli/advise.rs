@@ -82,8 +82,8 @@ async fn sample_until_clear(name: &str, signals: &Signals) -> anyhow::Result<Opt
     }
 }
 
-/// The advice as text: the overall answer, then a line for each rule. A rule whose answer is not yes also gets its remedy and its
-/// source.
+/// Formats the advice for the cluster `name`: the overall answer, then a line for each rule. If a rule's answer is
+/// not yes, its remedy and its source follow on further lines.
 fn describe_advice(name: &str, advice: &Advice) -> String {
     let rule_width = advice
         .findings

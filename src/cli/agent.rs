@@ -31,7 +31,8 @@ pub(super) struct AgentArgs {
     patience: Option<u32>,
 }
 
-/// Runs what the flags ask for; without any, the agent that serves requests on standard input.
+/// Runs `joinder agent` in the role that the flags select: a load balancer, the holder of a virtual address, or an
+/// idle init process. Without these flags, it serves requests that arrive on standard input.
 pub(super) async fn run_agent(args: &AgentArgs) -> CommandResult {
     set_patience_factor(args.patience);
 

@@ -84,13 +84,13 @@ pub(super) fn parse_seed(text: &str) -> anyhow::Result<u64> {
     })
 }
 
-/// Allows an empty path, unlike clap's own parser.
+/// Parses a path. Unlike clap's own parser, this also accepts an empty one.
 #[expect(clippy::unnecessary_wraps, reason = "as clap wants it")]
 pub(super) fn parse_path(text: &str) -> Result<PathBuf, Infallible> {
     Ok(text.into())
 }
 
-/// `NAME=VALUE`.
+/// Parses `NAME=VALUE` into the name and the value. Only the value may be empty.
 pub(super) fn parse_assignment(text: &str) -> anyhow::Result<(String, String)> {
     match text.split_once('=') {
         Some((name, value)) if !name.is_empty() => Ok((name.to_owned(), value.to_owned())),
@@ -113,7 +113,7 @@ pub(super) fn parse_node_version(text: &str) -> anyhow::Result<NodeVersion> {
     })
 }
 
-/// The message and the help of an error about a workflow's value, on one line, as the command line shows errors.
+/// Joins an error's message and its help into one line, which is how errors in command-line arguments are shown.
 pub(super) fn inline_help(error: &impl ErrorWithHelp) -> String {
     format!("{}: {}", error.message(), error.help())
 }

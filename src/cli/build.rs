@@ -81,7 +81,8 @@ pub(super) struct BaseImageArgs {
     cri: Option<String>,
 }
 
-/// kinder builds a base image only for Docker in nodes, which Kubernetes no longer supports, and refuses for containerd.
+/// Fails `build base-image` with a hint at what to use instead. kinder builds base images only for nodes that run
+/// Docker, which Kubernetes no longer supports.
 pub(super) fn refuse_base_image() -> CommandResult {
     let error = anyhow!(
         "base images are not supported; `joinder build node-image` builds a complete node image for `create cluster --image`"

@@ -91,7 +91,7 @@ impl<'a> Transfer<'a> {
 /// What files are copied into, or out of.
 enum Target {
     Node(Arc<Node>),
-    /// It runs no agent, so the engine copies.
+    /// The name of a container that runs no agent of joinder, so that the engine has to copy the files.
     Container(String),
 }
 
@@ -136,8 +136,8 @@ async fn select_and_copy(
     }
 }
 
-/// What `selector` names in the cluster: the load balancer or the external etcd, which run no agent of joinder, or else nodes.
-/// Fails if a selected node does not run.
+/// Finds the containers that `selector` names in the cluster. These are nodes, or else the load balancer or the
+/// external etcd, which run no agent of joinder. Fails if a selected node is not running.
 async fn select_targets(
     runtime: &Arc<dyn ContainerEngine>,
     cluster_name: &str,

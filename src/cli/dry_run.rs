@@ -104,7 +104,8 @@ fn write_cluster(plan: &Plan, nodes: &NodeOptions, text: &mut String) {
     }
 }
 
-/// `None` for the usual network.
+/// Describes the cluster's IP family, its endpoint, and whether the nodes have a second interface. Returns `None` if
+/// the network has only the usual settings.
 fn describe_network(topology: &Topology) -> Option<String> {
     let network = topology.network;
     if network.is_plain() {
@@ -125,6 +126,8 @@ fn describe_network(topology: &Topology) -> Option<String> {
     Some(parts.join(", "))
 }
 
+/// Appends the YAML `documents` to `text`, indented below a heading that says that they change `subject`. Does
+/// nothing if there are no documents.
 fn write_documents(subject: &str, documents: Option<&str>, text: &mut String) {
     if let Some(documents) = documents {
         let indented = documents.trim_end().replace('\n', "\n    ");
@@ -132,7 +135,8 @@ fn write_documents(subject: &str, documents: Option<&str>, text: &mut String) {
     }
 }
 
-/// Values of the environment and texts of files may be secret, and are left out.
+/// Appends one entry of `cluster.nodes` to `text`: its host name, environment variables, files, mounts and kubeadm
+/// documents. The values of variables and the contents of files are left out, because they may be secret.
 fn write_node_settings(settings: &NodeSettings, text: &mut String) {
     let mut parts = Vec::new();
     parts.extend(
@@ -214,7 +218,7 @@ fn container_names(topology: &Topology) -> String {
     names
 }
 
-/// The load that joinder's own clients create; `None` if it is the default.
+/// Describes the load that joinder's own clients put on etcd. Returns `None` if it is the default load.
 fn describe_load(load: &Load) -> Option<String> {
     if load.off {
         return Some("off".into());

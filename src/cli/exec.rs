@@ -84,7 +84,8 @@ async fn run_through_engine(
     exec_interactive::forward_output(runtime, &exec.id, exec.output, container, stop).await
 }
 
-/// The one selected node, which `--interactive` needs. Fails if several are selected, or the only one does not run.
+/// Returns the single selected node, as `--interactive` requires. Fails if several nodes are selected, or if the only
+/// one is not running.
 fn only_node<'a>(nodes: &'a SelectedNodes, selector: &str) -> anyhow::Result<&'a Node> {
     if nodes.running.len() + nodes.absent.len() != 1 {
         bail!(UsageError(format!(
@@ -125,7 +126,8 @@ async fn run_in_each_node(
     Ok(overall_exit(overall_code, &nodes.absent))
 }
 
-/// A failed command takes precedence over nodes that did not answer.
+/// Returns the exit code of `joinder exec`, which is normally the command's `code`. If the command has succeeded, but
+/// some selected nodes were `absent` and could not run it, that is an error of the environment.
 fn overall_exit(code: u8, absent: &[AbsentNode]) -> Exit {
     if code == 0 && !absent.is_empty() {
         Exit::BadEnvironment

@@ -100,7 +100,7 @@ pub(super) fn print_completion(shell: Shell) -> CommandResult {
     stdout::print_verbatim(&String::from_utf8_lossy(&script))
 }
 
-/// One page for each command.
+/// Writes one man page for each command into `dir`, which is created if it is missing.
 pub(super) fn write_man_pages(dir: &Path) -> CommandResult {
     std::fs::create_dir_all(dir)
         .and_then(|()| clap_mangen::generate_to(Cli::command(), dir))

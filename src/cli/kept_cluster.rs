@@ -46,7 +46,8 @@ impl From<JoinOrder> for Order {
     }
 }
 
-/// Plans a cluster from flags, which `spec` has as a workflow would. The plan has no tasks yet.
+/// Plans a cluster that is described by command-line flags instead of a workflow. `spec` is the `cluster` section
+/// that a workflow would have for those flags. The returned plan has no tasks yet.
 pub(super) fn plan_kept_cluster(spec: ClusterSpec, options: &PlanOptions) -> Result<Plan, Failure> {
     let inputs = ClusterInputs {
         options,
@@ -57,19 +58,7 @@ pub(super) fn plan_kept_cluster(spec: ClusterSpec, options: &PlanOptions) -> Res
     let ClusterPlan {
         mut topology,
         config,
-    } = plan_cluster(spec, &inputs).map_err(|error| match error {
-        ClusterError::ConfigFile(problems) => LoadError::from(problems).into(),
-        ClusterError::Topology(problems) => {
-            let lines: Vec<String> = problems
-                .iter()
-                .map(|problem| format!("error: {problem}"))
-                .collect();
-            Failure {
-                exit: Exit::BadCommandLine,
-                message: lines.join("\n"),
-            }
-        }
-    })?;
+    } = plan_cluster(spec, &inputs).map_err(cluster_error_to_failure)?;
     set_pod_subnets(&mut topology).map_err(|error| Exit::BadCommandLine.because(anyhow!(error)))?;
 
     Ok(Plan {
@@ -83,6 +72,24 @@ pub(super) fn plan_kept_cluster(spec: ClusterSpec, options: &PlanOptions) -> Res
     })
 }
 
+/// Reports a mistake in the configuration file as a bad file, and a mistake in the topology as a bad command line.
+fn cluster_error_to_failure(error: ClusterError) -> Failure {
+    match error {
+        ClusterError::ConfigFile(problems) => LoadError::from(problems).into(),
+        ClusterError::Topology(problems) => {
+            let lines: Vec<String> = problems
+                .iter()
+                .map(|problem| format!("error: {problem}"))
+                .collect();
+            Failure {
+                exit: Exit::BadCommandLine,
+                message: lines.join("\n"),
+            }
+        }
+    }
+}
+
+/// Returns a plan for this cluster that has no tasks, no client load and no invariants.
 pub(super) fn plan_without_tasks(topology: Topology) -> Plan {
     Plan {
         // joinder's clients write nothing: a cluster for manual work should contain only what its user puts there.
@@ -90,7 +97,7 @@ pub(super) fn plan_without_tasks(topology: Topology) -> Plan {
             off: true,
             ..Load::default()
         },
-        // These commands change a cluster, and do not test it.
+        // `create cluster` and `scale` only change a cluster, and do not test it.
         invariants: Invariants::none(),
         file: format!("cluster {}", topology.name),
         cluster: topology.spec.clone(),

@@ -13,8 +13,9 @@ use crate::sys::shell::quoted;
 use crate::text::make_printable;
 use crate::workflow::ClusterSpec;
 
-/// Plans all cases of the workflows, which fails with their mistakes if there are any. Otherwise prints their warnings, and a
-/// summary line for each file.
+/// Runs `joinder lint`: plans all cases of the workflows, and fails with their mistakes if there are any. Otherwise
+/// prints their warnings, and a summary line for each file. Configuration files of kubeadm or kind among `paths` are
+/// checked first.
 pub(super) fn lint(paths: &[PathBuf], vars: &VarArgs) -> CommandResult {
     let (config_paths, workflow_paths): (Vec<PathBuf>, Vec<PathBuf>) = paths
         .iter()

@@ -13,7 +13,7 @@ pub(super) fn list_cases(plans: &[&Plan], format: OutputFormat) -> CommandResult
     Printout::table(["CASE", "FILE", "CHOICE", "TASKS"], rows, data).print(format)
 }
 
-/// The matrix values, as `--case` accepts them.
+/// Formats the case's matrix values as `--case` accepts them, as in `order=parallel,n=3`.
 pub(super) fn format_matrix_values(plan: &Plan) -> String {
     let pairs: Vec<String> = plan
         .matrix_values

@@ -20,7 +20,7 @@ const MAX_LINE_BYTES: u64 = 64 << 10;
 /// A run as described by its events; fields are missing if the file is damaged.
 #[derive(Debug, Default, PartialEq, Eq, Serialize)]
 struct RecordedRun {
-    /// Of its folder.
+    /// The name of the run's folder.
     name: String,
     #[serde(rename = "run")]
     id: Option<String>,
@@ -93,7 +93,8 @@ fn find_runs(dir: &Path) -> anyhow::Result<Vec<RecordedRun>> {
     Ok(runs)
 }
 
-/// Describes the run in `folder`, and gives it this name. `None` if the folder has no events file, and so is no run.
+/// Reads the run in `folder`, which is to be listed as `name`. Returns `None` if the folder has no events file, and
+/// so does not belong to a run.
 fn read_run_folder(folder: &Path, name: String) -> anyhow::Result<Option<RecordedRun>> {
     let events = events_file(folder);
     if !events.is_file() {

@@ -16,7 +16,7 @@ use crate::cluster::node::Node;
 use crate::engine::ContainerEngine;
 use crate::sys::random;
 
-/// `kind load` has one of them before its images.
+/// The subcommands of `kind load`, which stand before its images.
 const KIND_SUBCOMMANDS: [&str; 2] = ["docker-image", "image-archive"];
 const IMPORT_TIMEOUT: Duration = Duration::from_mins(10);
 const ARCHIVE_NAME_LENGTH: usize = 8;
@@ -40,18 +40,20 @@ pub(super) struct LoadArgs {
 }
 
 impl LoadArgs {
+    /// Returns the images and archives to load. A leading subcommand of `kind load`, such as `docker-image`, is
+    /// skipped, so that kind's command lines work too.
     fn images(&self) -> &[String] {
-        match &self.images[..] {
-            [first, rest @ ..]
-                if !rest.is_empty() && KIND_SUBCOMMANDS.contains(&first.as_str()) =>
-            {
-                rest
-            }
-            all => all,
+        if let Some((first, rest)) = self.images.split_first()
+            && KIND_SUBCOMMANDS.contains(&first.as_str())
+            && !rest.is_empty()
+        {
+            return rest;
         }
+        &self.images
     }
 }
 
+/// Runs `joinder load`: loads images into the selected nodes. A signal ends it at once.
 pub(super) async fn load_images(args: &LoadArgs) -> CommandResult {
     let signals = Signals::listen();
     let runtime = signals.connect_runtime().await?;
@@ -64,13 +66,15 @@ pub(super) async fn load_images(args: &LoadArgs) -> CommandResult {
     Ok(Exit::Passed)
 }
 
+/// Loads each image into all selected nodes, after checking that all images exist. An image is either an archive
+/// file, or the name of an image in the container engine, which is first saved to a temporary archive.
 async fn load_each(args: &LoadArgs, runtime: &Arc<dyn ContainerEngine>) -> anyhow::Result<()> {
     let nodes = find_nodes(args, runtime).await?;
     for image in args.images() {
         check_exists(image, runtime.as_ref()).await?;
     }
 
-    let names: Vec<&str> = nodes.iter().map(|node| node.name.as_str()).collect();
+    let node_names: Vec<&str> = nodes.iter().map(|node| node.name.as_str()).collect();
     for image in args.images() {
         if Path::new(image).is_file() {
             import_into_each(&nodes, Path::new(image), image).await?;
@@ -80,27 +84,33 @@ async fn load_each(args: &LoadArgs, runtime: &Arc<dyn ContainerEngine>) -> anyho
             runtime.save_image(image, archive.as_file_mut()).await?;
             import_into_each(&nodes, archive.path(), image).await?;
         }
-        stderr::print(&format!("loaded {image} into {}", names.join(", ")));
+        stderr::print(&format!("loaded {image} into {}", node_names.join(", ")));
     }
     Ok(())
 }
 
+/// Checks that `image` is the path of a file, or the name of an image in the container engine.
 async fn check_exists(image: &str, runtime: &dyn ContainerEngine) -> anyhow::Result<()> {
     let path = Path::new(image);
     if path.is_file() {
         return Ok(());
     }
 
-    let problem = if path.is_dir() {
-        "is a folder; name an image, or a file of `docker save`"
-    } else if runtime.inspect_image(image).await?.is_none() {
-        "is neither a file nor an image in the container engine; `docker images` lists those, with their tags"
-    } else {
-        return Ok(());
-    };
-    bail!(EnvironmentError(format!("{image} {problem}")))
+    if path.is_dir() {
+        bail!(EnvironmentError(format!(
+            "{image} is a folder; name an image, or a file of `docker save`"
+        )));
+    }
+    if runtime.inspect_image(image).await?.is_none() {
+        bail!(EnvironmentError(format!(
+            "{image} is neither a file nor an image in the container engine; `docker images` lists those, with their tags"
+        )));
+    }
+    Ok(())
 }
 
+/// Returns the nodes that `--nodes` selects. Fails if one of them is not running, or if the cluster consists of etcd
+/// alone.
 async fn find_nodes(
     args: &LoadArgs,
     runtime: &Arc<dyn ContainerEngine>,
@@ -122,15 +132,18 @@ async fn find_nodes(
     Ok(nodes.running)
 }
 
-/// `image` is the user's name for the archive.
+/// Copies an image archive into all `nodes` at the same time, and imports it into their containerd. `image` is the
+/// name that the user has given, and is only used in errors.
 async fn import_into_each(nodes: &[Arc<Node>], archive: &Path, image: &str) -> anyhow::Result<()> {
-    let in_node = &format!("/var/tmp/image-{}.tar", random::word(ARCHIVE_NAME_LENGTH)?);
+    let path_in_node = &format!("/var/tmp/image-{}.tar", random::word(ARCHIVE_NAME_LENGTH)?);
     let imports = nodes.iter().map(|node| async move {
-        let failure = || format!("cannot load {image} into {}", node.name);
-        node.copy_in(archive, in_node).await.with_context(failure)?;
-        node.run_script(IMPORT_SCRIPT, &[in_node], IMPORT_TIMEOUT)
+        let describe_failure = || format!("cannot load {image} into {}", node.name);
+        node.copy_in(archive, path_in_node)
             .await
-            .with_context(failure)
+            .with_context(describe_failure)?;
+        node.run_script(IMPORT_SCRIPT, &[path_in_node], IMPORT_TIMEOUT)
+            .await
+            .with_context(describe_failure)
     });
     try_join_all(imports).await?;
     Ok(())

@@ -54,7 +54,7 @@ pub(super) fn migrate(args: &MigrateArgs) -> CommandResult {
     Ok(Exit::Passed)
 }
 
-/// Never replaces a file, because it may be the one that is migrated.
+/// Writes `text` to a new file. Fails if the file exists, because it may be the workflow that is being migrated.
 fn write_new_file(path: &Path, text: &str) -> io::Result<()> {
     File::create_new(path)?.write_all(text.as_bytes())
 }

@@ -80,7 +80,7 @@ fn add_compare(report: clap::Command) -> clap::Command {
     report.arg(compare)
 }
 
-/// `watch NAME` and `advise NAME`.
+/// Adds a hidden positional argument for the cluster's name, so that `watch NAME` and `advise NAME` are accepted.
 fn add_cluster_name(command: clap::Command) -> clap::Command {
     command.arg(
         Arg::new(CLUSTER_NAME)
@@ -105,7 +105,7 @@ fn add_image_aliases(command: clap::Command) -> clap::Command {
         .mut_arg("image", |arg| arg.alias("tag"))
 }
 
-/// `-o wide` for `-o table`, in a command and all below it.
+/// Makes a command and all its subcommands accept `-o wide` as another name for `-o table`.
 fn add_wide_output(command: clap::Command) -> clap::Command {
     command
         .mut_args(accept_wide)
@@ -126,7 +126,8 @@ fn accept_wide(arg: Arg) -> Arg {
     arg.value_parser(parser)
 }
 
-/// The format with this name, which clap has checked already. The only one that `OutputFormat` does not know is `wide`.
+/// Returns the output format with this name. clap has already checked the name, so the only one that `OutputFormat`
+/// does not know is `wide`, which means a table.
 fn parse_output_format(name: &str) -> OutputFormat {
     let ignore_case = false;
     OutputFormat::from_str(name, ignore_case).unwrap_or(OutputFormat::Table)
@@ -221,7 +222,8 @@ fn parse_as_get_runs(words: &[OsString]) -> Option<Cli> {
     }
 }
 
-/// Does `get runs` name a folder that has runs, and that cannot be the source of a release's files?
+/// Whether the command is `get runs` with a local folder that contains runs. A folder that contains `kubeadm` does
+/// not count, because it could also hold the files of a release.
 fn names_folder_of_runs(cli: &Cli) -> bool {
     let Command::Get(Get::Runs { dir, .. }) = &cli.command else {
         return false;

@@ -10,7 +10,7 @@ use super::{InvokedAs, help, old_spellings, pflag};
 /// Parses a command line whose first word is the program's name, and runs nothing.
 ///
 /// # Errors
-/// What is wrong with it, or the help or version that it asks for.
+/// Fails if the command line is invalid. If it asks for the help or the version, clap returns that text as an error too.
 pub fn parse(words: &[OsString]) -> Result<Cli, clap::Error> {
     let program = words.first().map(OsString::as_os_str).unwrap_or_default();
     let invoked_as = InvokedAs::from_program(program);

@@ -30,7 +30,7 @@ pub(super) fn parse_matches(
     }
 }
 
-/// clap returns the help and the version as errors.
+/// Whether clap's error is really the help or the version, which clap returns as errors.
 pub(super) fn is_help_or_version(error: &clap::Error) -> bool {
     matches!(
         error.kind(),

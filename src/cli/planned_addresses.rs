@@ -10,25 +10,24 @@ use crate::engine::Network;
 use crate::plan::Plan;
 use crate::text::make_printable;
 
-/// The engine's networks, if one of them has the subnet of one of these plans, so that they must be planned again.
+/// Checks whether a subnet that one of the plans has chosen is already used by a network of the container engine. If
+/// so, returns all the engine's networks, so that the caller can plan again and avoid them.
 ///
-/// An engine that does not answer is reported when the cluster is created.
+/// Returns `None` if there is no conflict. It also does so if the engine does not answer, which is reported later,
+/// when the cluster is created.
 pub(super) async fn find_networks_in_the_way(plans: &[&Plan]) -> Option<Vec<Network>> {
-    let mut subnets = plans
+    let subnets: Vec<_> = plans
         .iter()
         .filter_map(|plan| plan.topology.subnet)
-        .peekable();
-    subnets.peek()?;
+        .collect();
+    if subnets.is_empty() {
+        return None;
+    }
 
-    let networks = connect_runtime()
-        .await
-        .ok()?
-        .list_networks(&[])
-        .await
-        .ok()?;
-    subnets
-        .any(|subnet| !is_free(subnet, &networks))
-        .then_some(networks)
+    let runtime = connect_runtime().await.ok()?;
+    let networks = runtime.list_networks(&[]).await.ok()?;
+    let has_conflict = subnets.iter().any(|subnet| !is_free(*subnet, &networks));
+    has_conflict.then_some(networks)
 }
 
 /// Prints what was changed in the configuration files of these plans, once for each file.
@@ -42,7 +41,8 @@ pub(super) fn print_config_changes(plans: &[&Plan]) {
     }
 }
 
-/// A title, and below it a table. Each line has its line end.
+/// Describes how a user's configuration file was adapted to the test cluster: a title, and below it a table of the
+/// changes. The text ends with a newline.
 pub(super) fn describe_changes(report: &ConfigReport) -> String {
     let file = report.file.display();
     if report.changes.is_empty() {
@@ -53,13 +53,13 @@ pub(super) fn describe_changes(report: &ConfigReport) -> String {
         .changes
         .iter()
         .map(|change| [&change.subject, &change.in_file, &change.in_cluster].map(String::clone));
-    let mut text = format!("{file} is used with these changes:\n");
-    for line in stdout::format_table(
+    let table = stdout::format_table(
         ["WHAT", "IN THE FILE", "IN THE TEST CLUSTER"],
         rows.collect(),
-    )
-    .lines()
-    {
+    );
+
+    let mut text = format!("{file} is used with these changes:\n");
+    for line in table.lines() {
         let _ = writeln!(text, "  {line}");
     }
     text

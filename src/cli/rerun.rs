@@ -156,8 +156,8 @@ fn merge_variables(
     Ok(variables)
 }
 
-/// A `--case` filter with those of the recorded matrix values that contain no masked secret. If all do, there is no filter, which
-/// selects all cases.
+/// Builds a `--case` filter that selects the recorded case by its matrix values. Values that contain a masked secret
+/// cannot be compared, and are left out. If no value remains, returns no filter, which selects all cases.
 fn filter_by_unmasked_values(case: &FailedCase) -> Vec<CaseFilter> {
     let mut visible = case.matrix_values.clone();
     visible.retain(|(_axis, value)| !value.contains(MASK));

@@ -12,10 +12,10 @@ use crate::runner::{WorkflowFile, load_workflows, suggest_name};
 /// a value that no matrix has, or if no case matches.
 pub(super) fn load_selected_cases(
     paths: &[PathBuf],
-    request: &PlanOptions,
+    plan_options: &PlanOptions,
     selection: &SelectArgs,
 ) -> anyhow::Result<Vec<Plan>> {
-    let files = load_workflows(paths, request)?;
+    let files = load_workflows(paths, plan_options)?;
 
     let known_values = matrix_values(&files);
     for filter in &selection.cases {

@@ -15,7 +15,9 @@ pub(super) struct SelectedNodes {
     pub(super) absent: Vec<AbsentNode>,
 }
 
-/// The name of the container of `@lb` or `@etcd`, which runs no agent; `None` for any other selector.
+/// Returns the name of the load balancer's container for the selector `@lb`, and that of the external etcd for
+/// `@etcd`. Neither runs an agent of joinder. Fails if the cluster lacks that container, and returns `None` for any
+/// other selector.
 pub(super) fn select_container_without_agent(
     cluster: &ExistingCluster,
     selector: &str,
@@ -102,7 +104,8 @@ struct NodeMatcher {
 }
 
 impl NodeMatcher {
-    /// Whether a term selects this node. Terms that only etcd can answer, for which `term_selects` gives `None`, do not count.
+    /// Whether one of the terms selects the node with this name, role and index. Terms such as `leader`, which only
+    /// etcd can answer, never match here.
     fn matches(&self, name: &str, role: Role, index: u8) -> bool {
         let is_first = index == self.first_index;
         self.terms

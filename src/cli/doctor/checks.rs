@@ -34,8 +34,9 @@ pub(super) fn run_all_checks(facts: &Facts) -> Vec<Check> {
     ]
 }
 
-/// The failed checks that make it pointless to create the cluster, because neither a retry nor the end of another program would
-/// help. A cluster with only etcd just needs the engine to be on this machine.
+/// Runs the checks that must pass before a cluster is created, and returns those that fail. Only failures count that
+/// would remain after a retry, or after other programs have ended. A cluster without Kubernetes only needs the engine
+/// to be on this machine.
 pub(super) fn blocking_failures(facts: &Facts, has_kubernetes: bool) -> Vec<Check> {
     let mut checks = vec![check_machine(facts).named("engine's machine")];
     if has_kubernetes {

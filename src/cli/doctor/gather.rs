@@ -60,7 +60,8 @@ fn read_no_proxy() -> String {
         .unwrap_or_default()
 }
 
-/// What can be found out about an engine without calling it.
+/// Collects the facts that need no further call to the engine: its description, and what `/proc` shows about it.
+/// `node_count` is the planned number of nodes.
 pub(super) fn facts_of_engine(engine: EngineInfo, node_count: usize) -> Facts {
     let mut facts = Facts {
         nodes: u64::try_from(node_count).unwrap_or(u64::MAX),
@@ -122,7 +123,7 @@ fn add_local_machine(facts: &mut Facts, engine: &EngineInfo) {
     }
 }
 
-/// The PID of dockerd or podman; `None` if that process is not visible from here, so that its PID or its name cannot be read.
+/// Returns the PID of dockerd or podman, or `None` if that process is not visible from here.
 fn engine_pid(engine: &EngineInfo) -> Option<i32> {
     let socket_listener = engine.host.pid?;
     // With socket activation, systemd listens on the engine's socket. Docker's PID file then names the real process.
@@ -188,7 +189,7 @@ fn read_available_memory() -> Option<u64> {
     Some(kibibytes << 10)
 }
 
-/// The soft limit, from a process's file `limits`.
+/// Reads a process's soft limit on open files from its file `/proc/PID/limits`.
 fn read_open_file_limit(path: &str) -> Option<u64> {
     let limit = read_field(path, "Max open files")?;
     if limit == "unlimited" {
@@ -214,7 +215,7 @@ fn read_trimmed(path: &str) -> Option<String> {
     Some(text.trim().to_owned())
 }
 
-/// The inotify instances of a user's processes, as far as they can be read.
+/// Counts the inotify instances that a user's processes have open. Processes that cannot be inspected are skipped.
 fn count_inotify_instances(user: Uid) -> u64 {
     let Ok(processes) = procfs::process::all_processes() else {
         return 0;

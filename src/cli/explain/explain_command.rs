@@ -14,7 +14,7 @@ use crate::cli::{CommandResult, Exit, UsageError, stderr, stdout};
 use crate::config_file::ConfigFile;
 use crate::text::make_printable;
 
-const WHAT_TO_GIVE: &str = "joinder explain reads kubeadm's output, the logs of etcd, the API server and the kubelet, \
+const ACCEPTED_INPUT_HINT: &str = "joinder explain reads kubeadm's output, the logs of etcd, the API server and the kubelet, \
     `etcdctl member list` and `endpoint status`, a kubeadm configuration, or the folder of a run";
 
 #[derive(Debug, Args)]
@@ -30,6 +30,9 @@ pub(in crate::cli) struct ExplainArgs {
     output: Option<WatchOutput>,
 }
 
+/// Runs `joinder explain`: diagnoses each recorded run by itself and all other files together, and prints the
+/// diagnoses. Exits with 0 only if they all name the same single cause. If the input is only a configuration, checks
+/// that instead.
 pub(in crate::cli) fn explain(args: &ExplainArgs) -> CommandResult {
     let mut diagnoses = Vec::new();
     let mut texts = Texts::default();
@@ -48,13 +51,14 @@ pub(in crate::cli) fn explain(args: &ExplainArgs) -> CommandResult {
     if diagnoses.is_empty() && texts.has_only_configuration() {
         return check_configuration(&texts, args.output);
     }
-    if diagnoses.is_empty() || texts.has_any_file {
+    // Without any run, the texts are diagnosed even if they are empty, so that there is a result to print.
+    if diagnoses.is_empty() || texts.has_read_text_file {
         diagnoses.push(diagnose(&texts.clues));
     }
 
     print_diagnoses(&diagnoses, &describe_diagnoses(&diagnoses), args.output)?;
-    if shows_nothing(&diagnoses) {
-        stderr::print(WHAT_TO_GIVE);
+    if shows_neither_failure_nor_success(&diagnoses) {
+        stderr::print(ACCEPTED_INPUT_HINT);
     }
     Ok(if has_one_cause(&diagnoses) {
         Exit::Passed
@@ -63,7 +67,8 @@ pub(in crate::cli) fn explain(args: &ExplainArgs) -> CommandResult {
     })
 }
 
-/// Says whether a configuration will break a later join.
+/// Prints whether the configuration files in `texts` have a setting that is known to break a later join. The exit
+/// code is a failure if they have one, or if one of them could not be parsed.
 fn check_configuration(texts: &Texts, output: Option<WatchOutput>) -> CommandResult {
     let diagnosis = diagnose(&texts.clues);
     let has_hazard = !diagnosis.causes().is_empty();
@@ -75,18 +80,18 @@ fn check_configuration(texts: &Texts, output: Option<WatchOutput>) -> CommandRes
             Row::to_text(&diagnosis.rows())
         )
     } else if has_mistake {
+        // The caller has already printed the mistakes.
         String::new()
     } else {
         "nothing in this configuration is known to break a join\n".to_owned()
     };
     print_diagnoses(&[diagnosis], &text, output)?;
 
-    if !has_mistake
-        && !texts
-            .configs
-            .iter()
-            .any(ConfigFile::has_cluster_configuration)
-    {
+    let has_cluster_configuration = texts
+        .configs
+        .iter()
+        .any(ConfigFile::has_cluster_configuration);
+    if !has_mistake && !has_cluster_configuration {
         stderr::warn("it has no ClusterConfiguration, which most checks are about");
     }
     Ok(if has_hazard || has_mistake {
@@ -96,6 +101,7 @@ fn check_configuration(texts: &Texts, output: Option<WatchOutput>) -> CommandRes
     })
 }
 
+/// Prints the diagnoses as JSON if `output` asks for that. Otherwise prints `text`, which describes them for people.
 fn print_diagnoses(
     diagnoses: &[Diagnosis],
     text: &str,
@@ -107,20 +113,23 @@ fn print_diagnoses(
     }
 }
 
+/// Returns the files and folders on the command line. If no path is given, returns `-` for standard input, unless
+/// that is a terminal.
 fn input_paths(args: &ExplainArgs) -> Result<Vec<PathBuf>, UsageError> {
     if !args.files.is_empty() {
         return Ok(args.files.clone());
     }
     if io::stdin().is_terminal() {
         return Err(UsageError(format!(
-            "name a file, or `-` to paste a text\n{WHAT_TO_GIVE}"
+            "name a file, or `-` to paste a text\n{ACCEPTED_INPUT_HINT}"
         )));
     }
 
     Ok(vec![PathBuf::from("-")])
 }
 
-/// Several failures of a run may all have the same one.
+/// Whether each diagnosis names exactly one cause, and all name the same one. A run has one diagnosis for each
+/// failure.
 fn has_one_cause(diagnoses: &[Diagnosis]) -> bool {
     let Some([first]) = diagnoses.first().map(Diagnosis::causes) else {
         return false;
@@ -131,20 +140,25 @@ fn has_one_cause(diagnoses: &[Diagnosis]) -> bool {
         .all(|diagnosis| matches!(diagnosis.causes(), [only] if only.id == first.id))
 }
 
-fn shows_nothing(diagnoses: &[Diagnosis]) -> bool {
+fn shows_neither_failure_nor_success(diagnoses: &[Diagnosis]) -> bool {
     matches!(diagnoses, [only] if matches!(only.finding, Finding::NoFailure { succeeded: false, .. }))
 }
 
+/// Formats each diagnosis as a paragraph. If there are several diagnoses, each is headed by its node. Otherwise, a
+/// diagnosis with several causes is headed by their number.
 fn describe_diagnoses(diagnoses: &[Diagnosis]) -> String {
     let mut paragraphs = Vec::new();
 
     for diagnosis in diagnoses {
-        let heading = match (&diagnosis.node, diagnosis.causes().len()) {
-            (Some(node), _) if diagnoses.len() > 1 => format!("kubeadm has failed on {node}:\n"),
-            (_, count) if count > 1 => {
-                format!("The input shows {count} causes, the most frequent first.\n\n")
-            }
-            _ => String::new(),
+        let cause_count = diagnosis.causes().len();
+        let heading = if diagnoses.len() > 1
+            && let Some(node) = &diagnosis.node
+        {
+            format!("kubeadm has failed on {node}:\n")
+        } else if cause_count > 1 {
+            format!("The input shows {cause_count} causes, the most frequent first.\n\n")
+        } else {
+            String::new()
         };
         paragraphs.push(heading + &Row::to_text(&diagnosis.rows()));
     }

@@ -13,10 +13,10 @@ use crate::record::events_file;
 use crate::sys::input;
 use crate::workflow::Problems;
 
-/// So much of the start of a file is searched for a configuration.
+/// Only this many bytes at the start of a file are searched for a configuration.
 const HEAD_BYTES: u64 = 1 << 20;
 
-/// A log may have zero bytes where it was truncated, but not between its first characters.
+/// This many bytes are examined to tell a binary file from text.
 const BINARY_TEST_BYTES: usize = 512;
 
 /// What has been read so far.
@@ -24,9 +24,9 @@ const BINARY_TEST_BYTES: usize = 512;
 pub(super) struct Texts {
     pub(super) clues: Clues,
     pub(super) configs: Vec<ConfigFile>,
-    /// Of each configuration that cannot be read.
+    /// The mistakes of each configuration that cannot be parsed.
     pub(super) config_mistakes: Vec<Problems>,
-    pub(super) has_any_file: bool,
+    pub(super) has_read_text_file: bool,
 }
 
 impl Texts {
@@ -46,12 +46,14 @@ impl Texts {
         result.with_context(|| format!("cannot read {}", name.display()))
     }
 
-    /// Whether there is a configuration, and no output of a cluster.
+    /// Whether the input contains a configuration, but no output of a cluster, such as a log or a member list.
     pub(super) fn has_only_configuration(&self) -> bool {
         let has_config = !self.configs.is_empty() || !self.config_mistakes.is_empty();
         has_config && !self.clues.has_output()
     }
 
+    /// Collects the clues in a file, and the kubeadm configurations near its start. `name` is what messages call the
+    /// file. An empty or binary file is skipped with a warning.
     fn read_file(&mut self, path: &Path, name: &Path) -> io::Result<()> {
         let mut text = input::open(path)?;
         let mut head = Vec::new();
@@ -62,7 +64,7 @@ impl Texts {
             return Ok(());
         }
 
-        self.has_any_file = true;
+        self.has_read_text_file = true;
         self.read_configurations(name, &String::from_utf8_lossy(&head));
 
         let source = Source::File(name.display().to_string());
@@ -70,7 +72,8 @@ impl Texts {
             .read_text(source, io::Cursor::new(head).chain(text))
     }
 
-    /// A file in it that cannot be read only gets a warning.
+    /// Reads all files below a folder, in the order of their names. Files that cannot be read, and folders of
+    /// recorded runs, are skipped with a warning.
     fn read_folder(&mut self, folder: &Path) -> io::Result<()> {
         let mut paths = fs::read_dir(folder)?
             .map(|entry| Ok(entry?.path()))
@@ -78,15 +81,15 @@ impl Texts {
         paths.sort();
 
         for path in paths {
-            // A link to a folder could lead in a circle.
-            let is_readable = path.is_file() || (path.is_dir() && !path.is_symlink());
+            // Links to folders are not followed, because they could form a cycle.
+            let should_read = path.is_file() || (path.is_dir() && !path.is_symlink());
 
             if events_file(&path).is_file() {
                 stderr::warn(format!(
                     "{} is a run, and is left out; name it by itself",
                     path.display()
                 ));
-            } else if is_readable && let Err(error) = self.read(&path) {
+            } else if should_read && let Err(error) = self.read(&path) {
                 stderr::warn(format!("{error:#}"));
             }
         }
@@ -94,29 +97,41 @@ impl Texts {
         Ok(())
     }
 
+    /// Finds the kubeadm configurations in `text`, the contents of the file `name`, and adds their settings that
+    /// break a join to the clues. The text may be a configuration file, or other output in which configurations are
+    /// embedded.
     fn read_configurations(&mut self, name: &Path, text: &str) {
         if !text.contains("Configuration") {
             return;
         }
 
-        let is_configuration = Format::of_text(text) == Some(Format::Kubeadm);
-        let configs = match is_configuration.then(|| ConfigFile::parse(name, text)) {
-            Some(Ok(config)) => vec![config],
-            None => ConfigFile::find_embedded(name, text),
-            Some(Err(mistakes)) => {
-                // The mistakes may only be prompts or output around the documents.
-                let embedded = ConfigFile::find_embedded(name, text);
-                if embedded.is_empty() || is_yaml_file(name) {
-                    self.config_mistakes.push(mistakes);
-                }
-                embedded
-            }
+        let configs = if Format::of_text(text) == Some(Format::Kubeadm) {
+            self.parse_configuration_file(name, text)
+        } else {
+            ConfigFile::find_embedded(name, text)
         };
 
         for fact in configs.iter().flat_map(ConfigFile::find_join_hazards) {
             self.clues.add_fact(fact);
         }
         self.configs.extend(configs);
+    }
+
+    /// Parses a text that looks like a kubeadm configuration file. If that fails, returns the configurations that are
+    /// embedded in the text, which may be a copy of a terminal with prompts and output around the documents.
+    ///
+    /// The mistakes are recorded if nothing is embedded, or if the file's name says that it should be pure YAML.
+    fn parse_configuration_file(&mut self, name: &Path, text: &str) -> Vec<ConfigFile> {
+        let mistakes = match ConfigFile::parse(name, text) {
+            Ok(config) => return vec![config],
+            Err(mistakes) => mistakes,
+        };
+
+        let embedded = ConfigFile::find_embedded(name, text);
+        if embedded.is_empty() || is_yaml_file(name) {
+            self.config_mistakes.push(mistakes);
+        }
+        embedded
     }
 }
 
@@ -125,8 +140,10 @@ fn is_yaml_file(path: &Path) -> bool {
         .is_some_and(|ending| ending == "yaml" || ending == "yml")
 }
 
-/// Why a file that begins like this is of no use, in words that follow its name.
+/// Says why a file that begins with the bytes `head` cannot be used: it is empty or binary. The text is meant to
+/// follow the file's name in a warning. Returns `None` if the file is usable.
 fn describe_unusable(head: &[u8]) -> Option<&'static str> {
+    // A log may begin with zero bytes where it was truncated. Zero bytes after those mean that the file is binary.
     let mut first_characters = head
         .iter()
         .skip_while(|byte| **byte == 0)

@@ -33,12 +33,12 @@ pub(crate) enum InvokedAs {
 }
 
 impl InvokedAs {
-    /// Taken from the file name of the program or of the link to it.
+    /// Finds out by which name this process was called, which may be the name of a link to the program.
     pub(crate) fn detect() -> Self {
         Self::from_program(&std::env::args_os().next().unwrap_or_default())
     }
 
-    /// Taken from the first word of a command line.
+    /// Finds out by which name the program was called, from the first word of a command line.
     pub(crate) fn from_program(program: &OsStr) -> Self {
         if Path::new(program).ends_with("kinder") {
             Self::Kinder
@@ -69,7 +69,8 @@ impl InvokedAs {
         text
     }
 
-    /// kinder only uses 0 and 1, except for the exit code of a command in a node.
+    /// If the program is called as `kinder`, turns every failure into exit code 1, as kinder does. The exit code of a
+    /// command that ran in a node is always passed on unchanged.
     pub(crate) fn adapt_exit(self, exit: Exit) -> Exit {
         if self.is_kinder() && !matches!(exit, Exit::Remote(_)) {
             exit.as_kinder()
@@ -84,7 +85,8 @@ impl InvokedAs {
         format!("{program}-{cluster}")
     }
 
-    /// After this exit code in one node, does `exec` still run its command in the next?
+    /// Whether `exec` goes on to the next node after its command has exited with `code`. kinder stops at the first
+    /// failure, and joinder does not.
     pub(crate) fn continues_after(self, code: u8) -> bool {
         self == Self::Joinder || code == 0
     }
@@ -122,7 +124,8 @@ fn adapt_kinder_commands(grammar: Command) -> Command {
         })
 }
 
-/// `create cluster` runs no kubeadm here, so there is no kubeconfig yet.
+/// Gives `create cluster` kinder's help. Under the name `kinder` the command does not run kubeadm, so the flags that
+/// only matter with kubeadm are hidden.
 fn adapt_create_cluster(command: Command) -> Command {
     command
         .about(CREATE_CLUSTER_ABOUT)
@@ -139,7 +142,7 @@ fn require_separator_before_flags(exec: Command) -> Command {
     })
 }
 
-/// Commands that only kinder's users need are hidden from joinder's help.
+/// Shows a command in the help. Commands that only kinder's users need are hidden by default.
 fn unhide(command: Command) -> Command {
     command.hide(false)
 }

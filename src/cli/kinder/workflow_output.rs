@@ -87,7 +87,8 @@ impl TaskCounts {
         }
     }
 
-    /// kinder's closing lines. A run whose artifacts could not all be written (`has_complete_record` is false) is no success.
+    /// Formats the lines that kinder prints at the end of a run. `has_complete_record` is false if some artifacts
+    /// could not be written, in which case the run is reported as failed.
     fn summary(&self, took: Duration, has_complete_record: bool) -> String {
         let Self {
             total,

@@ -75,7 +75,8 @@ impl<'a> ClusterView<'a> {
         }
     }
 
-    /// The leader, according to the member with the highest term among those that know one.
+    /// Returns the ID of etcd's leader. If the members disagree, the one with the highest term is believed. Members
+    /// that know no leader are ignored.
     fn leader(&self) -> Option<MemberId> {
         let most_recent = self
             .statuses

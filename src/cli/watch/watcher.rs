@@ -177,6 +177,7 @@ impl<'a> Watcher<'a> {
         }
     }
 
+    /// Warns about an error of the engine, unless it only repeats the previous one.
     fn report_engine_error(&mut self, message: String) {
         if self.last_engine_error.as_ref() != Some(&message) {
             stderr::warn(&message);
@@ -184,7 +185,8 @@ impl<'a> Watcher<'a> {
         self.last_engine_error = Some(message);
     }
 
-    /// The first output waits until all nodes have answered, or had time to.
+    /// Whether a snapshot may be shown now. The first one is held back until all nodes have answered or the time for
+    /// that is up.
     fn is_ready_to_show(&self) -> bool {
         self.has_shown_snapshot
             || self.started.elapsed() >= FIRST_OUTPUT_TIMEOUT

@@ -339,7 +339,7 @@ fn hide_ignored(action: KinderAction) -> impl FnMut(Arg) -> Arg {
     }
 }
 
-/// As in kinder, an empty text is the same as none.
+/// Returns a copy of the text, or `None` if it is missing or empty. As in kinder, an empty flag counts as not set.
 fn non_empty(text: Option<&str>) -> Option<String> {
     text.filter(|text| !text.is_empty()).map(str::to_owned)
 }

@@ -13,7 +13,7 @@ struct Flag {
 }
 
 impl Flags {
-    /// From `--a=b --c=d`.
+    /// Parses flags that are separated by spaces, as in `--a=b --c=d`.
     pub(super) fn parse(text: &str) -> anyhow::Result<Self> {
         let mut flags = Self::default();
         for word in text.split_ascii_whitespace() {
@@ -48,7 +48,8 @@ impl Flags {
         }
     }
 
-    /// Lets a flag whose value is a regular expression match `pattern` too.
+    /// Adds `pattern` as an alternative to the regular expression in the flag `name`. If the flag is not set, sets it
+    /// to `pattern`.
     pub(super) fn add_pattern(&mut self, name: &str, pattern: &str) {
         match self.find_mut(name) {
             Some(flag) => flag.value = format!("{}|{pattern}", flag.value),
