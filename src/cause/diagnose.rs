@@ -203,29 +203,33 @@ fn prove(
     })
 }
 
-/// Logs, facts and failed attempts can show problems that are not why kubeadm has failed. If its error is known, they only count for a cause that can
-/// lead to this error.
+/// Drops the proofs of problems that exist, but are not why kubeadm has failed.
+///
+/// A proof is evidence in the user's input for one known cause of a failed join. Logs can also prove unrelated causes,
+/// so kubeadm's own output decides which proofs are kept.
 fn drop_proofs_of_other_failures(
     proofs: &mut Vec<Proof>,
     clues: &Clues,
     symptoms: &[SeenSymptom<'_>],
 ) {
-    let named_by_kubeadm: Vec<&str> = proofs
+    let causes_in_error: Vec<&str> = proofs
         .iter()
         .filter(|proof| proof.is_from_error)
         .map(|proof| proof.cause.id.as_str())
         .collect();
+    let is_error_recognized =
+        !causes_in_error.is_empty() || symptoms.iter().any(|seen| seen.is_from_kubeadm);
+    let has_kubeadm_failed = clues.kubeadm_error.is_some();
 
-    let is_error_known =
-        !named_by_kubeadm.is_empty() || symptoms.iter().any(|seen| seen.is_from_kubeadm);
-
-    if is_error_known {
-        proofs.retain(|proof| proof.fits_error(&named_by_kubeadm, symptoms));
-    } else if clues.kubeadm_error.is_some() {
-        // A cause without symptoms would have been named by the error itself.
+    if is_error_recognized {
+        // Keep the causes that can lead to this error.
+        proofs.retain(|proof| proof.fits_error(&causes_in_error, symptoms));
+    } else if has_kubeadm_failed {
+        // A cause that always prints an error of its own would have been recognized. Keep those that end in a general
+        // symptom, such as a timeout.
         proofs.retain(|proof| !proof.cause.ends_in.is_empty());
     } else if clues.find(&CATALOG.success).is_some() {
-        // Only another join, which is still retrying, can have a problem.
+        // kubeadm has succeeded, so the logs show no failure. Only the output of another join, which is still retrying, can.
         proofs.retain(Proof::is_from_kubeadm);
     }
 }

@@ -148,7 +148,8 @@ impl Reader {
         merged
     }
 
-    /// `None`, after a warning, for a key that the map does not have.
+    /// Returns the shape that the schema expects for the value of `entry`, which is part of a map with the shape `map`.
+    /// If the schema has no such key in this `api_version`, adds a warning and returns `None`.
     fn shape_of_entry(
         &mut self,
         entry: &MapEntry,

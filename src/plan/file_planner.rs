@@ -58,7 +58,8 @@ pub(crate) struct OtherLanguage {
         fn(&Path, YamlNode, &PlanOptions, &mut Sources, &mut Vec<Problem>) -> PlannedFile,
 }
 
-/// Reads a workflow file, and plans each of its cases. `other_language` is accepted in addition to joinder's.
+/// Reads a workflow file, and plans each of its cases. The file may be written in joinder's own workflow language or in
+/// `other_language`, which is kinder's.
 pub(crate) fn plan_file(
     path: &Path,
     options: &PlanOptions,
