@@ -140,7 +140,10 @@ fn calls_in(trace: &[Visit]) -> impl Iterator<Item = &CallPoint> {
     })
 }
 
-/// The points that each run has passed. One run in which a call is no poll is enough: on a busy machine any pause can be long.
+/// Returns the points that every run has reached, in the order of the first run.
+///
+/// A call is left out only if it counts as a poll in every run. Polls are recognized by the pause before them, and on a
+/// busy machine an ordinary call can follow a long pause too.
 fn common_points(traces: &[Vec<Visit>]) -> Vec<Point> {
     let first_trace = traces.first().into_iter().flatten();
     let mut points: Vec<Point> = first_trace.map(|visit| visit.point.clone()).collect();
@@ -154,6 +157,7 @@ fn common_points(traces: &[Vec<Visit>]) -> Vec<Point> {
     points
 }
 
+/// Returns the writes to the API server that have succeeded in every run, each with its lowest count in any run.
 fn common_writes(logs: &[TaskLog], names: &CallNames<'_>) -> BTreeMap<String, usize> {
     let by_run: Vec<_> = logs.iter().map(|log| count_writes(log, names)).collect();
     let mut writes = by_run.first().cloned().unwrap_or_default();

@@ -63,6 +63,8 @@ impl Repeated {
 }
 
 impl Search<'_> {
+    /// Repeats a suspect trial alone on new clusters, and records in the journal whether it is confirmed, dismissed or
+    /// intermittent. Nothing is recorded if the search is stopped meanwhile, so that the next search confirms it again.
     pub(super) async fn confirm(
         &mut self,
         trial: &Trial,
@@ -104,7 +106,12 @@ impl Search<'_> {
         })
     }
 
-    /// `bug` is what the `first` run alone has shown. With the short timeouts of a batch, it may have looked different.
+    /// Decides on a suspect whose `first` run alone has gone wrong: shrinks its workflow, and repeats that. The suspect
+    /// is confirmed once `RUNS_TO_CONFIRM` runs have had the severity of `bug`, with no run between them that lacks a
+    /// symptom.
+    ///
+    /// `bug` is the symptom of the `first` run. The batch may have shown another symptom, because of its short
+    /// timeouts.
     async fn verify_bug(
         &self,
         original: Repetition<'_>,
@@ -131,7 +138,8 @@ impl Search<'_> {
         Ok(first.into_verification(VerificationVerdict::Intermittent))
     }
 
-    /// The `first` run alone has only expected what had gone wrong, so the second one expects everything.
+    /// Decides on a suspect whose `first` run alone has shown no symptom. It is dismissed if that run and a second run
+    /// pass. The first run has only checked what had gone wrong in the batch, so the second run checks everything.
     async fn verify_pass(
         &self,
         original: Repetition<'_>,
@@ -169,6 +177,7 @@ impl Search<'_> {
             };
             let written =
                 smaller.single_workflow(original.baseline, original.trial, original.symptom);
+            // The smaller workflow can be invalid, for example if a task names a node that is now left out.
             if plan_workflow(&written.workflow).is_err() || !self.may_go_on() {
                 continue;
             }
@@ -229,7 +238,8 @@ impl Search<'_> {
         })
     }
 
-    /// A run without a verdict, as when its cluster could not be set up, gets one more attempt.
+    /// Runs the trial alone on a new cluster. If the run neither passes nor shows a symptom, as when its cluster could
+    /// not be set up, the trial runs once more.
     async fn repeat(&self, repetition: Repetition<'_>) -> Result<Repeated, ExploreError> {
         let repeated = self.run_once(repetition).await?;
         if repeated.has_passed() || repeated.symptom().is_some() {
@@ -267,6 +277,8 @@ enum Reduction {
     OneControlPlaneLess,
 }
 
+/// Lists the ways to shrink a subject, in the order in which they are tried: without each setup task that does not
+/// build the cluster, the last task first; without workers; and with fewer control planes.
 fn reductions(subject: &Subject) -> Vec<Reduction> {
     let builds_cluster = |task: &&Value| {
         ["create", "init", "join"]
@@ -284,6 +296,7 @@ fn reductions(subject: &Subject) -> Vec<Reduction> {
         .map(Reduction::WithoutTask)
         .collect();
     reductions.push(Reduction::WithoutWorkers);
+    // Each of these removes one control plane, and the number of nodes is an upper limit for how many can be removed.
     reductions.extend(
         subject
             .short_names
@@ -294,7 +307,7 @@ fn reductions(subject: &Subject) -> Vec<Reduction> {
 }
 
 impl Reduction {
-    /// `None` if there is nothing to leave out.
+    /// Returns a copy of the subject with this reduction, or `None` if it has no such node to leave out.
     fn apply(&self, subject: &Subject) -> Option<Subject> {
         let mut smaller = subject.clone();
         let cluster = &mut smaller.settings["cluster"];
@@ -313,7 +326,8 @@ impl Reduction {
     }
 }
 
-/// A number that came from a template is still text.
+/// Reads a number of nodes from the cluster's settings. Text is accepted too, because a number that came from a
+/// template is still text.
 fn count_at(cluster: &Value, key: &str) -> Option<u64> {
     let value = cluster.get(key)?;
     value.as_u64().or_else(|| value.as_str()?.parse().ok())

@@ -16,6 +16,8 @@ pub(super) struct Suspect<'a> {
 }
 
 impl Suspect<'_> {
+    /// Guesses whether the same bug has made both trials go wrong. They must have the same severity, and either both
+    /// faults end kubeadm or neither does. Then their points, or else the signatures of their symptoms, decide.
     fn has_same_cause(&self, other: &Self) -> bool {
         let own = &self.trial.fault;
         let others = &other.trial.fault;

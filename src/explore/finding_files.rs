@@ -49,7 +49,7 @@ impl Finding<'_> {
     }
 }
 
-/// kubeadm's errors can have several lines.
+/// Puts the text on one line, because kubeadm's errors can have several.
 fn join_lines(text: &str) -> String {
     let words: Vec<&str> = text.split_whitespace().collect();
     one_line(&words.join(" "))
@@ -60,7 +60,8 @@ impl Progress<'_> {
         self.folder.path().join(finding.file("yaml"))
     }
 
-    /// The files are made from the run that has confirmed the finding. If the user has removed that, they stay as they are.
+    /// Writes the workflow and the issue text of each finding, from the run that has confirmed it. If the user has
+    /// removed that run's folder, the finding's files stay as they are.
     pub(super) fn write_findings(&self) -> Result<(), ExploreError> {
         for finding in &self.findings {
             let run = self.folder.path().join(&finding.verification.run);

@@ -184,11 +184,14 @@ impl SearchFolder {
         self.path.join(JOURNAL_FILE)
     }
 
-    /// To be called when a run has written all its files.
+    /// Sends the folder of a run to the user's machine if this process runs in a pod. Call this only after the run has
+    /// written all its files.
     pub(super) fn finish_run(&self, run: &str) -> Result<(), ExploreError> {
         self.deliver(Vec::new(), &[self.path.join(run)])
     }
 
+    /// Sends journal lines and artifacts to the user's machine if this process runs in a pod, and otherwise does
+    /// nothing. Each delivery gets a random name, because the user's machine drops a delivery whose name it knows.
     fn deliver(&self, journal: Vec<String>, artifacts: &[PathBuf]) -> Result<(), ExploreError> {
         let Some(outbox) = &self.outbox else {
             return Ok(());

@@ -34,7 +34,8 @@ pub(super) struct Judge<'a> {
 }
 
 impl Judge<'_> {
-    /// `None` if the run has ended before the trial did.
+    /// Decides from the log of a run whether a trial has passed, has gone wrong, or is undecided. Returns `None` if the
+    /// run has ended before the trial did.
     pub(super) fn judge(
         &self,
         trial: &Trial,
@@ -47,6 +48,7 @@ impl Judge<'_> {
         }
 
         let mut logs = vec![disturbed];
+        // The tasks after a failed task may never have run, so their logs are only required up to the first failure.
         for name in &tasks.recovery {
             let has_failed = logs
                 .iter()
@@ -90,6 +92,10 @@ impl Judge<'_> {
         )
     }
 
+    /// Builds the symptom of a task that has gone wrong, with the worst severity that applies.
+    ///
+    /// If kubeadm has failed, the cluster is compared with its state before the task, to find what kubeadm has left. If
+    /// kubeadm has reported success, the cluster is compared with the result of the good runs.
     fn describe_failure(&self, log: &TaskLog, trial: &Trial) -> Symptom {
         let error = command_error(log);
         let reference = if error.is_some() {
@@ -129,7 +135,8 @@ impl Judge<'_> {
         }
     }
 
-    /// Some invariants allow a state for seconds, so that they are violated when the `attempt` has already passed.
+    /// Builds the symptom of an `attempt` that has passed, but after which the task `later` has violated an invariant.
+    /// Some invariants allow a wrong state for several seconds, so the violation is attributed to the attempt.
     fn describe_late_violation(
         &self,
         attempt: &TaskLog,
@@ -176,7 +183,11 @@ fn is_about_fault(verdict: &Judgement) -> bool {
     matches!(verdict.name, CheckId::Fault { .. } | CheckId::Faults)
 }
 
-/// `None` if kubeadm has reported success. The step can fail even then, because it checks some of kubeadm's work.
+/// Returns the error of the task's first failed kubeadm command, or the step's own error if it has failed without any
+/// recorded command.
+///
+/// Returns `None` if kubeadm has reported success. The step can fail even then, because it checks some of kubeadm's
+/// work.
 fn command_error(log: &TaskLog) -> Option<String> {
     let failed = log.commands.iter().find(|command| !command.has_succeeded);
     match failed {

@@ -46,7 +46,7 @@ pub(super) fn load_known_bugs() -> Vec<KnownBug> {
 }
 
 impl KnownBug {
-    /// `None` unless the workflow has exactly one fault.
+    /// Makes a known bug from one plan of a workflow in `bugs/`. Returns `None` unless the plan has exactly one fault.
     fn from_plan(workflow: &str, plan: &Plan) -> Option<Self> {
         let with_faults: Vec<_> = plan
             .all_tasks()
@@ -96,7 +96,8 @@ impl KnownBug {
             && self.selected_call(&baseline.calls, &point.node) == Some(point)
     }
 
-    /// Whether its workflow does exactly this to the call.
+    /// Returns whether this bug's workflow disturbs its call in the way that `kind` does: by dropping the answer, or by
+    /// refusing the call.
     pub(super) fn has_fault(&self, kind: FaultKind) -> bool {
         let action = self
             .fault

@@ -149,6 +149,7 @@ impl<'a> Progress<'a> {
         }
     }
 
+    /// Decides whether a finding is new, is known from a workflow in `bugs/`, or also occurs in the other version.
     pub(super) fn novelty(&self, finding: &Finding<'_>) -> Novelty<'a> {
         let known_bug = finding
             .suspects
@@ -156,7 +157,8 @@ impl<'a> Progress<'a> {
             .find_map(|suspect| self.known_bug(suspect));
         let unexplained = self.unexplained_suspects(finding);
 
-        // Another version or a user's build may have a new bug next to an old one that has the same effect.
+        // A new bug can have the same effect as an old bug, and is then merged into the same finding. So in a
+        // comparison of versions, and in a user's build, a single trial that nothing explains makes the finding new.
         match (&self.options.other_version, known_bug) {
             (Some(_), _)
                 if unexplained
@@ -172,6 +174,8 @@ impl<'a> Progress<'a> {
         }
     }
 
+    /// Returns the known bug that explains a suspect. For a user's build, the bug's workflow must also have the same
+    /// kind of fault, because the version of such a build does not say which bugs it has.
     fn known_bug(&self, suspect: &Suspect<'_>) -> Option<&'a KnownBug> {
         let (subject, baseline) = self.find_subject(suspect.trial)?;
         self.known_bugs.iter().find(|bug| {
@@ -216,6 +220,8 @@ impl<'a> Progress<'a> {
         Some((suspect.trial.clone(), suspect.symptom.clone()))
     }
 
+    /// Picks the next pending trials of this part, all of the same subject. If the subject's task cannot be undone, the
+    /// batch has only one trial, because each trial then needs a new cluster.
     pub(super) fn next_batch(&self) -> Option<Batch> {
         let mut trials = self.pending_trials();
         trials.retain(|trial| self.is_own(trial));
@@ -235,7 +241,8 @@ impl<'a> Progress<'a> {
         })
     }
 
-    /// Whether it belongs to the part of this search. A trial that another has led to stays in that one's part, which alone knows of it.
+    /// Returns whether the trial belongs to the part that this search runs. A follow-up trial is assigned by its
+    /// earlier fault, because only the part that has tried that fault is sure to know of the follow-up.
     fn is_own(&self, trial: &Trial) -> bool {
         let first_fault = trial.earlier_fault.as_ref().unwrap_or(&trial.fault);
         self.options
@@ -243,7 +250,8 @@ impl<'a> Progress<'a> {
             .has_name(&format!("{} {first_fault}", trial.subject))
     }
 
-    /// Those that were not tried, and then those that get another attempt.
+    /// Returns the trials that still have to run: first those that were not tried, and then the undecided trials that
+    /// get another attempt.
     fn pending_trials(&self) -> Vec<Trial> {
         let mut pending = self.trials.clone();
         pending.retain(|trial| {
@@ -265,7 +273,8 @@ impl<'a> Progress<'a> {
         trials
     }
 
-    /// Without confirmations, which cannot be foreseen.
+    /// Estimates how long these trials take when they are divided between all parts. Confirmations are not included,
+    /// because they cannot be foreseen.
     fn expected_time(&self, trials: &[Trial]) -> Duration {
         let attempts = &self.journal().attempts;
         let count = u32::try_from(attempts.len()).unwrap_or(u32::MAX);
@@ -273,6 +282,8 @@ impl<'a> Progress<'a> {
 
         let time_of = |trial| {
             let (subject, baseline) = self.find_subject(trial)?;
+            // The duration of an attempt does not include setting up a cluster, so the average is of no use for a task
+            // that needs a new cluster for each trial.
             let is_measured = count >= MIN_TRIALS_FOR_ESTIMATE && subject.undo.is_some();
             Some(if is_measured {
                 total / count
@@ -312,7 +323,8 @@ impl<'a> Progress<'a> {
         )
     }
 
-    /// In the order of a run.
+    /// Groups the trials by their subject and point. A subject's points are in the order in which a good run reaches
+    /// them, and a follow-up trial comes after the point of its earlier fault.
     pub(super) fn trials_by_point(&self) -> Vec<Vec<&Trial>> {
         let mut trials: Vec<&Trial> = self.trials.iter().collect();
         trials.sort_by_key(|trial| {
@@ -383,14 +395,15 @@ impl<'a> Progress<'a> {
     }
 }
 
-/// The trials of all recorded subjects. In a deep search, those that passed trials have led to come after their subject's.
+/// Lists the trials of all recorded subjects. In a deep search, the first subject's follow-up trials come after its
+/// trials with a single fault.
 fn list_trials(options: &SearchOptions<'_>, journal: &Journal) -> Vec<Trial> {
     let mut trials = Vec::new();
     for (index, subject) in options.subjects.iter().enumerate() {
         let Some(baseline) = journal.baselines.get(&subject.name) else {
             continue;
         };
-        // A variant is deep in itself, so it only gets the basic faults.
+        // The later subjects are variants that a deep search adds, and they only get the basic faults.
         let is_deep = options.is_deep && index == 0;
         trials.extend(single_fault_trials(subject, baseline, is_deep));
         if is_deep {
@@ -410,6 +423,8 @@ fn list_trials(options: &SearchOptions<'_>, journal: &Journal) -> Vec<Trial> {
     trials
 }
 
+/// Returns the trials with two faults: where a passed trial has made kubeadm send a call that no good run has, that
+/// call is disturbed too. Each such call gets follow-ups only for the first trial that has led to it.
 fn follow_up_trials(subject: &Subject, journal: &Journal) -> Vec<Trial> {
     let mut trials = Vec::new();
     let mut covered = BTreeSet::new();

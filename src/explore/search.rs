@@ -96,6 +96,8 @@ impl<'a> Search<'a> {
         Ok(self.progress().result())
     }
 
+    /// Confirms suspects, compares findings with the other version, and runs batches, until this job's part is done,
+    /// the budget is used up, or a stop is requested.
     async fn work(&mut self) -> Result<(), ExploreError> {
         let mut fruitless_batches = 0;
         while self.may_go_on() {
@@ -184,7 +186,11 @@ impl<'a> Search<'a> {
         self.folder.append(&Entry::Recorded { subject, baseline })
     }
 
-    /// `None` if the search is stopped. A cluster in which anything fails is replaced, because the machine may be the cause.
+    /// Runs the subject's task several times without faults, and returns the recorded runs, or `None` if the search is
+    /// stopped.
+    ///
+    /// A cluster in which anything fails is replaced, because the machine may be the cause. Once `RUNS_TO_CONFIRM`
+    /// clusters have failed, this returns an error.
     async fn make_good_runs(
         &self,
         subject: &Subject,
@@ -285,6 +291,8 @@ pub(super) fn add_good_runs(
         .filter_map(|name| log.ended(name))
         .collect();
 
+    // A task that can be undone is ready for its next run after the undo. Any other task needs a new cluster, which
+    // costs the time of the whole run without the task itself.
     good_runs.preparation = match preparations.as_slice() {
         [_before, .., last_undo] => last_undo.duration,
         _ => total.saturating_sub(runs.iter().map(|run| run.duration).sum()),

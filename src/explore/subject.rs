@@ -104,7 +104,8 @@ impl Subject {
     }
 }
 
-/// The position of the task among those that are not in a group.
+/// Returns the position of the named task among those that are not in a group. Fails if the plan has no such task, or
+/// if the task cannot be explored.
 fn find_task(plan: &Plan, name: &str) -> Result<usize, ExploreError> {
     let unsuitable = |reason| ExploreError::UnsuitableTask {
         task: name.to_owned(),
@@ -146,6 +147,8 @@ fn find_task(plan: &Plan, name: &str) -> Result<usize, ExploreError> {
     Ok(position)
 }
 
+/// Returns the step that undoes `step`, so that trials can share a cluster: a reset of the nodes that have joined, or a
+/// join of those that were reset. Returns `None` for other steps, and if the nodes do not allow this.
 fn undo_step(step: &Step, topology: &Topology) -> Option<Value> {
     let (opposite, selected) = match step {
         Step::Join(join) => {

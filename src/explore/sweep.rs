@@ -15,7 +15,10 @@ use crate::event::EventRecord;
 const MAX_FRUITLESS_BATCHES: usize = 3;
 
 impl Search<'_> {
-    /// `fruitless_batches` counts the batches in a row that have not come as far as a trial.
+    /// Runs the trials of a batch on one new cluster, and records the result of each in the journal.
+    ///
+    /// `fruitless_batches` counts the batches in a row in which no trial got a result. If there are too many, this
+    /// returns an error, because the search would otherwise repeat the same batch until its budget is used up.
     pub(super) async fn run_batch(
         &mut self,
         batch: &Batch,
@@ -85,7 +88,8 @@ impl BatchFollower<'_, '_> {
         }
     }
 
-    /// Returns whether the batch goes on.
+    /// Judges the current trial if `task` has undone that trial, and returns whether the batch goes on. Any failure
+    /// ends the batch, because later trials could not rely on the state of the cluster.
     fn on_task_end(&mut self, task: &str) -> bool {
         if self.log.any_failure().is_some() {
             return false;
@@ -115,7 +119,8 @@ impl BatchFollower<'_, '_> {
         Ok(self.judged_count)
     }
 
-    /// Trials have passed while the run went on, but only its end shows whether the invariants had their evidence.
+    /// Records the passed trials of this batch as undecided if an invariant was inconclusive. Trials are judged while
+    /// the run goes on, but only the end of the run shows whether the invariants had their evidence.
     fn withdraw_unproven_passes(&mut self) -> Result<(), ExploreError> {
         let Some(reason) = &self.log.unproven_invariant else {
             return Ok(());

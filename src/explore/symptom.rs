@@ -53,7 +53,8 @@ impl Symptom {
     pub(super) fn signature(&self) -> String {
         match (&self.error, &self.warning) {
             (Some(error), _) => gist(error),
-            // The first clause says which error is ignored. That is the bug, wherever the error has come from.
+            // The warning's first clause names the step whose error kubeadm ignores. Ignoring the error is the bug, so
+            // the later clauses, which give the error's cause, are left out.
             (None, Some(warning)) => gist(warning.split(": ").next().unwrap_or(warning)),
             (None, None) => gist(&self.failure),
         }

@@ -187,7 +187,8 @@ impl<'a> RunLog<'a> {
         }
     }
 
-    /// Returns the name of the task that this event ends, if any.
+    /// Records an event of the run, and returns the name of the task that it ends, if any. A task inside a group does
+    /// not count as a task here; its events go to the group's log.
     pub(super) fn apply(&mut self, entry: &EventRecord) -> Option<String> {
         match &entry.event {
             Event::CaseStarted { kubernetes, .. } => self.kubernetes.clone_from(kubernetes),
@@ -223,7 +224,7 @@ impl<'a> RunLog<'a> {
         None
     }
 
-    /// `None` unless the task has run until its own end.
+    /// Returns the log of the named task, or `None` if the task has not ended, or was stopped or skipped.
     pub(super) fn ended(&self, name: &str) -> Option<&TaskLog> {
         self.tasks.get(name).filter(|log| log.has_ended())
     }

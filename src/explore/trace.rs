@@ -66,6 +66,8 @@ pub(super) fn visits(log: &TaskLog, names: &CallNames<'_>) -> Vec<Visit> {
     visits
 }
 
+/// Turns the calls of one node into points. Each call is identified as a fault's trigger would select it: by its
+/// general name, the preceding write, and its number among the matching calls since that write.
 fn call_visits(all_calls: &[NodeCall], node: &str, names: &CallNames<'_>) -> Vec<Visit> {
     let calls_of_node = all_calls.iter().filter(|call| call.node == node);
     let mut calls: Vec<&KubeadmCall> = calls_of_node.map(|call| &call.call).collect();
@@ -97,7 +99,7 @@ fn call_visits(all_calls: &[NodeCall], node: &str, names: &CallNames<'_>) -> Vec
         });
 
         since_last_write.push(call);
-        // A trigger's `since` means the first write of a name.
+        // A trigger's `since` refers to the first write with that name, so a repeated write does not restart the count.
         if is_write(&name) && was_executed(call) && !writes.contains(&name) {
             writes.push(name);
             since_last_write.clear();
@@ -113,7 +115,8 @@ fn is_repetition(call: &KubeadmCall, previous: &KubeadmCall) -> bool {
     is_same && (call.began.since(previous.ended) >= MIN_POLL_PAUSE || !was_executed(previous))
 }
 
-/// As the proxies decide it.
+/// Returns whether the server has carried out the call. This must agree with the rule of the proxies, for which any
+/// answer of the API server counts except 429 and 5xx.
 fn was_executed(call: &KubeadmCall) -> bool {
     match (call.name().server(), call.status_code) {
         (Server::ApiServer, Some(status)) => status < 500 && status != TOO_MANY_REQUESTS,

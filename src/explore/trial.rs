@@ -45,7 +45,8 @@ impl FaultKind {
         }
     }
 
-    /// Then the task fails, and it is the next attempt that must succeed.
+    /// Returns whether the fault ends kubeadm's process. The disturbed task is then expected to fail, and the next
+    /// attempt must succeed.
     pub(super) fn ends_kubeadm(self) -> bool {
         matches!(
             self,
@@ -126,7 +127,9 @@ impl Disturbance {
         trigger
     }
 
-    /// Lower is more promising: a write can half succeed, and the second call of a kind often runs the same code as the first.
+    /// Returns the place of this fault in the order of trials; a lower rank is more likely to find a bug. Writes come
+    /// first, because a write can half succeed. A repeated call comes after the first call with its name, because it
+    /// often runs the same code.
     fn rank(&self) -> u8 {
         let Point::Call(point) = &self.point else {
             return 6;

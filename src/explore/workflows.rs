@@ -63,13 +63,15 @@ impl TrialTasks {
 }
 
 impl Subject {
-    /// `count` must be 1 unless the task can be undone.
+    /// Builds a workflow that runs the task `count` times without faults, and records its calls and the cluster's
+    /// state. `count` must be 1 unless the task can be undone.
     pub(super) fn recording_workflow(&self, count: usize) -> Recording {
         let mut tasks = self.setup.clone();
         let mut runs = Vec::new();
         let mut preparations = Vec::new();
         let record_state = json!({"state": any_state()});
 
+        // Before `kubeadm init`, there is no cluster whose state could be recorded.
         if !matches!(self.step, Step::Init(_)) {
             preparations.push("before the good runs".to_owned());
             tasks.push(json!({"name": preparations[0], "expect": record_state}));
@@ -136,7 +138,9 @@ impl Subject {
         }
     }
 
-    /// One trial, with the cluster and the timeouts as they are written. With a `symptom`, it only expects what has gone wrong.
+    /// Builds a workflow for one trial, with the user's own cluster settings and timeouts. With a `symptom`, the
+    /// workflow only checks what has gone wrong in that symptom; otherwise it expects everything that the good runs
+    /// have shown.
     pub(super) fn single_workflow(
         &self,
         baseline: &Baseline,
@@ -155,6 +159,7 @@ impl Subject {
             baseline,
             &json!({"expect": expect}),
         );
+        // Some invariants allow a wrong state for several seconds, so the run must go on until they can report it.
         if symptom.is_none_or(|symptom| symptom.shows_late) {
             let name = format!("{}: afterwards", self.task_name);
             tasks.push(json!({"name": name, "wait": {"time": INVARIANT_TIME}}));
@@ -224,13 +229,14 @@ impl Subject {
         names
     }
 
-    /// What the documentation asks for before another attempt. Only a join needs anything.
+    /// Returns the tasks that clean up after an interrupted kubeadm, before the next attempt. Only a join needs any.
     fn repair_tasks(&self, label: &str, baseline: &Baseline) -> Vec<Value> {
         if !matches!(self.step, Step::Join(_)) {
             return Vec::new();
         }
 
-        // A learner that is kept would block the joins of other nodes.
+        // A single node keeps its unused learner, as after a plain `kubeadm reset`. If several nodes join, the learner
+        // is removed, because it would block the joins of the others.
         let is_alone = !baseline.has_several_callers();
         let mut tasks = vec![json!({
             "name": format!("{label}: repair"),
@@ -271,9 +277,12 @@ impl Subject {
         expect
     }
 
-    /// What a kubeadm without the bug would meet, and this one does not.
+    /// Builds the expectations for a workflow that shows one symptom: a kubeadm with the bug fails them, and a fixed
+    /// kubeadm meets them. They name only the facts and writes that were wrong, and lost data if there was any.
     fn expectations_against(&self, baseline: &Baseline, symptom: &Symptom) -> Value {
         let mut state = ExpectedState::default();
+        // After an error, the differences refer to the state before the task, so they do not say what a successful run
+        // should leave. The failed command is then enough to show the bug.
         if symptom.error.is_none() {
             for difference in &symptom.differences {
                 let lists = if difference.is_missing {
@@ -304,6 +313,8 @@ impl Subject {
         expect
     }
 
+    /// Builds a workflow from the subject's settings and these tasks. It turns off the invariants in `INVARIANTS_OFF`,
+    /// in addition to those that the user has turned off.
     fn workflow(&self, summary: &str, tasks: Vec<Value>) -> Value {
         let mut off = self.settings["invariants"]["off"]
             .as_array()
@@ -321,6 +332,8 @@ impl Subject {
     }
 }
 
+/// Adds to `expect` that each write succeeds at least as often as its count says. Writes that a workflow cannot name
+/// are left out.
 fn expect_writes<'a>(
     expect: &mut Value,
     writes: impl IntoIterator<Item = (&'a String, &'a usize)>,
@@ -335,7 +348,8 @@ fn expect_writes<'a>(
     }
 }
 
-/// A `state` that is met by any cluster. All facts are recorded for it even so.
+/// Returns a `state` expectation that only asks for `cp1` to run. Its purpose is to make the task record the cluster's
+/// facts, all of which are recorded whichever of them are expected.
 fn any_state() -> Value {
     json!({"has": {"cp1": [RUNS]}})
 }

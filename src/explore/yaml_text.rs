@@ -29,7 +29,8 @@ pub(super) fn to_yaml(workflow: &Value) -> String {
     text
 }
 
-/// `first_prefix` begins the first line, and `indent` all others.
+/// Appends a map in YAML's block style. A value stays on its key's line if it fits there, except for `tasks` and
+/// `faults`. `first_prefix` begins the first line, so that it can have a list's dash, and `indent` begins all others.
 fn write_map(text: &mut String, map: &Map<String, Value>, first_prefix: &str, indent: &str) {
     for (position, (key, value)) in in_usual_order(map).into_iter().enumerate() {
         let prefix = if position == 0 { first_prefix } else { indent };
@@ -70,7 +71,8 @@ fn write_list(text: &mut String, items: &[Value], indent: &str) {
 
 fn flow_style(value: &Value) -> String {
     match value {
-        // The workflow's templates were evaluated long ago, so what still looks like one is text.
+        // The workflow's templates are already evaluated, so a remaining `{{` is literal text. It is escaped because
+        // the written workflow is planned again.
         Value::String(text) => quote(&text.replace("{{", r#"{{ "{{" }}"#)),
         Value::Array(items) => {
             let items: Vec<String> = items.iter().map(flow_style).collect();
@@ -97,7 +99,8 @@ fn in_usual_order(map: &Map<String, Value>) -> Vec<(&String, &Value)> {
     entries
 }
 
-/// A string of JSON is also one of YAML.
+/// Returns the text as a YAML scalar: unchanged if it is simple enough, and otherwise as a JSON string, which is also
+/// valid YAML.
 fn quote(text: &str) -> String {
     let is_plain = text.starts_with(|c: char| c.is_ascii_alphabetic())
         && !text.ends_with(' ')

@@ -26,7 +26,8 @@ const MAX_TIME: Duration = Duration::from_hours(24);
 pub(crate) struct Durations(BTreeMap<String, BTreeMap<String, Vec<Duration>>>);
 
 impl Durations {
-    /// Those that joinder carries. For a workflow that is in one of the user's `ledgers`, its times there replace them.
+    /// Loads the durations that are built into joinder, and those in the user's `ledgers`. The times of a workflow in a
+    /// ledger replace its built-in times, and those from earlier ledgers.
     pub(crate) fn load(ledgers: &[PathBuf]) -> io::Result<Self> {
         let lines = RECORDED_ROUNDS.lines();
         let mut durations =

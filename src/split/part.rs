@@ -27,7 +27,8 @@ impl Part {
         self.index + 1
     }
 
-    /// One of `count` smaller parts of this one.
+    /// Returns the part with this `index` among `count` smaller parts of this one. The indexes are interleaved, so that
+    /// `has_name` gives the smaller parts together exactly the names of this part.
     #[must_use]
     pub fn subdivide(self, index: usize, count: usize) -> Self {
         Self {
@@ -47,7 +48,8 @@ impl Part {
             .collect()
     }
 
-    /// For units that are only discovered on the way, so that the parts cannot agree on a list. Each name belongs to exactly one part.
+    /// Returns whether the unit with this name belongs to this part. A hash assigns each name to exactly one part, so
+    /// this works for units that are only discovered during the run, when the parts cannot agree on a list.
     pub(crate) fn has_name(self, name: &str) -> bool {
         let digest = Sha256::digest(name);
         let number = usize::from(u16::from_be_bytes([digest[0], digest[1]]));
