@@ -108,6 +108,8 @@ impl Message<'_> {
         self.kind == EntryKind::Attempt
     }
 
+    /// Returns whether the program `wanted` can have written this message; `None` accepts any program. A file can mix
+    /// the output of several programs, and only the entries of etcd's log are told apart there.
     fn may_be_from(&self, wanted: Option<Program>) -> bool {
         match (self.source, wanted) {
             (_, None) => true,
@@ -252,8 +254,9 @@ impl Clues {
             .next()
     }
 
-    /// The messages that match one of the patterns and may be from `program`, in the order of the patterns, and attempts last. Those are
-    /// left out that are followed by one of `until` in their source.
+    /// Returns the messages that match one of `patterns` and may be from `program`, in the order of the patterns, but
+    /// with kubeadm's attempts last. A message is left out if a match of `until` follows it in the same source, because
+    /// the program has then recovered.
     pub(super) fn find_all(
         &self,
         program: Option<Program>,
@@ -313,7 +316,8 @@ struct SourceSearch {
 }
 
 impl SourceSearch {
-    /// `count` is how many entries this one stands for.
+    /// Searches the next entry of the source for all patterns of the catalog. `count` is the number of repeated entries
+    /// that were folded into this entry.
     fn read_entry(&mut self, entry: &Entry, count: u64) {
         self.position += 1;
         if entry.kind == EntryKind::Progress {
@@ -326,6 +330,10 @@ impl SourceSearch {
         }
     }
 
+    /// Records a match of `pattern` in the current entry, if there is a match.
+    ///
+    /// A match also decides about kubeadm's pending attempts. If the pattern marks a failure, the attempts are kept and
+    /// the error is quoted. If it marks progress, the attempts are dropped, because their step has succeeded.
     fn try_pattern(&mut self, pattern: &'static Pattern, entry: &Entry, count: u64) {
         let Some(ranges) = pattern.find(&self.skeleton) else {
             return;
@@ -354,6 +362,7 @@ impl SourceSearch {
         } else if CATALOG.after_failure.position(pattern).is_some() {
             self.keep_attempts();
             self.errors
+                // The error is only inferred from the line that follows it, so it ranks after all other errors.
                 .entry(usize::MAX)
                 .or_insert_with(|| quote_before(&entry.text, &pattern.text));
         } else if CATALOG.progress.position(pattern).is_some() {
@@ -368,7 +377,8 @@ impl SourceSearch {
     }
 }
 
-/// The rest of the line of an entry that has `marker`. It is masked before it is cut, because half a secret is not recognised.
+/// Quotes an entry from `marker` to the end of that line, or the first line if the marker is not found. Secrets are
+/// masked before the text is cut, because half a secret is not recognised.
 fn quote_from(entry: &str, marker: &str) -> String {
     let masked = secret::mask(entry);
     let from_marker = &masked[masked.find(marker).unwrap_or(0)..];
@@ -377,7 +387,8 @@ fn quote_from(entry: &str, marker: &str) -> String {
     line.chars().take(MAX_ERROR_CHARS).collect()
 }
 
-/// The line of an entry before the one that has `marker`, or else that line.
+/// Quotes the line before the first line that has `marker`. If the marker is in the entry's first line, quotes that
+/// line, and if the marker is not found, the last line.
 fn quote_before(entry: &str, marker: &str) -> String {
     let lines_before = entry.lines().take_while(|line| !line.contains(marker));
     quote_from(lines_before.last().unwrap_or(entry), "")

@@ -27,12 +27,14 @@ struct Proof {
 }
 
 impl Proof {
-    /// Whether it can be why kubeadm has failed, given the causes that kubeadm's error names and the symptoms that it shows.
+    /// Returns whether the proven cause can be why kubeadm has failed. That is so if the cause is one of
+    /// `named_causes`, which kubeadm's error proves, if it explains one of those, or if it can lead to one of the
+    /// `symptoms`.
     fn fits_error(&self, named_causes: &[&str], symptoms: &[SeenSymptom<'_>]) -> bool {
         if named_causes.contains(&self.cause.id.as_str()) {
             return true;
         }
-        // If the error names another cause, kubeadm has got over what it has only logged on the way.
+        // This proof rests on a failed attempt. kubeadm's error names another cause, so the attempt did not stop it.
         if self.is_from_kubeadm() && !named_causes.is_empty() {
             return false;
         }
@@ -54,6 +56,8 @@ impl Proof {
     }
 }
 
+/// Draws the most specific conclusion that the clues allow: the proven causes, or else a symptom with its possible
+/// causes, or else kubeadm's error without a cause, or else that nothing has failed.
 pub(crate) fn diagnose(clues: &Clues) -> Diagnosis {
     let symptoms = find_symptoms(clues);
     let values = common_values(clues, &symptoms);
@@ -88,7 +92,8 @@ pub(crate) fn diagnose(clues: &Clues) -> Diagnosis {
     }
 }
 
-/// The symptoms in kubeadm's output. Only if the input lacks that output, those in the logs.
+/// Finds the catalog's symptoms in kubeadm's output. Symptoms in the logs of other programs are used only if kubeadm's
+/// output shows no symptom, no error and no success.
 fn find_symptoms(clues: &Clues) -> Vec<SeenSymptom<'_>> {
     let mut from_kubeadm = Vec::new();
     let mut from_logs = Vec::new();
@@ -154,7 +159,8 @@ fn find_proofs(clues: &Clues, symptoms: &[SeenSymptom<'_>]) -> Vec<Proof> {
     proofs
 }
 
-/// `None` if a key of the sign is not met.
+/// Checks one sign of a cause against the input, and collects the evidence and the values for its sentences. Returns
+/// `None` unless all conditions of the sign are met. `last_resort` is left to `drop_consequences`.
 fn prove(
     cause: &'static Cause,
     sign: &'static Sign,
@@ -253,7 +259,10 @@ fn drop_consequences(proofs: &mut Vec<Proof>) {
     });
 }
 
-/// `None` if the input does not show that a join has failed, as with logs or a configuration alone.
+/// Returns what is known about the failed join, which decides what the repair must undo.
+///
+/// Returns `None` if the input does not show that a join has failed, as with logs or a configuration alone. That
+/// includes the output of an upgrade, whose node is in use and must not be told to reset itself.
 fn find_failed_join(
     clues: &Clues,
     symptoms: &[SeenSymptom<'_>],
@@ -310,6 +319,8 @@ fn state_causes(
     causes
 }
 
+/// Describes a symptom whose cause is not proven: the causes that can lead to it, and the command that decides between
+/// them. Causes with a hint in the input come first.
 fn leave_undecided(seen: &SeenSymptom<'_>, clues: &Clues, values: &Values) -> Undecided {
     let symptom = seen.symptom;
 
@@ -334,7 +345,8 @@ fn leave_undecided(seen: &SeenSymptom<'_>, clues: &Clues, values: &Values) -> Un
     }
 }
 
-/// kubeadm's error, and which components have exited. Without a cause, those say where to look.
+/// Returns the lines of evidence: `error`, then each component that has exited. When no cause is proven, the exits tell
+/// the user where to look.
 fn with_exits(error: String, clues: &Clues) -> Vec<String> {
     let exits = clues
         .facts

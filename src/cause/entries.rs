@@ -74,7 +74,8 @@ pub(super) fn read_lines(
     Ok(())
 }
 
-/// Removes colours, and turns `\n` and `\t` into what they stand for.
+/// Removes colours. If the line has an escaped line feed (`\n`), also turns each into a real one and each `\t` into a
+/// space, and drops Ansible's lists of lines, which would make every message count twice.
 fn unescape(line: &str) -> Cow<'_, str> {
     let mut line = Cow::Borrowed(line);
     if memchr::memchr(b'\x1b', line.as_bytes()).is_some() {
@@ -141,7 +142,10 @@ impl EntryJoiner {
         }
     }
 
-    /// kubeadm's error begins with no mark, so it has been taken for the rest of the log line before it.
+    /// Passes on the first line of the current entry, and keeps the other lines as a new entry.
+    ///
+    /// kubeadm's error can begin without any mark. It is then joined to the log line before it, and only the stack
+    /// trace or the hint that follows shows that it is an error.
     fn flush_first_line(&mut self, on_entry: impl FnOnce(&Entry)) {
         let end = self.current.text.find('\n').map_or(0, |index| index + 1);
         let error = Entry {
@@ -216,7 +220,8 @@ fn is_json_log(text: &str) -> bool {
     text.starts_with("{\"level\"") || text.starts_with("{\\\"level\\\"")
 }
 
-/// etcd's client, which kubeadm uses, logs in the same format as its server.
+/// Tells a failed request of etcd's client, which kubeadm uses, from a line of etcd's server. Both log JSON in the same
+/// format, so the client is recognised by its `retry_interceptor`.
 fn kind_of_json_entry(line: &str) -> EntryKind {
     if memchr::memmem::find(line.as_bytes(), b"retry_interceptor").is_some() {
         EntryKind::Attempt
@@ -225,7 +230,8 @@ fn kind_of_json_entry(line: &str) -> EntryKind {
     }
 }
 
-/// For a text that begins with a bracket, as kubeadm's phases and its failed checks do.
+/// Returns the kind of an entry that begins with a label in brackets, or `None` if the label is neither a phase of
+/// kubeadm nor that of a failed check.
 fn kind_of_labelled_entry(text: &str) -> Option<EntryKind> {
     if text.starts_with("[ERROR ") || text.starts_with("[WARNING ") {
         return Some(EntryKind::Other);

@@ -34,9 +34,12 @@ pub(super) struct EtcdctlOutput {
 }
 
 impl EtcdctlOutput {
+    /// Reads one line of pasted text as part of a JSON document, as a line of the format `fields`, or as a row. Lines
+    /// that are not etcdctl's add no member and no status.
     pub(super) fn read_line(&mut self, line: &str) {
         let line = line.trim_start_matches(['>', ' ', '\t']).trim_end();
 
+        // A lone bracket inside an unfinished document opens a nested value, and must not start a new document.
         if begins_json(line) && (self.json.is_empty() || line.len() > 1) {
             self.json.clear();
             self.read_json_line(line);
@@ -99,7 +102,8 @@ impl EtcdctlOutput {
         }
     }
 
-    /// A member's fields end with `IsLearner`, and those of a status with `Endpoint`.
+    /// Collects one line of the format `fields`, and adds the member or the status once its last field has arrived. A
+    /// member's fields end with `IsLearner`, and those of a status with `Endpoint`.
     fn read_field(&mut self, key: &str, value: &str) {
         if self.fields.len() > MAX_ROWS {
             self.fields.clear();
@@ -167,7 +171,9 @@ impl EtcdctlOutput {
         }
     }
 
-    /// The versions of etcdctl have different columns between the id and `IS LEADER`, but none of them is a boolean.
+    /// Adds the status in a row of `endpoint status`. `cells` are the cells after the id.
+    ///
+    /// The columns before `IS LEADER` differ between versions of etcdctl, so that column is found as the first boolean.
     fn read_status_row(&mut self, id: &str, cells: &[&str]) {
         let from_leader = cells.iter().position(|cell| cell.parse::<bool>().is_ok());
 

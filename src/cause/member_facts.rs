@@ -9,7 +9,11 @@ use crate::event::Member;
 /// VirtualBox gives it to the first interface of every machine.
 const NAT_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 2, 15));
 
-/// `is_joining` says whether kubeadm is known to work on a member, or to have just failed on it.
+/// Finds the problems in a member list: abandoned learners, voters that never started, and unusable peer URLs. If a
+/// list has no abandoned learner, that is a fact too.
+///
+/// `is_joining` says whether kubeadm is known to work on a member, or to have just failed on it. Such a learner is not
+/// abandoned.
 pub(super) fn facts_of_members(
     members: &[Member],
     is_joining: impl Fn(&Member) -> bool,
@@ -68,7 +72,10 @@ pub(super) fn facts_of_statuses(statuses: &[EndpointStatus]) -> Vec<Fact> {
     facts
 }
 
-/// Other networks use this address too, but then all members have different addresses next to it.
+/// Returns whether a member advertises the NAT address of VirtualBox, which other machines cannot reach.
+///
+/// An ordinary network can have that address too. So it only counts if another member has the same address, or an
+/// address outside 10.0.0.0/16.
 fn is_behind_nat(member: &Member, members: &[Member]) -> bool {
     let others = members.iter().filter(|other| other.id != member.id);
 

@@ -138,7 +138,8 @@ impl Pattern {
             .unwrap_or_default()
     }
 
-    /// Where each of its parts is in a skeleton; `None` if it does not match.
+    /// Matches the pattern against a skeleton, and returns the range of each of its parts. Returns `None` if a part is
+    /// missing, if two parts are too far apart, or if the text after `!!` follows the match.
     pub(super) fn find(&self, skeleton: &[u8]) -> Option<Vec<Range<usize>>> {
         let mut end = 0;
         for part in &self.parts {
@@ -153,7 +154,8 @@ impl Pattern {
             return None;
         }
 
-        // Back from the earliest end, so that the gaps are as short as they can be.
+        // The search above has found the earliest end of a match. Searching backwards from there keeps the gaps short,
+        // so that a value does not reach back to an earlier occurrence of the part before it.
         let mut ranges: Vec<Range<usize>> = Vec::new();
         for part in self.parts.iter().rev() {
             let start = memmem::rfind(&skeleton[..end], &part.skeleton)?;
@@ -175,7 +177,7 @@ impl Pattern {
         Some(ranges)
     }
 
-    /// The values in a text, in whose `skeleton` its parts are at these `ranges`.
+    /// Reads the value of each `{name}` from a matching `text`. `ranges` is what `find` has returned for `skeleton`.
     pub(super) fn read_values(
         &self,
         text: &str,
@@ -194,6 +196,7 @@ impl Pattern {
                 Some(next) => {
                     values.add(name, &String::from_utf8_lossy(&skeleton[start..next.start]));
                 }
+                // No part marks the end of this value, and the skeleton has no spaces, so the text must show it.
                 None => values.add(name, word_at(text, start)),
             }
         }
@@ -215,6 +218,7 @@ pub(super) fn write_skeleton(text: &str, skeleton: &mut Vec<u8>) {
     skeleton.retain(|byte| is_in_skeleton(*byte));
 }
 
+/// Returns whether a byte is visible ASCII other than a double quote, a single quote, a backtick or a backslash.
 fn is_in_skeleton(byte: u8) -> bool {
     matches!(byte, b'!' | b'#'..=b'&' | b'('..=b'[' | b']'..=b'_' | b'a'..=b'~')
 }

@@ -31,6 +31,8 @@ pub(super) struct FailedJoin {
 }
 
 impl FailedJoin {
+    /// Returns how much must be undone before the node joins again: what the cause or the symptom requires, whichever
+    /// is more. A worker has no etcd member to remove, so it needs at most a reset.
     fn retry(self, cause: &Cause) -> Retry {
         let retry = cause.then.max(self.to_undo.unwrap_or(Retry::Nothing));
         if self.is_worker {

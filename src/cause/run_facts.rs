@@ -121,7 +121,9 @@ impl<'a> FailedCluster<'a> {
         facts
     }
 
-    /// What is known about the way from the failed node to an API server.
+    /// Finds out why the failed node gets no API server at the endpoint, by comparing its connection with those of the
+    /// other nodes. Returns `None` if the endpoint answers and an API server listens, if the endpoint's name is
+    /// unknown, or if there is too little to compare.
     fn endpoint_fact(&self) -> Option<Fact> {
         let Self {
             endpoint, failed, ..
@@ -138,7 +140,7 @@ impl<'a> FailedCluster<'a> {
             .find(|node| node.facts.reaches(None, Listener::ApiServer));
 
         let fact = match (result, server, client) {
-            // The error names that by itself.
+            // kubeadm's own error already says that the name cannot be resolved.
             (ConnectionResult::UnknownName, ..) => return None,
             (_, None, _) if self.others.is_empty() => return None,
             (_, None, _) => Fact::new(
@@ -191,7 +193,8 @@ impl<'a> FailedCluster<'a> {
         facts
     }
 
-    /// A node that advertises the address of another one must not be told to remove that one's member.
+    /// Returns whether a member has an address of the failed node, and of no other node. A node that advertises another
+    /// node's address must not be told to remove the member of that other node.
     fn is_member_of_failed_node(&self, member: &Member) -> bool {
         self.failed.facts.has_member(member)
             && !self.others.iter().any(|node| node.facts.has_member(member))
@@ -208,6 +211,7 @@ impl<'a> FailedCluster<'a> {
             .any(|status| status.id == member.id)
     }
 
+    /// Returns a fact if etcd answers on at least one other control plane, and knows a leader on none of them.
     fn missing_leader(&self) -> Option<Fact> {
         let mut leaderless = Vec::new();
         for node in &self.others {
@@ -314,7 +318,8 @@ impl Node<'_> {
             .collect()
     }
 
-    /// Only the ports of control planes are tried.
+    /// Returns a fact if this node is a worker. A run only tries to connect to the API server's port of control planes,
+    /// so a node without such an attempt at its own port is a worker.
     fn worker_fact(self) -> Option<Fact> {
         let is_worker = self
             .facts
@@ -323,6 +328,7 @@ impl Node<'_> {
         is_worker.then(|| Fact::new(FactKind::Worker, format!("{} is a worker", self.name)))
     }
 
+    /// Returns a fact if the node advertises an address that is on none of its interfaces.
     fn foreign_address(self) -> Option<Fact> {
         let advertised = self.facts.advertised_address?;
         if self.facts.addresses.contains(&advertised) {
@@ -394,7 +400,8 @@ impl Node<'_> {
     }
 }
 
-/// The last line of a log that is not merely informative, after a colon; empty if it has no such line.
+/// Returns a colon and the last line of a log, to be appended to a sentence. klog's informational lines and the retries
+/// of etcd's client are skipped. The result is empty if the log has no other line.
 fn last_words(log: &[FoldedLine]) -> String {
     let mut texts = log.iter().map(|line| line.text.as_str());
 

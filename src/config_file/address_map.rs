@@ -86,7 +86,8 @@ impl<'a> AddressMap<'a> {
         }
     }
 
-    /// Lets `machine` stand for an address or a name, unless another one does already. Returns the one that does.
+    /// Lets `machine` stand for an address or a name, unless the mention already has a machine. Returns the machine
+    /// that stands for the mention afterwards.
     pub(super) fn assign(&mut self, mention: Mention, machine: Machine) -> Machine {
         if let Some(earlier) = self.find(&mention) {
             return earlier.clone();
@@ -100,7 +101,9 @@ impl<'a> AddressMap<'a> {
         entry.map(|(_, machine)| machine)
     }
 
-    /// The unknown addresses in a certificate are most likely those of the control planes that the file says nothing else about.
+    /// If `text` is an unknown address in a list of certificate names, assigns it to the first control plane that has
+    /// no address of that version yet. Such addresses most likely belong to the control planes that the file says
+    /// nothing else about.
     pub(super) fn assign_certificate_address(&mut self, field: &str, text: &str) {
         let mention = Mention::of_host(text);
         let Mention::Address(address) = mention else {
@@ -169,7 +172,8 @@ impl<'a> AddressMap<'a> {
         members.collect::<Vec<_>>().join(",")
     }
 
-    /// `None` for what stays.
+    /// Returns the text that replaces a mention in the test cluster, or `None` if the mention stays. An unknown address
+    /// or name is assigned a new `Machine::Other`. A mere word is only replaced if it is known as a host's name.
     fn replace(&mut self, mention: &Mention) -> Option<String> {
         let machine = match mention {
             Mention::Word(word) => self.find(&Mention::Name(word.clone()))?.clone(),
@@ -193,6 +197,8 @@ impl<'a> AddressMap<'a> {
         Machine::Other(u8::try_from(others.count() + 1).unwrap_or(u8::MAX))
     }
 
+    /// Returns whether a mention is also right in the test cluster: a universal one such as loopback, the address of a
+    /// well-known Service that no machine has, or a range that covers a subnet of pods or Services.
     fn is_kept(&self, mention: &Mention) -> bool {
         match mention {
             _ if mention.is_universal() => true,
@@ -206,8 +212,9 @@ impl<'a> AddressMap<'a> {
         }
     }
 
-    /// Services have a wide range by default, which people's machines may be in too. So only its first addresses count, which the API
-    /// server and DNS have.
+    /// Returns whether an address is among the first of a subnet for Services, where the API server and DNS have
+    /// theirs. The rest does not count, because the default subnet is so wide that the user's machines may be in it
+    /// too.
     fn is_of_service(&self, address: IpAddr) -> bool {
         const WELL_KNOWN_ADDRESSES: usize = 16;
 

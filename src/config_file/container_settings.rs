@@ -135,7 +135,8 @@ fn adapt_node(document: &mut Document, report: &mut ConfigReport) {
     }
 }
 
-/// `None` for a flag that stays.
+/// For a flag of the kubelet that must be removed, returns the report's words for what the test cluster has instead.
+/// Returns `None` for a flag that stays.
 fn replacement_of_kubelet_flag(name: &str) -> Option<&'static str> {
     let of_machine = KUBELET_MACHINE_SETTINGS.map(|(_, flag)| (flag, OF_CONTAINER));
     let mut flags = of_machine.into_iter().chain(OTHER_KUBELET_FLAGS);
@@ -144,12 +145,13 @@ fn replacement_of_kubelet_flag(name: &str) -> Option<&'static str> {
         .map(|(_, replacement)| replacement)
 }
 
-/// A list in a patch replaces joinder's own, so it must also have joinder's entries.
+/// Adds the `needed` entries to the list at `pointer`, if the document has that list. A list in a patch replaces
+/// joinder's own, so it must also have joinder's entries.
 pub(super) fn append_missing(document: &mut Document, pointer: &str, needed: &[&str]) {
     let Some(Value::Array(list)) = document.value.pointer_mut(pointer) else {
         return;
     };
-    // kubeadm refuses other entries next to it.
+    // kubeadm refuses other entries next to `all` in `ignorePreflightErrors`.
     if list
         .iter()
         .filter_map(Value::as_str)

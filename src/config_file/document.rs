@@ -156,6 +156,9 @@ impl Document {
     }
 }
 
+/// Returns the document's `kind` and the shape of that kind, or reports why the document is not used. A missing kind,
+/// or a likely misspelling of a known kind, is an error. Any other unknown kind is only a warning, because a file can
+/// also hold documents for other commands.
 fn find_kind(source: &YamlNode, reader: &mut Reader) -> Option<(&'static str, Shape)> {
     let Some(kind) = text_of(source, "kind") else {
         let problem = Problem::at(source.position, "this document has no `kind`");
@@ -188,8 +191,10 @@ fn find_kind(source: &YamlNode, reader: &mut Reader) -> Option<(&'static str, Sh
     None
 }
 
-/// In a file, an empty value asks for the default. In a patch, it would replace joinder's own setting. Only `taints: []` and the values
-/// in lists mean something else.
+/// Removes the keys whose value is an empty text, list or map. In a file, an empty value asks for the default, but in a
+/// patch it would replace joinder's own setting.
+///
+/// `taints: []` stays, because it asks for a node without taints. The items of lists stay as they are too.
 fn remove_empty_values(value: &mut Value) {
     let Value::Object(fields) = value else {
         return;

@@ -47,6 +47,7 @@ fn belongs_to_map(line: &str, key_indentation: usize) -> bool {
         return true;
     }
 
+    // A line that begins with `error:` looks like a key, but is the output of a command.
     let has_key = text
         .split_once(':')
         .is_some_and(|(key, _)| key != "error" && key.chars().all(|c| c.is_ascii_alphabetic()));

@@ -126,6 +126,7 @@ fn leading(text: &str, is_part: impl Fn(char) -> bool) -> &str {
 fn find_address(before: &str, rest: &str) -> Option<(Mention, usize)> {
     let (address, length) = find_ipv4(before, rest).or_else(|| find_ipv6(before, rest))?;
 
+    // In a URL, a slash after the address begins the path, and not the length of a prefix.
     let is_in_url = before.ends_with("//");
     if let Some(after_slash) = rest[length..].strip_prefix('/')
         && !is_in_url

@@ -37,7 +37,7 @@ const REMOVED_API_SERVER_FLAGS: [(&str, u64); 3] = [
 ];
 
 impl ConfigFile {
-    /// Each fact names the file.
+    /// Finds the settings that can break a join. The description of each fact begins with the file's path.
     pub(crate) fn find_join_hazards(&self) -> Vec<Fact> {
         let mut facts = Vec::new();
 
@@ -57,7 +57,8 @@ impl ConfigFile {
         facts
     }
 
-    /// The endpoint belongs to a load balancer or to another node, so a joining node cannot have its address.
+    /// Returns a fact if a joining node advertises the address of the endpoint. That address belongs to a load balancer
+    /// or to another node, so the joining node cannot have it.
     fn advertised_endpoint(&self, join: &Document) -> Option<Fact> {
         let address = join.text(join.advertise_address_pointer())?;
         let endpoint = match self.find_text(CLUSTER_CONFIGURATION, "/controlPlaneEndpoint") {

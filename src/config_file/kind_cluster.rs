@@ -274,7 +274,8 @@ impl KindCluster<'_> {
         }
     }
 
-    /// The first control plane's image is that of the cluster. Of another image, a node gets kubeadm and the kubelet.
+    /// Takes over a node's `image`. The image of the first control plane becomes that of the whole cluster. A node with
+    /// a different image only gets kubeadm and the kubelet in the version that the image's tag names.
     fn add_image(&mut self, node: &YamlNode, term: &SelectorTerm) {
         let Some(image) = text_of(node, "image") else {
             return;
@@ -313,7 +314,8 @@ impl KindCluster<'_> {
         self.add_document(document, Some(term));
     }
 
-    /// As `FROM:TO[:ro]`. The engine would create a missing folder, as root, so such a mount is left out.
+    /// Converts an item of `extraMounts` to `FROM:TO[:ro]`. A mount whose `hostPath` does not exist is left out with a
+    /// warning, because the engine would create the missing folder, as root.
     fn read_mount(&mut self, mount: &YamlNode) -> Option<String> {
         self.warn_of_ignored_keys(mount);
         let (Some(from), Some(to)) = (text_of(mount, "hostPath"), text_of(mount, "containerPath"))
@@ -344,7 +346,7 @@ impl KindCluster<'_> {
             .filter(|item| item.as_scalar().is_some())
         {
             for mut source in self.reader.parse_embedded(text) {
-                // kind once needed it to find the document
+                // Patches for old versions of kind have `metadata` to name their document. kubeadm has no such key.
                 if let YamlValue::Map(entries) = &mut source.value {
                     entries.retain(|entry| entry.key != "metadata");
                 }
@@ -391,7 +393,11 @@ impl KindCluster<'_> {
         }
     }
 
-    /// kind gives each node all documents, but kubeadm reads those of the cluster only on the first one.
+    /// Adds a patch of the whole cluster, or of one `node`. A node's patch is ignored with a warning if kubeadm does
+    /// not read that kind of document there.
+    ///
+    /// kind gives each node all documents. kubeadm reads only the `JoinConfiguration` on a node that joins, and all the
+    /// others on the first control plane.
     fn add_document(&mut self, mut document: Document, node: Option<&SelectorTerm>) {
         let is_for_one_node = matches!(document.kind, INIT_CONFIGURATION | JOIN_CONFIGURATION);
         match node {

@@ -51,7 +51,8 @@ pub(super) struct ProvidedFiles<'a> {
 }
 
 impl ProvidedFiles<'_> {
-    /// Also true for a folder in which something is provided.
+    /// Returns whether a path will exist on the nodes, because kubeadm, the image or the user provides it. A folder
+    /// counts if the user provides something in it.
     fn contains(&self, path: &str) -> bool {
         let path = Path::new(path);
         self.is_made_by_kubeadm(path)
@@ -120,6 +121,8 @@ impl ProvidedFiles<'_> {
         }
     }
 
+    /// Removes the flags of a component that name a missing file, with a warning, and the flags that depend on them.
+    /// `volumes` are the component's `extraVolumes`, which say where the node has a path of the pod.
     fn remove_flags(&self, flags: &mut Vec<Value>, volumes: &Value, report: &mut ConfigReport) {
         let mut removed = Vec::new();
         for flag in flags.iter() {
@@ -150,7 +153,9 @@ impl ProvidedFiles<'_> {
         });
     }
 
-    /// Returns false for a volume that must be left out. A missing folder is created instead.
+    /// Makes sure that a missing `hostPath` does not keep the pod from starting, and returns whether the volume can
+    /// stay. A missing folder is created by the kubelet. A volume that requires an existing file, socket or device is
+    /// left out.
     fn make_volume_mountable(&self, volume: &mut Value, report: &mut ConfigReport) -> bool {
         let path = volume["hostPath"].as_str().unwrap_or_default().to_owned();
         match volume["pathType"].as_str().unwrap_or_default() {
@@ -181,7 +186,7 @@ impl ProvidedFiles<'_> {
     }
 }
 
-/// The API server refuses that mode without its file.
+/// Takes `Webhook` out of `--authorization-mode`. The API server refuses that mode without the webhook's file.
 fn remove_webhook_authorization(flags: &mut [Value]) {
     for flag in flags
         .iter_mut()

@@ -32,7 +32,8 @@ impl Format {
         }
     }
 
-    /// As [`Format::of_text`]; `None` also if the file cannot be read, or only once.
+    /// Reads a file and tells which program it is for, as `of_text` does. Also returns `None` if the file cannot be
+    /// read, and for a pipe, whose contents would be used up before the caller reads them.
     pub(crate) fn of_file(path: &Path) -> Option<Self> {
         if input::is_pipe(path) {
             return None;

@@ -45,7 +45,9 @@ impl Reader {
             })
     }
 
-    /// `api_version` is that of kubeadm's document; without one, both versions are accepted. A value with a mistake becomes `null`.
+    /// Converts a YAML value to JSON, and reports where it does not fit `shape`. A value with a mistake becomes `null`.
+    ///
+    /// `api_version` is that of kubeadm's document; without one, both versions are accepted.
     pub(super) fn read(
         &mut self,
         node: &YamlNode,
@@ -116,6 +118,8 @@ impl Reader {
         Value::Null
     }
 
+    /// Converts the entries of a map to JSON. The map's own keys override those that it merges in with `<<`.
+    ///
     /// Keys without a value are left out: in a patch, `null` would remove joinder's own setting.
     fn read_map(
         &mut self,

@@ -65,6 +65,8 @@ impl ConfigFile {
         Ok(report)
     }
 
+    /// Gives `spec` the file's node image or, without an image, its version of Kubernetes. The workflow's image always
+    /// takes precedence, and the workflow's version does if `source` says so.
     fn choose_version(
         &self,
         spec: &mut ClusterSpec,
@@ -91,7 +93,11 @@ impl ConfigFile {
         Ok(())
     }
 
-    /// `None` if the file names no version, or only a label such as `stable`.
+    /// Returns the file's `kubernetesVersion` with a leading `v`. A label such as `stable-1.36` gives its minor
+    /// version.
+    ///
+    /// Returns `None` if the file names no version, a label without a minor version, or a version that joinder does not
+    /// support.
     fn kubernetes_version(&self, report: &mut ConfigReport) -> Result<Option<String>, Problems> {
         const POINTER: &str = "/kubernetesVersion";
 
@@ -166,6 +172,8 @@ impl ConfigFile {
             && self.endpoint_text().is_none()
     }
 
+    /// Chooses the kind of endpoint that is closest to the file's, unless the workflow has an endpoint or a load
+    /// balancer. `choose_ports` must have run: the first node can only be the endpoint if both have the same port.
     fn choose_endpoint(&self, spec: &mut ClusterSpec, report: &mut ConfigReport) {
         if spec.endpoint.is_some() || spec.load_balancer.is_some() {
             return;
@@ -254,7 +262,11 @@ impl ConfigFile {
         )
     }
 
-    /// Pods decide whether both versions are there, and Services which is first. Without subnets, the address of the first node or of the endpoint does.
+    /// Derives the cluster's versions of IP from the file. The cluster has both if pods or Services have two subnets,
+    /// or if a file of kind asks for both.
+    ///
+    /// The first version is that of the first subnet for Services, or else of the first node's address or the endpoint,
+    /// or else of the first subnet for pods.
     fn ip_family(&self) -> Result<IpFamily, Problems> {
         let pods = self.subnet_versions("podSubnet")?;
         let services = self.subnet_versions("serviceSubnet")?;

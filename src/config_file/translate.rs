@@ -22,7 +22,10 @@ use crate::workflow::file::Problem;
 use crate::workflow::{ClusterSpec, Endpoint, NodeSettings, Problems, Selector, SelectorTerm};
 
 impl ConfigFile {
-    /// Adds the file's settings to `spec`, before those that it has. `topology` was planned from it, and `network` is that of `topology`.
+    /// Adapts the file's settings to the test cluster, and adds them to `spec`. They go before the settings that `spec`
+    /// already has, because a later patch overrides an earlier one.
+    ///
+    /// `topology` must have been planned from `spec`, and `network` must be the network of `topology`.
     pub(crate) fn translate(
         &self,
         spec: &mut ClusterSpec,
@@ -61,7 +64,8 @@ impl ConfigFile {
             .map_err(|error| self.error(Problem::without_position(error.to_string())))
     }
 
-    /// Also checks that each node can get a range for its pods.
+    /// Returns the subnets of pods and Services that the test cluster gets with this file, and checks that each node
+    /// can get a range for its pods.
     fn pod_subnets(
         &self,
         topology: &Topology,
@@ -175,7 +179,8 @@ fn find_node<'a>(topology: &'a Topology, term: &SelectorTerm) -> Option<&'a Plan
         .find(|node| node.role == role && node.number() == number)
 }
 
-/// A patch is applied after these settings of a workflow, but must not override them.
+/// Removes from a document the timeouts that the workflow sets, and the first node's API server port. The document
+/// becomes a patch, which is applied after these settings and would otherwise override them.
 fn remove_settings_of_workflow(document: &mut Document, spec: &ClusterSpec) {
     let timeouts = &spec.timeouts;
     let settings = [
@@ -201,7 +206,8 @@ struct Translator<'a> {
 }
 
 impl<'a> Translator<'a> {
-    /// `endpoint` is the file's own.
+    /// Replaces the addresses and host names in the documents by those of the test cluster, and reports each
+    /// replacement. `endpoint` is the endpoint as the file has it.
     fn replace_addresses(
         mut self,
         documents: &mut [Document],
@@ -224,12 +230,15 @@ impl<'a> Translator<'a> {
             append_missing(document, "/apiServer/certSANs", &["localhost", "127.0.0.1"]);
         }
 
+        // The report lists the addresses before the settings, although those were changed first.
         let settings = std::mem::take(&mut report.changes);
         self.addresses.add_to_report(report);
         report.changes.extend(settings);
     }
 
-    /// Finds out whose each address is, by the surest signs first.
+    /// Decides which machine of the test cluster stands for each host in the file. The first assignment of a host
+    /// counts, so the surest sources come first: a node's own document, the endpoint, the server for discovery, and
+    /// last the addresses in certificates.
     fn assign_machines(&mut self, documents: &mut [Document], endpoint: Option<&str>) {
         let mut node_documents: Vec<(&Document, &PlannedNode)> = documents
             .iter()
@@ -274,7 +283,8 @@ impl<'a> Translator<'a> {
         }
     }
 
-    /// Writes the node's name and addresses where the `original` has them. They are those of another node if the file has that mistake.
+    /// Writes a test node's address and name where the `original` sets `advertiseAddress` and the node's name. If the
+    /// file by mistake gives a node the address or name of another node, the test cluster gets the same mistake.
     fn write_own_hosts(&self, document: &mut Document, original: &Document) {
         let address_pointer = original.advertise_address_pointer();
         if let Some(node) = self.node_meant_by(original.text(address_pointer)) {
