@@ -83,7 +83,9 @@ impl InvariantChecker {
     }
 }
 
-/// Reverses the verdicts on the invariants that the workflow expects to be violated. Without evidence, they stay inconclusive.
+/// Reverses the verdicts on the invariants that the workflow expects to be violated: a violation passes, and an
+/// invariant that held or was not applicable fails. An inconclusive verdict stays inconclusive, because missing
+/// evidence proves neither.
 fn apply_expected_violations(verdicts: &mut [InvariantVerdict], expected: &[Invariant]) {
     for verdict in verdicts
         .iter_mut()

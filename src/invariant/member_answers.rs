@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::event::{Member, MemberId};
 use crate::sys::clock::human_duration;
 
-/// `cp-1, cp-2, 3 (learner)`.
+/// Formats a member list for the text of a verdict, and marks the learners: `cp-1, cp-2, 3 (learner)`.
 pub(super) fn describe_member_list(members: &[Member]) -> String {
     let labels: Vec<String> = members.iter().map(describe_member).collect();
     labels.join(", ")

@@ -44,6 +44,7 @@ impl Rule for OneLeader {
         record: &EventRecord,
         context: &RuleContext,
     ) -> Result<(), Violation> {
+        // A new cluster counts its terms from the start, so the leaders of the previous cluster must be forgotten.
         if record.event.begins_cluster() {
             self.first_report_by_term.clear();
         }

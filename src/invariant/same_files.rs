@@ -92,7 +92,8 @@ fn find_missing_and_extra_files(nodes: ControlPlanePair<'_>) -> Vec<String> {
     flaws
 }
 
-/// The files that kubeadm has written on a node. Folders follow from the files in them, or from the configuration.
+/// Returns the paths of the files that kubeadm has written on a node. Folders are left out, because whether a folder
+/// exists depends only on the files in it or on the configuration.
 fn written_paths(node: &Inspection) -> impl Iterator<Item = &str> {
     node.files
         .iter()

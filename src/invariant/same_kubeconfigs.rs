@@ -123,9 +123,8 @@ fn is_other_server_allowed(
         _ => return Ok(false),
     };
 
-    // In some versions, `init` leaves the kubelet with the cluster's endpoint, and `join` gives it
-    // the local API server.
-    // The scheduler's file shows its port.
+    // In some versions, `init` leaves the kubelet with the cluster's endpoint, and `join` gives the kubelet the local
+    // API server. The scheduler's kubeconfig shows the URL of that server, including the port.
     let scheduler = find_kubeconfig(nodes.joined, SCHEDULER_CONF);
     let is_local_server = parse_address(&joined.server) == Some(nodes.joined.address)
         && scheduler.is_some_and(|scheduler| scheduler.server == joined.server);

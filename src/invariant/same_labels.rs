@@ -53,6 +53,8 @@ impl JoinCheck for LabelsAndTaints {
     }
 }
 
+/// Whether this phase of kubeadm is `mark-control-plane`, which sets the labels and taints of a control plane, or is
+/// the phase of `kubeadm join` that contains it.
 fn marks_control_plane(phase: &str) -> bool {
     phase.ends_with("mark-control-plane") || phase == "control-plane-join"
 }

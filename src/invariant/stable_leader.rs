@@ -59,6 +59,7 @@ impl Rule for StableLeader {
             return Ok(());
         };
 
+        // The cause of a change may be observed after the change itself, so a change is only judged after a delay.
         self.classify_old_changes(sample.observed_at, context.state);
         if self.unexplained_changes.len() > context.state.join_count {
             return Err(self.violation_for_too_many_changes(context.state));
@@ -177,7 +178,8 @@ impl StableLeader {
 }
 
 impl LeaderChange {
-    /// Whether etcd was disturbed shortly before the change, or since.
+    /// Whether something that can cost a leader its quorum, such as a fault or a voter that never started, was observed
+    /// shortly before this change of leader or at any time since.
     fn has_cause(&self, state: &ClusterState) -> bool {
         state.last_risk_to_quorum().is_some_and(|disturbed| {
             self.time.since(disturbed) <= state.extend_for_slow_machine(CAUSE_MARGIN_BEFORE)

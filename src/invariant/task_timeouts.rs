@@ -50,8 +50,8 @@ impl Rule for TaskTimeouts {
         Ok(())
     }
 
-    /// The invariant has held if at least one task has ended, since none had to be ended at its
-    /// timeout.
+    /// The invariant has held if at least one task has ended. A timeout that counts as a failure would already have
+    /// been reported as a violation.
     fn final_result(&self, _: &RuleContext) -> RuleResult {
         match self.ended_count {
             0 => RuleResult::NotApplicable("no task ended".into()),

@@ -117,14 +117,15 @@ impl Candidates {
     pub(super) fn upgraded_in(&self, round: &LedgerEntry) -> bool {
         let ends_with_new = match &round.upgrade_image {
             Some(image) => self.image_counts_for(Side::New, image),
-            // Without a recorded image, the round upgraded to the release. It fits unless the user has named an image.
+            // Without a recorded image, the round upgraded to the release. Such a round only counts if the new side is
+            // the release too, and not an image that the user has named.
             None => self.new.image.is_none(),
         };
         ends_with_new && self.image_counts_for(Side::Old, &round.node_image())
     }
 
-    /// Decides for each of the two compared versions (sides) which of its node images most of these recorded rounds ran
-    /// with. If no image is being tested right now, only the rounds with that one count.
+    /// Finds, for each of the two compared versions (sides), the node image that most of these recorded rounds ran
+    /// with. If no image was set for a side with `use_image`, only the rounds with this most frequent image count.
     pub(super) fn choose_most_recorded_images(&mut self, rounds: &[LedgerEntry]) {
         self.most_recorded.clear();
         for side in Side::BOTH {

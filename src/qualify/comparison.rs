@@ -108,7 +108,8 @@ impl Comparison {
         results
     }
 
-    /// The result of a test so far: `failed in 2 of 3 rounds`.
+    /// Describes the result of a test with one version so far, such as `failed in 2 of 3 rounds`. The upgrade test gets
+    /// a dash for the old version, because its rounds count for the new version only.
     pub(crate) fn describe_result(&self, test: &Test, side: Side) -> String {
         if test.is_upgrade && side == Side::Old {
             "–".to_owned()

@@ -16,7 +16,7 @@ pub(crate) struct RoundReceiver<'a> {
 }
 
 impl Receiver for RoundReceiver<'_> {
-    /// A pod continues with the whole ledger, as another call on this machine would.
+    /// Returns all lines of the ledger, so that a new pod skips the rounds that have a result.
     fn earlier_results(&self) -> io::Result<Vec<String>> {
         let text = std::fs::read(self.folder.ledger_path())?;
         Ok(String::from_utf8_lossy(&text)
@@ -25,6 +25,8 @@ impl Receiver for RoundReceiver<'_> {
             .collect())
     }
 
+    /// Shows a line for each round that a pod has delivered, and updates the comparison and its page. The rounds have
+    /// already been appended to the folder's ledger.
     fn receive(&mut self, delivery: &Delivery) -> io::Result<ControlFlow<()>> {
         for line in &delivery.rounds {
             let round: LedgerEntry = serde_json::from_str(line)?;

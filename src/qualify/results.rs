@@ -46,8 +46,8 @@ impl<'a> TestResults<'a> {
             .any(|failure| !failure.round.known_failures.contains(failure.reason))
     }
 
-    /// Finds a check that fails in these results, but in the `old` ones never or much less often. The check of a known
-    /// bug names its issue, so two different bugs do not count as the same failure.
+    /// Finds a failure in these results whose check never fails in the `old` results, or fails much less often there.
+    /// The check of a known bug names its issue, so two different bugs do not count as the same failure.
     pub(super) fn find_regression(&self, old: &Self) -> Option<RoundFailure<'a>> {
         self.failures().find(|failure| {
             let old_rate = old.failure_rate_of(&failure.reason.check);

@@ -89,13 +89,15 @@ impl RoundRunner<'_> {
             free_names.push(ended.cluster_name);
         }
 
-        // The part then gets another pod, whose machine may work.
+        // In a pod, missing results are an error, so that the part gets another pod, whose machine may work.
         if self.outbox.is_some() && !without_result.is_empty() {
             return Err(QualifyError::NoResults(without_result.len()));
         }
         Ok(())
     }
 
+    /// Tells the user which test runs next, and prepares the command and the file paths for that round. The process is
+    /// not started yet. The current number of recorded rounds is kept, to tell later whether this round added a result.
     fn prepare_round(
         &self,
         comparison: &Comparison,
@@ -133,7 +135,8 @@ impl RoundRunner<'_> {
         })
     }
 
-    /// Reads the ledger again after a round's process has ended, and updates the page. Returns whether it has recorded a result.
+    /// Reads the ledger again after a round's process has ended, and updates the page. In a pod, also sends the round's
+    /// files to the user's machine. Returns whether the round has added a result to the ledger.
     fn read_result(
         &self,
         comparison: &mut Comparison,

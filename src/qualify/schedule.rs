@@ -43,7 +43,9 @@ pub(crate) fn next_round(comparison: &Comparison, excluded: &[Round]) -> Option<
         .or_else(|| full_stage.next_round())
 }
 
-/// The next round, if it may start while the `running` ones do. The test whose times are compared has the machine to itself.
+/// Chooses the next round to start while the `running` rounds go on. Returns `None` if no round is missing, or if the
+/// next round has to wait: the test whose times are compared never runs together with another round, which would
+/// distort its times.
 pub(super) fn next_round_during(
     comparison: &Comparison,
     running: &[Round],
@@ -98,8 +100,8 @@ impl Stage<'_> {
                 return Some(with_new);
             }
 
-            // The upgrade test uses both versions in each round, so it has no rounds of the old one alone.
-            // If another part runs the old version, that gives one round, which is too few to confirm a failure.
+            // If the old version is left to another part, that part runs only one round, which is too few to confirm an
+            // unknown failure. The upgrade test has no rounds of the old version alone, because it uses both.
             let is_compared_here = test.is_due_with(Side::Old) || new_results.has_unknown_failure();
             let needs_comparison =
                 new_results.has_failures() && !test.is_upgrade && is_compared_here;

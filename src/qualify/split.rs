@@ -15,18 +15,24 @@ struct Unit {
     duration: Duration,
 }
 
-/// For a comparison that shares its machine or is a part: more rounds for the times would keep everything else waiting.
+/// Reduces the repetitions of the test whose times are compared to the minimum that such a comparison needs.
+///
+/// This is for a comparison that runs several tests at once, or is split into parts. The timed test needs a machine to
+/// itself, so more rounds would keep everything else waiting.
 pub(crate) fn limit_timed_rounds(tests: &mut [Test]) {
     for test in tests {
         test.timed_rounds = test.timed_rounds.min(MIN_TIMED_ROUNDS);
     }
 }
 
-/// The tests of one part, in their order. All parts take about equally long if no test has to be confirmed.
+/// Returns the tests that one part of a split comparison runs, in their original order. A long test may be given to
+/// this part with only one of the two versions. The parts are chosen to take about equally long, assuming that no test
+/// is repeated to confirm a failure.
 pub(crate) fn select_part(tests: &[Test], part: Part) -> Vec<Test> {
     let mut selected: Vec<(usize, Test)> = Vec::new();
     for unit in part.select(list_units(tests, part.count), |unit| unit.duration) {
         match selected.last_mut() {
+            // The test was split by version, but this part has got both halves.
             Some((index, test)) if *index == unit.test_index => test.only_side = None,
             _ => {
                 let test = tests[unit.test_index].clone();
@@ -43,12 +49,16 @@ pub(crate) fn select_part(tests: &[Test], part: Part) -> Vec<Test> {
     selected.into_iter().map(|(_, test)| test).collect()
 }
 
-/// How long these tests take on one machine, if none has to be confirmed.
+/// How long these tests take on one machine, if no test is repeated to confirm a failure.
 pub(crate) fn expected_time(tests: &[Test]) -> Duration {
     tests.iter().map(Test::expected_time).sum()
 }
 
-/// A test is only split by version if it would make its part longer than the others. The timed one never is.
+/// Divides the tests into the units of work that are distributed among `part_count` parts.
+///
+/// A test is one unit, unless it takes longer than an average part. Then it becomes one unit for each version. The
+/// upgrade test is never split, because each round uses both versions. Nor is the timed test, because its times must
+/// come from one machine.
 fn list_units(tests: &[Test], part_count: usize) -> Vec<Unit> {
     let average_part = expected_time(tests) / u32::try_from(part_count).unwrap_or(u32::MAX);
 

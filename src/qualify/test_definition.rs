@@ -36,11 +36,13 @@ impl Test {
         name.trim_end().to_owned()
     }
 
+    /// Whether this part of the comparison is responsible for running the test with this side's version.
     pub(super) fn is_due_with(&self, side: Side) -> bool {
         self.only_side.is_none_or(|own_side| own_side == side)
     }
 
-    /// Of all its rounds, unless a failure has to be confirmed.
+    /// How long all rounds of this test are expected to take in this part of the comparison, not counting repetitions
+    /// that confirm a failure.
     pub(super) fn expected_time(&self) -> Duration {
         let side_count = if self.is_upgrade || self.only_side.is_some() {
             1

@@ -50,12 +50,14 @@ impl ConnectedEngine {
         }
     }
 
-    /// Does the `work` of a case. Also returns how many other clusters there were at its start or its end, whichever is more.
+    /// Runs the `work` of a case, and returns its result with the number of other clusters (neighbours) that shared the
+    /// engine. They are counted before and after the work, and the higher count is returned.
     pub(super) async fn count_neighbours_during<T>(
         &self,
         own_cluster: &str,
         work: impl Future<Output = T>,
     ) -> (T, usize) {
+        // While this clone exists, `count_neighbours` counts the case as running.
         let _running = self.running_cases.clone();
         let at_start = self.count_neighbours(own_cluster).await;
         let result = work.await;
@@ -65,8 +67,10 @@ impl ConnectedEngine {
         )
     }
 
+    /// Counts the clusters besides `own_cluster` that use the engine now: those with a running node, or the other
+    /// running cases of this process if there are more of them.
     async fn count_neighbours(&self, own_cluster: &str) -> usize {
-        // It only describes the circumstances of a result, so an engine that hangs must not delay that.
+        // The count only describes the circumstances of a result, so an engine that hangs must not delay the case.
         let listed = timeout(
             NEIGHBOUR_COUNT_TIMEOUT,
             cluster::list_clusters(self.runtime.as_ref()),
@@ -77,7 +81,8 @@ impl ConnectedEngine {
             cluster.name != own_cluster && cluster.nodes.iter().any(|node| node.state == "running")
         });
 
-        // The clusters of other jobs may be just between two rounds. This struct and the asking case hold a clone too.
+        // Another job may be running a case whose nodes do not exist at this moment. Each running case holds a
+        // reference to `running_cases`. The two that are subtracted belong to `self` and to the calling case.
         let other_jobs = Arc::strong_count(&self.running_cases).saturating_sub(2);
         in_engine.count().max(other_jobs)
     }

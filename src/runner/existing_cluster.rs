@@ -17,7 +17,8 @@ use crate::step::CaseContext;
 
 const KUBEADM_CONFIG_MAP: &str = "/api/v1/namespaces/kube-system/configmaps/kubeadm-config";
 
-/// The cluster as it is now, with the settings that it was created with.
+/// Reconstructs the topology of a cluster that another process has created: its current nodes, and the settings that it
+/// was created with. The subnets of the pods are read from kubeadm's `ConfigMap` in the cluster.
 pub(crate) async fn read_topology(
     containers: &ExistingCluster,
     cluster: &Cluster,
@@ -48,7 +49,8 @@ async fn read_pod_subnets(cluster: &Cluster) -> anyhow::Result<PodSubnets> {
         .subnets)
 }
 
-/// Makes `cluster` that of the context. Nodes that steps add get the image and the labels of its first node.
+/// Puts a cluster that another process has created into `context`, so that steps can run on it. Nodes that the steps
+/// add get the image of the cluster's first node, and the ID of the run that created the cluster.
 pub(crate) async fn adopt_cluster(
     context: &mut CaseContext,
     containers: &ExistingCluster,
@@ -70,8 +72,9 @@ pub(crate) async fn adopt_cluster(
     Ok(())
 }
 
-/// Gives new nodes the programs of the first one, which the user may have replaced. They are in the returned folder, which must exist
-/// until the nodes do.
+/// Makes new nodes use the same kubeadm, kubelet and etcd as the cluster's first node, where the user may have replaced
+/// them. The programs are copied into the returned temporary folder, which the caller must keep until the new nodes
+/// have been created.
 pub(crate) async fn adopt_programs(context: &mut CaseContext) -> anyhow::Result<TempDir> {
     let first = context.cluster()?.first_node().clone();
     let folder = tempfile::tempdir().context("cannot create a temporary folder")?;
@@ -87,6 +90,8 @@ pub(crate) async fn adopt_programs(context: &mut CaseContext) -> anyhow::Result<
     Ok(folder)
 }
 
+/// Copies a node's kubeadm, its kubelet and any replacement for etcd into `folder`, and returns the copies as overrides
+/// for new nodes. A program that the node does not have is left out.
 async fn copy_programs(node: &Node, folder: &Path) -> anyhow::Result<FileOverrides> {
     let copy = async |name: &str, program: &str| {
         let file = folder.join(name);

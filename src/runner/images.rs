@@ -198,6 +198,8 @@ async fn find_cluster_image(
     match (requested_image_name(plan, options), kubernetes) {
         (Some(name), _) => provider.named_image(name).await,
         _ if plan.topology.etcd_only.is_some() => provider.etcd_image(etcd).await,
+        // The version was taken from the user's configuration file, so another patch version will do if there is no
+        // image of that exact version.
         (None, Some(version)) if has_version_from_file => {
             provider.closest_node_image(version, etcd).await
         }
@@ -379,7 +381,8 @@ fn check_upgrade_image(
     })
 }
 
-/// Compares whole parts: `v1.37.2` begins with `v1.37`, but not with `v1.3`.
+/// Whether `version` begins with `prefix`, comparing only whole numbers: `v1.37.2` begins with `v1.37`, but not with
+/// `v1.3`. A leading `v` is ignored.
 fn version_begins_with(version: &str, prefix: &str) -> bool {
     let rest = version
         .trim_start_matches('v')

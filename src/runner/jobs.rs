@@ -32,7 +32,11 @@ pub(crate) struct ExtraJob {
 }
 
 impl ExtraJob {
-    /// `own_cases` have the `first_plans` with another name for the cluster.
+    /// Chooses the cases that this job can run. `own_cases` are the cases of the first job (`first_plans`) in the same
+    /// order, planned again with this job's cluster name.
+    ///
+    /// A case is left to the first job if it would have the same cluster name or the same subnet in both jobs, because
+    /// two such clusters cannot exist at the same time.
     pub(crate) fn new(first_plans: &[&Plan], own_cases: Vec<SeededCase>) -> Self {
         let unless_clashing = |(first, SeededCase { plan: own, .. }): (&&Plan, SeededCase)| {
             // kinder's workflows name their clusters themselves.
@@ -50,6 +54,8 @@ impl ExtraJob {
         }
     }
 
+    /// Returns a copy of a scheduled case that has this job's plan, and so this job's cluster name. Returns `None` if
+    /// only the first job can run the case.
     fn adopt(&self, case: &ScheduledCase) -> Option<ScheduledCase> {
         let plan = self.plans.get(case.position)?.clone()?;
         Some(ScheduledCase {
@@ -78,7 +84,10 @@ struct Progress {
 }
 
 impl Run<'_> {
-    /// Like [`Self::execute`], but with one case at a time for each of `extra_jobs` and the first job.
+    /// Runs the scheduled cases in several jobs at the same time: a first job, and each of `extra_jobs`. Each job runs
+    /// one case at a time. The events of a case are appended to the run's record when the case has ended.
+    ///
+    /// In a pod, `outbox` sends each result to the user's machine. The caller must finish the returned recording.
     pub(crate) async fn execute_in_jobs(
         &self,
         mut schedule: Vec<ScheduledCase>,
@@ -113,7 +122,7 @@ impl Run<'_> {
                 .map(|(index, job)| Box::pin(jobs.work(index, job))),
         )
         .await;
-        // It stays if a record in it could not be merged.
+        // This only removes an empty folder, so the record of a case that could not be merged is kept.
         let _ = fs::remove_dir(folder.path().join(IN_PROGRESS_FOLDER));
 
         let progress = jobs.progress.into_inner();
@@ -127,7 +136,8 @@ impl Run<'_> {
 }
 
 impl Jobs<'_> {
-    /// One job. The first has no plans of its own.
+    /// Does the work of the job with this `index`: runs waiting cases one after the other, until `take_next_case` has
+    /// no more for it. `own_plans` is `None` for the first job, which uses the plans in the schedule.
     async fn work(&self, index: usize, own_plans: Option<&ExtraJob>) {
         while let Some(case) = self.take_next_case(own_plans) {
             if let Err(error) = self.run_and_merge(&case, index).await {
@@ -137,7 +147,9 @@ impl Jobs<'_> {
         self.activities.set(index, None);
     }
 
-    /// `None` if the job is done. After an error, and after a failure with `--until-fail`, the running cases still finish.
+    /// Takes the first waiting case that this job can run out of the queue. Returns `None` if there is no such case, or
+    /// if no more cases may start: after a setup error, a stop, or a failure with `--until-fail`. The cases that other
+    /// jobs are running are not interrupted by this.
     fn take_next_case(&self, own_plans: Option<&ExtraJob>) -> Option<ScheduledCase> {
         let mut progress = self.progress.borrow_mut();
         let has_enough =
@@ -155,6 +167,8 @@ impl Jobs<'_> {
         Some(case)
     }
 
+    /// Runs a case with a separate record of events, then appends that record to the run's record and deletes the
+    /// separate copy. In a pod, the case's record and files are first sent to the user's machine.
     async fn run_and_merge(&self, case: &ScheduledCase, job: usize) -> Result<(), SetupError> {
         let own_record = own_record_folder(self.folder.path(), case);
         let result = match self.run_apart(case, job, &own_record).await {
@@ -165,7 +179,7 @@ impl Jobs<'_> {
             }
         };
 
-        // A case that the end of its pod has cut short is left to the next pod.
+        // A case that was stopped, as when its pod is ended, is not sent, so that the next pod runs the case again.
         if let Some(outbox) = self.outbox.filter(|_| !result.stopped) {
             let mut artifacts = self.artifacts_of(case).map_err(SetupError::Artifacts)?;
             artifacts.push(own_record.clone());
@@ -181,7 +195,8 @@ impl Jobs<'_> {
             .map_err(SetupError::Artifacts)
     }
 
-    /// Runs a case with events of its own. Its logs and its JUnit file are written as it goes, as in any run.
+    /// Runs a case with its own event bus, so that its events do not mix with those of other jobs, and records them in
+    /// the folder `own_record`. The case's logs and JUnit file are written to their usual place.
     async fn run_apart(
         &self,
         case: &ScheduledCase,
@@ -194,7 +209,8 @@ impl Jobs<'_> {
             .map_err(SetupError::Artifacts)?;
         self.show_tasks(&events, case, job);
 
-        // Removal goes by this id, so no other case may have it.
+        // The cleanup removes everything that is labelled with the run ID. Each case therefore gets its own ID, so that
+        // it does not remove the clusters of other jobs.
         let label = random::run_id().map_err(SetupError::Artifacts)?;
         let run = Run {
             id: &label,
@@ -209,6 +225,8 @@ impl Jobs<'_> {
         }
     }
 
+    /// Starts to write the events of a single case into the folder `own_record`, and its result into the run's ledger
+    /// if there is one. Nothing is printed, because the case is shown when it is merged into the run.
     fn start_own_recording(&self, events: &Bus, own_record: &Path) -> io::Result<Recording> {
         let mut artifacts = ArtifactsWriter::for_one_case(self.folder.path(), own_record)?;
         if let Some(ledger) = self.ledger {
@@ -223,6 +241,8 @@ impl Jobs<'_> {
         ))
     }
 
+    /// Keeps the progress display of a job up to date with the name of its case and of the task that started last.
+    /// Secrets in both names are masked.
     fn show_tasks(&self, events: &Bus, case: &ScheduledCase, job: usize) {
         let activities = self.activities.clone();
         let case_name = mask(&case.name()).into_owned();
@@ -236,7 +256,8 @@ impl Jobs<'_> {
         }));
     }
 
-    /// A run's only case has its files next to those of the run.
+    /// Lists the files and folders that a case has written, so that a pod can send them to the user's machine. The only
+    /// case of a run shares the run's folder, so the run's record, the records in progress and the ledger are left out.
     fn artifacts_of(&self, case: &ScheduledCase) -> io::Result<Vec<PathBuf>> {
         let mut paths = Vec::new();
         for entry in fs::read_dir(self.folder.path().join(case.folder_name()))? {

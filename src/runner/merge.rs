@@ -24,7 +24,10 @@ pub(super) fn own_record_folder(run_folder: &Path, case: &ScheduledCase) -> Path
 }
 
 impl Run<'_> {
-    /// The ledger is not written here, because a round's line describes the machine on which it ran.
+    /// Starts to show and write the events of a run whose cases run separately and are merged into it afterwards.
+    ///
+    /// This recording writes no ledger. A line of the ledger describes the machine on which its round ran, so the job
+    /// or pod that runs the round writes the line.
     pub(super) fn start_merged_recording(
         &self,
         folder: &RunFolder,
@@ -69,6 +72,7 @@ impl Run<'_> {
                 case.name()
             )));
         };
+        // Keep only the events from the start of the case to its end. The merged run has its own start and end.
         events.truncate(end + 1);
         events.drain(..start);
 
@@ -85,7 +89,9 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// A pod has the user's files under other paths.
+    /// Rewrites the `CaseStarted` event of a merged case with the workflow path and the repeat command of this process,
+    /// because a pod has the user's files under other paths. Fails if the event has another case number or another
+    /// number of cases than the schedule here.
     fn describe_as_planned_here(
         &self,
         start: &mut EventRecord,
@@ -111,7 +117,7 @@ impl Run<'_> {
     }
 }
 
-/// `None` unless the event ends a case.
+/// Reads the result of a case from its `CaseFinished` event. Returns `None` for any other event.
 fn recorded_result(entry: &EventRecord) -> Option<CaseResult> {
     let Event::CaseFinished {
         failed_task,

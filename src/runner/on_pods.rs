@@ -14,7 +14,8 @@ use crate::pods::{Delivery, Inbox, PodJob, Receiver};
 use crate::report::{Activities, ArtifactsWriter};
 
 impl RunOptions {
-    /// Fails if the folder or the ledger cannot be written, which should be known before there is a Job.
+    /// Checks that the run's artifacts folder and ledger can be written. This is done before the Kubernetes Job is
+    /// started, so that no pod works on results that cannot be stored.
     pub(crate) fn check_outputs(&self, run_id: &str) -> Result<(), RunError> {
         let folder = RunFolder::choose(self.artifacts.as_deref(), run_id);
         folder.create_root()?;
@@ -75,10 +76,13 @@ struct CaseMerger<'a> {
 }
 
 impl CaseMerger<'_> {
+    /// Whether the remaining cases are no longer needed, because `--until-fail` has found its failure.
     fn has_enough(&self) -> bool {
         self.run.options.rounds.until_fail && self.summary.conclusion == Conclusion::Failed
     }
 
+    /// Warns if some cases got no result from any pod, and keeps the run from passing. Cases are rightly missing if
+    /// `--until-fail` or a stop has ended the run early.
     fn account_for_missing_cases(&mut self) {
         let missing = self.schedule.len() - self.merged_numbers.len();
         if missing > 0 && !self.has_enough() && !self.run.stop.soft.is_cancelled() {
@@ -92,6 +96,7 @@ impl CaseMerger<'_> {
 }
 
 impl Receiver for CaseMerger<'_> {
+    /// Returns the numbers of the cases that have a result, so that a new pod skips those cases.
     fn earlier_results(&self) -> io::Result<Vec<String>> {
         Ok(self
             .merged_numbers
@@ -100,6 +105,8 @@ impl Receiver for CaseMerger<'_> {
             .collect())
     }
 
+    /// Merges the case that a pod has delivered into the run. The delivery's `unit` is the number of the case, counted
+    /// from 1. Ends the Job early once `--until-fail` has found a failure.
     fn receive(&mut self, delivery: &Delivery) -> io::Result<ControlFlow<()>> {
         let index = delivery
             .unit

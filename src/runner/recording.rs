@@ -64,7 +64,8 @@ impl Recording {
         self.close().await
     }
 
-    /// Like [`Self::finish`], but without a last event.
+    /// Ends the stream of events without publishing `RunFinished`, and waits until the reporter has written everything.
+    /// Returns an error if the artifacts are incomplete.
     pub(super) async fn close(self) -> Option<ArtifactsError> {
         self.events.close();
 

@@ -446,6 +446,8 @@ impl ReplayedTask {
             .find(|evidence| matches!(evidence, Evidence::StepEnded { .. }))
     }
 
+    /// Returns the evidence about the end of the task's step, or `None` if the task's `outcome` is that it was stopped.
+    /// That evidence may list failures, which the live run did not count for a stopped task.
     fn step_evidence_unless_stopped(&self, outcome: &Outcome) -> Option<&Evidence> {
         if *outcome == Outcome::Stopped {
             None

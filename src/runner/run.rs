@@ -75,7 +75,8 @@ impl RunSummary {
         self.has_inconclusive_case |= result.inconclusive;
     }
 
-    /// It is inconclusive. But `--inconclusive pass` is for cases that have run, and does not let it pass.
+    /// Counts a case that has no result as inconclusive, or as failed if `policy` says so. The case never counts as
+    /// passed, because `--inconclusive pass` is only meant for cases that have run.
     pub(super) fn add_missing_case(&mut self, policy: InconclusivePolicy) {
         let conclusion = match policy {
             InconclusivePolicy::CountAsFailed => Conclusion::Failed,
@@ -113,6 +114,8 @@ impl Run<'_> {
         })
     }
 
+    /// Chooses the run's artifacts folder, and creates `_artifacts` if the folder is in there. Cases in kinder's
+    /// language that need a subfolder are planned again, which changes `schedule`.
     pub(super) fn prepare_folder(
         &self,
         schedule: &mut [ScheduledCase],
@@ -308,7 +311,8 @@ impl Run<'_> {
         // `_artifacts/latest` moves only now, so that a run in which no case starts does not hide
         // the previous run.
         folder.update_latest_link();
-        // Tasks write into it. The writer of the logs creates it too, and reports an error, but may be behind the tasks.
+        // Tasks write into the case's folder, and may start before the writer of the logs has created it. An error is
+        // ignored here, because that writer reports it.
         let _ = std::fs::create_dir_all(folder.path().join(case.folder_name()));
 
         let start = CaseStart {

@@ -147,7 +147,8 @@ pub(crate) fn schedule_rounds(
     Ok(schedule)
 }
 
-/// Makes a part of a schedule a schedule of its own. Rounds and seeds stay.
+/// Numbers the cases that were selected from a larger schedule from 1 again, so that they form a complete schedule.
+/// Each case keeps its round and its seed.
 pub(crate) fn renumber(schedule: &mut [ScheduledCase]) {
     let length = schedule.len();
     for (index, case) in schedule.iter_mut().enumerate() {

@@ -32,8 +32,8 @@ impl AllowedDifferences {
         self.add_patches_of(nodes.joined, nodes.first, target, path);
     }
 
-    /// Allows any field to differ that contains the old or the new value of a changed setting. Such a
-    /// setting can also change the defaults of other fields.
+    /// Allows any field to differ that contains the old or the new value of a changed setting. Such a setting can also
+    /// change the defaults of other fields, so afterwards only the flags that both nodes have are compared.
     pub(in crate::invariant) fn allow_values_anywhere(&mut self, old_and_new_value: Vec<String>) {
         for value in old_and_new_value {
             // These values would excuse fields that have nothing to do with the setting.
