@@ -93,6 +93,22 @@ fn each_trial_of_a_deep_search_gives_a_valid_workflow() {
 }
 
 #[test]
+fn a_batch_gives_the_invariants_time_after_its_last_trial() {
+    let subject = subject("join");
+    let baseline = baseline(&subject);
+    let trials = single_fault_trials(&subject, &baseline, false);
+
+    let batch = subject.batch_workflow(&baseline, &trials[..2]);
+
+    let last_task = batch.workflow["tasks"].as_array().unwrap().last().unwrap();
+    assert_eq!(last_task["wait"]["time"], "11s");
+    assert_eq!(
+        batch.trials[1].afterwards.as_deref(),
+        last_task["name"].as_str()
+    );
+}
+
+#[test]
 fn a_reset_that_keeps_its_member_has_lost_the_quorum_and_is_known_only_at_its_own_call() {
     let subject = subject("reset");
     let baseline = baseline(&subject);

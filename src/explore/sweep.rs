@@ -99,6 +99,10 @@ impl BatchFollower<'_, '_> {
         if current.and_then(|tasks| tasks.afterwards.as_deref()) != Some(task) {
             return true;
         }
+        // The last trial is judged by `finish`, so that a used-up budget does not cut off the checks at the end of the run.
+        if self.judged_count + 1 == self.tasks.len() {
+            return true;
+        }
 
         match self.judge_next() {
             Ok(has_passed) => has_passed && self.search.may_go_on(),

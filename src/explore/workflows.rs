@@ -30,6 +30,14 @@ fn short_timeouts() -> Value {
     json!({"etcdAPICall": "25s", "tlsBootstrap": "60s", "discovery": "30s"})
 }
 
+/// Appends a task that only waits, and returns its name. Some invariants allow a wrong state for several seconds, so a run
+/// must go on after its last trial until they can report it.
+fn push_wait_for_invariants(tasks: &mut Vec<Value>, label: &str) -> String {
+    let name = format!("{label}: afterwards");
+    tasks.push(json!({"name": name, "wait": {"time": INVARIANT_TIME}}));
+    name
+}
+
 /// A workflow with good runs, and the names of its tasks.
 pub(super) struct Recording {
     pub(super) workflow: Value,
@@ -121,6 +129,8 @@ impl Subject {
                     undo,
                 ));
                 names.afterwards = Some(name);
+            } else {
+                names.afterwards = Some(push_wait_for_invariants(&mut tasks, &label));
             }
             all_names.push(names);
         }
@@ -159,11 +169,8 @@ impl Subject {
             baseline,
             &json!({"expect": expect}),
         );
-        // Some invariants allow a wrong state for several seconds, so the run must go on until they can report it.
         if symptom.is_none_or(|symptom| symptom.shows_late) {
-            let name = format!("{}: afterwards", self.task_name);
-            tasks.push(json!({"name": name, "wait": {"time": INVARIANT_TIME}}));
-            names.afterwards = Some(name);
+            names.afterwards = Some(push_wait_for_invariants(&mut tasks, &self.task_name));
         }
 
         let mut workflow = self.workflow(
