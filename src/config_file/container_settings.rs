@@ -227,10 +227,9 @@ fn remove_secrets(document: &mut Document, report: &mut ConfigReport) {
 
 /// The value of a flag or a variable without the secret that it has; `None` if it has no secret.
 fn without_secret(field: &str, text: &str) -> Option<String> {
-    if let Some((scheme, rest)) = text.split_once("://") {
-        let authority = rest.split('/').next().unwrap_or(rest);
-        let (user, _) = authority.rsplit_once('@')?;
-        return Some(format!("{scheme}://{}", &rest[user.len() + "@".len()..]));
+    if text.contains("://") {
+        let cleaned = urls_without_secrets(text);
+        return (cleaned != text).then_some(cleaned);
     }
 
     if field.to_lowercase().ends_with("_proxy")
@@ -246,4 +245,20 @@ fn without_secret(field: &str, text: &str) -> Option<String> {
         || field == "initial-cluster-token";
     let assignment = format!("{field}={text}");
     (!is_harmless && mask(&assignment) != assignment).then(|| REMOVED_SECRET.to_owned())
+}
+
+/// Removes `USER:PASSWORD@` from each URL in the text, and a query that has a secret.
+fn urls_without_secrets(text: &str) -> String {
+    let mut parts = text.split("://");
+    let mut cleaned = parts.next().unwrap_or_default().to_owned();
+    for after_scheme in parts {
+        let authority = after_scheme.split('/').next().unwrap_or_default();
+        let host_start = authority.rfind('@').map_or(0, |index| index + "@".len());
+        cleaned.extend(["://", &after_scheme[host_start..]]);
+    }
+
+    match cleaned.split_once('?') {
+        Some((before_query, query)) if mask(query) != query => before_query.to_owned(),
+        _ => cleaned,
+    }
 }

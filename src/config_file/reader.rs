@@ -131,7 +131,7 @@ impl Reader {
         let mut merged = Map::new();
         for entry in entries {
             if entry.key == MERGE_KEY {
-                merged.extend(self.read_map(entry.node.entries(), shape, api_version));
+                merged.extend(self.read_merged_maps(&entry.node, shape, api_version));
                 continue;
             }
 
@@ -149,6 +149,29 @@ impl Reader {
 
         merged.extend(own);
         merged.retain(|_, value| !value.is_null());
+        merged
+    }
+
+    /// Converts the value of a merge key to JSON: one map, or a list of maps in which the earlier ones win.
+    fn read_merged_maps(
+        &mut self,
+        node: &YamlNode,
+        shape: Shape,
+        api_version: Option<&str>,
+    ) -> Map<String, Value> {
+        let maps = match &node.value {
+            YamlValue::List(items) => items.as_slice(),
+            _ => std::slice::from_ref(node),
+        };
+
+        let mut merged = Map::new();
+        for map in maps.iter().rev() {
+            if !matches!(map.value, YamlValue::Map(_)) {
+                let message = "`<<` takes a map, or a list of maps";
+                self.errors.push(Problem::at(map.position, message));
+            }
+            merged.extend(self.read_map(map.entries(), shape, api_version));
+        }
         merged
     }
 

@@ -181,6 +181,7 @@ fn a_mistake_has_its_line_and_a_caret() {
         ("kubernetesVersion: soon", 3, "not a version of Kubernetes"),
         ("networking:\n  podSubnet: 10.244.0.0", 4, "podSubnet"),
         ("proxy: {disabled: [true]}", 3, "true or false"),
+        ("scheduler: {<<: shared}", 3, "`<<` takes a map"),
     ] {
         let error = error_of(&format!("{CLUSTER}{setting}\n"));
         assert!(
@@ -256,6 +257,33 @@ staticPodURLHeader: {{Authorization: [Bearer s3cret]}}"
 
     result.assert_has(&[".lab.test:3128", ".lab.test:4317"]);
     result.assert_lacks(&["hunter2", "squid", "otel", "s3cret"]);
+}
+
+#[test]
+fn no_url_keeps_a_password_or_a_token() {
+    let result = translate(&format!(
+        "{CLUSTER}apiServer:
+  extraEnvs:
+  - {{name: MIRRORS, value: 'https://a.example.com/,https://bob:hunter2@b.example.com/v2'}}
+  - {{name: AUDIT, value: 'https://c.example.com/hook?token=s3cr3tvalue99'}}
+  - {{name: TRACES, value: 'https://d.example.com/?format=json'}}"
+    ));
+
+    result.assert_has(&["/v2", "/hook", "?format=json"]);
+    result.assert_lacks(&["hunter2", "s3cr3tvalue99"]);
+}
+
+#[test]
+fn a_merge_key_takes_a_list_of_maps_of_which_the_first_wins() {
+    let result = translate(&format!(
+        "{CLUSTER}apiServer: &first {{extraArgs: [{{name: a, value: winner}}]}}
+scheduler: &second {{extraArgs: [{{name: a, value: loser}}], extraEnvs: [{{name: B, value: unrivalled}}]}}
+controllerManager: {{<<: [*first, *second]}}"
+    ));
+
+    let text = result.text();
+    let counts = ["winner", "loser", "unrivalled"].map(|value| text.matches(value).count());
+    assert_eq!(counts, [2, 1, 2], "{text}");
 }
 
 #[test]
