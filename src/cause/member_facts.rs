@@ -58,10 +58,7 @@ pub(super) fn facts_of_statuses(statuses: &[EndpointStatus]) -> Vec<Fact> {
     }
 
     let leaders: Vec<&EndpointStatus> = statuses.iter().filter(|status| status.is_leader).collect();
-    if let [first, second, ..] = leaders[..]
-        // In different terms, it may be one cluster before and after an election.
-        && first.term == second.term
-    {
+    if let Some((first, second)) = find_leaders_of_one_term(&leaders) {
         let description = format!(
             "the members {} and {} are both the leader of term {}",
             first.id, second.id, first.term
@@ -70,6 +67,20 @@ pub(super) fn facts_of_statuses(statuses: &[EndpointStatus]) -> Vec<Fact> {
     }
 
     facts
+}
+
+/// Finds two members that claim to lead in the same term. Leaders of different terms may be one cluster before and after
+/// an election.
+fn find_leaders_of_one_term<'a>(
+    leaders: &[&'a EndpointStatus],
+) -> Option<(&'a EndpointStatus, &'a EndpointStatus)> {
+    for (index, first) in leaders.iter().enumerate() {
+        let later_leaders = &leaders[index + 1..];
+        if let Some(second) = later_leaders.iter().find(|other| other.term == first.term) {
+            return Some((first, second));
+        }
+    }
+    None
 }
 
 /// Returns whether a member advertises the NAT address of VirtualBox, which other machines cannot reach.
@@ -124,4 +135,32 @@ pub(super) fn fact_about(kind: FactKind, member: &Member) -> Fact {
         ),
     )
     .with(id_name, &member.id)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::event::MemberId;
+
+    fn has_several_leaders(terms: &[u64]) -> bool {
+        let leaders: Vec<EndpointStatus> = (1..)
+            .zip(terms)
+            .map(|(id, &term)| EndpointStatus {
+                id: MemberId(id),
+                is_leader: true,
+                is_learner: false,
+                term,
+            })
+            .collect();
+        let facts = facts_of_statuses(&leaders);
+        facts
+            .iter()
+            .any(|fact| fact.kind == FactKind::SeveralLeaders)
+    }
+
+    #[test]
+    fn any_two_leaders_of_one_term_are_found() {
+        assert!(has_several_leaders(&[2, 3, 3]));
+        assert!(!has_several_leaders(&[2, 3, 4]));
+    }
 }
