@@ -1,6 +1,7 @@
 //! A control plane that has joined has the cluster's CAs and keys, and certificates like those of the first one.
 
 use std::collections::BTreeSet;
+use std::net::Ipv6Addr;
 use std::time::Duration;
 
 use serde_json::Value;
@@ -268,8 +269,13 @@ fn lowercase_items(list: &Value) -> BTreeSet<String> {
         .collect()
 }
 
-/// An endpoint without its port, and without the brackets of an IPv6 address.
+/// Returns an endpoint without its port, which is optional, and without the brackets of an IPv6 address.
 fn host_of(endpoint: &str) -> &str {
+    let without_brackets = endpoint.trim_matches(['[', ']']);
+    if without_brackets.parse::<Ipv6Addr>().is_ok() {
+        return without_brackets;
+    }
+
     let host = endpoint.rsplit_once(':').map_or(endpoint, |(host, _)| host);
     host.trim_matches(['[', ']'])
 }
@@ -310,5 +316,22 @@ fn describe_lifetime(lifetime: Duration) -> String {
     match (lifetime + LIFETIME_TOLERANCE).as_secs() / SECONDS_PER_DAY {
         0 | 1 => human_duration(lifetime),
         days => format!("{days} days"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_host_of_an_endpoint_is_found_with_and_without_a_port() {
+        for (endpoint, host) in [
+            ("api.test:6443", "api.test"),
+            ("api.test", "api.test"),
+            ("[fd00::1]:6443", "fd00::1"),
+            ("fd00::1", "fd00::1"),
+        ] {
+            assert_eq!(host_of(endpoint), host);
+        }
     }
 }
