@@ -104,7 +104,7 @@ impl Kubectl {
         if text.trim().is_empty() {
             return Ok(None);
         }
-        parse(&text).map(Some)
+        parse_output("get", &text).map(Some)
     }
 
     /// Lists the Kubernetes objects of one kind that match `selector_flag`, such as `--selector=KEY=VALUE`.
@@ -121,7 +121,7 @@ impl Kubectl {
         let text = self
             .run(&["get", kind, selector_flag, "--output=json"], None)
             .await?;
-        Ok(parse::<List<T>>(&text)?.items)
+        Ok(parse_output::<List<T>>("get", &text)?.items)
     }
 
     pub(super) async fn create<T: DeserializeOwned>(
@@ -129,7 +129,8 @@ impl Kubectl {
         manifest: &Value,
     ) -> Result<T, PodsError> {
         let arguments = ["create", "--filename=-", "--output=json"];
-        parse(&self.run(&arguments, Some(manifest.to_string())).await?)
+        let text = self.run(&arguments, Some(manifest.to_string())).await?;
+        parse_output("create", &text)
     }
 
     /// Deletes a Job, and waits until its pods have ended and so have removed their clusters.
@@ -226,9 +227,9 @@ fn context_flags(config: &Value) -> Vec<String> {
     ]
 }
 
-fn parse<T: DeserializeOwned>(text: &str) -> Result<T, PodsError> {
+fn parse_output<T: DeserializeOwned>(verb: &str, text: &str) -> Result<T, PodsError> {
     serde_json::from_str(text).map_err(|error| PodsError::Kubectl {
-        verb: "get".to_owned(),
+        verb: verb.to_owned(),
         message: format!("its output cannot be read: {error}"),
     })
 }
