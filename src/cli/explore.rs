@@ -333,7 +333,8 @@ impl ExploreArgs {
 
         if self.task.is_none() {
             return Err(UsageError(format!(
-                "{:?} is not join, reset or upgrade; if it is a workflow, name one of its tasks with --task",
+                "{:?} is not join, reset or upgrade; for another command of kubeadm, give a workflow that runs it and \
+                 name its task: joinder explore my.yaml --task NAME",
                 self.target
             )));
         }
